@@ -91,7 +91,9 @@ Offered Announcer::offer(const TaskSpec& spec, CallId call, Moment now, Effects&
     if (fault != SpecFault::none) return {OfferVerdict::invalid, fault, {}};
     const NodeId& self = shared_.members.self();
     const Boot boot = shared_.members.boot();
-    const TaskId task = spec.key.empty() ? numbered_id(self, boot, offered_) : keyed_id(spec.key);
+    const TaskId task = !spec.is_named() ? numbered_id(self, boot, offered_)
+                        : spec.local_key ? local_id(self, *spec.local_key)
+                                         : keyed_id(spec.key);
     if (Work* known = find(task)) {
         if (is_other_work(known->record.spec, spec)) return {OfferVerdict::other_work, {}, task};
         // Offers that join a live task were not made to retry it.
@@ -113,7 +115,8 @@ Offered Announcer::offer(const TaskSpec& spec, CallId call, Moment now, Effects&
     ++offered_;
     const HomeTag home{1, self, boot, terms_ + 1, life_after(task)};
     Record record{task, spec, self, wall_ms(now.wall), home, {}, {}, home.life};
-    if (spec.key.empty()) record.custodians = custodians_for(task);
+    if (spec.key.empty())
+        record.custodians = spec.local_key ? std::vector{self} : custodians_for(task);
     Work& work = begin(record, now);
     // Offers of one turn keep their order.
     work.rank.offered = last_offered_ = std::max(now.boot_time, last_offered_ + Duration{1});
@@ -354,7 +357,7 @@ void Announcer::show_concluded(Work& work, const Outcome& outcome, Moment now) {
 void Announcer::judge_majority(Work& work, BootTime now) const {
     work.lacks_majority = shared_.members.lacks_majority(work.record, now);
     // The custodians of a key are who they are: elsewhere it could be done again.
-    if (!work.lacks_majority || !work.record.spec.key.empty()) {
+    if (!work.lacks_majority || !work.record.spec.key.empty() || work.record.spec.local_key) {
         work.homeless_since.reset();
     } else if (!work.homeless_since) {
         work.homeless_since = now;

@@ -10,7 +10,7 @@
 //   I4  A task leaves this table when its outcome is accepted, or when another node runs it.
 //   I5  A task without a key moves to other custodians once less than a majority of its own has
 //       been reachable for rehome_after (30 s).  A task with a key never moves: the mesh's voters
-//       keep it.
+//       keep it. Nor does a task with a local key, whose only custodian is its offering node.
 //   I6  Waiting tasks start in the order of rank.hpp. Those beyond the window of their line are
 //       in the backlog instead of this table.
 //   I7  Until its custodians have been told that a task has ended, this node shows how.

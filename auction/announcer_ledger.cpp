@@ -123,7 +123,7 @@ void Announcer::send_record(const Work& work, const NodeId& to, BootTime now, Ef
     const bool first = work.record.home.generation == 1 && !work.acknowledged;
     // Who forgot what it granted may have granted a task without a key when it was asked before.
     const bool asked = work.repetitions > 0 || work.stage == Stage::joining;
-    const bool again = work.record.spec.key.empty() && asked;
+    const bool again = !work.record.spec.is_named() && asked;
     const bool offers = work.stage == Stage::recording || work.stage == Stage::joining;
     const bool fresh = first && offers && !again;
     out.send(to, RecordTask{work.record, work.epoch, fresh, left_until(work.deadline, now),
@@ -332,7 +332,7 @@ void Announcer::outbid(Work& work, const Epoch& highest, Moment now, Effects& ou
         const std::uint32_t life_max = work.life_max;
         std::vector<CallId> offers;
         const bool can_offer =
-            !spec.key.empty() && fault_of(spec) == SpecFault::none && has_room_for(spec);
+            spec.is_named() && fault_of(spec) == SpecFault::none && has_room_for(spec);
         if (!work.is_held && can_offer) offers.swap(work.offers);
         hand_over(work);
         for (const CallId call : offers) static_cast<void>(offer(spec, call, now, out, life_max));

@@ -428,6 +428,12 @@ public:
         return announcer_.view(task, now);
     }
 
+    [[nodiscard]] bool keeps_local_tasks() const { return custodian_.keeps_local_tasks(); }
+
+    [[nodiscard]] bool has_custody(const TaskId& task) const {
+        return custodian_.find(task) != nullptr || custodian_.is_on_disk(task);
+    }
+
     [[nodiscard]] const Custody* custody(const TaskId& task) const { return custodian_.find(task); }
 
     // This node's part of a filtered listing.

@@ -213,6 +213,9 @@ public:
 
     [[nodiscard]] const TaskArchive& archive() const { return archive_; }
 
+    // Whether a task is unfinished that has a local key, or is dormant here and nowhere else.
+    [[nodiscard]] bool keeps_local_tasks() const;
+
     // Whether the task is dormant or archived, so that a message about it must wait.
     [[nodiscard]] bool is_on_disk(const TaskId& task) const {
         return dormant_.contains(task) || archive_.contains(task);

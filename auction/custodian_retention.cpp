@@ -160,4 +160,15 @@ std::uint64_t Custodian::finished_ms_of(const TaskId& task) const {
     return entry == nullptr ? 0 : entry->finished_ms;
 }
 
+bool Custodian::keeps_local_tasks() const {
+    const auto is_local = [&](const TaskId& task) {
+        return entries_.at(task).record.spec.local_key.has_value();
+    };
+    const auto is_only_here = [&](const auto& each) {
+        return dormant_.lists()[each.second.custodians].size() == 1;
+    };
+    return std::ranges::any_of(unfinished_, is_local) ||
+           std::ranges::any_of(dormant_.rows(), is_only_here);
+}
+
 }  // namespace starling::auction

@@ -115,6 +115,8 @@ void Ledger::ask_around(std::uint64_t request, Moment now, Effects& out) {
     for (const NodeId& node : members_.custodians_of_key(inquiry.task)) {
         if (members_.is_alive(node) && !inquiry.asked.contains(node)) ask(request, node, out);
     }
+    // A task with a local key is only with the node where it was offered.
+    if (!inquiry.asked.contains(members_.self())) ask(request, members_.self(), out);
     timers_.set(request, now.boot_time + timing_.answer_within);
 }
 

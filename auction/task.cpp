@@ -50,8 +50,8 @@ bool Epoch::decode(Reader& in, Epoch& epoch) {
 }
 
 void TaskSpec::encode(Writer& out) const {
-    const bool has_links =
-        !sources.empty() || !ancestors.empty() || parent_life != 0 || is_requeued_alone;
+    const bool has_links = !sources.empty() || !ancestors.empty() || parent_life != 0 ||
+                           is_requeued_alone || local_key;
     const bool has_start = has_waits() || has_links;
     const bool has_kind = transient || has_start;
     const bool has_bids = has_terms() || bid_within != Duration{0} || has_kind;
@@ -59,7 +59,7 @@ void TaskSpec::encode(Writer& out) const {
                       backoff_max != Duration{0} || imprint != 0 || !within.empty() ||
                       !position.empty();
     out.list((more ? 15U : 8U) + (has_bids ? 3U : 0U) + (has_kind ? 1U : 0U) +
-             (has_start ? 1U : 0U) + (has_links ? 1U : 0U));
+             (has_start ? 1U : 0U) + (has_links ? 1U : 0U) + (local_key ? 1U : 0U));
     out.text(skill);
     out.bytes(payload);
     out.duration(estimate);
@@ -83,6 +83,7 @@ void TaskSpec::encode(Writer& out) const {
     if (has_kind) out.boolean(transient);
     if (has_start) write_fields(out, at_ms, after, when, check);
     if (has_links) write_fields(out, sources, ancestors, parent_life, is_requeued_alone);
+    if (local_key) out.text(*local_key);
 }
 
 bool TaskSpec::decode(Reader& in, TaskSpec& spec) {
@@ -124,6 +125,7 @@ bool TaskSpec::decode(Reader& in, TaskSpec& spec) {
         spec.parent_life = static_cast<std::uint32_t>(links.uint(Epoch::last_life));
         spec.is_requeued_alone = links.boolean();
     }
+    if (in.remaining() > 0) spec.local_key = take_text(in, limits::name_bytes);
     if (fault_of(spec) != SpecFault::none) in.fail();
     return in.ok();
 }
@@ -172,6 +174,7 @@ SpecFault fault_of(const TaskSpec& spec) {
     if (spec.skill.size() > limits::name_bytes) return SpecFault::skill_too_long;
     if (spec.payload.size() > limits::encoded_value_bytes) return SpecFault::payload_too_large;
     if (spec.key.size() > limits::name_bytes) return SpecFault::key_too_long;
+    if (spec.local_key.value_or("").size() > limits::name_bytes) return SpecFault::key_too_long;
     if (spec.priority > 9) return SpecFault::priority_too_high;
     if (spec.attempts_max == 0 || spec.attempts_max > limits::task_failures) {
         return SpecFault::attempts_out_of_range;
@@ -277,6 +280,10 @@ std::optional<std::size_t> Record::rank_of(const NodeId& node) const {
 
 TaskId keyed_id(std::string_view key) {
     return id_from(Hasher("starling/v1/task-key").add(key).finish());
+}
+
+TaskId local_id(const NodeId& announcer, std::string_view key) {
+    return id_from(Hasher("starling/v1/task-local-key").add(announcer.view()).add(key).finish());
 }
 
 TaskId numbered_id(const NodeId& announcer, Boot boot, std::uint64_t sequence) {

@@ -7,8 +7,8 @@
 //                                                 └─ retried: a new life
 //
 // Invariants:
-//   I1  Within a life, a specification only gains offer sources. Its id is hash(key), or
-//       hash(announcer, boot, sequence).
+//   I1  Within a life, a specification only gains offer sources. Its id is hash(key),
+//       hash(announcer, local key), or hash(announcer, boot, sequence).
 //   I2  done and cancelled are final: a task leaves them never.  A dead letter ends one life of its
 //       task; when somebody asks for it the next one begins, with the same id.
 //   I3  The custodians are named in the record; nobody computes them again.  All records of the
@@ -89,6 +89,11 @@ struct TaskSpec {
     std::vector<TaskId> ancestors{};  // above its parent: the root, and then the nearest ones
     std::uint32_t parent_life = 0;    // the last one that resumed it, which overrides its key
     bool is_requeued_alone = false;   // by a client, so it also lasts for its parent's next life
+
+    // Set for a task that only its offering node stores. Unless empty, it names the task there.
+    std::optional<std::string> local_key{};
+
+    [[nodiscard]] bool is_named() const { return !key.empty() || !local_key.value_or("").empty(); }
 
     // These need a key.
     [[nodiscard]] bool has_waits() const { return at_ms != 0 || !after.empty() || !check.empty(); }
@@ -187,6 +192,7 @@ struct Record {
 };
 
 [[nodiscard]] TaskId keyed_id(std::string_view key);
+[[nodiscard]] TaskId local_id(const NodeId& announcer, std::string_view key);
 [[nodiscard]] TaskId numbered_id(const NodeId& announcer, Boot boot, std::uint64_t sequence);
 
 enum class Ending : std::uint8_t { done, dead, cancelled };

@@ -41,6 +41,10 @@ enum class Kind : std::uint8_t {
     snapshot_wanted = 25,  // a part of your state, please
     snapshot = 26,
 
+    // volatile keys
+    volatile_rows = 27,
+    volatile_ack = 28,
+
     // quorum
     purge = 29,  // these names may come free
     prepare = 30,
@@ -85,6 +89,8 @@ enum class Kind : std::uint8_t {
     edit_ended = 65,
     names_asked = 66,  // which names are there?
     names_told = 67,
+    lease_wanted = 88,  // to the voters: my place in the queue of this lease
+    lease_queue = 89,   // from a voter: whether that place is the first
 
     // auction, again
     quote_wanted = 68,  // what do your workers bid for this task?
@@ -192,6 +198,8 @@ enum class Kind : std::uint8_t {
         // quorum: what a proposer asks (its boot is durable, and no boot uses a round twice), and
         // a refusal: no outcome rests on it, only how soon and how high the next ballot goes
         Kind::prepare, Kind::accept, Kind::read, Kind::conflict, Kind::lease_freed, Kind::purge,
+        // the queues of leases and volatile keys are in memory only
+        Kind::lease_wanted, Kind::lease_queue, Kind::volatile_rows, Kind::volatile_ack,
         // what a majority keeps, or will
         Kind::edit_asked, Kind::edit_ended,
         // questions, and an electorate that a quorum has chosen

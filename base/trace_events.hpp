@@ -129,6 +129,8 @@
     STARLING_EVENT(journal_on_tmpfs, "node.journal_on_tmpfs", warn, "node")                       \
     STARLING_EVENT(journal_on_network, "node.journal_on_network_file_system", warn, "node")       \
     STARLING_EVENT(memory_low, "node.memory_low", error, "used_bytes limit_bytes")                \
-    STARLING_EVENT(finished_evicted, "auction.finished_evicted", warn, "tasks results step_logs")
+    STARLING_EVENT(finished_evicted, "auction.finished_evicted", warn, "tasks results step_logs") \
+    STARLING_EVENT(address_changed, "node.address_changed", info, "incarnation")                  \
+    STARLING_EVENT(voter_needed, "node.voter_needed", warn, "working needed")
 // NOLINTEND
 // clang-format on

@@ -50,6 +50,7 @@ std::string seen_text(const Value& member) {
 std::string vote_text(const Value& member) {
     if (flag_at(member, "vacant")) return "vacant seat";
     if (flag_at(member, "voter")) return "voter";
+    if (!at(member, "ephemeral_ms").is_null()) return "ephemeral";
     return flag_at(member, "spare") ? "spare" : "-";
 }
 
@@ -84,12 +85,21 @@ std::string margin_text(const Value& status) {
     return fmt::format("{} more may fail", margin);
 }
 
+std::string awaited_voters_text(const Value& status) {
+    std::string text;
+    for (const Value& voter : list_at(status, "voters_awaited")) {
+        const auto* name = voter.as<std::string>();
+        if (name != nullptr) text += (text.empty() ? " · waiting for " : ", ") + printable(*name);
+    }
+    return text;
+}
+
 std::string voters_text(const Value& status) {
-    return fmt::format("{} of {} available, {}{}{}{}", number_at(status, "voters_available"),
+    return fmt::format("{} of {} available, {}{}{}{}{}", number_at(status, "voters_available"),
                        number_at(status, "voters"), margin_text(status),
                        counted(number_at(status, "vacant_seats"), "vacant"),
                        counted(number_at(status, "removed_voters"), "removed"),
-                       counted(number_at(status, "spares"), "spare"));
+                       counted(number_at(status, "spares"), "spare"), awaited_voters_text(status));
 }
 
 // Whether there are enough spares for a mesh that survives more failures.
@@ -124,10 +134,14 @@ std::string links_text(const Value& status) {
 
 // What to do about it.
 std::string advice_text(const Value& status) {
+    const std::string address = first_address(status);
+    if (const auto relay = relay_in(address)) {
+        return fmt::format("start a member with --relay at {}, and open its port", *relay);
+    }
     return fmt::format(
         "other nodes must connect to {}: pass another address with --advertise, publish the port, "
-        "or open the firewall",
-        first_address(status));
+        "open the firewall, or name a relay with --via",
+        address);
 }
 
 std::string kept_text(const Value& status) {

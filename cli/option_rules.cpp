@@ -69,9 +69,7 @@ std::vector<OptionRule> command_rules() {
         {{"map"}, {"graph"}, OptionRule::excludes, {"json"}},
         {{"wait"}, {"since"}, OptionRule::needs, {"key"}},
         {{"mcp", "mcp config"}, {"allow-policy"}, OptionRule::excludes, {"read-only"}},
-        {{"node"}, {"secret-file", "peers"}, OptionRule::excludes, {"mesh"}},
         {{"dev"}, {"as"}, OptionRule::excludes, {"no-console"}},
-        {{"node"}, {"join-timeout"}, OptionRule::needs, {"peers"}},
         {{"members"}, {"once"}, OptionRule::needs, {"watch"}},
         {{"bench registers"}, {"restart-after"}, OptionRule::needs, {"kill-every"}},
         {{"join"},
@@ -80,6 +78,15 @@ std::vector<OptionRule> command_rules() {
          OptionRule::excludes,
          {"no-run"},
          "pass it to starling node instead"},
+    };
+}
+
+std::vector<OptionRule> node_option_rules() {
+    return {
+        {{"node"}, {"secret-file", "peers", "lan"}, OptionRule::excludes, {"mesh"}},
+        {{"node"}, {"advertise", "relay"}, OptionRule::excludes, {"via"}},
+        {{"node"}, {"join-timeout"}, OptionRule::needs, {"peers", "lan"}},
+        {{"cluster secret"}, {"found"}, OptionRule::needs, {"out"}},
     };
 }
 
@@ -92,6 +99,7 @@ std::vector<OptionRule> task_option_rules() {
          {"human"}},
         {{"task offer"}, {"raw"}, OptionRule::needs, {"wait", "name"}, "it formats the result"},
         {{"task offer"}, {"if-dead", "source"}, OptionRule::needs, {"key"}},
+        {{"task offer"}, {"no-quorum"}, OptionRule::excludes, {"name"}, "a step needs a quorum"},
         {{"task offer"}, {"when"}, OptionRule::needs, {"after"}},
         {{"task offer"}, {"key"}, OptionRule::excludes, {"name"}, "the node chooses the key"},
         {{"task offer"}, {"timeout"}, OptionRule::excludes, {"name"}, "use --deadline"},
@@ -205,6 +213,7 @@ Error no_effect(const Invocation& call, std::string_view option, std::string_vie
 std::span<const OptionRule> option_rules() {
     static const std::vector<OptionRule> all = [] {
         std::vector<OptionRule> rules = command_rules();
+        std::ranges::move(node_option_rules(), std::back_inserter(rules));
         std::ranges::move(task_option_rules(), std::back_inserter(rules));
         std::ranges::move(common_rules(), std::back_inserter(rules));
         return rules;

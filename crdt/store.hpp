@@ -228,8 +228,11 @@ public:
     void retire_origins(const Membership& all, std::span<const NodeId> links, Moment now,
                         Effects& out);
 
-    // Of the links that later calls name; at first some.
-    void on_reach(Reach reach) { reach_ = reach; }
+    // Of the links that later calls name, and `others`, who get own batches too; at first some.
+    void on_reach(Reach reach, std::vector<NodeId> others = {}) {
+        reach_ = reach;
+        other_links_ = std::move(others);
+    }
 
     // As in Pace.  True: catching up waited for that, and goes on with the next tick.
     bool on_disk(std::uint64_t handed, std::uint64_t durable);
@@ -421,6 +424,7 @@ private:
     std::uint64_t log_limit_;
     Duration log_age_;
     Reach reach_ = Reach::some;
+    std::vector<NodeId> other_links_;
     const Verifier& verifier_;
     Decoder decoder_;
     HybridClock clock_;

@@ -255,6 +255,7 @@ void Store::seal_open(Effects& out) {
     events_.keep_end(out);
     out.trace(Event::batch_committed, own_.node.prefix(), parcel.batch.first,
               parcel.batch.operations(), own_.boot.value);
+    open_links_.insert(open_links_.end(), other_links_.begin(), other_links_.end());
     forward(parcel, open_links_, out);
 }
 

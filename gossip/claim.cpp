@@ -10,7 +10,7 @@ namespace {
 constexpr std::string_view claim_domain = "starling/v1/claim";
 
 void write_terms(Writer& out, const NodeId& node, const ClaimTerms& terms) {
-    out.list(9);
+    out.list(terms.is_ephemeral() ? 11 : 9);
     out.id(node);
     out.ordinal(terms.boot);
     out.ordinal(terms.incarnation);
@@ -21,6 +21,9 @@ void write_terms(Writer& out, const NodeId& node, const ClaimTerms& terms) {
     out.uint(terms.protocol_min);
     out.uint(terms.protocol_max);
     out.bytes(terms.attributes);
+    if (!terms.is_ephemeral()) return;
+    out.duration(terms.ephemeral);
+    out.id(terms.removal);
 }
 
 void read_terms(Reader& in, Claim& out) {
@@ -37,6 +40,9 @@ void read_terms(Reader& in, Claim& out) {
     out.protocol_min = static_cast<std::uint8_t>(in.uint(UINT8_MAX));
     out.protocol_max = static_cast<std::uint8_t>(in.uint(UINT8_MAX));
     out.attributes = copy_of(in.bytes(Claim::attributes_bytes));
+    const bool is_ephemeral = in.remaining() >= 2;
+    out.ephemeral = is_ephemeral ? in.duration() : Duration{};
+    out.removal = is_ephemeral ? in.id<Signature>() : Signature{};
 }
 
 }  // namespace

@@ -16,6 +16,7 @@
 #include "base/codec.hpp"
 #include "base/crypto.hpp"
 #include "base/ids.hpp"
+#include "base/moment.hpp"
 #include "base/protocol.hpp"
 #include "gossip/certificate.hpp"
 
@@ -46,6 +47,11 @@ struct ClaimTerms {
     std::uint8_t protocol_min = protocol;  // the levels that its release speaks
     std::uint8_t protocol_max = protocol;
     Bytes attributes;
+    // From level 14 on. A voter removes a node that has been gone for this time; 0: it never does.
+    Duration ephemeral{};
+    Signature removal{};  // of the Removal that such a node has signed in advance
+
+    [[nodiscard]] bool is_ephemeral() const { return ephemeral > Duration{}; }
 
     friend bool operator==(const ClaimTerms&, const ClaimTerms&) = default;
 };

@@ -57,6 +57,8 @@ Gossip::Gossip(Setup setup, const Verifier& verifier, const RecordSource& record
     terms.protocol_min = setup.levels.min;
     terms.protocol_max = setup.levels.max;
     terms.attributes = std::move(setup.attributes);
+    terms.ephemeral = setup.ephemeral;
+    if (terms.is_ephemeral()) terms.removal = make_removal(self_, key_).signature;
     Claim claim = make_claim(terms, setup.certificate, key_);
     if (members_.judge(claim) == MergeVerdict::old) {
         STARLING_PROBE(own_boot_outdated);
@@ -174,6 +176,16 @@ void Gossip::set_attributes(Bytes attributes, Moment now, Effects& out) {
     claim_anew(std::move(terms), now, out);
     const Claim& own = own_claim();
     out.trace(Event::member_alive, self_.prefix(), own.boot.value, own.incarnation.value);
+}
+
+void Gossip::set_addresses(std::vector<std::string> addresses, Moment now, Effects& out) {
+    if (leaving_ || own_claim().addresses == addresses) return;
+    ClaimTerms terms = own_claim();
+    terms.addresses = std::move(addresses);
+    claim_anew(std::move(terms), now, out);
+    const Claim& own = own_claim();
+    out.trace(Event::member_alive, self_.prefix(), own.boot.value, own.incarnation.value);
+    out.trace(Event::address_changed, own.incarnation.value);
 }
 
 Verdict Gossip::admit(const Introduction& introduction, Moment now, Effects& out) {

@@ -71,6 +71,7 @@ struct Setup {
     Bytes attributes{};                // of its claims
     Rotations rotations{};             // of the mesh file
     Levels levels{};                   // of its release
+    Duration ephemeral{};              // see ClaimTerms
 };
 
 enum class Verdict : std::uint8_t {
@@ -146,8 +147,9 @@ public:
     void set_mode(Mode mode, Moment now, Effects& out);
     // Publishes a certificate.  Only `taken` and `nothing_new` mean that it is known now.
     Verdict admit(const Introduction& introduction, Moment now, Effects& out);
-    // Publishes other attributes in this node's claim.  Does nothing once the node has left.
+    // These publish another claim of this node.  They do nothing once the node has left.
     void set_attributes(Bytes attributes, Moment now, Effects& out);
+    void set_addresses(std::vector<std::string> addresses, Moment now, Effects& out);
     // For a forced recovery, when the member's observers may be gone too. A live member refutes it.
     void declare_dead(const NodeId& id, Moment now, Effects& out);
     // These store and spread what is new, and return whether it was.  The members that it bars
@@ -158,7 +160,7 @@ public:
     // ---- news, each told once
     [[nodiscard]] bool has_news() const {
         return !changes_.empty() || !certificates_.empty() || !dials_.empty() ||
-               !reconcile_.empty() || !lag_changes_.empty();
+               !reconcile_.empty() || !lag_changes_.empty() || !moved_.empty();
     }
 
     [[nodiscard]] std::vector<MemberChange> take_changes() { return std::exchange(changes_, {}); }
@@ -174,6 +176,8 @@ public:
 
     // Linked peers whose state root differs from ours for longer than news take to travel.
     [[nodiscard]] std::vector<NodeId> take_reconcile() { return std::exchange(reconcile_, {}); }
+
+    [[nodiscard]] std::vector<NodeId> take_moved() { return std::exchange(moved_, {}); }
 
     // Whom to spare work, and whom no longer.
     [[nodiscard]] std::vector<LagChange> take_lag_changes() {
@@ -489,6 +493,7 @@ private:
     std::vector<std::shared_ptr<const Certificate>> certificates_;
     std::vector<NodeId> dials_;
     std::vector<NodeId> reconcile_;
+    std::vector<NodeId> moved_;  // members whose claims name other addresses than before
     std::vector<LagChange> lag_changes_;
 };
 

@@ -35,6 +35,8 @@ struct MemberView {
     }
 
     [[nodiscard]] Mode mode() const { return claim ? claim->mode : Mode::up; }
+
+    [[nodiscard]] bool is_ephemeral() const { return claim && claim->is_ephemeral(); }
 };
 
 // A member whose state, mode or boot changed.

@@ -194,9 +194,11 @@ target_sources(starling_node PRIVATE
   services/listings/task_search.cpp
   services/scan/scan_service.cpp
   services/marks/mark_service.cpp
+  services/members/address_service.cpp
   services/members/agent_service.cpp
   services/members/departure_service.cpp
   services/members/doctor_service.cpp
+  services/members/ephemeral_service.cpp
   services/members/findings.cpp
   services/members/member_service.cpp
   services/members/removal_service.cpp
@@ -219,6 +221,7 @@ target_sources(starling_node PRIVATE
   services/questions/question_steps.cpp
   services/state/state_steps.cpp
   services/tasks/task_steps.cpp
+  services/voters/stopping_voter.cpp
   services/voters/voter_service.cpp
   services/recovery/backup_values.cpp
   services/recovery/forced_recovery.cpp
@@ -248,6 +251,7 @@ target_sources(starling_node PRIVATE
   services/state/strict_errors.cpp
   services/state/strict_keys.cpp
   services/state/transfer_service.cpp
+  services/state/volatile_keys.cpp
   services/state/watchers.cpp
   services/steps/block_choices.cpp
   services/steps/choice_rules.cpp

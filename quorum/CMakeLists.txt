@@ -11,6 +11,8 @@ target_sources(starling_quorum PRIVATE
   kept_results.cpp
   lease.cpp
   lease_calls.cpp
+  lease_lines.cpp
+  lease_queues.cpp
   listing.cpp
   messages.cpp
   operation.cpp

@@ -149,6 +149,13 @@ public:
     [[nodiscard]] Ballot accepted(const std::string& name) const;
     [[nodiscard]] Ballot promised(const std::string& name) const;
 
+    // The lease under a name, or null, and since when it is as it is.
+    [[nodiscard]] std::pair<const Lease*, BootTime> lease_under(const std::string& name) const {
+        const auto found = records_.find(name);
+        if (found == records_.end()) return {};
+        return {std::get_if<Lease>(&found->second.state.snapshot.contents), found->second.since};
+    }
+
     // Of the state that stands under a name; 0: none does.
     [[nodiscard]] std::uint64_t version(const std::string& name) const;
 

@@ -33,7 +33,11 @@ void LeaseCalls::acquire(const Caller& caller, const AcquireRequest& request, Mo
     if (!is_term(request.term) || !texts_fit) return refuse(flow, Reason::invalid);
     if (flow.request.session.is_zero()) flow.request.session = new_session();
     const Ticket ticket = place_.tickets.next(Part::leases);
-    try_acquire(ticket, flows_.emplace(ticket, std::move(flow)).first->second, now, out);
+    Flow& added = flows_.emplace(ticket, std::move(flow)).first->second;
+    if (may_join_line(added, now.boot_time) && lines_.has_waiters(caller.name, now.boot_time)) {
+        return join_line(ticket, added, now);
+    }
+    try_acquire(ticket, added, now, out);
 }
 
 void LeaseCalls::renew(const Caller& caller, std::uint64_t fence, std::optional<Duration> term,
@@ -71,6 +75,7 @@ void LeaseCalls::on_call_ended(CallId call) {
         std::ranges::find(flows_, call, [](auto& each) { return each.second.caller.call; });
     if (gone == flows_.end()) return;
     timers_.set(gone->first, std::nullopt);
+    lines_.leave(gone->second.caller.name, gone->first);
     flows_.erase(gone);  // what was handed over goes on, and its end is nobody's
 }
 
@@ -108,6 +113,35 @@ void LeaseCalls::try_acquire(Ticket ticket, Flow& flow, Moment now, Effects& out
                             now, out);
 }
 
+bool LeaseCalls::may_join_line(const Flow& flow, BootTime now) const {
+    return uses_lines_ && flow.question == Question::acquire_lease && now < flow.patience;
+}
+
+void LeaseCalls::join_line(Ticket ticket, Flow& flow, Moment now) {
+    flow.step = Step::in_line;
+    lines_.join(flow.caller.name, ticket, flow.request.session, now);
+    timers_.set(ticket, flow.patience);
+}
+
+void LeaseCalls::on_queue(const NodeId& from, const LeaseQueue& message, Moment now) {
+    if (place_.registers.electorate().seat_of(from) == nullptr) return;
+    const std::string register_name = lease_name(message.name);
+    place_.registers.on_promised(register_name, message.round);
+    lines_.on_queue(from, message, now.boot_time);
+    if (message.last != 0 && message.place == 0) on_rival(register_name, now);
+}
+
+void LeaseCalls::on_rival(const std::string& register_name, Moment now) {
+    const std::string_view name = leased_name(register_name);
+    if (name.empty()) return;
+    for (auto& [ticket, flow] : flows_) {
+        if (flow.step != Step::change || flow.caller.name != name) continue;
+        if (!may_join_line(flow, now.boot_time) || lines_.contains(flow.caller.name, ticket))
+            continue;
+        if (place_.registers.withdraw(ticket, register_name)) join_line(ticket, flow, now);
+    }
+}
+
 void LeaseCalls::on_finished(const Finished& finished, Moment now, Effects& out) {
     const auto found = flows_.find(finished.ticket);
     if (found == flows_.end()) return;
@@ -131,6 +165,7 @@ void LeaseCalls::on_held(Ticket ticket, const Finished& finished, Moment now, Ef
     flow.last.outcome = Outcome::not_applied;
     flow.last.reason = Reason::held;
     if (now.boot_time >= flow.patience) return end(ticket, Finished(flow.last), now, out);
+    if (uses_lines_) return join_line(ticket, flow, now);
     flow.step = Step::pause;
     const Duration every = std::clamp<Duration>(lease.term / 4, look_every_min, look_every_max);
     const Duration left = std::max(taken_after(lease.term) - finished.unchanged, look_after);
@@ -172,14 +207,25 @@ void LeaseCalls::on_freed(const std::string& name, Moment now, Effects& out) {
 void LeaseCalls::on_tick(Moment now, Effects& out) {
     while (const auto ticket = timers_.due(now.boot_time)) {
         Flow& flow = flows_.at(*ticket);
-        if (now.boot_time >= flow.patience) {
+        if (flow.step == Step::pause && now.boot_time >= flow.patience) {
             end(*ticket, Finished(flow.last), now, out);
             continue;
         }
-        flow.step = Step::look;
-        place_.registers.read(*ticket, lease_name(flow.caller.name), flow.caller.deadline, now,
-                              out);
+        lines_.leave(flow.caller.name, *ticket);
+        look(*ticket, flow, now, out);
     }
+    const LeaseLines::Turns turns = lines_.on_tick(now.boot_time, out);
+    for (const Ticket ticket : turns.dismissed) look(ticket, flows_.at(ticket), now, out);
+    for (const Ticket ticket : turns.tries) {
+        timers_.set(ticket, std::nullopt);
+        try_acquire(ticket, flows_.at(ticket), now, out);
+    }
+}
+
+void LeaseCalls::look(Ticket ticket, Flow& flow, Moment now, Effects& out) {
+    flow.step = Step::look;
+    timers_.set(ticket, std::nullopt);
+    place_.registers.read(ticket, lease_name(flow.caller.name), flow.caller.deadline, now, out);
 }
 
 void LeaseCalls::end(Ticket ticket, const Finished& finished, Moment now, Effects& out) {
@@ -191,6 +237,7 @@ void LeaseCalls::end(Ticket ticket, const Finished& finished, Moment now, Effect
     }
     const Flow flow = std::move(found->second);
     flows_.erase(found);
+    lines_.leave(flow.caller.name, ticket);
     place_.ended.push_back(std::move(ended));
     const bool freed = finished.outcome == Outcome::applied;
     if (!freed || flow.question != Question::release_lease) return;

@@ -4,6 +4,9 @@
 //                 ^ └────held──────────────> waits: reads now and then
 //                 └── free, or its term has passed ──┘
 //
+// From protocol level 14 on, an acquire that waits does so in a line (lease_lines.hpp), and reads
+// only once more when its wait is over.
+//
 // Invariants:
 //   I1  What a holder is told to rely on began before its request was first sent (lease.hpp, I2).
 //   I2  Every call ends once, at the latest at its deadline.
@@ -12,6 +15,7 @@
 #pragma once
 
 #include "quorum/asked.hpp"
+#include "quorum/lease_lines.hpp"
 #include "quorum/lookers.hpp"
 #include "quorum/registers.hpp"
 #include "quorum/timers.hpp"
@@ -25,7 +29,9 @@ namespace starling::quorum {
 
 class LeaseCalls {
 public:
-    explicit LeaseCalls(const Place& place) : place_(place) {}
+    explicit LeaseCalls(const Place& place) : place_(place), lines_(place.registers) {}
+
+    void use_lines(bool uses) { uses_lines_ = uses; }
 
     void acquire(const Caller& caller, const AcquireRequest& request, Moment now, Effects& out);
     void renew(const Caller& caller, std::uint64_t fence, std::optional<Duration> term, Moment now,
@@ -45,12 +51,18 @@ public:
     // The lease came free: acquirers that wait here look at once, and so do nodes that looked here.
     void on_freed(const std::string& name, Moment now, Effects& out);
 
+    void on_queue(const NodeId& from, const LeaseQueue& message, Moment now);
+    // Another node proposes for this register, so acquires that can wait get into line.
+    void on_rival(const std::string& register_name, Moment now);
+
     void on_tick(Moment now, Effects& out);
 
-    [[nodiscard]] std::optional<BootTime> next_deadline() const { return timers_.first(); }
+    [[nodiscard]] std::optional<BootTime> next_deadline() const {
+        return earlier(timers_.first(), lines_.next_deadline());
+    }
 
 private:
-    enum class Step : std::uint8_t { change, look, pause };  // only an acquire looks and pauses
+    enum class Step : std::uint8_t { change, look, pause, in_line };  // only an acquire waits
 
     struct Flow {
         Question question{};
@@ -71,6 +83,9 @@ private:
     void start(Flow flow, Change change, Moment now, Effects& out);
     void refuse(const Flow& flow, Reason reason);
     void try_acquire(Ticket ticket, Flow& flow, Moment now, Effects& out);
+    [[nodiscard]] bool may_join_line(const Flow& flow, BootTime now) const;
+    void join_line(Ticket ticket, Flow& flow, Moment now);
+    void look(Ticket ticket, Flow& flow, Moment now, Effects& out);
     void on_held(Ticket ticket, const Finished& finished, Moment now, Effects& out);
     void on_looked(Ticket ticket, const Finished& finished, Moment now, Effects& out);
     void end(Ticket ticket, const Finished& finished, Moment now, Effects& out);
@@ -85,6 +100,8 @@ private:
     std::map<std::string, Held> held_;
     Timers<Ticket> timers_;
     Lookers lookers_;
+    LeaseLines lines_;
+    bool uses_lines_ = false;
 };
 
 }  // namespace starling::quorum

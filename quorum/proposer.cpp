@@ -245,7 +245,10 @@ void Proposer::send_accept(State state, Moment now, Effects& out) {
         auto& after = waiting->operation.tried_after;
         if (!after) after = ballot_.round - 1;
     }
-    const bool warm = base_.snapshot.version == 0 || base_.snapshot.by == desk_->self ||
+    // The holder of a lease is the next to change it.
+    const auto* lease = std::get_if<Lease>(&state.snapshot.contents);
+    const bool holds = lease != nullptr && !lease->released && lease->holder.node == desk_->self;
+    const bool warm = holds || base_.snapshot.version == 0 || base_.snapshot.by == desk_->self ||
                       batch_.size() < queue_.size();
     next_round_ = warm ? desk_->next_round() : 0;
     if (state.snapshot != base_.snapshot) since_ = now.boot_time;

@@ -86,6 +86,14 @@ public:
     VoteCounted on_accepted(const NodeId& from, const Accepted& message, Moment now, Effects& out);
     VoteCounted on_conflict(const NodeId& from, const Conflict& message, Moment now, Effects& out);
 
+    // Takes back an operation that no accept has carried. Returns whether it did.
+    bool withdraw(Ticket ticket);
+
+    // A voter has promised this round, so an accept under a lower one would be in vain.
+    void on_promised(std::uint64_t round) {
+        if (slot_ && slot_->ballot.round < round) slot_.reset();
+    }
+
     // Others vote from now on.
     void on_electorate(Moment now, Effects& out);
 

@@ -47,6 +47,14 @@ Waiting* Proposer::find(Ticket ticket) {
     return found == queue_.end() ? nullptr : &*found;
 }
 
+bool Proposer::withdraw(Ticket ticket) {
+    const Waiting* waiting = find(ticket);
+    if (waiting == nullptr || waiting->first_accept != 0) return false;
+    drop(ticket);
+    if (queue_.empty()) phase_ = Phase::idle;
+    return true;
+}
+
 void Proposer::drop(Ticket ticket) {
     queue_.erase(std::ranges::find(queue_, ticket, &Waiting::ticket));
 }

@@ -197,6 +197,7 @@ void Quorum::on_call_ended(CallId call) {
 }
 
 Verdict Quorum::on_prepare(const NodeId& from, const Prepare& message, Moment now, Effects& out) {
+    queues_.before_prepare(from, message.name, now.boot_time, out);
     return after(verdict_of(registers_.on_prepare(from, message, now, out)), now, out);
 }
 
@@ -205,7 +206,9 @@ Verdict Quorum::on_promise(const NodeId& from, const Promise& message, Moment no
 }
 
 Verdict Quorum::on_accept(const NodeId& from, const Accept& message, Moment now, Effects& out) {
-    return after(verdict_of(registers_.on_accept(from, message, now, out)), now, out);
+    const RequestVerdict verdict = registers_.on_accept(from, message, now, out);
+    queues_.after_accept(from, message.name, now.boot_time, out);
+    return after(verdict_of(verdict), now, out);
 }
 
 Verdict Quorum::on_accepted(const NodeId& from, const Accepted& message, Moment now, Effects& out) {
@@ -213,6 +216,7 @@ Verdict Quorum::on_accepted(const NodeId& from, const Accepted& message, Moment 
 }
 
 Verdict Quorum::on_conflict(const NodeId& from, const Conflict& message, Moment now, Effects& out) {
+    if (message.refusal == Refusal::busy) leases_.on_rival(message.name, now);
     return after(verdict_of(registers_.on_conflict(from, message, now, out)), now, out);
 }
 
@@ -278,6 +282,19 @@ Verdict Quorum::on_decision_opened(const NodeId&, const DecisionOpened& message,
 
 Verdict Quorum::on_lease_freed(const NodeId&, const LeaseFreed& message, Moment now, Effects& out) {
     leases_.on_freed(message.name, now, out);
+    leases_.on_tick(now, out);
+    return after(Verdict::handled, now, out);
+}
+
+Verdict Quorum::on_lease_wanted(const NodeId& from, const LeaseWanted& message, Moment now,
+                                Effects& out) {
+    queues_.on_wanted(from, message, now.boot_time, out);
+    return Verdict::handled;
+}
+
+Verdict Quorum::on_lease_queue(const NodeId& from, const LeaseQueue& message, Moment now,
+                               Effects& out) {
+    leases_.on_queue(from, message, now);
     leases_.on_tick(now, out);
     return after(Verdict::handled, now, out);
 }

@@ -96,6 +96,12 @@ public:
                                Effects& out);
 
     Verdict on_lease_freed(const NodeId& from, const LeaseFreed& message, Moment now, Effects& out);
+    Verdict on_lease_wanted(const NodeId& from, const LeaseWanted& message, Moment now,
+                            Effects& out);
+    Verdict on_lease_queue(const NodeId& from, const LeaseQueue& message, Moment now, Effects& out);
+
+    // The mesh has reached protocol level 14.
+    void use_lease_queues(bool uses) { leases_.use_lines(uses); }
 
     Verdict on_electorate(const NodeId& from, const ElectorateNews& message, Moment now,
                           Effects& out);
@@ -186,6 +192,7 @@ private:
     std::map<Ticket, Plain> plain_;
     Homes homes_;
     LeaseCalls leases_;
+    LeaseQueues queues_{registers_};
     DecisionCalls decisions_;
 };
 

@@ -74,6 +74,20 @@ void Registers::change(Request request, Moment now, Effects& out) {
     }
 }
 
+bool Registers::withdraw(Ticket ticket, const std::string& name) {
+    const auto found = proposers_.find(name);
+    if (found == proposers_.end() || !found->second.proposer.withdraw(ticket)) return false;
+    --waiting_;
+    rearm(name, found->second.proposer);
+    return true;
+}
+
+void Registers::on_promised(const std::string& name, std::uint64_t round) {
+    desk_.learn(round);
+    const auto found = proposers_.find(name);
+    if (found != proposers_.end()) found->second.proposer.on_promised(round);
+}
+
 void Registers::refuse(const Request& request, Reason reason, Effects& out) {
     const bool retried = request.operation.retried;
     desk_.finished.push_back({request.ticket,

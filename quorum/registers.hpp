@@ -75,6 +75,13 @@ public:
     void change(Request request, Moment now, Effects& out);
     void read(Ticket ticket, const std::string& name, BootTime deadline, Moment now, Effects& out);
 
+    // Takes back a change that no accept has carried; its ticket then does not end. Returns whether
+    // it did.
+    bool withdraw(Ticket ticket, const std::string& name);
+
+    // A voter has promised this round for the register.
+    void on_promised(const std::string& name, std::uint64_t round);
+
     // A page of the names that there are.
     void list(Ticket ticket, NamesWanted wanted, BootTime deadline, Moment now, Effects& out);
 
@@ -185,6 +192,11 @@ public:
 
     // Those of them that do not still copy the tasks, as far as this node has heard.
     [[nodiscard]] std::size_t complete(BootTime now) const;
+    [[nodiscard]] bool is_complete(const NodeId& node, BootTime now) const;
+
+    [[nodiscard]] bool has_reported(const NodeId& node, BootTime since) const {
+        return seating_.has_reported(node, since);
+    }
 
     // A voter that copies the tasks sends this to its links, at least every copy_report_period.
     [[nodiscard]] Seats report() const { return seating_.report(); }

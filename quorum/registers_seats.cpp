@@ -74,7 +74,7 @@ VoteCounted Registers::on_seats(const NodeId& from, const Seats& message, Moment
     }
     if (message.handover && message.handover->keeps_tasks) {
         copying_.erase(from);
-    } else if (seat != nullptr) {
+    } else if (seat != nullptr && (message.handover || message.journal)) {  // not a mere question
         copying_[from] = now.boot_time + copy_report_lasts;
     }
     seating_.on_report(from, message, now.boot_time, out);
@@ -177,14 +177,17 @@ std::size_t Registers::able() const {
     return static_cast<std::size_t>(std::ranges::count_if(desk_.electorate.seated(), is_able));
 }
 
+bool Registers::is_complete(const NodeId& node, BootTime now) const {
+    const Seat* seat = desk_.electorate.seat_of(node);
+    if (seat == nullptr || seat->is_vacant() || !can_vote(node)) return false;
+    if (node == desk_.self) return report().handover.value_or(Handover{}).keeps_tasks;
+    const auto found = copying_.find(node);
+    return found == copying_.end() || found->second <= now;
+}
+
 std::size_t Registers::complete(BootTime now) const {
-    const auto is_complete = [&](const NodeId& node) {
-        if (!can_vote(node)) return false;
-        if (node == desk_.self) return report().handover.value_or(Handover{}).keeps_tasks;
-        const auto found = copying_.find(node);
-        return found == copying_.end() || found->second <= now;
-    };
-    return static_cast<std::size_t>(std::ranges::count_if(desk_.electorate.seated(), is_complete));
+    return static_cast<std::size_t>(std::ranges::count_if(
+        desk_.electorate.seated(), [&](const NodeId& node) { return is_complete(node, now); }));
 }
 
 void Registers::count_reachable() {

@@ -81,6 +81,11 @@ public:
     // This node's report about itself.
     [[nodiscard]] Seats report() const;
 
+    [[nodiscard]] bool has_reported(const NodeId& node, BootTime since) const {
+        const auto found = reports_.find(node);
+        return found != reports_.end() && found->second.at >= since;
+    }
+
     // This node's seat, if the memory in it belongs to this node's journal.
     [[nodiscard]] const Seat* own_memory() const;
 

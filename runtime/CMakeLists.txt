@@ -35,6 +35,8 @@ target_sources(starling_runtime PRIVATE
   cluster/enrolment.cpp
   cluster/greeter.cpp
   cluster/joining.cpp
+  cluster/lan_member.cpp
+  cluster/lan_search.cpp
   cluster/peer_list.cpp
   cluster/peer_survey.cpp
   cluster/petition.cpp
@@ -48,6 +50,7 @@ target_sources(starling_runtime PRIVATE
     driver/fold_thread.cpp
   driver/journal_thread.cpp
   driver/log_record.cpp
+  driver/own_address.cpp
   driver/peer_file.cpp
   driver/startup.cpp
   driver/trace_log.cpp
@@ -74,6 +77,7 @@ target_sources(starling_runtime PRIVATE
   os/clocks.cpp
   os/datagram_socket.cpp
   os/descriptor.cpp
+  os/lan_group.cpp
   os/memory.cpp
   os/poller.cpp
   os/tcp_stream.cpp
@@ -87,7 +91,12 @@ target_sources(starling_runtime PRIVATE
   transport/link_queue.cpp
   transport/probe.cpp
   transport/push_socket.cpp
+  transport/relay_caller.cpp
+  transport/relay_greeting.cpp
+  transport/relay_guest.cpp
+  transport/relay_host.cpp
   transport/resolver.cpp
+  transport/splice.cpp
   transport/transport.cpp
   transport/ways.cpp
   transport/zap_handler.cpp

@@ -176,6 +176,10 @@ struct Onlookers {
                  &rumours, &heads, &lost, &retention, &timings, &epochs}) {
             world.watch(*each);
         }
+        // A fault of a relay also strikes the connections to its guests.
+        const NetworkModel& network = world.plan().network;
+        if (network.loss > 0 || network.guests > 0)
+            membership.excuse_loss_until(world.plan().healed_at);
     }
 
     std::vector<NodeId> ids;
@@ -222,9 +226,7 @@ struct Programs {
           conflicts(slow_writer_setup(plan, plan.load.conflicts, lost), findings),
           groups(publisher_setup(plan, plan.load.records + plan.load.events, lost, retention),
                  findings),
-          retries(
-              publisher_setup(plan, plan.load.records / 2 + plan.load.events / 4, lost, retention),
-              findings),
+          retries(publisher_setup(plan, retry_rate(plan), lost, retention), findings),
           mail(publisher_setup(plan, plan.load.records / 2 + plan.load.mail, lost, retention),
                findings),
           reservations(load_setup(plan, plan.load.reservations, tasks_settle), plan, findings),

@@ -30,13 +30,15 @@ void protect_redirected_output() {
     }
 }
 
+tl::unexpected<Error> secret_file_exists(const std::string& path) {
+    return failure(ErrorCode::conflict, "file_exists", printable(path) + " already exists",
+                   "choose another path; a secret is never overwritten");
+}
+
 Result<void> write_cluster_secret(const std::string& path, const std::string& line) {
     const Descriptor file(
         ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, cluster_secret_mode));
-    if (!file.is_open() && errno == EEXIST) {
-        return failure(ErrorCode::conflict, "file_exists", printable(path) + " already exists",
-                       "choose another path; a secret is never overwritten");
-    }
+    if (!file.is_open() && errno == EEXIST) return secret_file_exists(path);
     const auto size = static_cast<ssize_t>(line.size());
     if (file.is_open() && ::write(file.get(), line.data(), line.size()) == size &&
         ::fsync(file.get()) == 0) {
@@ -49,7 +51,27 @@ Result<void> write_cluster_secret(const std::string& path, const std::string& li
                    "choose another path");
 }
 
+// The secret of a mesh must not be lost, so the mesh goes if the file cannot be written.
+Result<Exit> found_with_secret(const Invocation& call, Terminal& terminal) {
+    const std::string path = call.text("out");
+    const std::string directory = call.text("found");
+    if (::access(path.c_str(), F_OK) == 0) return secret_file_exists(path);
+    const auto secret = found_cluster(directory);
+    if (!secret) return tl::unexpected(secret.error());
+    if (const auto written = write_cluster_secret(path, *secret + "\n"); !written) {
+        ::unlink((directory + "/mesh.json").c_str());
+        return tl::unexpected(written.error());
+    }
+    terminal.result({{"secret_file", path}, {"dir", directory}}, [&] {
+        return fmt::format(
+            "wrote {}, and created its mesh\nnext: starling node --secret-file {} --lan --dir {}",
+            printable(path), shell_word(printable(path)), shell_word(printable(directory)));
+    });
+    return Exit::ok;
+}
+
 Result<Exit> cluster_secret(const Invocation& call, Terminal& terminal) {
+    if (call.has("found") && call.has("out")) return found_with_secret(call, terminal);
     const std::string secret = make_cluster_secret();
     if (!call.has("out")) {
         protect_redirected_output();
@@ -116,9 +138,11 @@ const std::vector<Command> cluster_secret_table{
     {.name = "cluster secret",
      .group = "set up",
      .summary = "create the secret with which nodes start a mesh and join it",
-     .options = {{"out", "FILE", "write the secret to this new file instead of printing it"}},
+     .options = {{"out", "FILE", "write the secret to this new file instead of printing it"},
+                 {"found", "DIR", "also create the mesh, with its first node in DIR, for --lan"}},
      .examples = {"starling cluster secret > cluster.secret",
-                  "starling cluster secret --out cluster.secret"},
+                  "starling cluster secret --out cluster.secret",
+                  "starling cluster secret --out cluster.secret --found /var/lib/starling"},
      .notes = "The file gets mode 0600. Give it to every node with starling node --secret-file.\n"
               "A holder of the secret can add nodes to the mesh and sign its policy.",
      .run = cluster_secret},

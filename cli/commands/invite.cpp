@@ -1,3 +1,4 @@
+#include "base/via_address.hpp"
 #include "cli/commands.hpp"
 #include "cli/commands/admission.hpp"
 #include "cli/local_nodes.hpp"
@@ -80,6 +81,11 @@ Result<Exit> invite(const Invocation& call, Terminal& terminal) {
     const auto signals = Signals::block({SIGINT, SIGTERM});
     if (!signals) return tl::unexpected(signals.error());
     const auto of_node = texts_in(list_at(*status, "addresses"));
+    if (!call.has("advertise") && !of_node.empty() && relay_in(of_node.front())) {
+        return failure(ErrorCode::invalid, "bad_address",
+                       "this node runs with --via, so a new node cannot connect to it",
+                       "run starling invite on another node, or pass --advertise");
+    }
     auto invitation = Invitation::open(
         {text_at(*status, "mesh"), addresses_for(call, of_node), call.text("bind"), *lasts});
     if (!invitation) return tl::unexpected(invitation.error());

@@ -204,6 +204,20 @@ std::string offer_source_of(const Invocation& call) {
     return variable("STARLING_EVENT_SOURCE") + ' ' + variable("STARLING_EVENT_ID");
 }
 
+Result<Value> await_task_result(const Invocation& call, const HttpClient& client,
+                                const std::string& target, Terminal& terminal);
+
+// The wait uses the task's id, because a repeated offer might reach another node.
+Result<Value> offer_without_quorum(const Invocation& call, const HttpClient& client,
+                                   Value::Map body, Terminal& terminal) {
+    for (const char* field : {"wait", "timeout_ms"}) body.erase(field);
+    if (!call.has("source")) body.erase("source");
+    body["quorum"] = false;
+    auto task = client.post("/v1/tasks", body);
+    if (!task || !call.has("wait")) return task;
+    return await_task_result(call, client, "/v1/tasks/" + text_at(*task, "id"), terminal);
+}
+
 Result<Exit> offer(const Invocation& call, Terminal& terminal) {
     if (call.has("name")) return offer_subtask(call, terminal);
     const auto client = client_for(call);
@@ -220,6 +234,7 @@ Result<Exit> offer(const Invocation& call, Terminal& terminal) {
     if (call.has("if-dead")) (*body)["if_dead"] = call.text("if-dead");
     if (const auto source = offer_source_of(call); !source.empty()) (*body)["source"] = source;
     const auto send = [&] {
+        if (call.has("no-quorum")) return offer_without_quorum(call, *client, *body, terminal);
         if (!call.has("wait") || call.timeout_given) return client->post("/v1/tasks", *body);
         return await_task_end(*client, http_request_text("POST", "/v1/tasks", json_text(*body)),
                               "/v1/tasks/" + percent_encoded(key), terminal);
@@ -352,6 +367,8 @@ const std::vector<Command> offer_table{
           offer_flag("if-dead", "restart|resume|keep",
                      "if KEY names a dead letter (default restart)"),
           offer_flag("source", "TEXT", "an offer that repeats TEXT removes no steps"),
+          offer_flag("no-quorum", "",
+                     "store the task only at this node, so that it runs alone too"),
           {"wait", "", "wait for the result and print it; only --timeout limits the wait"},
           raw_result_option,
           offer_flag("name", "NAME",

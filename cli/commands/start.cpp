@@ -54,6 +54,14 @@ Result<std::string> default_node_directory(const Invocation& call) {
     return state_dir(is_slurm ? "slurm-" + *job : "node");
 }
 
+std::vector<std::string> addresses_in_option(const Invocation& call, const char* option) {
+    std::vector<std::string> addresses;
+    for (const std::string& list : call.texts(option)) {
+        for (const std::string& address : split(list, ',')) addresses.push_back(address);
+    }
+    return addresses;
+}
+
 Result<Options> node_options_of(const Invocation& call) {
     const auto level = log_level_of(call);
     if (!level) return tl::unexpected(level.error());
@@ -66,13 +74,14 @@ Result<Options> node_options_of(const Invocation& call) {
     if (options.mesh_file.empty()) {
         options.secret_file = call.text("secret-file");
         options.peers = call.text("peers");
+        options.lan = call.has("lan");
     }
     options.bind = call.text("bind");
     options.advertise = call.texts("advertise");
     options.name = call.text("name");
-    for (const std::string& list : call.texts("join")) {
-        for (const std::string& address : split(list, ',')) options.join.push_back(address);
-    }
+    options.join = addresses_in_option(call, "join");
+    options.relay = call.text("relay");
+    options.via = addresses_in_option(call, "via");
     options.voting = call.has("no-vote") ? Voting::decline : Voting::spare;
     options.log_level = *level;
     options.log_file = call.text("log-file");
@@ -97,10 +106,11 @@ Result<Options> node_options_of(const Invocation& call) {
         }
         options.causes_bytes = *bytes;
     }
-    for (const auto& [option, age] : {std::pair{"history-age", &options.history_age},
-                                      std::pair{"events-age", &options.events_age},
-                                      std::pair{"causes-age", &options.causes_age},
-                                      std::pair{"join-timeout", &options.join_timeout}}) {
+    for (const auto& [option, age] :
+         {std::pair{"history-age", &options.history_age},
+          std::pair{"events-age", &options.events_age},
+          std::pair{"causes-age", &options.causes_age}, std::pair{"ephemeral", &options.ephemeral},
+          std::pair{"join-timeout", &options.join_timeout}}) {
         if (!call.has(option)) continue;
         const auto given = parse_duration(call.text(option));
         if (!given) {
@@ -218,7 +228,7 @@ public:
     void on_signal(int number) {
         if (number != SIGTERM || drain_within_ == 0ms || until_) return now();
         until_ = Clock::now() + drain_within_;
-        node_.drain().then([this](const Result<Unit>&) { now(); });
+        node_.ask(calls::drain_to_stop(drain_within_)).then([this](const Result<Unit>&) { now(); });
     }
 
     void now() { is_now_ = true; }
@@ -356,7 +366,8 @@ const std::vector<Command> node_table{
           {"secret-file", "FILE", "the secret that starling cluster secret created"},
           {"peers", "LIST",
            "HOST:PORT,.., slurm[:PORT], statefulset:SERVICE:PORT[:REPLICAS] or dns:NAME:PORT"},
-          {"join-timeout", "TIME", "how long the first start waits for --peers (default no limit)"},
+          {"lan", "", "find the mesh of --secret-file on the local network, by multicast"},
+          {"join-timeout", "TIME", "how long the first start waits for a mesh (default no limit)"},
           {"mesh", "FILE",
            "the mesh file; without it or --peers, the node creates a single-node mesh"},
           {"dir", "DIR", "directory for the node's keys and journal (default STATE/starling/node)"},
@@ -366,6 +377,9 @@ const std::vector<Command> node_table{
            "the address that other nodes connect to (default the bind address)", "", 0, true},
           {"join", "HOST:PORT,..",
            "addresses of members that have moved since the mesh file was written", "", 0, true},
+          {"relay", "HOST:PORT", "relay connections to members that run with --via"},
+          {"via", "HOST:PORT,..",
+           "relays through which other nodes reach this one; implies --no-vote", "", 0, true},
           {"name", "NAME", "a display name for the node"},
           {"http", "unix:PATH", "the socket for clients (default RUNTIME/starling/node-ID.sock)"},
           {"socket-group", "NAME", "let the members of this Unix group use the socket"},
@@ -379,6 +393,8 @@ const std::vector<Command> node_table{
           {"tls-key", "FILE", "the private key of that certificate (default DIR/api.key)"},
           {"trials", "", "allow clients to inject network faults, as starling dev cut does"},
           {"no-vote", "", "do not become a voter; if the node is one, a spare replaces it"},
+          {"ephemeral", "TIME",
+           "never vote, and let the mesh remove this node once it has been gone for TIME"},
           {"history-size", "SIZE",
            "size limit of the change log, used for history and for catching up offline nodes "
            "(default 256M); if it is set, events have a quarter of it"},
@@ -387,11 +403,12 @@ const std::vector<Command> node_table{
           {"causes-size", "SIZE", "size limit of the steps behind starling why; 0 records none",
            "1G"},
           {"causes-age", "TIME", "retention of those steps (default 720h)"},
-          {"drain", "TIME", "how long SIGTERM waits for work in flight; 0s disables the wait",
+          {"drain", "TIME", "how long SIGTERM waits for work and for other voters; 0s: not at all",
            "8s"},
           {"log", "LEVEL", "debug, info, warn, error or off", "info"},
           {"log-file", "FILE", "the file to log to (default standard error)"}},
      .examples = {"starling node --secret-file cluster.secret --peers a:7847,b:7847,c:7847",
+                  "starling node --secret-file cluster.secret --lan",
                   "starling node --mesh mesh.json",
                   "starling node --mesh mesh.json --dir /var/lib/starling --bind 0.0.0.0:7847"},
      .notes = "The first three --peers create the mesh once all three run, and every other holder "

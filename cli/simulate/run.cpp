@@ -85,11 +85,23 @@ Result<void> take_shape(const Invocation& call, sim::Options& options) {
     return {};
 }
 
+Result<void> take_loss(const Invocation& call, sim::Options& options) {
+    if (!call.has("loss")) return {};
+    const auto share = sim::quantity_from(sim::Quantity::share, call.text("loss"));
+    if (!share || *share > sim::plan_loss_max) {
+        return failure(ErrorCode::invalid, "bad_option", "--loss must be from 0% to 50%",
+                       "starling help sim run");
+    }
+    options.loss = static_cast<std::uint32_t>(*share);
+    return {};
+}
+
 Result<sim::Options> sim_options_of(const Invocation& call) {
     sim::Options options;
     options.duration = sim_default_duration;
     if (auto taken = take_shape(call, options); !taken) return tl::unexpected(taken.error());
     if (auto taken = take_load(call, options.load); !taken) return tl::unexpected(taken.error());
+    if (auto taken = take_loss(call, options); !taken) return tl::unexpected(taken.error());
     if (auto taken = take_faults(call, options.asked); !taken) {
         return tl::unexpected(taken.error());
     }
@@ -108,7 +120,7 @@ struct Job {
 // bad_option when one of the options, or of those that shape a default plan, is given.
 Result<void> refuse(const Invocation& call, std::vector<std::string_view> options,
                     std::string_view why) {
-    options.insert(options.end(), {"crashes", "partitions"});
+    options.insert(options.end(), {"crashes", "partitions", "loss"});
     for (const sim::LoadRow& row : sim::load_rows) options.push_back(row.name);
     for (const std::string_view option : options) {
         if (!call.has(option)) continue;
@@ -244,6 +256,7 @@ std::vector<Option> run_options() {
         {"walls", "", "use the scenario that sim sweep --walls generates for this seed"},
         {"crashes", "N", "number of times to kill and restart a node (default one per 25s round)"},
         {"partitions", "N", "number of network partitions (default one per round)"},
+        {"loss", "SHARE", "share of packets that TCP must send again, such as 20% (default 0%)"},
         {"plan-out", "FILE", "write the generated scenario to FILE before the run"},
         {"print-plan", "", "print the scenario without running it"}};
     for (std::size_t row = 0; row < sim::load_rows.size(); ++row) {

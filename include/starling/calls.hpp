@@ -43,6 +43,9 @@ inline constexpr std::chrono::nanoseconds quorum_timeout = std::chrono::seconds(
                                                   const std::string& session = {});
 [[nodiscard]] STARLING_EXPORT Request<AgentPage> agents(const std::string& after = {});
 [[nodiscard]] STARLING_EXPORT Request<Unit> drain();
+// Drains a node that will be closed after `within` at the latest. A voter keeps voting while other
+// seats are handed over, and an ephemeral node leaves for ever.
+[[nodiscard]] STARLING_EXPORT Request<Unit> drain_to_stop(std::chrono::nanoseconds within);
 [[nodiscard]] STARLING_EXPORT Request<Unit> leave();
 [[nodiscard]] STARLING_EXPORT Request<Unit> admit(const std::string& certificate,
                                                   const std::vector<std::string>& addresses);

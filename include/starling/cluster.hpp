@@ -19,6 +19,10 @@ namespace starling {
 // its policy, so store it with mode 0600.
 [[nodiscard]] STARLING_EXPORT std::string make_cluster_secret();
 
+// Returns a new secret, and creates the only mesh of that secret, with one member in `data_dir`.
+// Errors: file_exists if the directory has a mesh, and those of the identity and the journal.
+[[nodiscard]] STARLING_EXPORT Result<std::string> found_cluster(const std::string& data_dir);
+
 // The directory that Node::open uses with these options: Options::data_dir, or the subdirectory of
 // this task under Slurm. Error bad_peers.
 [[nodiscard]] STARLING_EXPORT Result<std::string> node_directory(const Options& options);

@@ -69,6 +69,9 @@ struct Member {
 
     // The smoothed time of a ping from this node, in microseconds. A node pings only some members.
     std::optional<std::uint64_t> round_trip_us{};
+
+    // Its Options::ephemeral: the voters remove it once it has been gone for this time.
+    std::optional<std::chrono::nanoseconds> ephemeral{};
 };
 
 // The part of a stream that an item belongs to: first the current state, then its changes.

@@ -33,7 +33,8 @@ struct Options {
     std::string bind{};
 
     // host:port where other nodes dial this one, at most four.  Empty: the addresses in the mesh
-    // file; if there are none, the bound address.
+    // file; if there are none, the bound address. A node that listens on every interface then also
+    // follows the address of its machine.
     std::vector<std::string> advertise{};
 
     // A name for people; it need not be unique.  At most 256 bytes.
@@ -59,6 +60,7 @@ struct Options {
 
     // Node::close lets what the node has taken on finish for so long at most: see Node::drain.
     // Handlers run inside of close() meanwhile, in its thread; what they throw fails their task.
+    // A voter also uses this time to hand over seats, and an ephemeral node to leave for ever.
     std::chrono::nanoseconds drain_within{};
 
     // Both are called in a thread of the node's own, one call at a time; what they throw is
@@ -108,6 +110,23 @@ struct Options {
     // The size of this node's event log. With 0 it is a quarter of history_bytes if that differs
     // from its default, and otherwise `storage.events` of the policy, or less on a small disk.
     std::uint64_t events_bytes = 0;
+
+    // The node finds its mesh by IPv4 multicast, and finds it again when addresses have changed. It
+    // never creates a mesh in this way. It needs secret_file, and listens on 0.0.0.0:7847 unless
+    // `bind` or `peers` say otherwise. Errors: bad_peers, mesh_foreign.
+    bool lan = false;
+
+    // The voters remove this node for ever once it has been gone for this time, 1 s to 12 h. It
+    // never votes, and its directory keeps the choice. 0: it remains a member until it is removed.
+    // Errors: invalid, voter_needed, upgrade_needed.
+    std::chrono::nanoseconds ephemeral{};
+
+    // host:port at which this node relays connections to members that use `via`.
+    std::string relay{};
+
+    // At most four relays, through which others reach a node that nobody can dial. The node never
+    // votes, and cannot have `advertise` or `relay`. Errors: invalid, voter_needed, upgrade_needed.
+    std::vector<std::string> via{};
 };
 
 }  // namespace starling

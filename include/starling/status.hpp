@@ -64,6 +64,9 @@ struct STARLING_EXPORT Status {
     std::uint32_t removed = 0;         // nodes that were removed or have left for ever
     std::uint32_t removed_voters = 0;  // seats that they still have
     std::uint32_t rotations = 0;       // of the root key or the cluster secret
+
+    // The names, or else the short ids, of the voters that are not available.
+    std::vector<std::string> voters_awaited{};
 };
 
 // One page of a listing, in the order of ids.

@@ -83,6 +83,11 @@ struct TaskOffer {
     // that repeats a source gets a dead letter that has steps, whatever `if_dead` says. Empty:
     // every offer is a new one.
     std::string source{};
+
+    // With false, only this node stores the task, and auctions it among the nodes that it reaches.
+    // The task waits while this node is off, and is lost with its disk. Its key names it at this
+    // node only, and it has no steps or waits. Errors: invalid, needs_key, upgrade_needed.
+    bool quorum = true;
 };
 
 struct TaskAttempt {

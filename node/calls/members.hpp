@@ -39,8 +39,10 @@ constexpr Phase last_of(Phase) {
     return Phase::lagged;
 }
 
-STARLING_DESCRIBE(Member, id, name, state, mode, addresses, boot, incarnation, accusers, voter,
-                  self, last_heard, vacant, spare, api, api_pin, linked, round_trip_us)
+STARLING_DESCRIBE_LATER(Member,
+                        (id, name, state, mode, addresses, boot, incarnation, accusers, voter, self,
+                         last_heard, vacant, spare, api, api_pin, linked, round_trip_us),
+                        ephemeral)
 STARLING_DESCRIBE(MemberPage, members, more, last)
 STARLING_DESCRIBE(MemberEvent, phase, member, before, cause)
 
@@ -50,11 +52,13 @@ STARLING_DESCRIBE(WorkerInfo, skill, description, labels, bid, has_bidder, slots
 STARLING_DESCRIBE(AttachedAgent, agent, node, skills, session, workers)
 STARLING_DESCRIBE(AgentPage, agents, last, more, partial)
 
-STARLING_DESCRIBE(Status, id, name, mesh, mesh_name, bound, addresses, boot, mode, ready, voter,
-                  alive, suspect, dead, left, absent, links, converged, as_of, oldest_batch,
-                  last_turn, free_bytes, history_bytes, history_limit, vacant_seats, unreached,
-                  voters, voters_available, voters_needed, failures_tolerated, spares,
-                  needs_recovery, recovered_ms, removed, removed_voters, rotations)
+STARLING_DESCRIBE_LATER(Status,
+                        (id, name, mesh, mesh_name, bound, addresses, boot, mode, ready, voter,
+                         alive, suspect, dead, left, absent, links, converged, as_of, oldest_batch,
+                         last_turn, free_bytes, history_bytes, history_limit, vacant_seats,
+                         unreached, voters, voters_available, voters_needed, failures_tolerated,
+                         spares, needs_recovery, recovered_ms, removed, removed_voters, rotations),
+                        voters_awaited)
 STARLING_DESCRIBE(Metric, name, value)
 STARLING_DESCRIBE(Histogram, name, bounds, counts, sum)
 STARLING_DESCRIBE(Metrics, counters, gauges, histograms)
@@ -159,6 +163,17 @@ struct DrainAsk {
     STARLING_NO_FIELDS
 };
 
+// The same for a node that stops after `within` at the latest. A voter also waits for the handover
+// of seats (node/services/voters/stopping_voter.hpp), and an ephemeral node leaves for ever.
+struct StopAsk {
+    static constexpr Call call{490, Effect::some};
+    using Answer = Done;
+
+    Duration within{};
+
+    STARLING_FIELDS(within)
+};
+
 // Answered with Metrics of the cores; counters of trace events are kept by the driver and added by
 // runtime.
 struct MetricsAsk {
@@ -201,7 +216,7 @@ struct AgentsAsk {
 
 // Every call of this file: what a node serves.
 using MemberAsks = std::tuple<StatusAsk, MembersAsk, MemberEventsAsk, LeaveAsk, AdmitAsk, MeshAsk,
-                              MetricsAsk, ReadyAsk, DrainAsk>;
+                              MetricsAsk, ReadyAsk, DrainAsk, StopAsk>;
 using AgentAsks = std::tuple<AgentAttachAsk, AgentsAsk>;
 
 }  // namespace starling::node

@@ -47,7 +47,7 @@ STARLING_DESCRIBE_LATER(TaskOffer,
                         (skill, payload, key, estimate, priority, deadline, run_limit, attempts,
                          agent, trace, backoff_min, backoff_max, within, require, prefer,
                          bid_within, at_ms, after, when, check),
-                        if_dead, source)
+                        if_dead, source, quorum)
 STARLING_DESCRIBE(TaskAttempt, epoch, node, outcome, reason, executed, awarded_ms, took, worker)
 STARLING_DESCRIBE(BidRequest, id, skill, payload, task, key, agent, trace, within, traceparent)
 STARLING_DESCRIBE(BidEntry, agent, node, cost, seconds, confidence, reliability, score, reason,

@@ -38,6 +38,10 @@ Request<Unit> drain() {
     return detail::request_of(node::DrainAsk{}, detail::unit);
 }
 
+Request<Unit> drain_to_stop(std::chrono::nanoseconds within) {
+    return detail::request_of(node::StopAsk{within}, detail::unit);
+}
+
 Request<Unit> leave() {
     return detail::request_of(node::LeaveAsk{}, detail::unit);
 }

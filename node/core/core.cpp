@@ -52,7 +52,8 @@ gossip::Setup gossip_setup(const Setup& setup) {
             .commons = setup.commons,
             .attributes = with_api_endpoint(attributes_of(setup.voting), setup.api_endpoint),
             .rotations = setup.rotations,
-            .levels = setup.levels};
+            .levels = setup.levels,
+            .ephemeral = setup.ephemeral};
 }
 
 // Those that all cores of this process share, if they share any.
@@ -100,10 +101,11 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
                records, now),
       members(gossip, setup.genesis, quorum.registers()),
       blobs(records, gossip, setup.boot, now.boot_time),
-      services(services_of(Cores{setup, gossip,    store,  quorum,   auctions, rules,   hooks,
-                                 calls, decisions, causes, step_ids, blobs,    permits, clock,
-                                 level, departed,  marks,  health,   verifier, records, now},
-                           static_cast<Services*>(nullptr))),
+      services(
+          services_of(Cores{setup,    gossip,    links,  store,    quorum,  auctions, rules, hooks,
+                            calls,    decisions, causes, step_ids, blobs,   permits,  clock, level,
+                            departed, marks,     health, verifier, records, now},
+                      static_cast<Services*>(nullptr))),
       quota(setup.random_seed) {
     level.learn(level.record(), out);  // the mesh file or the release may be new
     // What the table kept over a restart is no change: tell it once.
@@ -164,11 +166,10 @@ void NodeCore::Parts::settle(Moment now, Effects& out) {
     for (const auto& [peer, behind] : gossip.take_lag_changes()) {
         auctions.on_member_lag(peer, behind, now, out);
     }
+    for (const NodeId& peer : gossip.take_moved()) links.follow(peer, now, out);
     for (const NodeId& peer : gossip.take_dials()) links.want(peer, now, out);
     settle_links(now, out);
-    for (const NodeId& peer : gossip.take_reconcile()) {
-        store.on_reconcile(peer, now, out);
-    }
+    for (const NodeId& peer : gossip.take_reconcile()) store.on_reconcile(peer, now, out);
     gossip.set_state_root(store.root());
 }
 
@@ -204,7 +205,6 @@ void NodeCore::Parts::on_member_change(const gossip::MemberChange& change, Momen
 }
 
 void NodeCore::Parts::tell_reachable() {
-    reachable = gossip.present_count();
     std::vector<NodeId> voters;
     std::ranges::copy_if(quorum.registers().voter_nodes(), std::back_inserter(voters),
                          [&](const NodeId& voter) { return gossip.may_answer(voter); });
@@ -232,10 +232,8 @@ void NodeCore::Parts::settle_links(Moment now, Effects& out) {
     for (const LinkChanged& changed : changes) on_link_changed(changed, now, out);
     if (relinked || !changes.empty()) settle_floods(now, out);
     if (moved) tell_reachable();
-    if (moved || !changes.empty()) {
-        settle_relays();
-    }
-    store.on_reach(flooded.size() + 1 >= reachable ? crdt::Reach::all : crdt::Reach::some);
+    if (moved || !changes.empty()) settle_relays();
+    direct_writes.tell_store(flooded);
 }
 
 // HELLO is on its way before anything is flooded over a new link.

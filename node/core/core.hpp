@@ -98,6 +98,8 @@ public:
     // records of this turn are durable.
     [[nodiscard]] std::optional<Error> removed() const;
 
+    [[nodiscard]] bool is_removed(const NodeId& node) const;
+
     // The error of removed(), or level_unsupported: the process must stop in the same way.
     [[nodiscard]] std::optional<Error> must_stop() const;
 

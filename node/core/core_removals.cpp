@@ -38,6 +38,10 @@ void NodeCore::Parts::withhold_from_removed(Effects& out) const {
     });
 }
 
+bool NodeCore::is_removed(const NodeId& node) const {
+    return parts_->gossip.is_removed(node);
+}
+
 std::optional<Error> NodeCore::removed() const {
     const gossip::Gossip& gossip = parts_->gossip;
     if (!gossip.is_removed(id()) || parts_->the<DepartureService>().is_closed()) {

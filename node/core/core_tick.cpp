@@ -67,6 +67,7 @@ void NodeCore::Parts::tick_services(Moment now, Effects& out) {
     look_who_answers();
     auctions.on_round_trip(gossip.farthest());
     auctions.set_level_14(level.current() >= level_14);
+    quorum.use_lease_queues(level.current() >= level_14);
     // A call between services is an input, so every service gets another tick after it.
     for (int round = 1;; ++round) {
         blobs.on_tick(turn(now, out));
@@ -168,6 +169,7 @@ void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
     if (due) tick_services(now, out);
     if (due) retire_origins(now, out);
     store.seal(out);
+    if (due) direct_writes.on_tick(now, out);
     if (due) tell_even(now.boot_time, out);
     members.on_tick(turn(now, out));
     marks.on_tick(setup.key, links.linked(), now, out);

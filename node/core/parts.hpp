@@ -20,6 +20,7 @@
 #include "node/kit/turn.hpp"
 #include "node/kit/voter_clock.hpp"
 #include "node/kit/write_hook.hpp"
+#include "node/links/direct_writes.hpp"
 #include "node/links/links.hpp"
 #include "node/links/quota.hpp"
 #include "node/links/removal_notices.hpp"
@@ -147,7 +148,6 @@ struct NodeCore::Parts final : AddressBook {
     RemovalNotices notices{gossip, links};
     std::vector<NodeId> flooded;  // neighbours that are linked, ids ascending
     std::vector<NodeId> relays;   // of these, whom others' batches are passed on to
-    std::size_t reachable = 0;    // members that are not gone, this node among them
     std::vector<NodeId> kept;     // by the links, of late
     std::uint64_t overlay = 0;    // gossip's number of what `kept` and `relays` come from
     Marks marks;
@@ -155,6 +155,7 @@ struct NodeCore::Parts final : AddressBook {
     std::optional<Boot> used_before;  // this boot or a higher one, by what the disk has forgotten
     bool is_put_back = false;         // its votes are void, and are read before they are salvaged
     crdt::Store store;
+    DirectWrites direct_writes{gossip, links, store};
     StandingRules rules;  // of the mesh
     quorum::Quorum quorum;
     auction::Auctions auctions;

@@ -120,6 +120,12 @@ void on(const Serving& request, const DrainAsk&) {
     request.parts.settle_refusals();
 }
 
+void on(const Serving& request, const StopAsk& ask) {
+    const auto& [parts, call, turn] = request;
+    if (parts.setup.is_ephemeral()) return parts.the<EphemeralService>().stop(call, ask);
+    parts.the<VoterService>().stop(call, ask, turn);
+}
+
 void on(const Serving& request, const MetricsAsk&) {
     Metrics answer;
     request.parts.fill_metrics(answer);

@@ -22,9 +22,11 @@
 #include "node/services/listings/find_service.hpp"
 #include "node/services/listings/task_search.hpp"
 #include "node/services/marks/mark_service.hpp"
+#include "node/services/members/address_service.hpp"
 #include "node/services/members/agent_service.hpp"
 #include "node/services/members/departure_service.hpp"
 #include "node/services/members/doctor_service.hpp"
+#include "node/services/members/ephemeral_service.hpp"
 #include "node/services/members/removal_service.hpp"
 #include "node/services/members/storage_service.hpp"
 #include "node/services/members/upgrade_service.hpp"
@@ -54,15 +56,14 @@
 
 namespace starling::node {
 
-using Services =
-    std::tuple<ActivityService, RecoveryService, VoterService, StateService, HistoryService,
-               ContractService, TokenService, TransferService, EventService, EventExchange,
-               SearchService, GroupService, SurveyService, MailService, SeenByService,
-               AgreementService, TaskService, TaskSearchService, FindService, ScanService,
-               WorkerService, GateService, AskService, AgentService, ActService, ClaimService,
-               RemovalService, DepartureService, FeatureService, MarkService, QuestionService,
-               ConsultService, HandlerService, VoteService, LimitService, ScheduleService,
-               DeadlineService, StepService, GraphService, DoctorService, OverviewService,
-               FeedService, LadderService, CauseService, UpgradeService, StorageService>;
+using Services = std::tuple<
+    ActivityService, RecoveryService, VoterService, StateService, HistoryService, ContractService,
+    TokenService, TransferService, EventService, EventExchange, SearchService, GroupService,
+    SurveyService, MailService, SeenByService, AgreementService, TaskService, TaskSearchService,
+    FindService, ScanService, WorkerService, GateService, AskService, AgentService, ActService,
+    ClaimService, RemovalService, DepartureService, FeatureService, MarkService, QuestionService,
+    ConsultService, HandlerService, VoteService, LimitService, ScheduleService, DeadlineService,
+    StepService, GraphService, DoctorService, OverviewService, FeedService, LadderService,
+    CauseService, UpgradeService, StorageService, AddressService, EphemeralService>;
 
 }  // namespace starling::node

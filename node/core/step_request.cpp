@@ -69,7 +69,8 @@ void StepRequest::identify(TaskOfferAsk& ask) {
     TaskOffer& task = ask.task;
     add_arguments(task.skill, task.payload, task.require, task.after, task.when, task.check);
     // Only a retry of the step, and not a repetition after a crash, may restart a dead letter.
-    if (fill(task.key, TaskOfferAsk::call)) task.source = "try " + std::to_string(step_.failures);
+    if (!fill(task.key, TaskOfferAsk::call) || !task.quorum) return;
+    task.source = "try " + std::to_string(step_.failures);
 }
 
 void StepRequest::identify(QuestionOpenAsk& ask) {

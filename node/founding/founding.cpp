@@ -42,7 +42,7 @@ Bytes genesis_of_founders(const NodeId& root, const std::vector<FounderKeys>& fo
 Founding::Founding(FoundingSetup setup, BootTime now)
     : setup_(std::move(setup)), record_(setup_.stored), query_at_(now), lead_from_(now) {
     const std::vector<std::string>& entries = setup_.entries;
-    STARLING_ASSERT(!entries.empty() && setup_.founders <= std::min(entries.size(), founders_max));
+    STARLING_ASSERT(setup_.founders <= std::min(entries.size(), founders_max));
     founders_.assign(entries.begin(),
                      entries.begin() + static_cast<std::ptrdiff_t>(setup_.founders));
     record_.entry = setup_.own;

@@ -78,7 +78,7 @@ struct FoundingRecord {
 };
 
 struct FoundingSetup {
-    std::vector<std::string> entries;  // not empty
+    std::vector<std::string> entries;  // empty if the node looks for its mesh by multicast alone
     std::size_t founders = 0;          // at most founders_max; 0: this node only joins
     std::string own;  // this node's entry; empty: the one at which it answers itself
     NodeId root;

@@ -21,6 +21,18 @@ namespace starling::node {
     return attributes;
 }
 
+// The endpoint moves with the node if it has the host of the address `from`.
+[[nodiscard]] inline Bytes with_api_moved(Bytes attributes, const std::string& from,
+                                          const std::string& to) {
+    if (attributes.empty()) return attributes;
+    const auto host_of = [](const std::string& at) { return at.substr(0, at.rfind(':') + 1); };
+    const std::string text(attributes.begin() + 1, attributes.end());
+    if (!text.starts_with(host_of(from))) return attributes;
+    const std::string moved = host_of(to) + text.substr(host_of(from).size());
+    if (moved.size() >= gossip::Claim::attributes_bytes) return attributes;
+    return with_api_endpoint(std::move(attributes), moved);
+}
+
 inline void read_api_endpoint(const gossip::MemberView& view, Member& member) {
     if (view.claim == nullptr || view.claim->attributes.empty()) return;
     const std::string text(view.claim->attributes.begin() + 1, view.claim->attributes.end());

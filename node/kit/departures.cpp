@@ -11,6 +11,8 @@ namespace {
 // As the first byte of the attributes, after the values of Voting.
 constexpr std::uint8_t departing_byte = 3;
 
+}  // namespace
+
 bool goes_for_ever(const gossip::Gossip& gossip, const NodeId& node) {
     if (gossip.is_removed(node)) return true;
     const auto member = gossip.member(node);
@@ -18,8 +20,6 @@ bool goes_for_ever(const gossip::Gossip& gossip, const NodeId& node) {
     const Bytes& attributes = member->claim->attributes;
     return !attributes.empty() && attributes.front() == departing_byte;
 }
-
-}  // namespace
 
 Bytes departing_attributes(Bytes attributes) {
     if (attributes.empty()) attributes.emplace_back();

@@ -13,6 +13,8 @@
 
 namespace starling::node {
 
+[[nodiscard]] bool goes_for_ever(const gossip::Gossip& gossip, const NodeId& node);
+
 // The attributes of a claim that announces this, made from its present ones.
 [[nodiscard]] Bytes departing_attributes(Bytes attributes);
 

@@ -18,6 +18,8 @@
 namespace starling::node {
 
 inline constexpr std::size_t far_wave_size = 32;  // members to dial at once
+// Up to this many members, a busy writer sends to each, so that nobody has to pass its writes on.
+inline constexpr std::size_t direct_members_max = 32;
 
 // The other members that are alive or suspect, ascending.
 [[nodiscard]] inline std::vector<NodeId> live_peers(const gossip::Gossip& gossip) {

@@ -56,6 +56,9 @@ struct Setup {
     Duration causes_age = limits::causes_kept;          // 0: their age does not matter
     Levels levels = release_levels();
     std::uint8_t level = first_level;  // of the mesh file
+    Duration ephemeral{};              // see Options; the node then declines to vote
+
+    [[nodiscard]] bool is_ephemeral() const { return ephemeral > Duration{}; }
 
     // The size of the event log, if the node has one of its own. Otherwise the policy sets it.
     [[nodiscard]] std::optional<std::uint64_t> own_events_bytes() const {

@@ -48,6 +48,7 @@ namespace starling::node {
 
 class Blobs;
 class DepartedFloors;
+class Links;
 class Marks;
 class MeshLevel;
 class Permits;
@@ -60,6 +61,7 @@ struct WriteHooks;
 struct Cores {
     const Setup& setup;
     gossip::Gossip& gossip;
+    Links& links;
     crdt::Store& store;
     quorum::Quorum& quorum;
     auction::Auctions& auctions;

@@ -18,6 +18,10 @@ constexpr unsigned attempts_at_once = 3;
 // As reason of peer_refused, beside those of RejectReason.
 constexpr unsigned handshake_ended = 4;
 
+bool is_on_route(const std::optional<Route>& route, const std::string& address) {
+    return route && std::ranges::find(route->addresses, address) != route->addresses.end();
+}
+
 }  // namespace
 
 void Links::keep(std::span<const NodeId> peers, Moment now, Effects& out) {
@@ -53,6 +57,40 @@ void Links::answer(const NodeId& peer, Moment now, Effects& out) {
         known->attempts = 0;
     }
     want(peer, now, out);
+}
+
+void Links::redial_all(Moment now, Effects& out) {
+    for (const NodeId& peer : peers_) redial(peer, now, out);
+    refresh_linked();
+}
+
+void Links::follow(const NodeId& peer, Moment now, Effects& out) {
+    const Outlet* outlet = outlets_.find(peer);
+    if (outlet == nullptr) return;
+    const bool is_active = outlet->state == State::up || outlet->state == State::dialling;
+    if (is_active && is_on_route(book_.route_to(peer), outlet->address)) return;
+    redial(peer, now, out);
+    refresh_linked();
+}
+
+void Links::redial(const NodeId& peer, Moment now, Effects& out) {
+    Outlet& outlet = *outlets_.find(peer);
+    if (outlet.state == State::idle) return;
+    if (outlet.state == State::up) hang_up(peer, outlet, out);
+    if (outlet.state == State::dialling) out.hang_up(peer);
+    outlet.attempts = 0;
+    dial(peer, outlet, now, out);
+}
+
+void Links::try_address(const NodeId& peer, const std::string& address, Moment now, Effects& out) {
+    const auto route = book_.route_to(peer);
+    if (!route || is_up(peer)) return;
+    Outlet& outlet = make(peer);
+    if (outlet.state == State::dialling && outlet.address == address) return;
+    if (outlet.state == State::dialling) out.hang_up(peer);
+    outlet.used = now.boot_time;
+    outlet.address = address;
+    connect(peer, route->curve, outlet, out);
 }
 
 void Links::forget(const NodeId& peer, Effects& out) {
@@ -131,7 +169,8 @@ void Links::on_failure(const NodeId& peer, Outlet& outlet, const LinkEvent& even
         return;
     }
     LinkChange change = LinkChange::failed;
-    if (event.news == LinkNews::refused && !outlet.met) change = LinkChange::refused;
+    const bool is_proof = !outlet.met && (!route || is_on_route(route, outlet.address));  // I6
+    if (event.news == LinkNews::refused && is_proof) change = LinkChange::refused;
     if (event.news == LinkNews::denied) change = LinkChange::denied;
     pause(outlet, now);
     report(peer, change, event.detail, out);
@@ -220,10 +259,14 @@ void Links::dial(const NodeId& peer, Outlet& outlet, Moment now, Effects& out) {
         return;
     }
     outlet.address = route->addresses[outlet.attempts % route->addresses.size()];
+    connect(peer, route->curve, outlet, out);
+}
+
+void Links::connect(const NodeId& peer, const CurveKey& curve, Outlet& outlet, Effects& out) {
     outlet.link = LinkId{++last_link_};  // I1
     outlet.state = State::dialling;
     outlet.met = false;
-    out.dial(peer, route->curve, outlet.link, outlet.address);
+    out.dial(peer, curve, outlet.link, outlet.address);
     out.trace(Event::link_dialled, peer.prefix(), outlet.link.value, outlet.attempts);
 }
 

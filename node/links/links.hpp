@@ -21,6 +21,7 @@
 //   I5  An accepted probe proves nothing: it leads to a dial, whose failure leads back to a probe.
 //   I6  A failed dial is reported once every address was tried: a member may have moved.  A refusal
 //       is not reported if the peer said HELLO since it was dialled: the refusal may be older.
+//       Nor is it reported from an address that is not the peer's.
 //   I7  look_at_ is never later than the first thing that time will bring: a tick before it does
 //       nothing, however many outlets there are.
 //
@@ -94,6 +95,15 @@ public:
     // It said HELLO: whoever waits to dial it again does so at once, for it listens now.
     void answer(const NodeId& peer, Moment now, Effects& out);
 
+    // This node has another address, so none of its connections can carry a reply any more.
+    void redial_all(Moment now, Effects& out);
+
+    // The peer has other addresses: dials it anew, unless its connection uses one of them.
+    void follow(const NodeId& peer, Moment now, Effects& out);
+
+    // Dials the peer once at this address, unless it is linked.
+    void try_address(const NodeId& peer, const std::string& address, Moment now, Effects& out);
+
     // Closes the connection and stops dialling, kept or not, until the next keep() or want().
     void forget(const NodeId& peer, Effects& out);
 
@@ -145,6 +155,8 @@ private:
     Outlet& make(const NodeId& peer);
     void remove(const NodeId& peer);
     void dial(const NodeId& peer, Outlet& outlet, Moment now, Effects& out);
+    void connect(const NodeId& peer, const CurveKey& curve, Outlet& outlet, Effects& out);
+    void redial(const NodeId& peer, Moment now, Effects& out);
     void probe(const NodeId& peer, Outlet& outlet, Effects& out);
     void pause(Outlet& outlet, Moment now);
     void report(const NodeId& peer, LinkChange change, std::uint32_t detail, Effects& out);

@@ -54,6 +54,7 @@ bool Policy::is_strict(std::string_view key) const {
 
 bool Policy::is_on_disk(std::string_view key) const {
     const Records* records = records_of(key);
+    if (records != nullptr && records->is_volatile) return false;
     if (records != nullptr && records->on_disk) return *records->on_disk;
     return key.starts_with("langgraph/threads/") &&
            (records == nullptr || !records->needs_values());
@@ -63,7 +64,9 @@ std::vector<std::string> Policy::changed_kinds(const Policy& other) const {
     std::vector<std::string> changed;
     for (const Policy* one : {this, &other}) {
         for (const auto& [prefix, rules] : one->records_) {
-            if (is_strict(prefix) == other.is_strict(prefix)) continue;
+            const bool is_same = is_strict(prefix) == other.is_strict(prefix) &&
+                                 is_volatile(prefix) == other.is_volatile(prefix);
+            if (is_same) continue;
             if (std::ranges::find(changed, prefix) == changed.end()) changed.push_back(prefix);
         }
     }

@@ -15,6 +15,7 @@
 //   defer      whose turn it is while a condition holds: others begin no act
 //   conflicts  how concurrent values end (node/policy/conflicts.hpp); strict keys have none
 //   ttl        how long a value lives if its write gives no time
+//   volatile   its values are in memory only (services/state/volatile_keys.hpp)
 //   storage    "disk": values over 1 KiB are not kept in memory (services/state/disk_values.hpp)
 //   vector     the field that similarity search indexes (node/policy/vector_rule.hpp)
 //   contract   what values look like: of a key, an event, a task, its result
@@ -88,6 +89,11 @@ public:
     [[nodiscard]] std::uint8_t level() const { return level_; }
 
     [[nodiscard]] bool is_strict(std::string_view key) const;
+
+    [[nodiscard]] bool is_volatile(std::string_view key) const {
+        const Records* records = has_volatile_ ? records_of(key) : nullptr;
+        return records != nullptr && records->is_volatile && !is_strict(key);
+    }
 
     // The prefix of the rule that applies to the key.
     [[nodiscard]] std::optional<std::string> prefix_of(std::string_view key) const;
@@ -209,6 +215,7 @@ private:
         std::optional<Duration> ttl{};
         std::optional<VectorRule> vector{};
         std::optional<bool> on_disk{};
+        bool is_volatile = false;
 
         // Whether a node must look into the values without waiting for its disk.
         [[nodiscard]] bool needs_values() const {
@@ -224,6 +231,7 @@ private:
     std::map<std::string, std::vector<std::string>, std::less<>> speakers_;  // by agent: its nodes
     std::optional<std::vector<std::string>> may_apply_;
     std::vector<std::string> vector_prefixes_;
+    bool has_volatile_ = false;
     VoterRules voters_;
     StorageRules storage_;
     std::uint8_t level_ = first_level;

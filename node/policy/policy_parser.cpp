@@ -277,6 +277,8 @@ private:
                 records.ttl = time_at(where, value);
             } else if (field == "vector") {
                 take_vector(prefix, value, records);
+            } else if (field == "volatile") {
+                take_volatile(place, fields, records);
             } else if (field == "storage") {
                 records.on_disk = value == Value("disk");
                 if (!*records.on_disk && value != Value("memory"))
@@ -284,7 +286,7 @@ private:
                 policy_.level_ = level_14;
             } else {
                 unknown(where, {"strict", "owners", "defer", "conflicts", "contract", "ttl",
-                                "vector", "storage"});
+                                "vector", "storage", "volatile"});
             }
         }
         if (records.on_disk.value_or(false) && records.needs_values()) {
@@ -302,6 +304,21 @@ private:
                   "agent for the whole prefix");
         }
         return records;
+    }
+
+    void take_volatile(const std::string& place, const Value::Map& fields, Records& records) {
+        const std::string where = below(place, "volatile");
+        const auto* flag = fields.at("volatile").as<bool>();
+        policy_.level_ = level_14;
+        if (flag == nullptr) return fault(where, "expected true or false");
+        if (!*flag) return;
+        records.is_volatile = policy_.has_volatile_ = true;
+        if (!fields.contains("ttl")) fault(where, R"(requires a "ttl", such as "2s")");
+        for (const std::string other : {"strict", "conflicts", "vector", "storage"}) {
+            const auto found = fields.find(other);
+            if (found != fields.end() && found->second != Value(false))
+                fault(where, "does not go with \"" + other + '"');
+        }
     }
 
     void take_vector(const std::string& prefix, const Value& value, Records& records) {

@@ -45,6 +45,7 @@ class OfferOptions(SubtaskOptions, total=False):
 
     id: str | None
     if_dead: IfDead
+    quorum: bool
     agent: str | None
     trace: str | None
     timeout_ms: int | None

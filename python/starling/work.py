@@ -85,6 +85,7 @@ class Work(Session):
         within: float | None = None,
         id: str | None = None,
         if_dead: IfDead = None,
+        quorum: bool = True,
         at: datetime | None = None,
         after: After = None,
         when: When = None,
@@ -122,6 +123,8 @@ class Work(Session):
             if_dead: What happens if `id` names a dead letter. With "restart", the default, the task
                 starts over without its steps. With "resume", it is requeued with them. With "keep",
                 the offer gets the dead letter.
+            quorum: If False, only this node stores the task, so it also runs without a quorum. It
+                is lost with this node's disk, has no steps, and `id` names it at this node only.
             at: Start the task no earlier than this. A datetime without a zone is local time.
             after: Up to 256 tasks, or their ids, that must end first. The handler finds their
                 results in `task.inputs`.
@@ -167,7 +170,10 @@ class Work(Session):
         shape = None if returns is None else _result_shape(skill, returns, wait)
         fresh = fresh_id()
         fields = {"skill": skill, "payload": data, "key": id or step_ids.provisional() or fresh}
-        fields["source"] = (id and source_in_handler(id)) or fresh
+        if quorum:
+            fields["source"] = (id and source_in_handler(id)) or fresh
+        else:
+            fields["quorum"] = False
         if if_dead is not None:
             fields["if_dead"] = if_dead
         if (priority, attempts, agent, trace, timeout_ms, deadline_ms) != (None,) * 6:
@@ -189,7 +195,13 @@ class Work(Session):
             return TaskInfo.of(await self._submit(fields))
         return result_of(await self._await_offer(fields, within), shape)
 
+    def _may_repeat(self, fields: dict[str, Any]) -> bool:
+        """Without a quorum, the same key at another node would be another task."""
+        return "quorum" not in fields or not self._node.is_remote
+
     async def _submit(self, fields: dict[str, Any], waits: float = 0.0) -> Any:
+        if not self._may_repeat(fields):
+            return await self._node.call("POST", "/v1/tasks", fields, waits=waits)
         now = asyncio.get_running_loop().time()
         if now >= self._sources_from:
             try:
@@ -203,7 +215,7 @@ class Work(Session):
 
     async def _await_offer(self, fields: dict[str, Any], within: float | None) -> TaskInfo:
         hint = None
-        if (skill := fields["skill"]) not in self._offered:
+        if (skill := fields["skill"]) not in self._offered and self._may_repeat(fields):
             self._offered.add(skill)
             hint = asyncio.create_task(self._tell_if_it_waits(fields), name=f"hint {skill}")
         if run := current_run.get():
@@ -266,7 +278,7 @@ class Work(Session):
                     changed="yes",
                 )
             # Only a waiting call lends the parent's slot and permit, which the task may need.
-            if parent and is_queued and self._waiting < WAITING_MAX:
+            if parent and is_queued and self._waiting < WAITING_MAX and self._may_repeat(fields):
                 left = until - asyncio.get_running_loop().time() - node.timeout
                 return await self._ended(fields, None if within is None else max(left, 0))
             await asyncio.sleep(pause)

@@ -7,6 +7,7 @@
 #include "runtime/identity/key_file.hpp"
 #include "runtime/identity/mesh_file.hpp"
 #include "runtime/os/address.hpp"
+#include "runtime/os/lan_group.hpp"
 #include <starling/connect.hpp>
 #include <starling/local_nodes.hpp>
 #include <starling/version.hpp>
@@ -78,15 +79,25 @@ io::DriverOptions driver_options(const Options& options) {
     driver.api = options.api;
     driver.api_pin = options.api_pin;
     driver.on_closed = options.on_closed;
+    driver.lan = options.lan;
+    driver.ephemeral = options.ephemeral;
+    driver.relay = options.relay;
+    driver.via = options.via;
     if (!options.bind.empty()) {
         driver.bind = options.bind;
         return driver;
     }
     const auto known = addresses_in_mesh(options);
-    if (known.empty()) return driver;
     const auto own = io::parse_addresses(known);
+    if (options.lan) {
+        const bool has_port = own && !own->empty();
+        driver.bind =
+            io::Address{"0.0.0.0", has_port ? own->front().port : io::lan_node_port}.text();
+        return driver;
+    }
+    if (known.empty()) return driver;
     driver.bind = own ? io::door_of(*own).text() : "127.0.0.1:0";
-    if (driver.advertise.empty()) driver.advertise = known;
+    driver.listed = known;
     return driver;
 }
 
@@ -127,7 +138,9 @@ Result<void> Node::Inside::leave() {
 void Node::Inside::finish_work() {
     if (drain_within_ <= Duration{0} || detail::inside_handler() || backend_->closed()) return;
     const auto is_done = std::make_shared<bool>(false);
-    ask(calls::drain()).then([is_done](const Result<Unit>&) { *is_done = true; });
+    ask(calls::drain_to_stop(bounded(drain_within_))).then([is_done](const Result<Unit>&) {
+        *is_done = true;
+    });
     const auto until =
         io::deadline_in(std::chrono::ceil<std::chrono::milliseconds>(bounded(drain_within_)));
     while (!*is_done && std::chrono::steady_clock::now() < until && !inbox_->is_closed()) {

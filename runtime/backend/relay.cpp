@@ -1,5 +1,6 @@
 #include "runtime/backend/relay.hpp"
 
+#include "node/calls/addresses.hpp"
 #include "node/calls/members.hpp"
 #include "runtime/backend/frame_socket.hpp"
 #include "runtime/os/clocks.hpp"
@@ -24,7 +25,12 @@ std::optional<Error> refusal_of_client_call(ByteView request) {
     if (node::is_call<node::LeaveAsk>(request)) {
         return owner_only("remove", "call close() to disconnect, or run starling leave");
     }
-    if (!node::is_call<node::DrainAsk>(request)) return std::nullopt;
+    if (node::is_call<node::OwnAddressesAsk>(request)) {
+        return owner_only("change the address of", "restart the node with --advertise");
+    }
+    if (!node::is_call<node::DrainAsk>(request) && !node::is_call<node::StopAsk>(request)) {
+        return std::nullopt;
+    }
     return owner_only("drain",
                       "use calls::drain_workers for this program's workers, or send "
                       "SIGTERM to the node");

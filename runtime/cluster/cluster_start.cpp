@@ -1,10 +1,13 @@
 #include "runtime/cluster/cluster_start.hpp"
 
+#include "node/services/members/ephemeral_service.hpp"
 #include "runtime/cluster/enrolment.hpp"
 #include "runtime/cluster/placement.hpp"
+#include "runtime/driver/own_address.hpp"
 #include "runtime/identity/cluster_secret.hpp"
 #include "runtime/identity/key_file.hpp"
 #include "runtime/os/clocks.hpp"
+#include "runtime/os/lan_group.hpp"
 #include <starling/cluster.hpp>
 
 #include <fmt/format.h>
@@ -55,16 +58,21 @@ Result<void> check_cluster_options(const Options& options) {
         return failure(ErrorCode::invalid, "bad_peers", message, hint);
     };
     if (options.secret_file.empty()) {
-        return refused("--peers needs --secret-file",
+        return refused(options.lan ? "--lan needs --secret-file" : "--peers needs --secret-file",
                        "create a secret with starling cluster secret, and give it to every node");
     }
     if (!options.mesh_file.empty()) {
         return refused("--mesh cannot be combined with --secret-file",
                        "pass either a mesh file, or a secret and --peers");
     }
-    if (options.peers.empty() && !file_exists(options.data_dir + "/mesh.json")) {
+    const auto bind = parse_address(options.bind);
+    if (options.lan && bind && is_loopback(*bind)) {
+        return refused("--lan cannot be combined with a --bind on the loopback interface",
+                       "omit --bind, or use 0.0.0.0:PORT");
+    }
+    if (options.peers.empty() && !options.lan && !file_exists(options.data_dir + "/mesh.json")) {
         return refused("--secret-file needs --peers, because the node has no mesh yet",
-                       "add --peers a:7847,b:7847,c:7847");
+                       "add --peers a:7847,b:7847,c:7847, or --lan");
     }
     return parse_addresses(options.advertise).map([](const auto& /*addresses*/) {});
 }
@@ -92,10 +100,12 @@ Result<MeshFile> wait_for_mesh(Enrolment& enrolment, const Options& options,
         const bool is_late =
             options.join_timeout > Duration{0} && now - began >= options.join_timeout;
         if (!is_late && (!options.on_waiting || options.on_waiting(text))) continue;
-        return failure(ErrorCode::failed, "cluster_unreachable",
-                       "the node has no mesh, and stopped " + text,
-                       "start the founders with the same secret and the same list, and open their "
-                       "port for both TCP and UDP");
+        return failure(
+            ErrorCode::failed, "cluster_unreachable", "the node has no mesh, and stopped " + text,
+            options.peers.empty()
+                ? "start a member with --lan; starling cluster secret --found creates one"
+                : "start the founders with the same secret and the same list, and open "
+                  "their port for both TCP and UDP");
     }
 }
 
@@ -103,19 +113,21 @@ void apply_placement(const Options& options, const PeerList& list, const Placeme
                      const std::optional<Endpoint>& sponsor, DriverOptions& driver) {
     driver.bind = place.socket.bound().text();
     driver.name = name_in_cluster(options.name, list, place);
-    driver.advertise = options.advertise;
-    if (!driver.advertise.empty()) return;
-    const auto address = place.own.empty() ? unlisted_address(place.socket.bound(), list, sponsor)
-                                           : std::optional(place.own);
-    if (address) driver.advertise = {*address};
+    driver.listed.clear();
+    if (!place.own.empty()) driver.listed = {place.own};
+    if (place.own.empty() && options.advertise.empty() && place.socket.bound().is_unspecified()) {
+        driver.peers = peer_endpoints(list, sponsor);
+    }
 }
 
 // With the node's addresses, so that it also restarts without --peers.
 Result<void> store_cluster_mesh(MeshFile mesh, const NodeId& self, const DriverOptions& driver) {
-    const auto addresses = addresses_of(driver, driver.bind, mesh);
-    if (!addresses) return tl::unexpected<Error>(addresses.error());
+    const auto own = OwnAddress::find(driver, driver.bind, mesh, self);
+    if (!own) return tl::unexpected<Error>(own.error());
+    const bool is_listed = driver.advertise.empty() && !driver.listed.empty();
     for (node::Contact& member : mesh.members) {
-        if (member.certificate.node == self) member.addresses = *addresses;
+        if (member.certificate.node == self && driver.via.empty())
+            member.addresses = is_listed ? driver.listed : (*own)->current();
     }
     return write_file(driver.data_dir + "/mesh.json", text_of(mesh), Secrecy::secret,
                       Existing::replace);
@@ -131,12 +143,20 @@ Result<DatagramSocket> first_start(const Options& options, PeerList list, const 
     if (!journal) return tl::unexpected<Error>(journal.error());
     const auto stored = read_founding_record(driver.data_dir);
     if (!stored) return tl::unexpected<Error>(stored.error());
-    auto place = take_place(options, list, stored->entry, false);
+    auto place = list.entries.empty() ? placed_at(driver.bind, "")
+                                      : take_place(options, list, stored->entry, false);
     if (!place) return tl::unexpected<Error>(std::move(place.error()));
+    const bool is_ephemeral = options.ephemeral > Duration{};
+    const bool only_joins = is_ephemeral || !options.via.empty();
+    if (only_joins && is_listed_founder(list, *place)) {
+        return tl::unexpected(is_ephemeral ? node::ephemeral_voter_refusal()
+                                           : guest_founder_refusal());
+    }
     // A node with the journal of a mesh must not report that it belongs to none.
-    if (earlier_mesh->has_value()) list.founders = 0;
+    if (earlier_mesh->has_value() || only_joins) list.founders = 0;
     const Token token{identity->key.id(), identity->curve.key, journal->id};
-    Enrolment enrolment({driver.data_dir, list, place->own, root, token, *stored}, place->socket);
+    Enrolment enrolment({driver.data_dir, list, place->own, root, token, *stored, options.lan},
+                        place->socket);
     auto mesh = wait_for_mesh(enrolment, options, driver.log);
     if (!mesh) return tl::unexpected<Error>(std::move(mesh.error()));
     place->own = enrolment.own();
@@ -153,7 +173,9 @@ void seed_after_move(const PeerList& list, const std::string& own, const MeshFil
     const bool is_known = std::ranges::any_of(mesh.members, [&](const node::Contact& member) {
         return !member.addresses.empty() && list.find(member.addresses.front()).has_value();
     });
-    const bool has_moved = !own.empty() && self.addresses != driver.advertise;
+    const bool has_moved =
+        !own.empty() &&
+        self.addresses != (driver.advertise.empty() ? driver.listed : driver.advertise);
     if (is_known && !has_moved) return;
     for (std::size_t i = 0; i < std::min(list.entries.size(), node::founders_max); ++i) {
         if (list.entries[i].text() != own) driver.seeds.push_back(list.entries[i].text());
@@ -184,6 +206,7 @@ void keep_cluster_name(DriverOptions& driver) {
     const std::string path = driver.data_dir + "/cluster.name";
     const std::string stored = read_file(path, cluster_name_bytes_max).value_or("");
     if (driver.name.empty()) driver.name = stored;
+    if (driver.name.empty() && driver.lan) driver.name = short_host_name();
     if (driver.name == stored) return;
     static_cast<void>(write_file(path, driver.name, Secrecy::secret, Existing::replace));
 }
@@ -250,13 +273,23 @@ Result<std::optional<ClusterPort>> start_member(const Options& options, const Pe
     auto opened = socket ? Result<DatagramSocket>(std::move(*socket))
                          : later_start(options, list, *mesh, *self, driver);
     if (!opened) return tl::unexpected<Error>(std::move(opened.error()));
-    return ClusterPort{std::move(*opened), identity->key, self->certificate,
-                       petition_of(*mesh, *self, list, root),
-                       SurveySetup{std::make_unique<SigningKey>(root), list.entries}};
+    ClusterPort port{std::move(*opened), identity->key, self->certificate,
+                     petition_of(*mesh, *self, list, root),
+                     SurveySetup{std::make_unique<SigningKey>(root), list.entries}};
+    if (!options.lan) return port;
+    auto group = open_lan_group();
+    if (!group) return tl::unexpected<Error>(std::move(group.error()));
+    port.lan_group = std::move(*group);
+    return port;
 }
 
 Result<std::optional<ClusterPort>> cluster_port_of(const Options& options, DriverOptions& driver) {
-    if (options.secret_file.empty() && options.peers.empty()) return start_without_secret(driver);
+    if (auto fault = node::fault_in_ephemeral(options.ephemeral)) return tl::unexpected(*fault);
+    if (auto checked = check_relay_options(driver); !checked)
+        return tl::unexpected(checked.error());
+    if (options.secret_file.empty() && options.peers.empty() && !options.lan) {
+        return start_without_secret(driver);
+    }
     if (auto checked = check_cluster_options(options); !checked) {
         return tl::unexpected<Error>(std::move(checked.error()));
     }
@@ -289,6 +322,31 @@ namespace starling {
 
 std::string make_cluster_secret() {
     return io::new_cluster_secret();
+}
+
+Result<std::string> found_cluster(const std::string& data_dir) {
+    const std::string path = data_dir + "/mesh.json";
+    const auto identity = io::make_or_read_identity(data_dir);
+    if (!identity) return tl::unexpected<Error>(identity.error());
+    const auto earlier_mesh = io::mesh_of(data_dir);
+    if (io::file_exists(path) || (earlier_mesh && earlier_mesh->has_value())) {
+        return failure(ErrorCode::conflict, "file_exists", data_dir + " already belongs to a mesh",
+                       "choose an empty directory");
+    }
+    const auto journal = io::open_journal(data_dir);
+    if (!journal) return tl::unexpected<Error>(journal.error());
+    const std::string secret = io::new_cluster_secret();
+    const SigningKey root(io::root_seed_in(secret));
+    const io::Candidate self{{identity->key.id(), identity->curve.key, journal->id}, {}};
+    io::MeshFile mesh{.genesis = {}, .members = {}, .level = release_levels().max};
+    mesh.genesis.root = root.id();
+    mesh.genesis.has_secret = true;
+    mesh.genesis.voters = {{self.token.node, self.token.journal}};
+    auto contact = io::certify(mesh, root, self, 1, gossip::role_holds_secret);
+    if (!contact) return tl::unexpected<Error>(std::move(contact.error()));
+    mesh.members.push_back(std::move(*contact));
+    return io::write_file(path, io::text_of(mesh), io::Secrecy::secret, io::Existing::replace)
+        .map([&] { return secret; });
 }
 
 Result<std::string> node_directory(const Options& options) {

@@ -6,6 +6,7 @@
 //   ClusterRequest (root key) ──> a node without a mesh ──> PeerReport (root key)
 //                             ──> a member ──> MeshPiece or AdmissionVerdict (its node key)
 //                             ──> a node with another root key ──> other_secret (unsigned)
+//   LanPresence (a member's node key) ──> the LAN's group; no response
 //
 // A request gets at most one datagram, and a stranger gets fewer bytes than it sent.
 // Values and pure functions: thread safe.
@@ -26,10 +27,10 @@ namespace starling::io {
 // Small enough to avoid IP fragmentation.
 inline constexpr std::size_t mesh_piece_bytes = 1000;
 
-enum class DatagramKind : std::uint8_t { request, report, piece, verdict, other_secret };
+enum class DatagramKind : std::uint8_t { request, report, piece, verdict, other_secret, presence };
 
 constexpr DatagramKind last_of(DatagramKind /*kind*/) {
-    return DatagramKind::other_secret;
+    return DatagramKind::presence;
 }
 
 struct ClusterRequest {
@@ -55,6 +56,14 @@ struct AdmissionVerdict {
     std::string refusal;  // empty: admitted
 
     STARLING_FIELDS(query, refusal)
+};
+
+// A member that misses others says where it is: at the source of this datagram.
+struct LanPresence {
+    node::PeerQuery query;
+    NodeId tag;  // mesh_tag()
+
+    STARLING_FIELDS(query, tag)
 };
 
 struct SignedDatagram {

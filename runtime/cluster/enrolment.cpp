@@ -59,13 +59,18 @@ Enrolment::Enrolment(EnrolmentSetup setup, const DatagramSocket& socket)
       socket_(socket),
       began_(read_clocks().boot_time),
       founding_(founding_setup_of(setup_), began_),
-      joining_(setup_.root, setup_.token) {}
+      joining_(setup_.root, setup_.token) {
+    if (setup_.lan) lan_.emplace(setup_.root, setup_.token, socket_);
+}
 
 Result<std::optional<MeshFile>> Enrolment::step() {
     std::array<pollfd, 2> inputs{{{socket_.fd(), POLLIN, 0}, {resolver_.fd(), POLLIN, 0}}};
-    ::poll(inputs.data(), inputs.size(), poll_ms(founding_.next_deadline()));
+    const BootTime due = founding_.next_deadline();
+    ::poll(inputs.data(), inputs.size(),
+           poll_ms(lan_ ? std::min(due, lan_->next_deadline()) : due));
     const Moment now = read_clocks();
     take_names(now.boot_time);
+    if (lan_) lan_->on_tick(now.boot_time);
     node::FoundingEffects effects;
     founding_.on_tick(now.boot_time, effects);
     auto done = carry_out(effects, now.boot_time);
@@ -77,6 +82,7 @@ Result<std::optional<MeshFile>> Enrolment::step() {
         done = carry_out(effects, now.boot_time);
     }
     if (!done) return tl::unexpected<Error>(std::move(done.error()));
+    if (fault_) return tl::unexpected<Error>(*fault_);
     return mesh_;
 }
 
@@ -152,6 +158,8 @@ void Enrolment::on_datagram(const Datagram& datagram, Moment now, node::Founding
                 founding_.on_other_secret(*query, now.boot_time);
             }
             return;
+        case DatagramKind::presence:
+            return;
         case DatagramKind::report:
             break;
     }
@@ -172,7 +180,13 @@ void Enrolment::on_request(const SignedDatagram& outer, const Endpoint& from) co
 
 void Enrolment::on_piece(const SignedDatagram& outer, const Endpoint& from, Moment now) {
     const auto piece = message_in<MeshPiece>(outer.body);
-    if (!piece || !founding_.has_asked(piece->query) || !outer.is_signed_by(outer.signer)) return;
+    if (!piece || !outer.is_signed_by(outer.signer)) return;
+    if (lan_ && lan_->has_asked(piece->query)) {
+        if (auto fine = lan_->on_piece(outer.signer, *piece, from, now); !fine)
+            fault_ = fine.error();
+        return;
+    }
+    if (!founding_.has_asked(piece->query)) return;
     founding_.on_member(piece->query, now.boot_time);
     const bool may_be_listed = own().empty() && setup_.list.founders > 0;
     if (may_be_listed && now.boot_time - began_ < own_entry_awaited) return;
@@ -183,13 +197,17 @@ void Enrolment::on_piece(const SignedDatagram& outer, const Endpoint& from, Mome
 
 void Enrolment::on_verdict(const SignedDatagram& outer, const Endpoint& from) {
     const auto verdict = message_in<AdmissionVerdict>(outer.body);
-    if (!verdict || !founding_.has_asked(verdict->query)) return;
-    if (!outer.is_signed_by(outer.signer)) return;
-    mesh_ = joining_.on_verdict(outer.signer, *verdict);
+    if (!verdict || !outer.is_signed_by(outer.signer)) return;
+    if (lan_ && lan_->has_asked(verdict->query)) {
+        mesh_ = lan_->on_verdict(outer.signer, *verdict);
+    } else if (founding_.has_asked(verdict->query)) {
+        mesh_ = joining_.on_verdict(outer.signer, *verdict);
+    }
     if (mesh_) sponsor_ = from;
 }
 
 std::string Enrolment::waiting_for() const {
+    if (lan_ && setup_.list.entries.empty()) return lan_->waiting_for();
     const std::string text = founding_.waiting_for(read_clocks().boot_time);
     return joining_.trouble().empty() ? text : text + "; " + joining_.trouble();
 }

@@ -8,6 +8,7 @@
 
 #include "node/founding/founding.hpp"
 #include "runtime/cluster/joining.hpp"
+#include "runtime/cluster/lan_search.hpp"
 #include "runtime/cluster/peer_list.hpp"
 #include "runtime/os/datagram_socket.hpp"
 #include "runtime/transport/resolver.hpp"
@@ -30,6 +31,7 @@ struct EnrolmentSetup {
     SigningKey root;
     Token token;
     node::FoundingRecord stored;
+    bool lan = false;  // it also looks there, and the list may be empty
 };
 
 class Enrolment {
@@ -38,7 +40,7 @@ public:
     Enrolment(EnrolmentSetup setup, const DatagramSocket& socket);
 
     // Works for a fraction of a second. Returns the mesh file once there is one; the caller must
-    // store it before it sends anything else. Errors: file_unwritable.
+    // store it before it sends anything else. Errors: file_unwritable, mesh_foreign.
     [[nodiscard]] Result<std::optional<MeshFile>> step();
 
     [[nodiscard]] std::string waiting_for() const;
@@ -72,6 +74,8 @@ private:
     BootTime began_;
     node::Founding founding_;
     Joining joining_;
+    std::optional<LanSearch> lan_;
+    std::optional<Error> fault_;
     Resolver resolver_;
     std::map<std::uint32_t, Name> names_;
     std::optional<MeshFile> mesh_;

@@ -1,5 +1,6 @@
 #include "runtime/cluster/greeter.hpp"
 
+#include "base/via_address.hpp"
 #include "node/calls/members.hpp"
 #include "runtime/identity/mesh_file.hpp"
 #include "runtime/os/clocks.hpp"
@@ -47,6 +48,9 @@ Greeter::Greeter(Driver& driver, ClusterPort port)
                                            read_clocks().boot_time)),
       survey_(std::make_unique<PeerSurvey>(std::move(port_.survey), driver.mesh(), port_.key,
                                            port_.socket)) {
+    if (port_.lan_group) {
+        lan_.emplace(std::move(*port_.lan_group), driver.mesh(), port_.key, port_.socket);
+    }
     thread_ = std::make_unique<std::thread>(start_thread("starling-greet", [this] { run(); }));
 }
 
@@ -63,18 +67,24 @@ Greeter::~Greeter() {
 
 void Greeter::run() {
     while (true) {
-        std::array<pollfd, 4> inputs{{{stop_.fd(), POLLIN, 0},
+        std::array<pollfd, 5> inputs{{{stop_.fd(), POLLIN, 0},
                                       {port_.socket.fd(), POLLIN, 0},
                                       {petition_->fd(), POLLIN, 0},
-                                      {survey_->fd(), POLLIN, 0}}};
+                                      {survey_->fd(), POLLIN, 0},
+                                      {lan_ ? lan_->fd() : -1, POLLIN, 0}}};
         const auto due = petition_->next_deadline();
         const auto survey_due = survey_->next_deadline();
-        const auto wake = earlier(due, survey_due);
+        auto wake = earlier(due, survey_due);
+        if (lan_) wake = earlier(wake, lan_->next_deadline());
         ::poll(inputs.data(), inputs.size(), wake ? poll_ms(*wake) : -1);
         if (inputs[0].revents != 0) return;
         if (inputs[2].revents != 0) petition_->on_names();
         if (inputs[3].revents != 0) survey_->on_names();
-        if (due && read_clocks().boot_time >= *due) tick_petition();
+        if (due && read_clocks().boot_time >= *due) {
+            const auto known = status();
+            petition_->on_status(known, read_clocks().boot_time);
+        }
+        if (lan_) serve_lan(inputs[4].revents != 0);
         if (const BootTime now = read_clocks().boot_time; survey_due && now >= *survey_due) {
             survey_->on_tick(refresh() ? authority_ : std::nullopt, now);
         }
@@ -102,11 +112,23 @@ void Greeter::report_survey() {
     reported_ = std::move(report);
 }
 
-void Greeter::tick_petition() {
+std::optional<Status> Greeter::status() {
     const auto answer = call_and_wait(driver_, node::StatusAsk{});
-    const bool is_known = answer && answer->has_value();
-    petition_->on_status(is_known ? std::optional(**answer) : std::nullopt,
-                         read_clocks().boot_time);
+    return answer && answer->has_value() ? std::optional(**answer) : std::nullopt;
+}
+
+// A stranger in the group gets no response, because every member would send one.
+void Greeter::serve_lan(bool has_datagram) {
+    const BootTime now = read_clocks().boot_time;
+    if (now >= lan_->next_deadline()) lan_->on_status(status(), now);
+    const auto datagram = has_datagram ? lan_->receive(now) : std::nullopt;
+    const auto outer = datagram ? message_in<SignedDatagram>(datagram->bytes) : std::nullopt;
+    if (!outer) return;
+    if (const auto hint = lan_->hint_in(*outer, datagram->from)) {
+        static_cast<void>(driver_.call(node::request_bytes(*hint), [](ByteView, bool) {}));
+    }
+    if (outer->kind != DatagramKind::request || !refresh() || !authority_) return;
+    if (outer->is_signed_by(authority_->key())) on_datagram(*datagram);
 }
 
 std::optional<Bytes> Greeter::respond(const SignedDatagram& outer) {
@@ -131,7 +153,9 @@ bool Greeter::refresh() {
     if (!answer || !answer->has_value()) return false;
     MeshFile mesh = mesh_file_of(**answer);
     if (mesh.find(port_.key.id()) == nullptr) {
-        mesh.members.push_back({port_.certificate, driver_.addresses()});
+        std::vector<std::string> addresses = driver_.addresses();
+        if (relay_in(addresses.front())) addresses.clear();
+        mesh.members.push_back({port_.certificate, std::move(addresses)});
     }
     authority_ = mesh.authority();
     mesh_file_ = text_of(mesh);

@@ -1,12 +1,13 @@
 // Answers the datagrams of joining nodes on behalf of a running member.
 //
 // It needs no secret: it compares a request's signer with the public key that certifies members.
-// Its thread also runs the node's Petition and PeerSurvey, and otherwise waits for a datagram.
+// Its thread also runs the node's Petition, PeerSurvey and LanMember.
 //
 // Constructed and destroyed by one thread. Close the driver first, so that no call is awaited.
 #pragma once
 
 #include "runtime/cluster/datagrams.hpp"
+#include "runtime/cluster/lan_member.hpp"
 #include "runtime/cluster/peer_survey.hpp"
 #include "runtime/cluster/petition.hpp"
 #include "runtime/driver/driver.hpp"
@@ -27,6 +28,7 @@ struct ClusterPort {
     gossip::Certificate certificate;
     PetitionSetup petition;
     SurveySetup survey{};
+    std::optional<DatagramSocket> lan_group{};
 };
 
 class Greeter {
@@ -39,7 +41,8 @@ public:
 
 private:
     void run();
-    void tick_petition();
+    [[nodiscard]] std::optional<Status> status();
+    void serve_lan(bool has_datagram);
     void report_survey();
     void on_datagram(const Datagram& datagram);
     [[nodiscard]] std::optional<Bytes> respond(const SignedDatagram& outer);
@@ -50,6 +53,7 @@ private:
     ClusterPort port_;
     std::unique_ptr<Petition> petition_;
     std::unique_ptr<PeerSurvey> survey_;
+    std::optional<LanMember> lan_;
     node::ClusterOptionsAsk reported_;
     Wake stop_;
     std::optional<gossip::Authority> authority_;

@@ -1,6 +1,7 @@
 #include "runtime/cluster/placement.hpp"
 
 #include "node/founding/founding.hpp"
+#include "runtime/os/lan_group.hpp"
 #include "runtime/os/tcp_stream.hpp"
 
 #include <fmt/format.h>
@@ -66,13 +67,6 @@ std::string chosen_bind(const Options& options, const PeerList& list,
     return advertised && !advertised->empty() ? door_of(*advertised).text() : "";
 }
 
-Result<Placement> placed_at(const std::string& bind, std::string own,
-                            PortInUse if_in_use = PortInUse::wait) {
-    auto socket = open_cluster_port(bind, if_in_use);
-    if (!socket) return tl::unexpected<Error>(std::move(socket.error()));
-    return Placement{std::move(*socket), std::move(own)};
-}
-
 }  // namespace
 
 Result<DatagramSocket> open_cluster_port(const std::string& bind, PortInUse if_in_use) {
@@ -94,6 +88,12 @@ Result<DatagramSocket> open_cluster_port(const std::string& bind, PortInUse if_i
                    in_use ? "stop the process that listens there; a further node on this machine "
                             "needs its own --dir, and its own entry in --peers or --bind HOST:0"
                           : "choose an address of this machine with --bind");
+}
+
+Result<Placement> placed_at(const std::string& bind, std::string own, PortInUse if_in_use) {
+    auto socket = open_cluster_port(bind, if_in_use);
+    if (!socket) return tl::unexpected<Error>(std::move(socket.error()));
+    return Placement{std::move(*socket), std::move(own)};
 }
 
 Result<Placement> take_place(const Options& options, const PeerList& list,
@@ -120,19 +120,21 @@ Result<Placement> take_place(const Options& options, const PeerList& list,
     return placed_at(bind_for_entry(list, first), "");
 }
 
-std::optional<std::string> unlisted_address(const Endpoint& bound, const PeerList& list,
-                                            std::optional<Endpoint> peer) {
-    if (!bound.is_unspecified()) return std::nullopt;
-    const bool is_local_mesh = std::ranges::all_of(list.entries, is_loopback);
-    const std::size_t tried = std::min(list.entries.size(), node::founders_max);
-    for (std::size_t next = 0; next <= tried; ++next) {
-        if (next > 0) peer = lookup(list.entries[next - 1], Names::ask);
-        const auto host = peer ? source_host_towards(*peer) : std::nullopt;
-        if (!host) continue;
-        const Address address{*host, bound.port()};
-        if (is_local_mesh || !is_loopback(address)) return address.text();
+bool is_listed_founder(const PeerList& list, const Placement& place) {
+    const Endpoint bound = place.socket.bound();
+    return std::ranges::any_of(std::span(list.entries).first(list.founders), [&](const auto& each) {
+        if (!place.own.empty()) return each.text() == place.own;
+        return bound.is_unspecified() && each.port == bound.port() && is_on_this_machine(each);
+    });
+}
+
+std::vector<Endpoint> peer_endpoints(const PeerList& list, const std::optional<Endpoint>& sponsor) {
+    std::vector<Endpoint> peers;
+    if (sponsor) peers.push_back(*sponsor);
+    for (std::size_t i = 0; i < std::min(list.entries.size(), node::founders_max); ++i) {
+        if (const auto peer = lookup(list.entries[i], Names::ask)) peers.push_back(*peer);
     }
-    return std::nullopt;
+    return peers;
 }
 
 std::string name_in_cluster(const std::string& given, const PeerList& list,
@@ -145,8 +147,9 @@ std::string name_in_cluster(const std::string& given, const PeerList& list,
     const bool is_named = own && !lookup(*own, Names::numeric_only);
     const std::string host = is_named ? own->host : short_host_name();
     const std::uint16_t port = own ? own->port : place.socket.bound().port();
-    const bool shares_host = own ? std::ranges::count(list.entries, own->host, &Address::host) > 1
-                                 : port != list.entries.front().port;
+    const std::uint16_t usual = list.entries.empty() ? lan_node_port : list.entries.front().port;
+    const bool shares_host =
+        own ? std::ranges::count(list.entries, own->host, &Address::host) > 1 : port != usual;
     return shares_host ? fmt::format("{}-{}", host, port) : host;
 }
 

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace starling::io {
 
@@ -27,16 +28,21 @@ enum class PortInUse : std::uint8_t { fail, wait };
 [[nodiscard]] Result<DatagramSocket> open_cluster_port(const std::string& bind,
                                                        PortInUse if_in_use);
 
+[[nodiscard]] Result<Placement> placed_at(const std::string& bind, std::string own,
+                                          PortInUse if_in_use = PortInUse::wait);
+
 // `stored` is the entry of an earlier start. A member runs no founding protocol, in which it would
 // find its entry, so it compares the entries with the machine's addresses.
 // Errors: those of open_cluster_port().
 [[nodiscard]] Result<Placement> take_place(const Options& options, const PeerList& list,
                                            const std::string& stored, bool is_member);
 
-// The address of a node that is not in the list; nothing if the driver's default is right.
-[[nodiscard]] std::optional<std::string> unlisted_address(const Endpoint& bound,
-                                                          const PeerList& list,
-                                                          std::optional<Endpoint> peer);
+// Whether one of the list's founders is this node, as far as that is known without asking it.
+[[nodiscard]] bool is_listed_founder(const PeerList& list, const Placement& place);
+
+// The routes to these give the address of a node that is not in the list.
+[[nodiscard]] std::vector<Endpoint> peer_endpoints(const PeerList& list,
+                                                   const std::optional<Endpoint>& sponsor);
 
 [[nodiscard]] std::string name_in_cluster(const std::string& given, const PeerList& list,
                                           const Placement& place);

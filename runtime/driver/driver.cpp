@@ -36,6 +36,34 @@ void check_resources() {
     start_thread("starling", [] {}).join();
 }
 
+// The core must not read records of a level that this release does not support.
+Result<void> check_level(const DriverOptions& options, const node::Setup& setup,
+                         const journal::Journal& journal) {
+    const node::MeshLevel level(setup.levels, setup.level, journal);
+    if (const auto& fault = level.fault()) return tl::unexpected<Error>(*fault);
+    if (options.via.empty() || level.current() >= level_14) return {};
+    return failure(ErrorCode::conflict, "upgrade_needed",
+                   "--via needs protocol level 14, which this mesh has not reached",
+                   "run this node without --via until starling upgrade finish has succeeded");
+}
+
+Result<void> open_relays(const DriverOptions& options, const node::Setup& setup,
+                         DriverLoop::Parts& loop) {
+    const MeshId mesh = setup.genesis.mesh_id();
+    if (!options.relay.empty()) {
+        auto relay =
+            RelayHost::open(options.relay, setup.key.id(), mesh, loop.transport->allowed());
+        if (!relay) return tl::unexpected<Error>(std::move(relay.error()));
+        loop.relay = std::move(*relay);
+    }
+    if (options.via.empty()) return {};
+    // Linux takes a connection to 0.0.0.0 or :: for one to loopback.
+    const auto inlet = lookup(*parse_address(loop.transport->address()), Names::numeric_only);
+    return parse_addresses(options.via).map([&](const std::vector<Address>& relays) {
+        loop.guest = std::make_unique<RelayGuest>(relays, *inlet, setup.key, mesh);
+    });
+}
+
 }  // namespace
 
 struct Driver::Parts {
@@ -44,7 +72,7 @@ struct Driver::Parts {
     MeshId mesh;
     std::string mesh_name;
     std::string bound;
-    std::vector<std::string> addresses;
+    std::shared_ptr<OwnAddress> addresses;
     std::string directory;
     std::string journal_directory;  // differs if the journal is behind a symbolic link
     std::string mesh_file;
@@ -65,9 +93,21 @@ struct Driver::Parts {
     std::unique_ptr<DriverLoop> loop;  // its threads use what stands above
     std::thread thread;
 
+    void describe(const node::Setup& setup, const DriverOptions& options);
     void run();
     void fail(const Error& why);
 };
+
+void Driver::Parts::describe(const node::Setup& setup, const DriverOptions& options) {
+    id = setup.key.id();
+    boot = setup.boot;
+    mesh = setup.genesis.mesh_id();
+    mesh_name = setup.genesis.name;
+    directory = options.data_dir;
+    mesh_file = options.mesh_file;
+    on_failure = options.on_failure;
+    on_closed = options.on_closed;
+}
 
 void Driver::Parts::run() {
     loop->run();
@@ -106,14 +146,15 @@ Result<std::unique_ptr<Driver>> Driver::open(const DriverOptions& options) {
     if (!log) return tl::unexpected<Error>(std::move(log.error()));
     auto ground = prepare_ground(options);
     if (!ground) return tl::unexpected<Error>(std::move(ground.error()));
-    const auto passed = check_rival(options.data_dir, ground->identity.curve);
+    const auto passed = check_rival(options.data_dir, ground->identity);
     if (!passed) return tl::unexpected<Error>(passed.error());
     (*log)->write(journal_warnings(*ground));
 
     node::Setup setup = setup_of(*ground, options);
-    // The core must not read records of a level that this release does not support.
-    const node::MeshLevel level(setup.levels, setup.level, *ground->journal.journal);
-    if (const auto& fault = level.fault()) return tl::unexpected<Error>(*fault);
+    const auto settled = check_level(options, setup, *ground->journal.journal).and_then([&] {
+        return settle_ephemeral(options, *ground, setup);
+    });
+    if (!settled) return tl::unexpected<Error>(settled.error());
     // Before anybody can connect: until the core is made nobody is admitted.
     const auto boot = begin_boot(*ground->journal.journal,
                                  {setup.key.id(), setup.genesis.mesh_id()}, read_clocks().wall);
@@ -122,28 +163,22 @@ Result<std::unique_ptr<Driver>> Driver::open(const DriverOptions& options) {
     auto poller = std::make_unique<Poller>();
     auto transport = Transport::open(ground->identity.curve, options.bind, *poller);
     if (!transport) return tl::unexpected<Error>(std::move(transport.error()));
-    auto addresses = addresses_of(options, (*transport)->address(), ground->mesh);
+    auto addresses =
+        OwnAddress::find(options, (*transport)->address(), ground->mesh, setup.key.id());
     if (!addresses) return tl::unexpected<Error>(std::move(addresses.error()));
-    setup.addresses = *addresses;
-    auto api = api_endpoint_of(options, *addresses);
+    setup.addresses = (*addresses)->current();
+    auto api = api_endpoint_of(options, setup.addresses);
     if (!api) return tl::unexpected<Error>(std::move(api.error()));
     setup.api_endpoint = std::move(*api);
 
     auto parts = std::make_shared<Parts>();
-    parts->id = setup.key.id();
-    parts->mesh = setup.genesis.mesh_id();
-    parts->mesh_name = setup.genesis.name;
+    parts->describe(setup, options);
     parts->bound = (*transport)->address();
     parts->addresses = std::move(*addresses);
-    parts->directory = options.data_dir;
     parts->journal_directory = std::filesystem::path(ground->journal.journal->path()).parent_path();
-    parts->mesh_file = options.mesh_file;
     parts->log = std::move(*log);
     parts->disturbances = (*transport)->disturbances();
-    parts->on_failure = options.on_failure;
-    parts->on_closed = options.on_closed;
 
-    parts->boot = setup.boot;
     DriverLoop::Parts loop{std::move(poller),
                            std::move(*transport),
                            std::move(ground->journal.journal),
@@ -151,10 +186,14 @@ Result<std::unique_ptr<Driver>> Driver::open(const DriverOptions& options) {
                            parts->journal_directory,
                            [p = parts.get()](const Error& why) { p->fail(why); },
                            [p = parts.get(), passed = *passed](const auto& rival) {
-                               return yield_to_rival(p->directory, rival, p->addresses, passed);
+                               return yield_to_rival(p->directory, rival, p->addresses->current(),
+                                                     passed);
                            },
-                           options.turn_within};
+                           options.turn_within,
+                           parts->addresses};
     if (ground->began_alone) loop.peer_file.emplace(options.data_dir);
+    if (auto opened = open_relays(options, setup, loop); !opened)
+        return tl::unexpected(opened.error());
     try {
         parts->loop = std::make_unique<DriverLoop>(std::move(loop), std::move(setup));
     } catch (const UndecodableRecord& cause) {
@@ -233,8 +272,8 @@ const std::string& Driver::bound_address() const {
     return parts_->bound;
 }
 
-const std::vector<std::string>& Driver::addresses() const {
-    return parts_->addresses;
+std::vector<std::string> Driver::addresses() const {
+    return parts_->addresses->current();
 }
 
 Disturbances& Driver::disturbances() const {

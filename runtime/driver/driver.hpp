@@ -95,7 +95,7 @@ public:
 
     // Where the node listens, and where it says to others that it does.
     [[nodiscard]] const std::string& bound_address() const;
-    [[nodiscard]] const std::vector<std::string>& addresses() const;
+    [[nodiscard]] std::vector<std::string> addresses() const;
 
     // The disturbed links of this node; see runtime/transport/disturbances.hpp.
     [[nodiscard]] Disturbances& disturbances() const;

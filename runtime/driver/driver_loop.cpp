@@ -1,6 +1,7 @@
 #include "runtime/driver/driver_loop.hpp"
 
 #include "base/limits.hpp"
+#include "node/calls/addresses.hpp"
 #include "node/links/envelope.hpp"
 #include "runtime/identity/identity.hpp"
 #include "runtime/os/clocks.hpp"
@@ -33,7 +34,10 @@ Error stalled(Duration within) {
 DriverLoop::DriverLoop(Parts parts, node::Setup setup)
     : poller_(std::move(parts.poller)),
       transport_(std::move(parts.transport)),
+      relay_(std::move(parts.relay)),
+      guest_(std::move(parts.guest)),
       log_(*parts.log),
+      address_(std::move(parts.address)),
       peer_file_(std::move(parts.peer_file)),
       on_failure_(std::move(parts.on_failure)),
       on_superseded_(std::move(parts.on_superseded)) {
@@ -123,6 +127,14 @@ void DriverLoop::return_memory() {
     ::malloc_trim(0);
 }
 
+// The call bypasses the queue, which refuses calls when it is full. No caller has its id.
+void DriverLoop::follow_address(Moment now, Effects& out) {
+    if (auto addresses = address_->look(now.boot_time, guest_.get())) {
+        core_->on_call({}, node::request_bytes(node::OwnAddressesAsk{std::move(*addresses)}), now,
+                       out);
+    }
+}
+
 void DriverLoop::turn() {
     // I6. Input that arrives during a pause or a slow turn must not be dated before it. A voter
     // would think a lease older than it is, and the timeout of a call could end at once.
@@ -131,6 +143,9 @@ void DriverLoop::turn() {
     const Moment now = read_clocks();
     TurnStore::Turn turn = turns_.next();
     tell_health(now, *turn);
+    follow_address(now, *turn);
+    if (relay_)
+        relay_->review(now.boot_time, [&](const NodeId& id) { return core_->is_removed(id); });
     backlog_ = take_in(now, *turn);
     if (frames == node::Backlog::left) backlog_ = frames;
     core_->on_tick(now, backlog_, *turn);
@@ -287,6 +302,8 @@ void DriverLoop::finish() {
         if (call.has_ended) calls_.forget(call.id);
     }
     calls_.end_all();
+    relay_.reset();
+    guest_.reset();
     transport_.reset();
     watchdog_.reset();  // the disk may take longer than a driver may
     journal_->close();

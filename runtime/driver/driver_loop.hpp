@@ -21,11 +21,14 @@
 #include "node/core/core.hpp"
 #include "runtime/driver/call_queue.hpp"
 #include "runtime/driver/journal_thread.hpp"
+#include "runtime/driver/own_address.hpp"
 #include "runtime/driver/peer_file.hpp"
 #include "runtime/driver/trace_log.hpp"
 #include "runtime/driver/turn_store.hpp"
 #include "runtime/driver/watchdog.hpp"
 #include "runtime/os/poller.hpp"
+#include "runtime/transport/relay_guest.hpp"
+#include "runtime/transport/relay_host.hpp"
 #include "runtime/transport/transport.hpp"
 
 #include <atomic>
@@ -70,7 +73,10 @@ public:
         std::function<void(const Error& why)> on_failure;
         OnSuperseded on_superseded;
         Duration turn_within = limits::turn_within;
+        std::shared_ptr<OwnAddress> address{};
         std::optional<PeerFile> peer_file{};  // if the mesh file names only this node
+        std::unique_ptr<RelayHost> relay{};   // uses `transport`
+        std::unique_ptr<RelayGuest> guest{};
     };
 
     // Makes the core from what the journal holds.
@@ -118,6 +124,7 @@ private:
     void answer(const Effects& turn, Gate gate);
     void release(Moment now);
     void finish();
+    void follow_address(Moment now, Effects& out);
     void return_memory();
     void give_way(Boot boot);
     [[nodiscard]] WatchdogOptions watching(const Parts& parts);
@@ -125,7 +132,10 @@ private:
 
     std::unique_ptr<Poller> poller_;
     std::unique_ptr<Transport> transport_;
+    std::unique_ptr<RelayHost> relay_;
+    std::unique_ptr<RelayGuest> guest_;
     TraceLog& log_;
+    std::shared_ptr<OwnAddress> address_;
     std::optional<PeerFile> peer_file_;
     Verifier verifier_;
     TurnStore turns_;

@@ -20,13 +20,15 @@ std::string rival_path(const std::string& directory) {
 }
 
 // Every dial ends with an event, at the latest at its deadline.
-Result<node::LinkNews> dial_own_key(const CurvePair& own, const std::string& address) {
+Result<node::LinkNews> dial_own_key(const Identity& identity, const std::string& address) {
+    const CurvePair& own = identity.curve;
     Poller poller;
     const auto opened = Transport::open(own, "127.0.0.1:0", poller);
     if (!opened) return tl::unexpected<Error>(opened.error());
     Transport& transport = **opened;
     if (transport.address() == address) return node::LinkNews::refused;  // the port was free
-    transport.run({LinkAction::dial, {}, own.key, LinkId{1}, {}}, address, read_clocks());
+    transport.run({LinkAction::dial, identity.key.id(), own.key, LinkId{1}, {}}, address,
+                  read_clocks());
     while (true) {
         transport.step(read_clocks());
         const auto events = transport.take_events();
@@ -44,7 +46,7 @@ tl::unexpected<Error> duplicate_refusal(std::string message, const std::string& 
 
 }  // namespace
 
-Result<RivalProcess> check_rival(const std::string& directory, const CurvePair& own) {
+Result<RivalProcess> check_rival(const std::string& directory, const Identity& own) {
     const std::string path = rival_path(directory);
     const auto stored = read_file(path, rival_file_bytes_max);
     if (!stored) return RivalProcess{};

@@ -14,6 +14,7 @@
 
 #include "base/crypto.hpp"
 #include "base/fields.hpp"
+#include "runtime/identity/identity.hpp"
 #include <starling/error.hpp>
 
 #include <string>
@@ -32,7 +33,7 @@ struct RivalProcess {
 // Returns the rival that this start passes over. It waits for one dial to each address. Call it
 // before the node listens, or the node may find itself.
 // Errors: node_duplicate, and those of Transport::open().
-[[nodiscard]] Result<RivalProcess> check_rival(const std::string& directory, const CurvePair& own);
+[[nodiscard]] Result<RivalProcess> check_rival(const std::string& directory, const Identity& own);
 
 void forget_rival(const std::string& directory);
 

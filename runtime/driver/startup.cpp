@@ -1,7 +1,10 @@
 #include "runtime/driver/startup.hpp"
 
+#include "base/durations.hpp"
 #include "base/limits.hpp"
+#include "base/via_address.hpp"
 #include "gossip/claim.hpp"
+#include "node/services/members/ephemeral_service.hpp"
 #include "runtime/driver/peer_file.hpp"
 #include "runtime/identity/key_file.hpp"
 #include "runtime/os/address.hpp"
@@ -36,8 +39,10 @@ Result<MeshFile> make_own_mesh(const std::string& directory, const Token& token)
 Result<MeshFile> find_mesh(const DriverOptions& options, const Token& token) {
     const std::string own = options.data_dir + "/mesh.json";
     const bool alone = options.mesh_file.empty();
-    if (alone && !file_exists(own)) return make_own_mesh(options.data_dir, token);
-    return read_mesh_file(alone ? own : options.mesh_file);
+    if (!alone || file_exists(own)) return read_mesh_file(alone ? own : options.mesh_file);
+    if (options.ephemeral > Duration{}) return tl::unexpected(node::ephemeral_voter_refusal());
+    if (!options.via.empty()) return tl::unexpected(guest_founder_refusal());
+    return make_own_mesh(options.data_dir, token);
 }
 
 // A seed's address comes before those of the mesh file; it may be anybody's of the mesh.
@@ -87,6 +92,12 @@ bool has_lost_journal(const Ground& ground) {
 
 }  // namespace
 
+Error guest_founder_refusal() {
+    return {ErrorCode::conflict, "voter_needed", "a node with --via cannot found a mesh",
+            "use --via for a node that joins an existing mesh, and is not among its first --peers",
+            Changed::no};
+}
+
 Result<Ground> prepare_ground(const DriverOptions& options) {
     if (auto checked = check_seeds(options.seeds); !checked) {
         return tl::unexpected<Error>(std::move(checked.error()));
@@ -130,38 +141,48 @@ std::vector<TraceRecord> journal_warnings(const Ground& ground) {
     return warnings;
 }
 
-Result<std::vector<std::string>> addresses_of(const DriverOptions& options,
-                                              const std::string& bound, const MeshFile& mesh) {
-    if (options.advertise.size() > limits::addresses_per_member) {
-        return failure(ErrorCode::invalid, "too_many_addresses",
-                       "a node can advertise at most 4 addresses",
-                       "pass fewer addresses to --advertise");
+Result<void> settle_ephemeral(const DriverOptions& options, const Ground& ground,
+                              node::Setup& setup) {
+    const std::string path = options.data_dir + "/ephemeral";
+    std::optional<Duration> stored;
+    if (file_exists(path)) {
+        stored = parse_duration(read_file(path, limits::name_bytes).value_or(""));
+        if (!stored || node::fault_in_ephemeral(*stored)) {
+            return failure(ErrorCode::failed, "file_unreadable", path + " is damaged",
+                           "delete it, and start the node with --ephemeral");
+        }
     }
-    const auto port = parse_address(bound)->port;
-    std::vector<std::string> addresses;
-    for (const std::string& text : options.advertise) {
-        auto parsed = parse_address(text);
-        if (!parsed) return tl::unexpected<Error>(std::move(parsed.error()));
-        if (parsed->port == 0) parsed->port = port;
-        addresses.push_back(parsed->text());
+    setup.ephemeral =
+        options.ephemeral > Duration{} ? options.ephemeral : stored.value_or(Duration{});
+    if (!setup.is_ephemeral()) return {};
+    if (auto refusal = node::ephemeral_refusal(setup, *ground.journal.journal)) {
+        return tl::unexpected<Error>(std::move(*refusal));
     }
-    if (!addresses.empty()) return addresses;
+    setup.voting = Voting::decline;
+    if (stored == setup.ephemeral) return {};
+    return write_file(path, std::to_string(count_ms(setup.ephemeral)) + "ms", Secrecy::secret,
+                      Existing::replace);
+}
 
-    const auto endpoint = lookup(*parse_address(bound), Names::numeric_only);
-    if (endpoint && !endpoint->is_unspecified()) return std::vector{bound};
-    // Every address of the machine: the one that others see is that of the route to them.
-    std::vector<std::string> towards = options.seeds;
-    for (const node::Contact& contact : mesh.members) {
-        towards.insert(towards.end(), contact.addresses.begin(), contact.addresses.end());
+Result<void> check_relay_options(const DriverOptions& options) {
+    const auto refused = [](const std::string& message, const char* hint) {
+        return failure(ErrorCode::invalid, "invalid", message, hint);
+    };
+    if (!options.via.empty() && (!options.relay.empty() || !options.advertise.empty())) {
+        return refused(std::string("--via cannot be combined with ") +
+                           (options.relay.empty() ? "--advertise" : "--relay"),
+                       "use --via only on a node that others cannot dial");
     }
-    towards.emplace_back("192.0.2.1:9");  // a documentation address: the default route
-    for (const std::string& text : towards) {
-        const auto parsed = parse_address(text);
-        const auto to = parsed ? lookup(*parsed, Names::numeric_only) : std::nullopt;
-        const auto host = to ? source_host_towards(*to) : std::nullopt;
-        if (host) return std::vector{Address{*host, port}.text()};
+    const auto given =
+        parse_addresses(options.relay.empty() ? options.via : std::vector{options.relay});
+    if (!given) return tl::unexpected<Error>(given.error());
+    for (const Address& each : *given) {
+        if (each.port != 0 && via_address(each.text()).size() <= limits::address_bytes) continue;
+        return failure(ErrorCode::invalid, "bad_address",
+                       "\"" + each.text() + "\" is not a valid address of a relay",
+                       "write host:port with a fixed port, for example 10.0.0.7:7848");
     }
-    return std::vector{Address{"127.0.0.1", port}.text()};
+    return {};
 }
 
 Result<std::string> api_endpoint_of(const DriverOptions& options,
@@ -203,7 +224,7 @@ node::Setup setup_of(const Ground& ground, const DriverOptions& options) {
             options.events_bytes == 0
                 ? 0
                 : std::max(options.events_bytes, history_min / limits::event_bytes_part),
-        .voting = options.voting,
+        .voting = options.via.empty() ? options.voting : Voting::decline,
         .rotations = ground.mesh.rotations,
         .causes_bytes = options.causes_bytes == 0 ? 0 : std::max(options.causes_bytes, history_min),
         .causes_age = options.causes_age,

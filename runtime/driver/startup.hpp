@@ -9,6 +9,7 @@
 #include "runtime/driver/trace_log.hpp"
 #include "runtime/identity/identity.hpp"
 #include "runtime/identity/mesh_file.hpp"
+#include "runtime/os/address.hpp"
 #include <starling/error.hpp>
 
 #include <functional>
@@ -39,6 +40,13 @@ struct DriverOptions {
     std::uint64_t causes_bytes = limits::causes_bytes;
     Duration causes_age = limits::causes_kept;
     std::uint64_t events_bytes = 0;
+    // These count without `advertise` (own_address.hpp).
+    std::vector<std::string> listed{};  // this node's addresses in the peer list or the mesh file
+    std::vector<Endpoint> peers{};      // of the peer list
+    bool lan = false;
+    Duration ephemeral{};
+    std::string relay{};
+    std::vector<std::string> via{};
 };
 
 struct Ground {
@@ -49,6 +57,8 @@ struct Ground {
     bool began_alone = false;  // the mesh file names only this node
 };
 
+[[nodiscard]] Error guest_founder_refusal();
+
 // Errors: those of runtime/identity/identity.hpp, runtime/identity/mesh_file.hpp and
 // journal/journal.hpp, bad_address, not_a_member, and journal_missing if there is no other member.
 [[nodiscard]] Result<Ground> prepare_ground(const DriverOptions& options);
@@ -56,16 +66,19 @@ struct Ground {
 // For the log. Call it before begin_boot(), after which a new journal looks like any other.
 [[nodiscard]] std::vector<TraceRecord> journal_warnings(const Ground& ground);
 
-// Where others reach a node bound to `bound`.  Errors: bad_address, too_many_addresses.
-[[nodiscard]] Result<std::vector<std::string>> addresses_of(const DriverOptions& options,
-                                                            const std::string& bound,
-                                                            const MeshFile& mesh);
+// Makes the node ephemeral if the options or its directory say so, and keeps that choice there.
+// Errors: voter_needed, upgrade_needed, file_unreadable, file_unwritable.
+[[nodiscard]] Result<void> settle_ephemeral(const DriverOptions& options, const Ground& ground,
+                                            node::Setup& setup);
 
-// Everything but boot and addresses, which come later.
+// Checks `relay` and `via`. Errors: invalid, bad_address, too_many_addresses.
+[[nodiscard]] Result<void> check_relay_options(const DriverOptions& options);
+
 // Setup::api_endpoint of a node with these addresses. Error: bad_address.
 [[nodiscard]] Result<std::string> api_endpoint_of(const DriverOptions& options,
                                                   const std::vector<std::string>& addresses);
 
+// Everything but boot and addresses, which come later.
 [[nodiscard]] node::Setup setup_of(const Ground& ground, const DriverOptions& options);
 
 }  // namespace starling::io

@@ -52,6 +52,10 @@ std::string new_cluster_secret() {
     return word;
 }
 
+SigningKey::Seed root_seed_in(std::string secret) {
+    return root_seed_of(secret, "a new secret").value();
+}
+
 Result<SigningKey::Seed> read_cluster_secret(const std::string& path) {
     // The errors of read_file() would quote it.
     if (path.starts_with(secret_form.prefix) && !file_exists(path)) {

@@ -15,6 +15,9 @@ namespace starling::io {
 // The line, without its end.
 [[nodiscard]] std::string new_cluster_secret();
 
+// REQUIRES: it is a result of new_cluster_secret().
+[[nodiscard]] SigningKey::Seed root_seed_in(std::string secret);
+
 // Errors: bad_secret, and those of read_file().
 [[nodiscard]] Result<SigningKey::Seed> read_cluster_secret(const std::string& path);
 

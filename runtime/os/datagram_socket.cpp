@@ -34,10 +34,11 @@ Endpoint without_mapping(const Endpoint& from) {
     return Endpoint::of(reinterpret_cast<const sockaddr*>(&plain), sizeof plain);
 }
 
-// Without SO_REUSEADDR, which would let two processes share the port.
-tl::expected<Descriptor, int> udp_socket_at(const Endpoint& at) {
+tl::expected<Descriptor, int> udp_socket_at(const Endpoint& at, DatagramSocket::Port port) {
     Descriptor socket(::socket(at.family(), SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (!socket.is_open()) return tl::unexpected(errno);
+    const int is_shared = port == DatagramSocket::Port::shared ? 1 : 0;
+    ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &is_shared, sizeof is_shared);
     const int no = 0;
     if (at.family() == AF_INET6) {
         ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_V6ONLY, &no, sizeof no);
@@ -48,8 +49,8 @@ tl::expected<Descriptor, int> udp_socket_at(const Endpoint& at) {
 
 }  // namespace
 
-tl::expected<DatagramSocket, int> DatagramSocket::open(const Endpoint& at) {
-    auto socket = udp_socket_at(at);
+tl::expected<DatagramSocket, int> DatagramSocket::open(const Endpoint& at, Port port) {
+    auto socket = udp_socket_at(at, port);
     if (socket) {
         const Endpoint bound = own_end(*socket);
         return DatagramSocket(std::move(*socket), bound);

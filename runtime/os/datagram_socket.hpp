@@ -9,6 +9,7 @@
 
 #include <tl/expected.hpp>
 
+#include <cstdint>
 #include <optional>
 #include <utility>
 
@@ -21,8 +22,11 @@ struct Datagram {
 
 class DatagramSocket {
 public:
+    enum class Port : std::uint8_t { own, shared };
+
     // Returns errno on failure. Port 0 takes a free port.
-    [[nodiscard]] static tl::expected<DatagramSocket, int> open(const Endpoint& at);
+    [[nodiscard]] static tl::expected<DatagramSocket, int> open(const Endpoint& at,
+                                                                Port port = Port::own);
 
     [[nodiscard]] int fd() const { return socket_.get(); }
 

@@ -2,6 +2,7 @@
 
 #include "runtime/os/clocks.hpp"
 
+#include <netinet/tcp.h>
 #include <poll.h>
 
 #include <algorithm>
@@ -53,17 +54,51 @@ tl::expected<Descriptor, int> listen_on(const Endpoint& at, int callers_waiting)
     return listener_at(*lookup({"0.0.0.0", at.port()}, Names::numeric_only), callers_waiting);
 }
 
-tl::expected<Descriptor, int> dial(const Endpoint& to, BootTime deadline) {
+tl::expected<Descriptor, int> begin_dial(const Endpoint& to) {
     Descriptor socket(::socket(to.family(), stream_flags, 0));
     if (!socket.is_open()) return tl::unexpected(errno);
-    if (::connect(socket.get(), to.get(), to.size()) == 0) return socket;
-    if (errno != EINPROGRESS) return tl::unexpected(errno);
-    if (!wait_for(socket, POLLOUT, deadline)) return tl::unexpected(ETIMEDOUT);
+    if (::connect(socket.get(), to.get(), to.size()) == 0 || errno == EINPROGRESS) return socket;
+    return tl::unexpected(errno);
+}
+
+tl::expected<Descriptor, int> dial(const Endpoint& to, BootTime deadline) {
+    auto socket = begin_dial(to);
+    if (!socket) return socket;
+    if (!wait_for(*socket, POLLOUT, deadline)) return tl::unexpected(ETIMEDOUT);
     int error = 0;
     socklen_t size = sizeof error;
-    ::getsockopt(socket.get(), SOL_SOCKET, SO_ERROR, &error, &size);
+    ::getsockopt(socket->get(), SOL_SOCKET, SO_ERROR, &error, &size);
     if (error != 0) return tl::unexpected(error);
     return socket;
+}
+
+void tune_as_link(int socket) {
+    const auto set = [&](int level, int name, int value) {
+        ::setsockopt(socket, level, name, &value, sizeof value);
+    };
+    set(IPPROTO_TCP, TCP_NODELAY, 1);
+    set(SOL_SOCKET, SO_KEEPALIVE, 1);
+    set(IPPROTO_TCP, TCP_KEEPIDLE, 15);
+    set(IPPROTO_TCP, TCP_KEEPINTVL, 5);
+    set(IPPROTO_TCP, TCP_KEEPCNT, 3);
+    set(IPPROTO_TCP, TCP_USER_TIMEOUT, 10'000);
+}
+
+bool receive_now(const Descriptor& socket, Bytes& bytes, std::size_t bytes_max) {
+    std::array<std::uint8_t, std::size_t{32} * 1024> buffer;
+    const ssize_t got = ::recv(socket.get(), buffer.data(), std::min(buffer.size(), bytes_max), 0);
+    if (got > 0) append(bytes, ByteView(buffer).first(static_cast<std::size_t>(got)));
+    return got > 0 || (got < 0 && would_wait(errno));
+}
+
+std::optional<std::size_t> send_now(const Descriptor& socket, ByteView bytes) {
+    const ssize_t sent = ::send(socket.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    if (sent >= 0) return static_cast<std::size_t>(sent);
+    return would_wait(errno) ? std::optional<std::size_t>(0) : std::nullopt;
+}
+
+bool send_whole(const Descriptor& socket, ByteView bytes) {
+    return send_now(socket, bytes) == bytes.size();
 }
 
 Endpoint own_end(const Descriptor& socket) {
@@ -116,13 +151,10 @@ std::size_t SizedInput::wanted() const {
 }
 
 SizedInput::State SizedInput::read(const Descriptor& socket) {
-    std::array<std::uint8_t, 4096> buffer;
     while (bytes_.size() < wanted()) {
-        const std::size_t room = std::min(buffer.size(), wanted() - bytes_.size());
-        const ssize_t got = ::recv(socket.get(), buffer.data(), room, 0);
-        if (got < 0 && would_wait(errno)) return State::incomplete;
-        if (got <= 0) return State::broken;
-        append(bytes_, ByteView(buffer).first(static_cast<std::size_t>(got)));
+        const std::size_t before = bytes_.size();
+        if (!receive_now(socket, bytes_, wanted() - before)) return State::broken;
+        if (bytes_.size() == before) return State::incomplete;
         if (bytes_.size() >= head_bytes && wanted() > head_bytes + bytes_max_) {
             return State::broken;
         }

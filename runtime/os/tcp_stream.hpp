@@ -27,6 +27,17 @@ namespace starling::io {
 // well, and that alone on a machine without IPv6.
 [[nodiscard]] tl::expected<Descriptor, int> listen_on(const Endpoint& at, int callers_waiting = 16);
 [[nodiscard]] tl::expected<Descriptor, int> dial(const Endpoint& to, BootTime deadline);
+// The socket becomes writable when the connection has been made or has failed.
+[[nodiscard]] tl::expected<Descriptor, int> begin_dial(const Endpoint& to);
+
+// Sends without delay, and notices a silent peer as ZeroMQ's sockets do (zmq_socket.hpp).
+void tune_as_link(int socket);
+
+// These three do not wait, and fail when the connection has ended. receive_now() appends up to
+// `bytes_max` bytes. send_whole() is for a few bytes, and also fails if they do not fit.
+[[nodiscard]] bool receive_now(const Descriptor& socket, Bytes& bytes, std::size_t bytes_max);
+[[nodiscard]] std::optional<std::size_t> send_now(const Descriptor& socket, ByteView bytes);
+[[nodiscard]] bool send_whole(const Descriptor& socket, ByteView bytes);
 
 // The address of this end of a connection, or of a listener.
 [[nodiscard]] Endpoint own_end(const Descriptor& socket);

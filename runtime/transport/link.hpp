@@ -54,6 +54,7 @@ public:
 
     // Where to dial.
     Ways ways;
+    bool is_relayed = false;  // the ways lead to the peer's relay
 
     void connect(std::unique_ptr<PushSocket> socket, const Endpoint& to, BootTime now);
 

@@ -1,10 +1,12 @@
 #include "runtime/transport/transport.hpp"
 
 #include "base/limits.hpp"
+#include "base/via_address.hpp"
 #include "node/links/envelope.hpp"
 
 #include <algorithm>
 #include <cerrno>
+#include <system_error>
 
 namespace starling::io {
 namespace {
@@ -85,29 +87,47 @@ void Transport::dial(const LinkCommand& command, std::string_view address, Momen
     Link& link = *made;
     links_.emplace(command.peer, std::move(made));
     if (disturbances_->of(command.peer, now.boot_time).cut) return;  // until its deadline
-    const auto parsed = parse_address(address);
+    const auto relay = relay_in(address);
+    link.is_relayed = relay.has_value();
+    const auto parsed = parse_address(relay.value_or(address));
     if (!parsed) return end(link, {node::LinkNews::unreachable, EINVAL});
     link.ways = Ways(lookup_all(*parsed, Names::numeric_only));
     if (link.ways.has_next()) return connect(link, now);
     link.ticket = ask_name(*parsed);
 }
 
+std::optional<Endpoint> Transport::door_to_guest(const Endpoint& relay, const NodeId& guest) {
+    try {
+        if (!relay_caller_) relay_caller_.emplace();
+    } catch (const std::system_error& lack) {
+        errno = lack.code().value();
+        return std::nullopt;
+    }
+    return relay_caller_->open(relay, guest);
+}
+
 // The next address of the host; the link ends when there is none.
 void Transport::connect(Link& link, Moment now) {
     while (const auto to = link.ways.next()) {
-        auto socket = PushSocket::open(context_, poller_, own_, link.curve(), *to);
+        const auto door = link.is_relayed ? door_to_guest(*to, link.peer()) : to;
+        auto socket =
+            door ? PushSocket::open(context_, poller_, own_, link.curve(), *door) : nullptr;
         if (socket) {
-            link.connect(std::move(socket), *to, now.boot_time);
+            link.connect(std::move(socket), *door, now.boot_time);
             stirred_ = true;
             return;
         }
         link.ways.note({node::LinkNews::unreachable, static_cast<std::uint32_t>(errno)});
     }
     const Probe::Outcome all = link.ways.verdict();
-    end(link, {all.news, all.detail});
+    const bool is_shut = all.news == node::LinkNews::refused || all.news == node::LinkNews::lost;
+    end(link, {link.is_relayed && is_shut ? node::LinkNews::unreachable : all.news, all.detail});
 }
 
 void Transport::probe(const LinkCommand& command, std::string_view address, Moment now) {
+    // I8. Only the dial that follows can tell.
+    if (relay_in(address))
+        return tell(command.peer, command.link, node::LinkNews::probe_accepted, 0);
     const auto parsed = parse_address(address);
     if (!parsed) return tell(command.peer, command.link, node::LinkNews::unreachable, EINVAL);
     NamedProbe probe{command.peer, command.link, 0, now.boot_time + limits::probe_timeout};

@@ -18,6 +18,7 @@
 //       passes on a link passes whole.
 //   I7  Frames from a peer that is cut off are dropped, except for its last HELLO. That is
 //       delivered before the first frame after the cut, because the peer does not send it again.
+//   I8  A peer behind a relay is never reported as refused: the relay's death is not the peer's.
 //
 // Not thread safe: everything happens in the driver's thread; ZeroMQ's I/O thread, the handler of
 // its authentication and the resolver share nothing else with it.
@@ -33,6 +34,7 @@
 #include "runtime/transport/inlet.hpp"
 #include "runtime/transport/link.hpp"
 #include "runtime/transport/probe.hpp"
+#include "runtime/transport/relay_caller.hpp"
 #include "runtime/transport/resolver.hpp"
 #include <starling/error.hpp>
 
@@ -80,6 +82,8 @@ public:
 
     // host:port where others reach this node.
     [[nodiscard]] const std::string& address() const { return inlet_->address(); }
+
+    [[nodiscard]] const AllowList& allowed() const { return inlet_->allowed(); }
 
     void admit(const NodeId& peer, const CurveKey& curve) { inlet_->allowed().admit(curve, peer); }
 
@@ -138,6 +142,7 @@ private:
     void dial(const LinkCommand& command, std::string_view address, Moment now);
     void probe(const LinkCommand& command, std::string_view address, Moment now);
     void connect(Link& link, Moment now);
+    [[nodiscard]] std::optional<Endpoint> door_to_guest(const Endpoint& relay, const NodeId& guest);
     void probe_next(NamedProbe& probe, Moment now);
     SendVerdict put(Link& link, QueuedFrame& frame);
     void deliver_late(Moment now);
@@ -158,6 +163,7 @@ private:
 
     CurvePair own_;
     Poller& poller_;
+    std::optional<RelayCaller> relay_caller_;  // from the first dial to a guest on
     Context context_;
     std::unique_ptr<Inlet> inlet_;
     Resolver resolver_;

@@ -86,7 +86,7 @@ Value::Map document_of(const TaskOffer& offer) {
     Value::Map document = all_fields(offer);
     document.erase(shown_name<std::uint64_t>("at_ms"));
     document["at_ms"] = number_value(offer.at_ms);
-    for (const char* unstored : {"if_dead", "source"}) document.erase(unstored);
+    for (const char* unstored : {"if_dead", "source", "quorum"}) document.erase(unstored);
     return document;
 }
 

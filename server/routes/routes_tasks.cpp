@@ -206,6 +206,9 @@ const std::vector<Route> task_route_table{
       {"source",
        "names the call that makes the offer; a repetition gets a dead letter that has steps; needs "
        "a key"},
+      {"quorum",
+       "false: only this node stores the task, so it needs no quorum; repeat the offer only here",
+       Field::flag},
       {"wait", "respond when the task has ended", Field::flag},
       {"timeout_ms",
        "with wait: respond after this time with the reason why the task is unfinished",

@@ -68,6 +68,8 @@ void History::on_fault(const Fault& fault, Phase phase, Duration now) {
         case FaultKind::flip:
         case FaultKind::garbage:
             return note(strains_, fault, phase, now);
+        case FaultKind::renumber:  // its peers' connections end only when TCP gives up
+            return strains_.push_back({fault, {now, now + std::chrono::seconds{10}}});
         case FaultKind::slander:
             return note(slanders_, fault, phase, now);
         case FaultKind::break_links:  // these excuse nobody
@@ -96,6 +98,14 @@ void History::on_fault(const Fault& fault, Phase phase, Duration now) {
         case FaultKind::cancel_upgrade:
             return;
     }
+}
+
+// What was lost just before then is repeated for up to two of TCP's timeouts.
+void History::on_loss_until(Duration end) {
+    Fault loss;
+    loss.kind = FaultKind::lose;
+    for (std::uint32_t host = 0; host < hosts(); ++host) loss.left.push_back(host);
+    strains_.push_back({loss, {{}, end + std::chrono::seconds{20}}});
 }
 
 void History::on_ended(std::uint32_t host, Duration now) {

@@ -39,6 +39,7 @@ public:
     void on_started(std::uint32_t host, Boot boot, Duration now);
     void on_fault(const Fault& fault, Phase phase, Duration now);
     void on_ended(std::uint32_t host, Duration now);
+    void on_loss_until(Duration end);  // of packets, between all hosts
 
     [[nodiscard]] std::uint32_t hosts() const { return static_cast<std::uint32_t>(hosts_.size()); }
 

@@ -56,6 +56,9 @@ public:
     void on_started(std::uint32_t host, Boot boot, Duration now) override;
     void on_fault(const Fault& fault, Phase phase, Duration now) override;
     void on_ended(std::uint32_t host, Duration now) override;
+
+    void excuse_loss_until(Duration end) { history_.on_loss_until(end); }
+
     [[nodiscard]] std::optional<Duration> next_time() const override;
     void on_time(Duration now) override;
 

@@ -170,8 +170,10 @@ void LeaseLoad::send(std::uint32_t host, Asked asked, Clients& clients) {
     if (!fences.empty()) asked.highest = fences.rbegin()->first;
     Bytes request;
     if (asked.wish == Wish::acquire) {
+        // Every second term also waits, so that the voters' queues take part.
+        const Duration wait = count_ms(asked.term) % 2 == 1 ? asked.term : Duration{};
         request = node::request_bytes(node::LeaseAcquireAsk{
-            asked.name, "load", asked.term, lease_timeout, {}, session_text(host, lives_[host])});
+            asked.name, "load", asked.term, lease_timeout, wait, session_text(host, lives_[host])});
     } else if (asked.wish == Wish::intrude) {
         request = node::request_bytes(
             node::LeaseAcquireAsk{asked.name, "load", asked.term, lease_timeout});

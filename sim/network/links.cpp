@@ -1,5 +1,6 @@
 // Connections of the simulated network: how they begin and how they end.
 #include "base/assert.hpp"
+#include "base/via_address.hpp"
 #include "sim/network/network.hpp"
 
 #include <algorithm>
@@ -47,6 +48,11 @@ void Network::crash(std::uint32_t host, Duration now, Duration exit) {
         if (connection.phase == Phase::free || connection.phase == Phase::draining) continue;
         if (connection.from == host) {
             close(slot);
+        } else if (connection.relay == host && connection.phase >= Phase::handshake) {
+            lose_pipe(connection, 0);
+            connection.severed = true;
+            schedule(Happening::peer_gone, slot,
+                     now + exit + latency(connection, host, connection.from));
         } else if (connection.to == host && connection.phase >= Phase::handshake) {
             schedule(Happening::peer_gone, slot,
                      now + exit + latency(connection, host, connection.from));
@@ -177,12 +183,18 @@ std::uint32_t Network::open_slot(std::uint32_t host, const LinkCommand& command,
 // The first packet on its way, and the time when the dialler stops waiting.
 void Network::aim(std::uint32_t slot, std::string_view address, Duration timeout) {
     Connection& connection = connections_[slot];
-    const auto target = addresses_.find(address);
-    if (target == addresses_.end()) {
+    const auto relay = relay_in(address);
+    if (relay && connection.phase == Phase::probing) {
+        connection.to = connection.from;
+        return settle(slot, {node::LinkNews::probe_accepted, 0}, connection.began);
+    }
+    const auto target = addresses_.find(relay.value_or(address));
+    if (target == addresses_.end() || (relay && connection.sealed_for == no_host)) {
         connection.to = connection.from;
         return settle(slot, {node::LinkNews::unreachable, no_route}, connection.began);
     }
-    connection.to = target->second;
+    connection.to = relay ? connection.sealed_for : target->second;
+    if (relay) connection.relay = target->second;
     connection.to_moves = endpoints_[connection.to].moves;
     schedule(Happening::dial_step, slot,
              connection.began + latency(connection, connection.from, connection.to));
@@ -197,11 +209,20 @@ void Network::step(std::uint32_t slot, Duration now) {
 void Network::step_syn(std::uint32_t slot, Duration now) {
     Connection& connection = connections_[slot];
     const Endpoint& target = endpoints_[connection.to];
-    const bool passes = cuts_.connects(connection.from, connection.to);
+    const bool passes = passes_both_ways(connection);
     const bool moved = connection.to_moves != target.moves;
     if (!passes || target.refuses || moved) return retry_syn(slot, now);
+    if (loses_packets(now)) {
+        Rng rng = loss_draws(connection);
+        if (std::min(rng.below(Weather::whole), rng.below(Weather::whole)) < model_.loss) {
+            return retry_syn(slot, now);  // it was lost, or the response was
+        }
+    }
 
     const Duration back = now + latency(connection, connection.to, connection.from);
+    if (connection.relay != no_host && (!endpoints_[connection.relay].running || !target.running)) {
+        return settle(slot, {node::LinkNews::unreachable, connection_reset}, back);
+    }
     if (!target.running && now >= target.listens_until) {
         return settle(slot, {node::LinkNews::refused, connection_refused}, back);
     }
@@ -213,6 +234,8 @@ void Network::step_syn(std::uint32_t slot, Duration now) {
     connection.to_epoch = target.epoch;
     Duration done = now;
     for (int trip = 0; trip < handshake_trips; ++trip) {
+        done = after_losses(slot, 1, done);
+        connection.lossy = {};  // the next message acknowledges this one
         done += trip % 2 == 0 ? latency(connection, connection.to, connection.from)
                               : latency(connection, connection.from, connection.to);
     }
@@ -232,12 +255,13 @@ void Network::retry_syn(std::uint32_t slot, Duration now) {
 
 void Network::step_handshake(std::uint32_t slot, Duration now) {
     Connection& connection = connections_[slot];
+    if (connection.severed) return;  // dial_expired ends it
     const Endpoint& target = endpoints_[connection.to];
     const Duration back = now + latency(connection, connection.to, connection.from);
     if (!target.running || target.epoch != connection.to_epoch) {
         return settle(slot, {node::LinkNews::unreachable, connection_reset}, back);
     }
-    if (target.paused || !cuts_.connects(connection.from, connection.to)) {
+    if (target.paused || !passes_both_ways(connection)) {
         return schedule(Happening::dial_step, slot, now + handshake_look);
     }
     // Sealed for another key: the acceptor cannot read it and stays silent.
@@ -279,7 +303,9 @@ void Network::expire(std::uint32_t slot) {
 
 void Network::on_peer_gone(std::uint32_t slot, Duration now) {
     Connection& connection = connections_[slot];
-    if (!cuts_.connects(connection.from, connection.to)) {
+    const bool is_reset_by_relay = connection.relay != no_host && connection.severed &&
+                                   cuts_.connects(connection.from, connection.relay);
+    if (!is_reset_by_relay && (connection.severed || !passes_both_ways(connection))) {
         connection.peer_gone = true;  // told after the heal
         return await_acknowledgement(slot, now);
     }

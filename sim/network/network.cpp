@@ -30,6 +30,14 @@ void Network::move(std::uint32_t host, const std::string& address) {
     ++endpoint.moves;
 }
 
+void Network::sever(std::uint32_t host) {
+    for (std::uint32_t slot = 0; slot < connections_.size(); ++slot) {
+        Connection& connection = connections_[slot];
+        const bool is_own = connection.from == host || connection.to == host;
+        if (is_own && connection.phase >= Phase::handshake) connection.severed = true;
+    }
+}
+
 void Network::send(std::uint32_t host, const NodeId& to, Kind kind, Bodies::Handle body,
                    Duration now) {
     Endpoint& endpoint = endpoints_.at(host);
@@ -126,7 +134,8 @@ void Network::enter_pipe(std::uint32_t slot, Kind kind, Bodies::Handle body, Dur
     counts_.bytes += bytes;
 
     // Later frames never overtake earlier ones (I1).
-    const Duration left = onto_wire(connection, bytes, departure(sender, bytes, now));
+    const Duration left =
+        after_losses(slot, bytes, onto_wire(connection, bytes, departure(sender, bytes, now)));
     const Duration arrives = std::max(left + latency(connection, connection.from, connection.to),
                                       connection.last_arrival + Duration{1});
     Flight flight{node::header_bytes({sender.level, kind, connection.link, node::sent_ms_of(sent)}),
@@ -160,11 +169,11 @@ void Network::arrive(std::uint32_t slot, Duration now) {
     if (connection.arrival_at != now) return;  // an earlier one took its place
     connection.arrival_at.reset();
     if (connection.pipe.empty()) return;
-    if (!cuts_.reaches(connection.from, connection.to)) {
+    if (connection.severed || !passes_there(connection)) {
         connection.stalled = true;
         return await_acknowledgement(slot, now);
     }
-    if (!cuts_.reaches(connection.to, connection.from)) await_acknowledgement(slot, now);
+    if (!passes_back(connection)) await_acknowledgement(slot, now);
 
     const Flight flight = connection.pipe.front();
     connection.pipe.pop_front();
@@ -240,6 +249,42 @@ Duration Network::onto_wire(Connection& connection, std::size_t bytes, Duration 
     return connection.wire_free;
 }
 
+bool Network::passes_there(const Connection& connection) const {
+    if (connection.relay == no_host) return cuts_.reaches(connection.from, connection.to);
+    return cuts_.reaches(connection.from, connection.relay) &&
+           cuts_.reaches(connection.relay, connection.to);
+}
+
+bool Network::passes_back(const Connection& connection) const {
+    if (connection.relay == no_host) return cuts_.reaches(connection.to, connection.from);
+    return cuts_.reaches(connection.to, connection.relay) &&
+           cuts_.reaches(connection.relay, connection.from);
+}
+
+bool Network::passes_both_ways(const Connection& connection) const {
+    return passes_there(connection) && passes_back(connection);
+}
+
+bool Network::loses_packets(Duration now) const {
+    return model_.loss > 0 && now < loss_until_;
+}
+
+Rng Network::loss_draws(Connection& connection) {
+    const std::uint64_t counter = connection.number << 32U | connection.draws++;
+    return Rng(drawn(Purpose::loss, connection.from, connection.to, counter));
+}
+
+Duration Network::after_losses(std::uint32_t slot, std::size_t bytes, Duration now) {
+    if (!loses_packets(now)) return now;
+    Connection& connection = connections_[slot];
+    const LossyPath path{model_.loss, 2 * least_latency(connection.from, connection.to),
+                         model_.retransmit_base, model_.unacked_max};
+    Rng rng = loss_draws(connection);
+    const auto passage = connection.lossy.send(bytes, now, path, rng);
+    if (passage.is_given_up) schedule(Happening::peer_gone, slot, passage.leaves);
+    return passage.leaves;
+}
+
 Duration Network::least_latency(std::uint32_t from, std::uint32_t to) const {
     const bool placed = !model_.regions.source.empty();
     return placed ? model_.regions.latency(from, to) : model_.latency_min;
@@ -261,9 +306,9 @@ void Network::hasten(std::uint32_t slot, Duration now) {
 
 void Network::mend(std::uint32_t slot, Resume resume, Duration now) {
     Connection& connection = connections_[slot];
-    if (connection.phase == Phase::free) return;
-    const bool there = cuts_.reaches(connection.from, connection.to);
-    const bool back = cuts_.reaches(connection.to, connection.from);
+    if (connection.phase == Phase::free || connection.severed) return;
+    const bool there = passes_there(connection);
+    const bool back = passes_back(connection);
     const Duration since = connection.unacked_since.value_or(now);
     const Duration on = resume == Resume::at_once ? now : retransmission_after(since, now);
     if (connection.stalled && there) {

@@ -35,6 +35,7 @@
 #include "sim/network/bodies.hpp"
 #include "sim/network/cuts.hpp"
 #include "sim/network/latency_matrix.hpp"
+#include "sim/network/packet_loss.hpp"
 #include "sim/network/weather.hpp"
 #include "sim/world/fifo.hpp"
 #include "sim/world/host_clock.hpp"
@@ -60,6 +61,8 @@ struct NetworkModel {
     std::size_t pipe_bytes = 2 * 1024 * 1024;         // what both kernels take before EAGAIN
     std::uint64_t bandwidth = 0;  // of a connection, bytes a second; 0: no limit
     Regions regions;              // with a matrix it says the least one-way time
+    std::uint32_t loss = 0;  // of a million packets, until the plan's faults end (packet_loss.hpp)
+    std::uint32_t guests = 0;  // the last hosts, which are reached through hosts 0 and 1
 };
 
 // A frame at its receiver.  Whoever takes it releases the body and says consumed().
@@ -132,6 +135,11 @@ public:
     // reaches nobody.
     void move(std::uint32_t host, const std::string& address);
 
+    // The host has moved while it ran: nothing passes over its connections any more.
+    void sever(std::uint32_t host);
+
+    void end_loss_at(Duration time) { loss_until_ = time; }
+
     void pause(std::uint32_t host) { endpoints_.at(host).paused = true; }
 
     void resume(std::uint32_t host) { endpoints_.at(host).paused = false; }
@@ -191,7 +199,7 @@ private:
         draining
     };
 
-    enum class Purpose : std::uint8_t { base = 1, jitter, tail, linger, hostile, lie };
+    enum class Purpose : std::uint8_t { base = 1, jitter, tail, linger, hostile, lie, loss };
 
     // How frames go on after a cut.
     enum class Resume : std::uint8_t { retransmitted, at_once };
@@ -225,11 +233,13 @@ private:
         Phase phase = Phase::free;
         bool stalled = false;
         bool peer_gone = false;
+        bool severed = false;
         bool harmed = false;   // a hostile network took something from it
         bool aliased = false;  // the acceptor knows the dialler by another name: see aliases_
         std::uint32_t generation = 0;
         std::uint32_t from = 0;
         std::uint32_t to = 0;
+        std::uint32_t relay = no_host;
         std::uint32_t to_epoch = 0;
         std::uint32_t to_moves = 0;  // the acceptor's when it was dialled
         LinkId link;
@@ -247,6 +257,7 @@ private:
         unsigned attempts = 0;
         std::size_t queue_bytes = 0;
         std::optional<Duration> unacked_since;
+        LossySender lossy;
     };
 
     struct Endpoint {
@@ -289,6 +300,12 @@ private:
     void hasten(std::uint32_t slot, Duration now);
     static Duration departure(Endpoint& endpoint, std::size_t bytes, Duration now);
     Duration onto_wire(Connection& connection, std::size_t bytes, Duration now) const;
+    [[nodiscard]] Duration after_losses(std::uint32_t slot, std::size_t bytes, Duration now);
+    [[nodiscard]] bool passes_there(const Connection& connection) const;
+    [[nodiscard]] bool passes_back(const Connection& connection) const;
+    [[nodiscard]] bool passes_both_ways(const Connection& connection) const;
+    [[nodiscard]] bool loses_packets(Duration now) const;
+    [[nodiscard]] Rng loss_draws(Connection& connection);
     [[nodiscard]] Duration least_latency(std::uint32_t from, std::uint32_t to) const;
     [[nodiscard]] Duration retransmission_after(Duration since, Duration now) const;
 
@@ -355,6 +372,7 @@ private:
     std::vector<std::uint32_t> free_;
     std::uint64_t connections_made_ = 0;
     std::uint64_t draws_ = 0;
+    Duration loss_until_ = Duration::max();
     NetworkCounts counts_;
 };
 

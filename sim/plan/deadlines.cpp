@@ -38,6 +38,14 @@ Duration handled_within(const Plan& plan) {
     return LoadSetup().handled_within + hops_to_catch_up * longest_way(plan);
 }
 
+// The retries share one partition, which commits about one event a hop. Far from the voters, their
+// backlog of 240 would outlast handled_within(), so `events` does not add to it there.
+std::uint32_t retry_rate(const Plan& plan) {
+    const Duration way = longest_way(plan);
+    const bool drains = 240 * (way + plan.disk.sync_min + plan.disk.sync_mean) <= 8s + 32 * way;
+    return plan.load.records / 2 + (drains ? plan.load.events / 4 : 0);
+}
+
 // Voters look after their tasks every 12.5 s, and wait for up to 4 s before they adopt one.
 Duration resumed_within(const Plan& plan) {
     return 17s + 16 * longest_way(plan);

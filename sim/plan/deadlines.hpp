@@ -19,6 +19,9 @@ namespace starling::sim {
 // The time a group has to handle an event, from its publication or from the end of the faults.
 [[nodiscard]] Duration handled_within(const Plan& plan);
 
+// The rate of sim/clients/retry_load.hpp that a correct group handles within that time.
+[[nodiscard]] std::uint32_t retry_rate(const Plan& plan);
+
 // How long a durable task may stand still on a healed mesh.
 [[nodiscard]] Duration resumed_within(const Plan& plan);
 

@@ -106,6 +106,8 @@ enum class FaultKind : std::uint8_t {
     finish_upgrade,
     finish_without,  // leaves out the hosts that are down and are not voters
     cancel_upgrade,
+
+    renumber,  // as `move`, but the process keeps running, and learns its new address
 };
 
 // Whom a fault strikes: one host, or what goes between two sides.
@@ -179,6 +181,7 @@ inline constexpr auto fault_rows = std::to_array<FaultRow>({
     {FaultKind::finish_upgrade, "finish-upgrade", Target::host, Amount::none, false},
     {FaultKind::finish_without, "finish-without", Target::host, Amount::none, false},
     {FaultKind::cancel_upgrade, "cancel-upgrade", Target::host, Amount::none, false},
+    {FaultKind::renumber, "renumber", Target::host, Amount::none, false},
 });
 
 static_assert(static_cast<std::size_t>(fault_rows.back().kind) + 1 == fault_rows.size());
@@ -209,6 +212,10 @@ static_assert(static_cast<std::size_t>(fault_rows.back().kind) + 1 == fault_rows
 [[nodiscard]] constexpr bool is_crash(FaultKind kind) {
     return kind == FaultKind::crash || kind == FaultKind::move || kind == FaultKind::retire ||
            forgets(kind) || changes_release(kind);
+}
+
+[[nodiscard]] constexpr bool changes_address(FaultKind kind) {
+    return kind == FaultKind::move || kind == FaultKind::renumber;
 }
 
 [[nodiscard]] constexpr bool ends_membership(FaultKind kind) {

@@ -1,6 +1,7 @@
 #include "sim/plan/flaw.hpp"
 
 #include "sim/plan/fields.hpp"
+#include "sim/plan/swarm_moves.hpp"
 #include "sim/world/identities.hpp"
 
 #include <algorithm>
@@ -140,7 +141,7 @@ std::optional<PlanFlaw> flaw_of_moves(const Plan& plan) {
     const std::vector<std::uint32_t> newcomers = newcomers_of(plan);
     std::set<std::uint32_t> moved(newcomers.begin(), newcomers.end());  // in nobody's mesh file
     for (std::size_t index = 0; index < plan.faults.size(); ++index) {
-        if (plan.faults[index].kind != FaultKind::move) continue;
+        if (!changes_address(plan.faults[index].kind)) continue;
         moved.insert(plan.faults[index].host);
         if (moved.size() < plan.nodes) continue;
         return PlanFlaw{
@@ -150,6 +151,14 @@ std::optional<PlanFlaw> flaw_of_moves(const Plan& plan) {
     return std::nullopt;
 }
 
+std::optional<PlanFlaw> flaw_of_guests(const Plan& plan) {
+    if (plan.network.guests <= guests_max(plan)) return std::nullopt;
+    const auto field = std::ranges::find(plan_fields(), "relayed", &PlanField::name);
+    return PlanFlaw{PlanPart::field, static_cast<std::size_t>(field - plan_fields().begin()),
+                    "relayed counts hosts beyond the first five, in a plan without an operator's "
+                    "actions or changes of address"};
+}
+
 }  // namespace
 
 std::optional<PlanFlaw> flaw_of(const Plan& plan) {
@@ -157,6 +166,7 @@ std::optional<PlanFlaw> flaw_of(const Plan& plan) {
     for (std::size_t index = 0; index < plan.faults.size(); ++index) {
         if (auto flaw = FaultJudge(plan, index).flaw()) return flaw;
     }
+    if (auto flaw = flaw_of_guests(plan)) return flaw;
     return flaw_of_moves(plan);
 }
 

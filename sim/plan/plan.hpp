@@ -100,7 +100,8 @@ struct Options {
     std::uint64_t seed = 1;
     Duration duration = std::chrono::seconds{60};
     Load load;
-    FaultNumbers asked;  // a kind that is asked for zero times is not required of the run
+    FaultNumbers asked;      // a kind that is asked for zero times is not required of the run
+    std::uint32_t loss = 0;  // see NetworkModel
 };
 
 // What a majority promised survives one lost disk, or one that is put back.
@@ -117,6 +118,7 @@ inline constexpr std::uint32_t plan_nodes_max = 10'000;
 inline constexpr Duration plan_duration_min = std::chrono::seconds{10};
 inline constexpr Duration plan_duration_max = std::chrono::hours{24};
 inline constexpr std::uint32_t plan_rate_max = 1'000'000;  // 1,000 a second
+inline constexpr std::uint32_t plan_loss_max = 500'000;
 inline constexpr std::uint32_t plan_subjects_max = 1'000'000;
 
 // invalid: nodes or duration out of range; the message names the range.

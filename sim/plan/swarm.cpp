@@ -57,6 +57,7 @@ enum class SwarmDraw : std::uint64_t {
     steps = 480,
     fading = 500,
     upgrade = 520,
+    guests = 540,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -316,6 +317,9 @@ void choose_models(Plan& plan) {
     Rng process = rng_of(plan.seed, SwarmDraw::process);
     plan.process.turn = scaled(process, 5us, 500us);
     plan.process.input = scaled(process, 1us, 60us);
+    if (process.chance(1, 2)) plan.process.drain = 8s;
+    if (net.chance(1, 8))
+        plan.network.loss = static_cast<std::uint32_t>(scaled(net, 1000, 100'000));
 }
 
 // At times nothing of a kind, at times much.
@@ -480,6 +484,7 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     Rng upgrade = rng_of(plan.seed, SwarmDraw::upgrade);
     if (!alone && options.focus == Focus::none && upgrade.chance(1, 8))
         upgrade_hosts(plan, upgrade);
+    hide_hosts(plan, rng_of(plan.seed, SwarmDraw::guests));
     return plan;
 }
 

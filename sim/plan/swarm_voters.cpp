@@ -44,7 +44,7 @@ void take_hosts_away(Plan& plan, Rng& rng, std::uint32_t retired) {
 // without a key survive one retired replica.  Returns how many hosts may retire.
 std::uint32_t prepare_retirements(Plan& plan, Rng& rng) {
     const auto needs_every_host = [](const Fault& fault) {
-        return fault.kind == FaultKind::move || fault.kind == FaultKind::join;
+        return changes_address(fault.kind) || fault.kind == FaultKind::join;
     };
     if (plan.nodes <= 3 || std::ranges::any_of(plan.faults, needs_every_host)) return 0;
     const Load before = plan.load;

@@ -203,6 +203,7 @@ std::string command_line(const Options& options) {
     };
     add("crashes", options.asked.crashes);
     add("partitions", options.asked.partitions);
+    if (options.loss != 0) line += " --loss " + text_of(Quantity::share, options.loss);
     return line;
 }
 

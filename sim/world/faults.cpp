@@ -1,6 +1,7 @@
 // How a world carries out the faults of its plan.
 #include "base/assert.hpp"
 #include "base/limits.hpp"
+#include "node/calls/addresses.hpp"
 #include "node/calls/members.hpp"
 #include "sim/world/world.hpp"
 
@@ -27,6 +28,10 @@ std::uint64_t least_of(const std::vector<std::int64_t>& rates) {
 
 std::int64_t sum_of(const std::vector<std::int64_t>& amounts) {
     return std::accumulate(amounts.begin(), amounts.end(), std::int64_t{0});
+}
+
+Release release_of(const Fault& fault) {
+    return fault.kind == FaultKind::upgrade ? Release::new_one : Release::old_one;
 }
 
 }  // namespace
@@ -68,11 +73,11 @@ bool World::strike(const Fault& fault) {
         case FaultKind::pause:
         case FaultKind::freeze:
         case FaultKind::leave:
+        case FaultKind::renumber:
             return strike_process(fault);
         case FaultKind::upgrade:
-            return releases_.install(fault.host, Release::new_one) && strike_process(fault);
         case FaultKind::roll_back:
-            return releases_.install(fault.host, Release::old_one) && strike_process(fault);
+            return releases_.install(fault.host, release_of(fault)) && strike_process(fault);
         case FaultKind::cut:
         case FaultKind::clog:
             network_.cut(fault.number, fault.left, fault.right, fault.direction);
@@ -157,6 +162,9 @@ bool World::strike_process(const Fault& fault) {
     if (fault.kind == FaultKind::leave) return ask_to_leave(fault);
     if (fault.kind == FaultKind::freeze) {
         freeze(fault);
+    } else if (fault.kind == FaultKind::renumber) {
+        network_.sever(fault.host);
+        host.call(node::request_bytes(node::OwnAddressesAsk{{host.move()}}), now_);
     } else {
         host.pause();
     }
@@ -221,6 +229,7 @@ bool World::repair(const Fault& fault) {
             apply(fault);
             return true;
         case FaultKind::break_links:
+        case FaultKind::renumber:
         case FaultKind::step_clock:
         case FaultKind::recover:
         case FaultKind::join:
@@ -270,9 +279,13 @@ void World::freeze(const Fault& fault) {
 
 bool World::ask_to_leave(const Fault& fault) {
     if (leaving_.contains(fault.host)) return false;
-    const auto call = hosts_.at(fault.host)->call(node::request_bytes(node::LeaveAsk{}), now_);
+    const Duration drain = plan_.process.drain;
+    const auto call = hosts_.at(fault.host)
+                          ->call(drain > 0s ? node::request_bytes(node::StopAsk{drain})
+                                            : node::request_bytes(node::LeaveAsk{}),
+                                 now_);
     if (!call) return false;
-    leaving_[fault.host] = {*call, fault.number};
+    leaving_[fault.host] = {*call, fault.number, drain > 0s};
     timetable_.push(now_ + departs_within, {Happening::departed, fault.number, 0});
     return true;
 }
@@ -281,9 +294,14 @@ bool World::ask_to_leave(const Fault& fault) {
 void World::depart(std::uint32_t line) {
     const Fault& fault = plan_.faults[line - 1];
     const auto leaving = leaving_.find(fault.host);
-    if (leaving == leaving_.end() || leaving->second.second != line) return;
+    if (leaving == leaving_.end() || leaving->second.line != line) return;
     if (hosts_[fault.host]->is_frozen()) {
         timetable_.push(now_ + departs_again, {Happening::departed, line, 0});
+        return;
+    }
+    if (in_force_[line - 1] && std::exchange(leaving->second.drains, false)) {
+        const auto call = hosts_[fault.host]->call(node::request_bytes(node::LeaveAsk{}), now_);
+        leaving->second.call = call.value_or(CallId{});
         return;
     }
     end_process(fault.host, line);

@@ -109,9 +109,9 @@ void Host::restore_disk() {
     journal_ = kept_journal_;
 }
 
-void Host::move() {
-    STARLING_ASSERT(state_ == ProcessState::down);
+std::string Host::move() {
     around_.network.move(setup_.number, address_of(setup_.number, ++moves_));
+    return address_of(setup_.number, moves_);
 }
 
 void Host::pause() {
@@ -478,7 +478,7 @@ node::Setup Host::core_setup() const {
             identity.certificate,
             journal_,
             boot_,
-            {address_of(setup_.number, moves_)},
+            identity.via.empty() ? std::vector{address_of(setup_.number, moves_)} : identity.via,
             identity.name,
             around_.identities.contacts,
             {},

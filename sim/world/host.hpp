@@ -65,6 +65,7 @@ struct ProcessModel {
     Duration doze{};          // an idle core dozes after so long,
     Duration rouse{};         // and works so much later
     Duration frame{};         // of the transport's thread, for a frame, at either end
+    Duration drain{};         // as --drain, before a `leave`; 0: it leaves at once
 };
 
 // Who looks on: clients and checks.
@@ -151,8 +152,8 @@ public:
     void keep_disk();
     void restore_disk();
 
-    // To another address.  REQUIRES: it is down.
-    void move();
+    // Returns its new address.
+    std::string move();
 
     void choose_release(ReleaseChoice choice) { release_ = std::move(choice); }
 

@@ -1,6 +1,7 @@
 #include "sim/world/identities.hpp"
 
 #include "base/hash.hpp"
+#include "base/via_address.hpp"
 
 #include <algorithm>
 #include <memory>
@@ -50,11 +51,14 @@ SigningKey root_key_of(std::uint64_t seed) {
 }
 
 Identities make_identities(std::uint64_t seed, std::uint32_t nodes,
-                           std::span<const std::uint32_t> newcomers) {
+                           std::span<const std::uint32_t> newcomers, std::uint32_t guests) {
     Identities identities;
     const SigningKey root = root_key_of(seed);
     for (std::uint32_t host = 0; host < nodes; ++host) {
         identities.nodes.push_back(make_identity(seed, host));
+        if (host + guests < nodes) continue;
+        identities.nodes.back().via = {via_address(address_of(0, 0)),
+                                       via_address(address_of(1, 0))};
     }
 
     identities.genesis.root = root.id();
@@ -76,7 +80,8 @@ Identities make_identities(std::uint64_t seed, std::uint32_t nodes,
         terms.journal = identity.journal;
         identity.certificate = gossip::issue(terms, root);
         if (std::ranges::find(newcomers, host) != newcomers.end()) continue;
-        contacts.push_back({identity.certificate, {identity.address}});
+        contacts.push_back({identity.certificate,
+                            identity.via.empty() ? std::vector{identity.address} : identity.via});
     }
     std::ranges::sort(contacts, {}, [](const auto& each) { return each.certificate.node; });
     identities.contacts = std::make_shared<const std::vector<node::Contact>>(std::move(contacts));

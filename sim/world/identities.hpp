@@ -25,6 +25,7 @@ struct Identity {
     gossip::Certificate certificate;
     std::string address;
     std::string name;
+    std::vector<std::string> via{};  // the addresses of a guest
 };
 
 struct Identities {
@@ -36,7 +37,8 @@ struct Identities {
 
 // Newcomers are admitted later than everybody else, who starts without knowing of them.
 [[nodiscard]] Identities make_identities(std::uint64_t seed, std::uint32_t nodes,
-                                         std::span<const std::uint32_t> newcomers = {});
+                                         std::span<const std::uint32_t> newcomers = {},
+                                         std::uint32_t guests = 0);
 
 [[nodiscard]] SigningKey root_key_of(std::uint64_t seed);
 

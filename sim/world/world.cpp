@@ -27,7 +27,8 @@ Rng rng_of(std::uint64_t seed, WorldDraw purpose, std::uint32_t host) {
 
 World::World(Plan plan)
     : plan_(std::move(plan)),
-      identities_(make_identities(plan_.seed, plan_.nodes, newcomers_of(plan_))),
+      identities_(
+          make_identities(plan_.seed, plan_.nodes, newcomers_of(plan_), plan_.network.guests)),
       timetable_(plan_.seed),
       verifier_(identities_),
       adversary_(identities_, plan_.seed),
@@ -35,6 +36,7 @@ World::World(Plan plan)
       electorates_(identities_.genesis.voters),
       releases_(plan_.nodes),
       network_(plan_.network, plan_.seed, timetable_, bodies_, *this) {
+    network_.end_loss_at(plan_.healed_at);
     network_.let_lie(adversary_);
     if (plan_.buggify) buggify_.emplace(plan_.seed);
     // Memories that voters give up and disks that are lost are more than a mesh stands together.
@@ -116,8 +118,8 @@ void World::on_traced(std::uint32_t host, const TraceRecord& record, Duration no
 
 void World::on_answer(std::uint32_t host, CallId call, ByteView body, bool last) {
     const auto leaving = leaving_.find(host);
-    if (leaving != leaving_.end() && leaving->second.first == call) {
-        timetable_.push(now_, {Happening::departed, leaving->second.second, 0});
+    if (leaving != leaving_.end() && leaving->second.call == call) {
+        timetable_.push(now_, {Happening::departed, leaving->second.line, 0});
     }
     for (Workload* workload : workloads_) workload->on_answer(host, call, body, last, now_);
     schedule_acts();
@@ -196,6 +198,7 @@ void World::make_hosts() {
         // A replacement voids a voter's memory, which with a lost disk is one too many.
         if (forgets_a_disk(plan_) && !changes_voters(plan_)) setup.voting = Voting::keep;
         const Identity& identity = identities_.nodes[number];
+        if (!identity.via.empty()) setup.voting = Voting::decline;
         hosts_.push_back(std::make_unique<Host>(setup, *surroundings_));
         if (machine_) machine_->place(*hosts_.back());
         network_.add(

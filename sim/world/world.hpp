@@ -177,8 +177,15 @@ private:
     std::vector<Duration> acts_due_;       // of each workload
     std::vector<bool> in_force_;           // of each fault that has an end
     std::vector<std::uint32_t> ended_by_;  // of each host: the line whose end starts it again
-    std::map<std::uint32_t, std::pair<CallId, std::uint32_t>> leaving_;  // host -> its call, line
-    std::set<std::uint32_t> gone_;  // hosts that never start again
+
+    struct Leaving {
+        CallId call;
+        std::uint32_t line = 0;
+        bool drains = false;  // the call to leave is still to come
+    };
+
+    std::map<std::uint32_t, Leaving> leaving_;  // by host
+    std::set<std::uint32_t> gone_;              // hosts that never start again
     FaultCounts faults_;
     Duration now_{};
     bool begun_ = false;

@@ -26,7 +26,7 @@ starling_cluster_program(garbage_peer SOURCES garbage_peer.cpp LIBRARIES ${io_li
 starling_cluster_program(blocked_program SOURCES blocked_program.cpp LIBRARIES starling)
 
 foreach(topic detection calm life dev dev_meshes restart load registers bad_input full_disk put_back
-    namespaces networks far invite results soak retention twelve)
+    namespaces networks fleet far invite results soak retention twelve)
   starling_script_test(cluster_${topic} LABELS cluster TIMEOUT 300
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${topic}_test.py)
 endforeach()

@@ -10,6 +10,7 @@
 #include "runtime/identity/invitation_line.hpp"
 #include "runtime/identity/invitation_messages.hpp"
 #include "runtime/os/address.hpp"
+#include "runtime/transport/relay_greeting.hpp"
 #include "server/common/connection_string.hpp"
 #include "tests/fuzz/parsers.hpp"
 #include "tests/fuzz/scratch.hpp"
@@ -87,6 +88,17 @@ void check_peers(std::string_view text) {
     STARLING_ASSERT(peers->founders <= peers->entries.size());
 }
 
+// The relay reads as this does. Each step must want more, and no greeting is long.
+void check_relay_greeting(std::string_view bytes) {
+    using Step = io::RelayGreeting::Step;
+    for (std::size_t size = 0; size <= bytes.size(); ++size) {
+        const auto greeting = io::RelayGreeting::of(view_of(bytes.substr(0, size)));
+        if (greeting.step == Step::guest) STARLING_ASSERT(!greeting.responds_to({}, {}));
+        if (greeting.step == Step::broken || greeting.step >= Step::caller) return;
+        STARLING_ASSERT(greeting.wanted > size && greeting.wanted <= 105);
+    }
+}
+
 void check_slurm_lists(std::string_view text) {
     ignore(io::expand_hostlist(text), io::expand_task_counts(text));
 }
@@ -98,4 +110,4 @@ STARLING_FUZZ_PARSERS({'t', check_node_token}, {'T', check_node_token_contents},
                       {'i', check_invitation}, {'I', check_invitation_contents},
                       {'m', check_invitation_message}, {'g', check_access_token},
                       {'k', check_key_file}, {'c', check_connection_string}, {'a', check_address},
-                      {'p', check_peers}, {'s', check_slurm_lists})
+                      {'p', check_peers}, {'s', check_slurm_lists}, {'r', check_relay_greeting})

@@ -3,6 +3,7 @@
 #include "quorum/homes.hpp"
 #include "quorum/kept_results.hpp"
 #include "quorum/lease.hpp"
+#include "quorum/lease_queues.hpp"
 #include "quorum/messages.hpp"
 #include "quorum/seat_messages.hpp"
 #include "tests/fuzz/wire.hpp"
@@ -20,4 +21,5 @@ EditAsked starling::fuzz::seed_of<EditAsked>() {
 
 STARLING_FUZZ_MESSAGES(Prepare, Promise, Accept, Accepted, Conflict, Read, ReadOk, DecisionOpened,
                        LeaseFreed, Purge, NamesAsked, NamesTold, EditAsked, EditEnded,
-                       ElectorateNews, Seats, Compare, Compared, Decision, Lease, KeptResult)
+                       ElectorateNews, Seats, Compare, Compared, Decision, Lease, KeptResult,
+                       LeaseWanted, LeaseQueue)

@@ -4,6 +4,11 @@ starling_test(node_capacity
     departed_floors_test.cpp
   COMPONENTS node)
 
+starling_test(node_fleets
+  SOURCES ephemeral_test.cpp lease_queues_test.cpp local_tasks_test.cpp stopping_voters_test.cpp
+    village.cpp volatile_keys_test.cpp
+  COMPONENTS node)
+
 starling_test(node_test
   SOURCES
     ../crdt/world.cpp

@@ -72,6 +72,31 @@ TEST_CASE("a peer is linked once the handshake is done", "[node][links]") {
     CHECK(world.changes() == std::vector{LinkChange::up});
 }
 
+TEST_CASE("a hint is dialled once, and its refusal proves no death", "[node][links]") {
+    World world;
+    world.links.try_address(ann, "hint:3", world.now, world.out);
+    world.links.try_address(ann, "hint:3", world.now, world.out);
+    CHECK(world.count(LinkAction::dial) == 1);
+    world.news(ann, LinkNews::connected);
+    world.news(ann, LinkNews::lost);
+    world.news(ann, LinkNews::refused);
+    CHECK(world.changes().back() == LinkChange::failed);
+}
+
+TEST_CASE("a link is replaced when either end has left its address", "[node][links]") {
+    World world;
+    world.keep({ann});
+    world.links.try_address(bob, "former:3", world.now, world.out);
+    for (const NodeId& peer : {ann, bob}) {
+        world.news(peer, LinkNews::connected);
+        world.links.follow(peer, world.now, world.out);
+    }
+    CHECK(world.links.linked() == std::vector{ann});
+    world.links.redial_all(world.now, world.out);
+    CHECK(world.links.linked().empty());
+    CHECK(world.count(LinkAction::dial) == 5);
+}
+
 TEST_CASE("a lost connection is probed at once", "[node][links]") {
     World world;
     world.keep({ann});

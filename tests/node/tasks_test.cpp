@@ -75,6 +75,8 @@ TaskOffer full_offer(Three& mesh) {
     for (std::size_t i = 0; i < given.size(); ++i) {
         // These describe the call, and are no options of the task.
         if (given[i].first == "if_dead" || given[i].first == "source") continue;
+        if (given[i].first == "quorum")
+            continue;  // it excludes several others: local_tasks_test.cpp
         INFO("give " << given[i].first << " a value of its own");
         REQUIRE(given[i] != defaults[i]);
     }

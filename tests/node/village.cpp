@@ -141,6 +141,7 @@ Setup Village::setup_of(std::size_t index) const {
     setup.events_age = events_age;
     setup.causes_bytes = causes_bytes;
     setup.voting = voting;
+    setup.ephemeral = ephemeral;
     setup.levels = levels;
     setup.level = level_of_mesh_file;
     const auto journal = houses_[index].shelf.read(Table::meta, view_of(journal_id_key));

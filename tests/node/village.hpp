@@ -63,6 +63,7 @@ public:
     Duration events_age = limits::events_kept;
     std::uint64_t causes_bytes = limits::causes_bytes;
     Voting voting = Voting::spare;
+    Duration ephemeral{};
     Levels levels;
     std::uint8_t level_of_mesh_file;
 

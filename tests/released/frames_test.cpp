@@ -22,7 +22,9 @@
 #include "node/services/members/upgrade_service.hpp"
 #include "node/services/overview/overview_frames.hpp"
 #include "node/services/recovery/recovery_frames.hpp"
+#include "node/services/state/volatile_rows.hpp"
 #include "quorum/homes.hpp"
+#include "quorum/lease_queues.hpp"
 #include "quorum/messages.hpp"
 #include "tests/node/village.hpp"
 
@@ -96,7 +98,8 @@ constexpr auto known = messages<
     crdt::LogGone, crdt::SnapshotWanted, crdt::Snapshot, EventsWanted, EventsGiven, ConsumersCutOff,
     GroupLogWanted, GroupLogGiven, FeatureWanted, FeatureTold, FeatureClock, VoterTime, BlobWanted,
     BlobPiece, BlobKeep, BlobKept, PermitsWanted, PermitsGiven, auction::LogWrite,
-    auction::LogWritten, auction::LogWanted, auction::LogGiven, LevelCheck>();
+    auction::LogWritten, auction::LogWanted, auction::LogGiven, LevelCheck, quorum::LeaseWanted,
+    quorum::LeaseQueue, VolatileRows, VolatileAck>();
 
 TEST_CASE("every kind of frame has a frame that was sent", "[released]") {
     std::set<std::string> names;

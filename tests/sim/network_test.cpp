@@ -4,6 +4,7 @@
 
 #include <catch2/catch.hpp>
 
+#include <algorithm>
 #include <array>
 #include <string>
 #include <vector>
@@ -68,6 +69,45 @@ TEST_CASE("who dials the old address of a host that moved reaches nobody", "[sim
     world.dial(ann, bob);
     world.run(100ms);
     CHECK(world.news.back() == LinkNews::connected);
+}
+
+TEST_CASE("a severed connection carries nothing, and ends when TCP gives up", "[sim][network]") {
+    NetworkWorld world;
+    world.connect(ann, bob);
+    world.network.sever(bob);
+    world.send(ann, bob, "a");
+    world.run(11s);
+    CHECK(world.heard.empty());
+    CHECK(world.news.back() == LinkNews::lost);
+}
+
+TEST_CASE("a connection through a relay ends with it, and is never refused", "[sim][network]") {
+    constexpr std::uint32_t eve = 2;
+    NetworkWorld world(1, 3);
+    const auto dial = [&] {
+        world.dial(ann, bob, "via:" + NetworkWorld::address_of(eve));
+        world.run(100ms);
+        return world.news.back();
+    };
+    REQUIRE(dial() == LinkNews::connected);
+    world.network.crash(eve, world.now);
+    world.run(100ms);
+    CHECK(world.news.back() == LinkNews::lost);
+    CHECK(dial() == LinkNews::unreachable);
+}
+
+// Linux on loopback showed 1.7 to 3.1 s for small frames at 10 Hz.
+TEST_CASE("at 20 % loss, frames are about as late as on Linux", "[sim][network]") {
+    Rng rng(1);
+    LossySender sender;
+    std::vector<Duration> delays;
+    for (Duration now{}; now < 1h; now += 100ms) {
+        delays.push_back(sender.send(200, now, {200'000, 100us, 200ms, 10s}, rng).leaves - now);
+    }
+    std::ranges::sort(delays);
+    const Duration slow = delays[delays.size() * 9 / 10];
+    CAPTURE(count_ms(slow));
+    CHECK((slow > 3100ms / 2 && slow < 1700ms * 2));
 }
 
 TEST_CASE("a queue takes limits::link_queue_frames frames and not one more", "[sim][network]") {

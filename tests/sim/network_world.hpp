@@ -48,9 +48,9 @@ public:
                           now);
     }
 
-    void dial(std::uint32_t from, std::uint32_t to) {
+    void dial(std::uint32_t from, std::uint32_t to, const std::string& address = {}) {
         network.carry_out(from, {LinkAction::dial, id_of(to), curve_of(to), LinkId{++links}, {}},
-                          address_of(to), now);
+                          address.empty() ? address_of(to) : address, now);
     }
 
     void probe(std::uint32_t from, std::uint32_t to) {

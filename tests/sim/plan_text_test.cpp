@@ -105,17 +105,17 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     [[maybe_unused]] const auto& [seed, nodes, duration, healed, buggify, network, disk, process,
                                   load, faults] = plan;
     [[maybe_unused]] const auto& [latency, spread, jitter, unacked, retransmit, linger, pipe,
-                                  bandwidth, regions] = network;
+                                  bandwidth, regions, loss, guests] = network;
     [[maybe_unused]] const auto& [journal, sync_min, sync_mean, read, work, pieces, log, history,
                                   event_log] = disk;
     [[maybe_unused]] const auto& [turn, input, verify, link, exit_min, exit_mean, cores, wake, doze,
-                                  rouse, frame] = process;
+                                  rouse, frame, drain] = process;
     [[maybe_unused]] const auto& [puts, swaps, tasks, leases, decisions, edits, workers, facts,
                                   records, events, mail, subjects, bids, asks, questions, votes,
                                   conflicts, reservations, features, tokens, steps, marks, expiries,
                                   walls] = load;
     [[maybe_unused]] const auto& [fail, silent, late, twice, poison] = workers;
-    CHECK(plan_fields().size() == 5 + 8 + 9 + 11 + 23 + 5);
+    CHECK(plan_fields().size() == 5 + 10 + 9 + 12 + 23 + 5);
 
     Plan before = drawn_plan(100);
     before.faults.clear();
@@ -123,7 +123,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     before.disk.journal = false;
     for (const PlanField& field : plan_fields()) {
         Plan changed = before;
-        field.write(changed, field.name == "healed_at" ? 1 : field.max);
+        field.write(changed, field.name == "healed_at" || field.name == "relayed" ? 1 : field.max);
         INFO(field.name);
         CHECK(fields_of(changed) != fields_of(before));
         check_round_trip(changed);
@@ -134,11 +134,11 @@ TEST_CASE("a plan is laid out to be read", "[sim][plan_text]") {
     const std::string text =
         "[run]      seed=42 nodes=7 duration=60s healed_at=40s buggify=0\n"
         "[network]  latency=60us spread=120us jitter=20us unacked=10s retransmit=200ms linger=10ms "
-        "pipe=2MiB bandwidth=0B/s\n"
+        "pipe=2MiB bandwidth=0B/s loss=0% relayed=0\n"
         "[disk]     journal=1 sync_min=300us sync_mean=300us read=100us work=0s pieces=1 log=2048 "
         "history=256MiB event_log=0B\n"
         "[process]  turn=30us input=8us verify=0s link=0s exit_min=0s exit_mean=0s cores=0 wake=0s "
-        "doze=0s rouse=0s frame=0s\n"
+        "doze=0s rouse=0s frame=0s drain=0s\n"
         "[load]     puts=2/s cas=1/s tasks=0.5/s leases=2/s decisions=0.2/s edits=1/s "
         "facts=0/s records=0/s conflicts=0/s events=0/s mail=0/s subjects=0 bids=0/s asks=0/s "
         "questions=0/s votes=0/s reservations=0/s "
@@ -207,7 +207,7 @@ TEST_CASE("a wrong section or field is named with its line and column", "[sim][p
         {"[process] cores=2 wake=2s", "1:24: wake is 2s, expected 0s to 1s"},
         {"[process] core=2",
          "1:11: found \"core\", expected a field: turn, input, verify, link, exit_min, "
-         "exit_mean, cores, wake, doze, rouse, frame"},
+         "exit_mean, cores, wake, doze, rouse, frame, drain"},
         {"[run]\n# again\n[run]", "3:2: [run] appears on line 1 already"},
         {"[run] seed=1 seed=1", "1:14: seed appears twice"},
         {"[run] seed", "1:11: found the end of the line, expected ="},
@@ -308,8 +308,9 @@ TEST_CASE("a plan that cannot be is an error where its cause stands", "[sim][pla
 
 TEST_CASE("a field at its limits makes a plan, one past them an error", "[sim][plan_text]") {
     for (const PlanField& field : plan_fields()) {
-        const std::string head = field.name == "healed_at"
-                                     ? "[run] duration=24h "
+        const std::string head = field.name == "healed_at" ? "[run] duration=24h "
+                                 : field.name == "relayed"
+                                     ? "[run] nodes=133\n[network] "
                                      : '[' + std::string(field.section) + "] ";
         const auto error_with = [&](std::uint64_t value) {
             return error_of(head + std::string(field.name) + '=' + text_of(field.quantity, value));
@@ -318,7 +319,9 @@ TEST_CASE("a field at its limits makes a plan, one past them an error", "[sim][p
         CHECK(error_with(field.min).empty());
         CHECK(error_with(field.max).empty());
         if (field.max == UINT64_MAX) continue;
-        const std::string place = "1:" + std::to_string(head.size() + field.name.size() + 2) + ':';
+        const std::size_t line = head.find('\n') + 1;  // where the last one begins
+        const std::string place = (line == 0 ? "1:" : "2:") +
+                                  std::to_string(head.size() - line + field.name.size() + 2) + ':';
         CHECK_THAT(error_with(field.max + 1), Catch::StartsWith(place));
         if (field.min > 0) CHECK_THAT(error_with(field.min - 1), Catch::StartsWith(place));
     }

@@ -20,6 +20,18 @@ constexpr Duration reservations_look_period = std::chrono::milliseconds{50};
 constexpr Duration farewell_period = std::chrono::milliseconds{500};
 constexpr Duration departure_grace = std::chrono::seconds{5};
 
+Error vote_not_handed_over() {
+    return {ErrorCode::unknown, "timed_out",
+            "this node could not hand over its vote in time, so it remains a member",
+            "starling status must show a quorum; try again with a longer --timeout", Changed::no};
+}
+
+Error local_tasks_unfinished() {
+    return {ErrorCode::unknown, "timed_out",
+            "tasks that only this node stores have not ended, so it remains a member",
+            "let them finish or cancel them; starling task ls shows them", Changed::no};
+}
+
 Error departure_unconfirmed() {
     return {ErrorCode::unknown, "timed_out",
             "no other member confirmed the departure; the node takes no new work until it restarts",
@@ -84,17 +96,14 @@ void DepartureService::on_tick(const Turn& turn) {
 }
 
 void DepartureService::hand_over_vote(const Turn& turn) {
-    if (quorum_.registers().electorate().seat_of(gossip_.id()) == nullptr) {
+    const bool has_seat = quorum_.registers().electorate().seat_of(gossip_.id()) != nullptr;
+    if (!has_seat && !auctions_.keeps_local_tasks()) {
         stage_ = Stage::work;
         draining_ = calls_.ask(DrainAsk{}, [this](const Result<Done>&, const Turn& at) {
             if (stage_ == Stage::work) end_work(at);
         });
     } else if (callers_.empty() || turn.now.boot_time >= until_) {
-        give_up(
-            {ErrorCode::unknown, "timed_out",
-             "this node could not hand over its vote in time, so it remains a member",
-             "starling status must show a quorum; try again with a longer --timeout", Changed::no},
-            turn);
+        give_up(has_seat ? vote_not_handed_over() : local_tasks_unfinished(), turn);
     }
 }
 

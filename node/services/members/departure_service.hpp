@@ -5,7 +5,8 @@
 //      └───────────────┴───────────────────────────┴─────────────────┘
 //
 // Invariants:
-//   I1  Until its seat is handed over, the node can stay as if nothing had happened.
+//   I1  Until its seat is handed over, and the tasks that only it stores have ended, the node can
+//       stay as if nothing had happened.
 //   I2  Its removal names its position, and a member accepts it only when it has all those writes.
 //       From `reservations` on, the node accepts no requests.
 //   I3  The call succeeds only when another member has stored the removal.

@@ -3,6 +3,7 @@
 #include "base/characters.hpp"
 #include "base/hlc.hpp"
 #include "base/limits.hpp"
+#include "base/via_address.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -139,10 +140,14 @@ Finding silent_peer_finding(const ProbedPeer& peer, const Status& status) {
 Findings check_reachability(const Examination& exam) {
     Findings found;
     if (exam.status.unreached) {
+        const auto& own = exam.status.addresses;
+        const bool is_guest = !own.empty() && relay_in(own.front());
         found.push_back(finding_about(
             exam.status.id, Severity::problem, "unreached",
             "no other node can connect to this node at " + own_address_of(exam.status),
-            "open the firewall, publish the port, or pass another address with --advertise"));
+            is_guest ? "start a member with --relay at that address, and open its port"
+                     : "open the firewall, publish the port, pass another address with "
+                       "--advertise, or name a relay with --via"));
     }
     for (const ProbedPeer& peer : exam.peers) {
         if (peer.vitals || peer.has_other_protocol) continue;
@@ -194,6 +199,11 @@ Findings check_quorum(const Examination& exam) {
         return {finding_about({}, Severity::warning, "few_voters",
                               margin + ", although the mesh has spare nodes",
                               "unless the number of voters is already growing, " + grow)};
+    }
+    if (status.voters == 1 && status.alive >= 3) {
+        return {finding_about({}, Severity::warning, "few_voters",
+                              "one node is the only voter, and too few others offer to vote",
+                              "start two more nodes without --no-vote, or with Voting::spare")};
     }
     if (status.failures_tolerated == 0) {
         return or_passed({}, margin, "a mesh needs three voters to survive the loss of one");

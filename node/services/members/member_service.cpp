@@ -1,6 +1,7 @@
 #include "node/services/members/member_service.hpp"
 
 #include "base/limits.hpp"
+#include "base/via_address.hpp"
 #include "node/kit/api_endpoint.hpp"
 #include "node/kit/departures.hpp"
 #include "node/kit/voting.hpp"
@@ -76,7 +77,7 @@ Error not_ready(const NodeFacts& facts, const gossip::Gossip& gossip,
         return {ErrorCode::overloaded, "not_ready",
                 "this node can connect to other nodes, but none of them can connect to it",
                 "starling status shows where they dial it: starling node --advertise names another "
-                "address, a port may have to be published or a firewall opened",
+                "address, --via names a relay, or a port must be published or a firewall opened",
                 Changed::no};
     }
     return {ErrorCode::overloaded, "not_ready",
@@ -127,12 +128,17 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
     answer.vacant_seats =
         static_cast<std::uint32_t>(electorate.size() - electorate.seated().size());
     answer.voters = static_cast<std::uint32_t>(electorate.size());
-    // Just after a first start, requests also wait for voters that this node has not met.
-    const auto met = std::ranges::count_if(electorate.seated(), [&](const NodeId& node) {
-        return gossip_.state(node) != gossip::MemberState::introduced;
-    });
-    answer.voters_available = static_cast<std::uint32_t>(
-        std::min(registers_.complete(turn.now.boot_time), static_cast<std::size_t>(met)));
+    for (const NodeId& node : electorate.nodes()) {
+        // Just after a first start, requests also wait for voters that this node has not met.
+        const bool is_met = gossip_.state(node) != gossip::MemberState::introduced;
+        if (is_met && registers_.is_complete(node, turn.now.boot_time)) {
+            ++answer.voters_available;
+            continue;
+        }
+        const auto member = gossip_.member(node);
+        const bool is_named = member && member->claim && !member->claim->name.empty();
+        answer.voters_awaited.push_back(is_named ? member->claim->name : node.brief());
+    }
     answer.voters_needed = static_cast<std::uint32_t>(electorate.majority());
     answer.failures_tolerated =
         answer.voters_available - std::min(answer.voters_available, answer.voters_needed);
@@ -235,6 +241,7 @@ void MemberService::describe_mesh(CallId call, const MeshAsk& ask, std::uint8_t 
         for (const gossip::MemberView& view : members) {
             if (answer.contacts.size() >= ask.contacts) break;
             if (is_voter(view.id) != voters || view.addresses->empty()) continue;
+            if (relay_in(view.addresses->front())) continue;  // a mesh file has only HOST:PORT
             const bool living =
                 view.state != gossip::MemberState::dead && view.state != gossip::MemberState::left;
             if (living) answer.contacts.push_back({encoded(*view.certificate), *view.addresses});
@@ -324,6 +331,7 @@ Member MemberService::member_of(const gossip::MemberView& view, const Turn& turn
     }
     const quorum::Seat* seat = registers_.electorate().seat_of(view.id);
     record.vacant = seat != nullptr && seat->is_vacant();
+    if (view.is_ephemeral()) record.ephemeral = view.claim->ephemeral;
     record.spare = seat == nullptr && is_fit_to_vote(view);
     return record;
 }

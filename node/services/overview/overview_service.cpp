@@ -120,6 +120,9 @@ void OverviewService::add_members(MeshSurvey& survey, BootTime now) const {
                           .state = surveyed_state(member.state),
                           .self = member.id == gossip_.id(),
                           .voter = quorum_.registers().electorate().seat_of(member.id) != nullptr};
+        // An ephemeral node is expected to vanish, so its silence raises no alarm.
+        if (member.is_ephemeral() && node.state != MemberState::alive)
+            node.state = MemberState::left;
         if (member.last_heard && !node.self) {
             node.last_heard = std::max(now - *member.last_heard, Duration{0});
         }

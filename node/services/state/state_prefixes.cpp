@@ -64,10 +64,18 @@ Failed bad_listing_text(const std::string& name, const std::string& text) {
 
 }  // namespace
 
+std::vector<crdt::View> StateService::list(const ListAsk& range, const Turn& turn) {
+    const std::uint64_t now_ms = wall_ms(turn.now.wall);
+    auto stored = range.reverse
+                      ? store_.list_back(range.prefix, range.after, range.max, turn.out, now_ms)
+                      : store_.list(range.prefix, range.after, range.max, turn.out, now_ms);
+    return volatile_.merged(std::move(stored), range, turn.now.boot_time);
+}
+
 std::vector<crdt::View> StateService::next_listed(const std::string& prefix, std::string after,
                                                   const Turn& turn) {
     while (true) {
-        const auto next = store_.list(prefix, after, 1, turn.out, wall_ms(turn.now.wall));
+        const auto next = list({prefix, after, 1}, turn);
         if (next.empty()) return {};
         const std::string& key = next.front().key;
         const std::string_view hidden = hidden_range(key, prefix);
@@ -80,7 +88,6 @@ std::vector<crdt::View> StateService::next_listed(const std::string& prefix, std
 
 void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
     const std::size_t max = std::clamp<std::size_t>(ask.max, 1, limits::page_items - 4);
-    const std::uint64_t now_ms = wall_ms(turn.now.wall);
     EntryPage page;
     page.as_of = as_of(turn.now.boot_time);
     page.last = ask.after;
@@ -91,8 +98,7 @@ void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
     // Reading a view copies its value, so a step reads about as many as the page has room for.
     std::size_t step = 2;
     for (std::string after = ask.after; !page.more;) {
-        auto views = ask.reverse ? store_.list_back(ask.prefix, after, step, turn.out, now_ms)
-                                 : store_.list(ask.prefix, after, step, turn.out, now_ms);
+        auto views = list({ask.prefix, after, static_cast<std::uint32_t>(step), ask.reverse}, turn);
         const bool is_last = views.size() < step;
         if (!is_last) after = listing_resumes_at(views.back().key, ask);
         for (crdt::View& view : shown_views(std::move(views), rules)) {
@@ -144,6 +150,7 @@ void StateService::on(CallId call, const PrefixesAsk& ask, const Turn& turn) {
     }
     const Policy& rules = policy(turn);
     const KeyWalk walk{store_.values(), rules, query.prefix, 0, wall_ms(turn.now.wall)};
+    for (KeyPrefix& each : page.prefixes) each.keys = volatile_.count(each.prefix);
     count_prefixes(page.prefixes, walk, !store_.is_joining());
     turn.out.answer(call, Ok{std::move(page)});
 }

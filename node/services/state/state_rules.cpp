@@ -175,7 +175,7 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
             if (has_only_acts(view)) continue;
             return Error{ErrorCode::conflict, "prefix_in_use",
                          "'" + view.key + "' has a value: '" + prefix +
-                             "' cannot change between strict and shared",
+                             "' cannot change between strict, shared and volatile",
                          "delete the keys under the prefix first, or use another prefix",
                          Changed::no};
         }

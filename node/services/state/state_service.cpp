@@ -61,6 +61,7 @@ bool keep_only_acts(crdt::View& view) {
 
 std::vector<crdt::View> StateService::read(const std::string& key, const Turn& turn) {
     const Policy& rules = policy(turn);
+    if (rules.is_volatile(key)) return volatile_.read(key, turn.now.boot_time);
     const std::uint64_t now_ms = wall_ms(turn.now.wall);
     auto views = settled(store_.read(key, turn.out, rules.is_strict(key) ? 0 : now_ms), rules);
     std::erase_if(views, [&](const crdt::View& view) { return !is_shown(rules, view); });
@@ -78,6 +79,7 @@ Entry StateService::entry(const crdt::View& view, const Turn& turn) {
 void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     const Policy& rules = policy(turn);
     if (const auto refused = refusal_of(ask, turn)) return turn.out.answer(call, Failed{*refused});
+    if (volatile_.concerns(ask)) return volatile_.write(call, ask, turn);
     auto rounded = with_rounded_vectors(rules, ask.steps);
     if (!rounded) return turn.out.answer(call, Failed{rounded.error()});
     if (!rounded->empty()) return on(call, WriteAsk{std::move(*rounded), ask.options}, turn);
@@ -370,13 +372,12 @@ void StateService::end_waits(Ends ends) {
 
 void StateService::on_tick(const Turn& turn) {
     (void)policy(turn);  // the newest counts
-    for (AgreedCopy& copy : strict_.on_tick(turn)) {
-        write_agreed(std::move(copy), turn);
-    }
+    for (AgreedCopy& copy : strict_.on_tick(turn)) write_agreed(std::move(copy), turn);
     for (const auto& [call, key] : strict_.take_readers()) on(call, GetAsk{key, {}}, turn);
     tell_changes(turn);  // a changed copy makes room for the next strict removal
     reclaimer_.on_tick(turn);
     tell_changes(turn);
+    for (const crdt::Change& change : volatile_.on_tick(turn)) tell_change(change, {}, turn);
     tell_current(turn);
     seek_copies(turn);
     tell_copies(turn);
@@ -389,7 +390,7 @@ std::optional<BootTime> StateService::next_deadline() const {
         if (!watchers_.at(call).at_end || store_.has_caught_up()) next = BootTime{};  // at once
     }
     for (const auto& [counter, wait] : waiting_) next = earlier(next, wait.deadline);
-    return next;
+    return earlier(next, volatile_.next_deadline());
 }
 
 void StateService::tell_changes(const Turn& turn) {
@@ -445,9 +446,8 @@ void StateService::tell_current(const Turn& turn) {
     const Policy& rules = policy(turn);
     for (const CallId call : std::set(watchers_.behind())) {
         Watcher& watcher = watchers_.at(call);
-        const auto views = settled(store_.list(watcher.prefix, watcher.passed, current_per_turn,
-                                               turn.out, wall_ms(turn.now.wall)),
-                                   rules);
+        const auto views =
+            settled(list({watcher.prefix, watcher.passed, current_per_turn}, turn), rules);
         for (const crdt::View& view : views) {
             if (!is_shown(rules, view) || is_hidden(view.key, watcher.prefix)) continue;
             if (has_only_acts(view)) continue;

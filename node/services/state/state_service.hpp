@@ -3,7 +3,8 @@
 //   write ──> store ──> answered once durable here
 //     │                 copies > 1: once that many nodes hold it, or at the deadline with what is
 //     │                 known
-//     └─ strict key ──> agreed first (strict_keys.hpp)
+//     ├─ strict key ──> agreed first (strict_keys.hpp)
+//     └─ volatile key ──> memory only (volatile_keys.hpp)
 //   watch ──> current values, some per turn ──> caught_up ──> every change, as it is delivered
 //                                                 └─ once this node has caught up with its mesh
 //
@@ -31,6 +32,7 @@
 #include "node/services/state/expiry.hpp"
 #include "node/services/state/state_steps.hpp"
 #include "node/services/state/strict_keys.hpp"
+#include "node/services/state/volatile_keys.hpp"
 #include "node/services/state/watchers.hpp"
 
 #include <cstdint>
@@ -46,6 +48,7 @@ class StateService : public Service {
 public:
     using Asks = std::tuple<WriteAsk, GetAsk, LatestAsk, ListAsk, WatchAsk, ContestsAsk,
                             PolicyCheckAsk, PrefixesAsk, KeyRuleAsk>;
+    using Frames = std::tuple<VolatileRows, VolatileAck>;
 
     explicit StateService(const Cores& cores)
         : store_(cores.store),
@@ -60,7 +63,8 @@ public:
           steps_(cores),
           disk_(cores),
           strict_(cores.quorum, cores.calls, cores.store, rules_, cores.causes),
-          reclaimer_(cores.store, cores.gossip, strict_) {}
+          reclaimer_(cores.store, cores.gossip, strict_),
+          volatile_(cores) {}
 
     void on(CallId call, const WriteAsk& ask, const Turn& turn);
     void on(CallId call, const GetAsk& ask, const Turn& turn);
@@ -72,6 +76,16 @@ public:
     void on(CallId call, const PrefixesAsk& ask, const Turn& turn);  // state_prefixes.cpp
     void on(CallId call, const KeyRuleAsk& ask, const Turn& turn);
     void on_call_ended(CallId call);
+
+    template <class Frame>
+    void on(const NodeId& from, const Frame& frame, const Turn& turn) {
+        (void)policy(turn);  // the newest counts
+        volatile_.on(from, frame, turn);
+    }
+
+    void on_member(const gossip::MemberChange& change, const Turn& /*turn*/) {
+        volatile_.on_member(change);
+    }
 
     // Whether the write must wait in BlobWrites, and what it needs there (disk_values.hpp).
     [[nodiscard]] bool uses_disk(const WriteAsk& ask, const Turn& turn);
@@ -108,7 +122,9 @@ private:
     [[nodiscard]] const Policy& policy(const Turn& turn);
     // What lives under the key; under a strict one only what was agreed.
     [[nodiscard]] std::vector<crdt::View> read(const std::string& key, const Turn& turn);
-    // The same of the first key after `after` that a listing shows; empty if there is none.
+    // The stored and the volatile values of at least `range.max` keys, unless there are fewer.
+    [[nodiscard]] std::vector<crdt::View> list(const ListAsk& range, const Turn& turn);
+    // The values of the first key after `after` that a listing shows; empty if there is none.
     [[nodiscard]] std::vector<crdt::View> next_listed(const std::string& prefix, std::string after,
                                                       const Turn& turn);
     [[nodiscard]] Entry entry(const crdt::View& view, const Turn& turn);
@@ -165,6 +181,7 @@ private:
     DiskValues disk_;
     StrictKeys strict_;
     Reclaimer reclaimer_;
+    VolatileKeys volatile_;
     Watchers watchers_;
     std::multimap<std::uint64_t, Waiting>
         waiting_;                         // by counter of the write, which may be repeated

@@ -39,9 +39,18 @@ template <class Shown>
 // Whether the key is absent for readers both before and after the change.
 [[nodiscard]] bool has_only_acts(const crdt::Change& change);
 
-// Under a strict prefix only agreed values count, elsewhere all others. Of a view or a change.
+// The versions of volatile writes count from here, so that none names a stored write.
+inline constexpr std::uint64_t volatile_counters = crdt::counter_max / 2 + 1;
+
+// Under a strict prefix only agreed values count, under a volatile one only volatile values, and
+// elsewhere all others. Of a view or a change.
 template <class Shown>
 [[nodiscard]] bool is_shown(const Policy& policy, const Shown& shown) {
+    bool is_volatile = false;
+    if constexpr (requires { shown.version.counter; }) {
+        is_volatile = shown.version.counter >= volatile_counters;
+    }
+    if (policy.is_volatile(shown.key) != is_volatile) return false;
     return policy.is_strict(shown.key) == (shown.type == crdt::Type::agreed);
 }
 

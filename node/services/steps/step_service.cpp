@@ -44,6 +44,11 @@ NamedStep* StepService::find(const Place& place) {
 Result<RunSteps*> StepService::run_for(const auction::Award& award, const Turn& turn) {
     const auto state = auctions_.follow_run(award);
     if (!state) return nullptr;
+    if (state->record->spec.local_key) {
+        return failure(ErrorCode::invalid, "needs_key",
+                       "a task that was offered without a quorum cannot have a step or a wait",
+                       "offer it with a quorum");
+    }
     if (state->record->spec.key.empty()) return tl::unexpected(needs_key("a step or a wait"));
     if (RunSteps* run = find(award)) return run;
     RunSteps fresh(award, *state);

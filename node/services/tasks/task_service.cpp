@@ -3,6 +3,7 @@
 #include "base/hash.hpp"
 #include "base/limits.hpp"
 #include "base/value_codec.hpp"
+#include "node/kit/departures.hpp"
 #include "node/kit/latency.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/tasks/task_steps.hpp"
@@ -57,9 +58,21 @@ void TaskService::tell_bids(const Turn& turn) {
     }
 }
 
+std::optional<Error> TaskService::refusal_without_quorum() const {
+    const NodeId& self = gossip_.id();
+    if (!gossip_.member(self)->is_ephemeral() && !goes_for_ever(gossip_, self))
+        return level_.refusal(level_14, gossip_);
+    return Error{ErrorCode::invalid, "invalid",
+                 "this node is ephemeral or leaves for ever, so a task that only it stores would "
+                 "be lost",
+                 "offer the task with a quorum, or at another node", Changed::no};
+}
+
 void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
     auto spec = checked_spec(call, ask.task, turn);
-    if (!spec) return;
+    if (!spec || awaits_replicas(call, ask, turn)) return;
+    if (auto refusal = spec->local_key ? refusal_without_quorum() : std::nullopt)
+        return turn.out.answer(call, Failed{std::move(*refusal)});
     spec->position = here_.here(turn);
     spec->transient = ask.transient;
     const IfDead if_dead = ask.task.if_dead;
@@ -184,7 +197,12 @@ std::optional<TaskId> TaskService::begin_lookup(CallId call, const std::string& 
     }
     const auto id = TaskId::from_hex(word);
     lookups_[call] = {word, std::move(reason), id.has_value()};
-    return id.value_or(auction::keyed_id(word));
+    return id.value_or(task_of_key(word));
+}
+
+TaskId TaskService::task_of_key(const std::string& key) const {
+    const TaskId local = auction::local_id(gossip_.id(), key);
+    return auctions_.has_custody(local) ? local : auction::keyed_id(key);
 }
 
 bool TaskService::show(CallId call, const std::string& word, Wanted wanted, const Turn& turn) {
@@ -211,7 +229,7 @@ bool TaskService::continues_lookup(CallId call, Wanted wanted, bool partial, con
     const auto lookup = lookups_.find(call);
     if (lookup == lookups_.end()) return false;
     if (std::exchange(lookup->second.may_be_key, false)) {
-        ask_custodians(call, auction::keyed_id(lookup->second.word), wanted, turn);
+        ask_custodians(call, task_of_key(lookup->second.word), wanted, turn);
     } else if (wanted != Wanted::watch || !looks_again(call, partial, turn.now.boot_time)) {
         turn.out.answer(call, no_such_task(lookup->second.word, partial));
         on_call_ended(call);
@@ -227,6 +245,7 @@ void TaskService::on(CallId call, const TaskCancelAsk& ask, const Turn& turn) {
 }
 
 void TaskService::on_call_ended(CallId call) {
+    if (cut_off_.erase(call) > 0) return;
     const auto offer = offers_.find(call);
     if (offer != offers_.end() && !offer->second.task.is_zero() && !shows_.contains(call)) {
         auctions_.forget_offer(call, offer->second.task);
@@ -247,6 +266,7 @@ void TaskService::on_call_ended(CallId call) {
 
 void TaskService::on_tick(const Turn& turn) {
     ticked_ = turn.now.boot_time;
+    retry_cut_off(turn);
     for (const auction::Awarded& awarded : auctions_.take_awarded()) {
         count_latency(awards_, awarded.after);
         count_latency(queue_times_, awarded.queued);
@@ -272,6 +292,7 @@ void TaskService::on_tick(const Turn& turn) {
 
 std::optional<BootTime> TaskService::next_deadline() const {
     std::optional<BootTime> next = polls_.next();
+    if (!cut_off_.empty()) next = earlier(next, ticked_ + std::chrono::milliseconds{100});
     if (!patience_.empty()) next = earlier(next, patience_.begin()->first);
     next = earlier(next, earlier(peeked_.next_deadline(), deadlocks_.next_deadline()));
     return earlier(next, ends_.next_deadline());

@@ -12,6 +12,8 @@
 //   I4  An offer with a malformed `require` or `prefer`, or a payload that breaks its contract, is
 //       refused before anything is stored.
 //   I5  Of the offers in a cycle of tasks that wait for each other, one ends with `deadlock`.
+//   I6  An offer without a key is not recorded while this node hears none of its other replicas.
+//       Its caller could not repeat it, and the task would run at some time after the partition.
 //
 // Not thread safe.
 #pragma once
@@ -111,6 +113,12 @@ private:
         std::shared_ptr<const OfferTerms> terms{};
     };
 
+    struct CutOffOffer {
+        TaskOfferAsk ask;
+        CallContext context;
+        BootTime until{};
+    };
+
     // A call that names a task which has not been found yet.
     struct Lookup {
         std::string word;
@@ -149,6 +157,8 @@ private:
     void list(CallId call, const TaskQuery& query, auction::ListFilter filter, const Turn& turn);
 
     void tell_bids(const Turn& turn);
+    [[nodiscard]] std::optional<Error> refusal_without_quorum() const;
+    [[nodiscard]] TaskId task_of_key(const std::string& key) const;
 
     // These answer the call themselves if they return nothing or false.
     [[nodiscard]] std::optional<auction::TaskSpec> checked_spec(CallId call, const TaskOffer& offer,
@@ -177,6 +187,9 @@ private:
     void tell_read_details(const Turn& turn);
 
     // task_waits.cpp
+    [[nodiscard]] bool hears_no_replica() const;
+    [[nodiscard]] bool awaits_replicas(CallId call, const TaskOfferAsk& ask, const Turn& turn);
+    void retry_cut_off(const Turn& turn);
     void on_acknowledged(auction::Acknowledged acknowledged, const Turn& turn);
     void on_offer_shown(CallId call, const auction::Shown& shown, const Turn& turn);
     void apply_terms(CallId call, const OfferTerms& terms, const auction::Shown& shown,
@@ -207,6 +220,7 @@ private:
     // Ends whose handler waits for its permit, and whether this node is behind.
     std::vector<std::pair<auction::Finished, bool>> held_ends_;
     std::map<CallId, Offer> offers_;
+    std::map<CallId, CutOffOffer> cut_off_;   // I6
     std::map<CallId, CallId> offer_lookups_;  // offers, by the lookup of their task
     std::map<CallId, Wanted> shows_;
     std::map<CallId, Listing> lists_;

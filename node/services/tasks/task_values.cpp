@@ -159,6 +159,17 @@ std::optional<Error> add_waits(auction::TaskSpec& spec, const TaskOffer& offer) 
         if (std::ranges::count(spec.after, task, &auction::Predecessor::task) > 0) continue;
         spec.after.push_back({task, !TaskId::from_hex(name).has_value()});
     }
+    if (!offer.quorum) {
+        const bool needs_voters = !offer.after.empty() || offer.at_ms != 0 ||
+                                  !offer.check.empty() || offer.if_dead != IfDead::restart ||
+                                  !offer.source.empty() || auction::parent_in(spec.key);
+        spec.local_key = std::exchange(spec.key, {});
+        if (!needs_voters) return std::nullopt;
+        return invalid(
+            "a task without a quorum is no subtask, and takes none of `at`, `after`, "
+            "`check`, `if_dead` and `source`",
+            "omit them, or offer the task with a quorum");
+    }
     spec.when = offer.when;
     spec.at_ms = offer.at_ms;
     spec.check = offer.check;
@@ -386,7 +397,8 @@ TaskOffer offer_of(const auction::TaskSpec& spec) {
     TaskOffer offer;
     offer.skill = spec.skill;
     if (!spec.payload.empty()) offer.payload = detail::unpacked(spec.payload);
-    offer.key = spec.key;
+    offer.key = spec.local_key.value_or(spec.key);
+    offer.quorum = !spec.local_key;
     offer.estimate = spec.estimate;
     offer.priority = spec.priority;
     offer.deadline = spec.deadline;

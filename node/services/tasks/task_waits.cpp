@@ -6,6 +6,53 @@
 #include <algorithm>
 
 namespace starling::node {
+namespace {
+
+constexpr Duration replicas_awaited_for = std::chrono::seconds{5};
+
+Failed offer_cut_off() {
+    return task_failure(ErrorCode::no_quorum, "no_quorum",
+                        "this node reaches no other node that could store the task",
+                        "check starling members, or offer it with --no-quorum to run it here");
+}
+
+}  // namespace
+
+bool TaskService::hears_no_replica() const {
+    if (!gossip_.is_alone() && !gossip_.is_isolated()) return false;
+    std::vector<NodeId> others = auctions_.members().custodians({}, limits::custodians);
+    std::erase(others, gossip_.id());
+    return !others.empty() &&
+           std::ranges::none_of(others, [&](const NodeId& node) { return gossip_.hears(node); });
+}
+
+// I6. Returns whether the offer waits or has been refused.
+bool TaskService::awaits_replicas(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
+    if (!ask.task.key.empty() || !ask.task.quorum || ask.transient || !hears_no_replica())
+        return false;
+    if (cut_off_.size() >= limits::list_entries) {
+        turn.out.answer(call, offer_cut_off());
+        return true;
+    }
+    cut_off_[call] = {ask, turn.context == nullptr ? CallContext() : *turn.context,
+                      turn.now.boot_time + replicas_awaited_for};
+    return true;
+}
+
+void TaskService::retry_cut_off(const Turn& turn) {
+    if (cut_off_.empty()) return;
+    if (hears_no_replica()) {
+        std::erase_if(cut_off_, [&](const auto& each) {
+            const bool is_over = turn.now.boot_time >= each.second.until;
+            if (is_over) turn.out.answer(each.first, offer_cut_off());
+            return is_over;
+        });
+        return;
+    }
+    for (const auto& [call, offer] : std::exchange(cut_off_, {})) {
+        on(call, offer.ask, {turn.links, turn.neighbours, turn.now, turn.out, &offer.context});
+    }
+}
 
 // The task is looked up if it is a dead letter, or if the response must say that it has ended. An
 // offer that waits learns that anyway, but a parent may be suspended before then.

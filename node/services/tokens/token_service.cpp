@@ -77,6 +77,11 @@ void TokenService::on(CallId call, const TokenCreateAsk& ask, const Turn& turn) 
                       "run starling token create with --root-key, --secret-file or --admin-token",
                       Changed::no};
     }
+    if (!fault && setup_.is_ephemeral()) {
+        fault = Error{ErrorCode::invalid, "invalid",
+                      "an ephemeral node issues no tokens, because they would end with it",
+                      "create the token at another node", Changed::no};
+    }
     if (fault) return turn.out.answer(call, Failed{std::move(*fault)});
     const SigningKey::Seed seed = new_seed(turn.now.wall);
     const TokenChain chain{

@@ -42,6 +42,7 @@ VoterService::VoterService(const Cores& cores)
       quorum_(cores.quorum),
       auctions_(cores.auctions),
       rules_(cores.rules),
+      calls_(cores.calls),
       grows_by_default_(cores.setup.genesis.has_secret),
       began_(cores.now.boot_time),
       search_at_(began_),
@@ -93,6 +94,17 @@ void VoterService::report_copy(const Turn& turn) {
 void VoterService::greet(const NodeId& peer, Effects& out) const {
     const quorum::Electorate& electorate = quorum_.registers().electorate();
     if (electorate.epoch() != 0) out.send(peer, quorum::ElectorateNews{electorate});
+}
+
+void VoterService::stop(CallId call, const StopAsk& ask, const Turn& turn) {
+    if (!stopping_) {
+        const Duration within = std::min<Duration>(ask.within, std::chrono::hours{24});
+        stopping_.emplace(gossip_, quorum_.registers(), turn.now.boot_time, within);
+        search_at_ = turn.now.boot_time;
+        searched_ = turn.now.boot_time - spare_search_pause;
+    }
+    calls_.ask(DrainAsk{},
+               [call](const Result<Done>&, const Turn& at) { at.out.answer(call, Ok{Done{}}); });
 }
 
 void VoterService::on_member(const gossip::MemberChange& change, const Turn& turn) {
@@ -148,7 +160,7 @@ void VoterService::update_wishes(const Turn& turn) {
         }
     }
     const std::size_t size = registers.voters();
-    needs_spares_ = registers.reachable() < size || !wishes_.leaving.empty() ||
+    needs_spares_ = is_busy() || registers.reachable() < size || !wishes_.leaving.empty() ||
                     rules.count > size || (is_automatic && size < voters_for(limits::members));
     if (const auto due = next_search(); due && now >= *due) find_spares(now);  // I4
     wishes_.count = rules.count;
@@ -159,7 +171,9 @@ void VoterService::update_wishes(const Turn& turn) {
     if (departures_.seats != 0) wishes_.count = departures_.seats;
     wishes_.replace_after = rules.replace_after;
     wishes_.is_urgent = auctions_.tombstones() >= limits::task_tombstones;
-    quorum_.wish(wishes_);
+    quorum::Wishes wishes = wishes_;
+    if (stopping_) stopping_->on_tick(wishes, turn);
+    quorum_.wish(std::move(wishes));
 }
 
 void VoterService::note_departures(BootTime now) {
@@ -177,7 +191,8 @@ void VoterService::find_spares(BootTime now) {
     search_at_.reset();
     wishes_.spares.clear();
     spare_count_ = 0;
-    if (now < began_ + limits::spare_after) {
+    if (stopping_) newcomers_.clear();  // I3
+    if (!stopping_ && now < began_ + limits::spare_after) {
         search_at_ = began_ + limits::spare_after;
         return;
     }
@@ -196,7 +211,8 @@ void VoterService::find_spares(BootTime now) {
 }
 
 std::optional<BootTime> VoterService::next_deadline() const {
-    return earlier(earlier(next_search(), report_at_), far_report_.next_deadline());
+    const auto next = earlier(earlier(next_search(), report_at_), far_report_.next_deadline());
+    return stopping_ ? earlier(next, stopping_->next_deadline()) : next;
 }
 
 std::optional<BootTime> VoterService::next_search() const {

@@ -8,6 +8,7 @@
 //   I2  A node passes each electorate that is new to it on to its links, so that nodes learn it
 //       even when none of the voters that they knew is left.
 //   I3  A spare has been a live member for limits::spare_after, as far as this process has seen.
+//       A voter that stops cannot wait for that.
 //   I4  The members are searched for spares only when a spare is needed, and they have changed.
 //   I5  A new voter tells all live members while it copies the tasks, so that their status does not
 //       count it too early. It tells its links when it has finished; elsewhere the report expires.
@@ -16,9 +17,11 @@
 #pragma once
 
 #include "auction/seats.hpp"
+#include "node/calls/members.hpp"
 #include "node/kit/departures.hpp"
 #include "node/kit/far_members.hpp"
 #include "node/kit/service.hpp"
+#include "node/services/voters/stopping_voter.hpp"
 #include "quorum/registers.hpp"
 
 #include <cstddef>
@@ -41,6 +44,11 @@ public:
     // A link to the peer is up.
     void greet(const NodeId& peer, Effects& out) const;
 
+    // Drains the node, which stays busy while the other voters need it.
+    void stop(CallId call, const StopAsk& ask, const Turn& turn);
+
+    [[nodiscard]] bool is_busy() const { return stopping_ && stopping_->is_needed(); }
+
     void on_member(const gossip::MemberChange& change, const Turn& turn);
     void on_tick(const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
@@ -60,6 +68,7 @@ private:
     quorum::Quorum& quorum_;
     auction::Auctions& auctions_;
     StandingRules& rules_;
+    ServiceCalls& calls_;
     bool grows_by_default_;  // the policy need not ask for an automatic count
     quorum::Wishes wishes_;
     Departures departures_;
@@ -73,6 +82,7 @@ private:
     BootTime compared_;
     std::optional<BootTime> report_at_;  // while this node copies the tasks
     FarBroadcast far_report_;
+    std::optional<StoppingVoter> stopping_;
 };
 
 }  // namespace starling::node

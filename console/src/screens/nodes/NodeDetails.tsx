@@ -28,6 +28,8 @@ export function roundTrip(member: Api.Member): string {
 
 function role(member: Api.Member): string {
   if (member.voter) return member.vacant ? "Voter with a vacant seat" : "Voter";
+  if (member.ephemeral_ms != null)
+    return `Ephemeral, removed after ${duration(member.ephemeral_ms)}`;
   return member.spare ? "Spare voter" : "Member";
 }
 
@@ -42,6 +44,7 @@ function OwnStatus() {
               rows={[
                 ["Links", count(node.links)],
                 ["Voters available", `${node.voters_available} of ${node.voters}`],
+                ["Waiting for", node.voters_awaited.join(", ") || DASH],
                 ["Failures tolerated", count(node.failures_tolerated)],
                 ["In sync", node.as_of_ms === null ? DASH : `${duration(node.as_of_ms)} ago`],
                 ["Free disk", bytes(node.free_bytes)],

@@ -1,0 +1,118 @@
+#include "node/services/members/ephemeral_service.hpp"
+
+#include "base/stored.hpp"
+#include "node/calls/removals.hpp"
+#include "node/kit/mesh_level.hpp"
+#include "quorum/quorum.hpp"
+
+#include <algorithm>
+
+namespace starling::node {
+namespace {
+
+constexpr Duration ephemeral_min = std::chrono::seconds{1};
+constexpr Duration ephemeral_max =
+    std::chrono::hours{12};  // the claim of a dead member lasts a day
+constexpr Duration gone_look_period = std::chrono::milliseconds{500};
+constexpr Duration gone_look_gap = std::chrono::seconds{3};  // then this process has stood still
+constexpr Duration time_for_farewell = std::chrono::seconds{2};
+
+bool has_seat_or_founded(const Setup& setup, const RecordSource& records) {
+    const NodeId self = setup.key.id();
+    if (quorum::Electorate(setup.genesis.voters).seat_of(self) != nullptr) return true;
+    const ByteView key = view_of(quorum::electorate_key);
+    const auto stored = records.read(Table::meta, key);
+    Decoder decoder;
+    return stored &&
+           loaded_record<quorum::Electorate>(decoder, Table::meta, key, *stored).seat_of(self) !=
+               nullptr;
+}
+
+}  // namespace
+
+Error ephemeral_voter_refusal() {
+    return {ErrorCode::conflict, "voter_needed",
+            "a founder or a voter of the mesh cannot be ephemeral",
+            "use --ephemeral for a node that joins an existing mesh", Changed::no};
+}
+
+std::optional<Error> fault_in_ephemeral(Duration time) {
+    if (time == Duration{} || (time >= ephemeral_min && time <= ephemeral_max)) return std::nullopt;
+    return Error{ErrorCode::invalid, "invalid", "--ephemeral must be from 1s to 12h",
+                 "choose a time that is longer than any partition of this node", Changed::no};
+}
+
+std::optional<Error> ephemeral_refusal(const Setup& setup, const RecordSource& records) {
+    if (!setup.is_ephemeral()) return std::nullopt;
+    if (has_seat_or_founded(setup, records)) return ephemeral_voter_refusal();
+    if (MeshLevel(setup.levels, setup.level, records).current() >= level_14) return std::nullopt;
+    return Error{ErrorCode::conflict, "upgrade_needed",
+                 "an ephemeral node needs protocol level 14, which this mesh has not reached",
+                 "run this node without --ephemeral until starling upgrade finish has succeeded",
+                 Changed::no};
+}
+
+EphemeralService::EphemeralService(const Cores& cores)
+    : gossip_(cores.gossip), quorum_(cores.quorum), verifier_(cores.verifier), calls_(cores.calls) {
+    if (gossip_.present_count() == gossip_.known_count()) return;
+    for (const NodeId& node : gossip_.ids_after(std::nullopt, limits::members)) {
+        if (!gossip_.is_present(node)) note_gone(node, cores.now.boot_time);
+    }
+}
+
+// A node that cannot leave, for example because it is cut off, drains as any other does.
+void EphemeralService::stop(CallId call, const StopAsk& ask) {
+    const auto answer = [call](const Result<Done>&, const Turn& turn) {
+        turn.out.answer(call, Ok{Done{}});
+    };
+    LeaveForeverAsk leave;
+    leave.timeout = std::max(ask.within - time_for_farewell, ask.within / 2);
+    calls_.ask(leave, [this, answer](const Result<Done>& left, const Turn& turn) {
+        if (left) return answer(left, turn);
+        calls_.ask(DrainAsk{}, answer);
+    });
+}
+
+void EphemeralService::note_gone(const NodeId& node, BootTime now) {
+    const auto member = gossip_.member(node);
+    if (member && member->is_ephemeral()) gone_.try_emplace(node, now);
+}
+
+void EphemeralService::on_member(const gossip::MemberChange& change, const Turn& turn) {
+    if (change.restarted || !gossip::is_end(change.to)) gone_.erase(change.node);
+    if (gossip::is_end(change.to)) note_gone(change.node, turn.now.boot_time);
+}
+
+void EphemeralService::on_tick(const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    const quorum::Registers& registers = quorum_.registers();
+    const bool has_quorum =
+        registers.acceptor() != nullptr && registers.reachable() >= registers.needed();
+    if (gone_.empty() || !has_quorum || now - looked_ > gone_look_gap) quorum_since_.reset();  // I1
+    if (gone_.empty() || now - looked_ < gone_look_period) return;
+    looked_ = now;
+    if (has_quorum && !quorum_since_) quorum_since_ = now;
+    std::erase_if(gone_,
+                  [&](const auto& each) { return remove_if_due(each.first, each.second, turn); });
+}
+
+// Returns whether the node needs no more attention.
+bool EphemeralService::remove_if_due(const NodeId& node, BootTime gone_since, const Turn& turn) {
+    const auto member = gossip_.member(node);
+    if (!member || !member->is_ephemeral() || gossip_.is_present(node)) return true;
+    if (!quorum_since_) return false;
+    const Duration seen_gone = turn.now.boot_time - std::max(gone_since, *quorum_since_);
+    if (seen_gone < member->claim->ephemeral) return false;
+    const gossip::Removal removal{node, node, {}, member->claim->removal};
+    if (gossip::is_signed(removal, verifier_)) {
+        gossip_.remove(removal, gossip_.id(), turn.now, turn.out);
+    }
+    return true;
+}
+
+std::optional<BootTime> EphemeralService::next_deadline() const {
+    if (gone_.empty() || quorum_.registers().acceptor() == nullptr) return std::nullopt;
+    return looked_ + gone_look_period;
+}
+
+}  // namespace starling::node

@@ -1,0 +1,51 @@
+// Ends the membership of ephemeral nodes. One that stops leaves for ever by itself. For one that
+// crashed, a voter publishes the removal that the node's claim carries.
+//
+// Invariants:
+//   I1  The voter has seen the node gone for the node's whole time, while it ran and reached a
+//       quorum without a break. A minority therefore never removes the other side of a partition.
+//   I2  A node that has voted, or that founded the mesh, never becomes ephemeral.
+//
+// Errors: invalid, voter_needed, upgrade_needed. Not thread safe.
+#pragma once
+
+#include "node/calls/members.hpp"
+#include "node/kit/service.hpp"
+
+#include <map>
+#include <optional>
+
+namespace starling::node {
+
+[[nodiscard]] std::optional<Error> fault_in_ephemeral(Duration time);
+[[nodiscard]] Error ephemeral_voter_refusal();
+
+// I2. Why a node with these records must not start with Setup::ephemeral.
+[[nodiscard]] std::optional<Error> ephemeral_refusal(const Setup& setup,
+                                                     const RecordSource& records);
+
+class EphemeralService : public Service {
+public:
+    explicit EphemeralService(const Cores& cores);
+
+    // REQUIRES: this node is ephemeral.
+    void stop(CallId call, const StopAsk& ask);
+
+    void on_member(const gossip::MemberChange& change, const Turn& turn);
+    void on_tick(const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+
+private:
+    void note_gone(const NodeId& node, BootTime now);
+    [[nodiscard]] bool remove_if_due(const NodeId& node, BootTime gone_since, const Turn& turn);
+
+    gossip::Gossip& gossip_;
+    const quorum::Quorum& quorum_;
+    const Verifier& verifier_;
+    ServiceCalls& calls_;
+    std::map<NodeId, BootTime> gone_;       // ephemeral members, and since when
+    std::optional<BootTime> quorum_since_;  // while some are gone
+    BootTime looked_{};
+};
+
+}  // namespace starling::node

@@ -1,0 +1,154 @@
+// Volatile keys stay in memory, and only their current values travel.
+#include "node/calls/state.hpp"
+#include "node/policy/policy.hpp"
+#include "tests/node/calling_village.hpp"
+
+#include <catch2/catch.hpp>
+
+#include <map>
+#include <string>
+#include <vector>
+
+namespace starling::node::volatile_keys_test {
+namespace {
+
+using namespace std::chrono_literals;
+using Map = Value::Map;
+using Texts = std::vector<std::string>;
+
+WriteAsk policy_with(const Map& rules) {
+    return {{WriteStep::set(std::string(policy_key), Map{{"records", Map{{"pose/", rules}}}})}};
+}
+
+const Map volatile_rules{{"volatile", true}, {"ttl", "2s"}};
+
+struct Robots : CallingVillage {
+    explicit Robots(std::size_t count) : CallingVillage(count) {
+        queues_behind_hello = true;
+        run(1s);
+        value(0, policy_with(volatile_rules));
+    }
+
+    void set(std::size_t at, const std::string& key, const Value& to) {
+        value(at, WriteAsk{{WriteStep::set(key, to)}});
+    }
+
+    Value get(std::size_t at, const std::string& key) {
+        const EntryPage page = value(at, GetAsk{key, {}});
+        return page.entries.empty() ? Value() : page.entries.front().value();
+    }
+
+    std::size_t records(std::size_t at) {
+        std::size_t count = 0;
+        for (const Table table : {Table::values, Table::batches}) {
+            shelf(at).scan(table, [&](ByteView, ByteView) { ++count; });
+        }
+        return count;
+    }
+
+    // The frames of each kind while every node writes its key ten times a second.
+    std::map<Kind, std::size_t> frames_of_writes(std::size_t count, const std::string& prefix) {
+        std::map<Kind, std::size_t> frames;
+        drops = [&](std::size_t, std::size_t, Kind kind) { return ++frames[kind] == 0; };
+        for (int round = 0; round < 40; ++round) {
+            if (round == 20) frames.clear();
+            for (std::size_t at = 0; at < count; ++at) set(at, prefix + std::to_string(at), round);
+            run(100ms);
+        }
+        drops = {};
+        return frames;
+    }
+};
+
+TEST_CASE("a volatile value reaches all nodes, and expires without a record", "[node][volatile]") {
+    const std::size_t count = GENERATE(3U, 12U, 36U);
+    Robots mesh(count);
+    const std::size_t before = mesh.records(1);
+    const CallId watch = mesh.call(2, WatchAsk{"pose/", true});
+    mesh.set(0, "pose/a", 1);
+    mesh.run(20ms);
+    mesh.set(1, "pose/a", 2);
+    mesh.run(20ms);
+    for (std::size_t at = 0; at < count; ++at) CHECK(mesh.get(at, "pose/a") == Value(2));
+    mesh.run(2100ms);
+    CHECK(mesh.get(2, "pose/a").is_null());
+    REQUIRE(mesh.answers(watch).size() == 3);
+    CHECK(mesh.answer<StateChange>(watch, 1)->remote);
+    CHECK(mesh.answer<StateChange>(watch, 2)->expired);
+    CHECK(mesh.records(1) == before);
+}
+
+TEST_CASE("a node that missed volatile writes gets only the current value", "[node][volatile]") {
+    Robots mesh(3);
+    const CallId watch = mesh.call(2, WatchAsk{"pose/", true});
+    mesh.drops = [](std::size_t, std::size_t to, Kind kind) {
+        return to == 2 && kind == Kind::volatile_rows;
+    };
+    for (int step = 0; step < 100; ++step) mesh.set(0, "pose/a", step);
+    mesh.run(50ms);
+    mesh.drops = {};
+    mesh.run(1200ms);
+    CHECK(mesh.get(2, "pose/a") == Value(99));
+    CHECK(mesh.answers(watch).size() == 1);
+    mesh.set(0, "pose/b", 1);
+    mesh.kill(1);
+    mesh.start(1);
+    mesh.run(500ms);
+    CHECK(mesh.get(1, "pose/b") == Value(1));
+}
+
+TEST_CASE("listings and watches show volatile keys among stored ones", "[node][volatile]") {
+    Robots mesh(3);
+    const Texts keys{"map", "pose/a", "pose/b", "pose/c", "rack/1", "rack/2"};
+    for (const std::string& key : keys) mesh.set(0, key, 1);
+    mesh.run(100ms);
+    const bool reverse = GENERATE(false, true);
+    Texts listed;
+    EntryPage page;
+    do {
+        page = mesh.value(0, ListAsk{"", page.last, 2, reverse});
+        for (const Entry& entry : page.entries) listed.push_back(entry.key);
+    } while (page.more);
+    std::erase(listed, policy_key);
+    CHECK(listed == (reverse ? Texts(keys.rbegin(), keys.rend()) : keys));
+    const CallId watch = mesh.call(1, WatchAsk{"", false});
+    CHECK(mesh.answer<StateChange>(watch, 3)->entry.key == "pose/c");
+    CHECK(mesh.answer<StateChange>(watch, 7)->phase == Phase::caught_up);
+}
+
+TEST_CASE("a volatile key refuses what it cannot keep", "[node][volatile]") {
+    Robots mesh(3);
+    WriteStep conditional = WriteStep::set("pose/a", 1);
+    conditional.if_version = "";
+    const WriteStep plain = WriteStep::set("pose/a", 1);
+    for (const WriteAsk& write :
+         {WriteAsk{{WriteStep::del("pose/a")}}, WriteAsk{{WriteStep::patch("pose/a", Map{})}},
+          WriteAsk{{conditional}}, WriteAsk{{plain.with_ttl(1s)}}, WriteAsk{{plain}, {.copies = 2}},
+          WriteAsk{{plain, WriteStep::set("map", 1)}},
+          WriteAsk{{WriteStep::set("pose/a", std::string(1024, 'x'))}}}) {
+        CHECK_THAT(mesh.error(0, write).message, Catch::Contains("volatile"));
+    }
+    CHECK(mesh.get(0, "pose/a").is_null());
+}
+
+TEST_CASE("a volatile prefix needs a ttl, and must be empty", "[node][volatile]") {
+    CallingVillage mesh(3);
+    CHECK(mesh.error(0, policy_with({{"volatile", true}})).name == "policy_malformed");
+    Map strict = volatile_rules;
+    strict["strict"] = true;
+    CHECK(mesh.error(0, policy_with(strict)).name == "policy_malformed");
+    mesh.value(0, WriteAsk{{WriteStep::set("pose/a", 1)}});
+    CHECK(mesh.error(0, policy_with(volatile_rules)).name == "prefix_in_use");
+}
+
+TEST_CASE("beyond seven nodes, a busy writer sends one frame to each member", "[node][volatile]") {
+    const std::size_t count = GENERATE(8U, 12U);
+    Robots mesh(count);
+    const std::size_t least = 20 * count * (count - 1);
+    CHECK(mesh.frames_of_writes(count, "stored/")[Kind::batches] <= least * 11 / 10);
+    CHECK(mesh.frames_of_writes(count, "pose/")[Kind::volatile_rows] <= least * 11 / 10);
+    CHECK(mesh.get(count - 1, "stored/0") == Value(39));
+}
+
+}  // namespace
+}  // namespace starling::node::volatile_keys_test
