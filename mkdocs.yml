@@ -46,6 +46,7 @@ nav:
       - guides/limits.md
       - guides/messages.md
       - guides/locks.md
+      - guides/fleets.md
       - guides/policy.md
       - guides/conflicts.md
       - guides/marks.md
