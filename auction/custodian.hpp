@@ -213,7 +213,7 @@ public:
 
     [[nodiscard]] const TaskArchive& archive() const { return archive_; }
 
-    // Whether a task is unfinished that has a local key, or is dormant here and nowhere else.
+    // Whether a task with a local key is unfinished or dead, or one is dormant only here.
     [[nodiscard]] bool keeps_local_tasks() const;
 
     // Whether the task is dormant or archived, so that a message about it must wait.

@@ -161,13 +161,15 @@ std::uint64_t Custodian::finished_ms_of(const TaskId& task) const {
 }
 
 bool Custodian::keeps_local_tasks() const {
-    const auto is_local = [&](const TaskId& task) {
-        return entries_.at(task).record.spec.local_key.has_value();
+    const auto is_local = [&](const auto& each) {
+        const Custody& entry = each.second;
+        return entry.record.spec.local_key &&
+               (!entry.accepted || state_of(entry.held->outcome) == TaskState::dead);
     };
     const auto is_only_here = [&](const auto& each) {
         return dormant_.lists()[each.second.custodians].size() == 1;
     };
-    return std::ranges::any_of(unfinished_, is_local) ||
+    return std::ranges::any_of(entries_, is_local) ||
            std::ranges::any_of(dormant_.rows(), is_only_here);
 }
 

@@ -233,10 +233,12 @@ void Custodian::load(const RecordSource& records, Moment now) {
     load_pieces(records);
 }
 
-// It may remove entries. The deadline of a suspended task keeps running while the node is down.
+// It may remove entries. The deadline of a suspended task keeps running while the node is down, and
+// so does that of a task which no other node stores.
 void Custodian::load_state(Custody& entry, Moment now) {
     const Record& record = entry.record;
-    if (entry.is_suspended() && entry.deadline && record.home.life == record.first_life) {
+    const bool is_timed_here = entry.is_suspended() || record.spec.local_key;
+    if (is_timed_here && entry.deadline && record.home.life == record.first_life) {
         const std::uint64_t time = wall_ms(now.wall);
         const std::uint64_t passed =
             std::min(time - std::min(time, record.offered_ms),

@@ -131,6 +131,8 @@
     STARLING_EVENT(memory_low, "node.memory_low", error, "used_bytes limit_bytes")                \
     STARLING_EVENT(finished_evicted, "auction.finished_evicted", warn, "tasks results step_logs") \
     STARLING_EVENT(address_changed, "node.address_changed", info, "incarnation")                  \
-    STARLING_EVENT(voter_needed, "node.voter_needed", warn, "working needed")
+    STARLING_EVENT(voter_needed, "node.voter_needed", warn, "working needed")                     \
+    STARLING_EVENT(volatile_full, "node.volatile_full", warn, "keys")                             \
+    STARLING_EVENT(relays_silent, "node.relays_silent", warn, "silent working")
 // NOLINTEND
 // clang-format on

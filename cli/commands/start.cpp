@@ -121,6 +121,8 @@ Result<Options> node_options_of(const Invocation& call) {
         }
         *age = *given;
     }
+    // In Options, zero stands for a node that is not ephemeral.
+    if (call.has("ephemeral") && options.ephemeral.count() == 0) options.ephemeral = 1ns;
     return options;
 }
 

@@ -82,6 +82,7 @@ Result<Exit> write(const Invocation& call, Terminal& terminal, Value::Map step) 
             return fmt::format("{}  agreed, version {}", printable(call.words[0]), version);
         }
         const auto count = number_at(written, "copies");
+        if (count == 0) return fmt::format("{}  set in memory", printable(call.words[0]));
         return fmt::format("{}  durable on {} node{}", printable(call.words[0]), count,
                            count == 1 ? "" : "s");
     });

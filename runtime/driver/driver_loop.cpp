@@ -129,7 +129,7 @@ void DriverLoop::return_memory() {
 
 // The call bypasses the queue, which refuses calls when it is full. No caller has its id.
 void DriverLoop::follow_address(Moment now, Effects& out) {
-    if (auto addresses = address_->look(now.boot_time, guest_.get())) {
+    if (auto addresses = address_->look(now.boot_time, *transport_, guest_.get(), out)) {
         core_->on_call({}, node::request_bytes(node::OwnAddressesAsk{std::move(*addresses)}), now,
                        out);
     }

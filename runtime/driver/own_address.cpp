@@ -81,8 +81,22 @@ void OwnAddress::note_peers(const DriverOptions& options, const MeshFile& mesh,
     if (const node::Contact* own = mesh.find(self)) add(own->addresses);
 }
 
+void OwnAddress::note_links(const std::vector<Endpoint>& reached) {  // I5
+    std::optional<std::string> other;
+    for (const Endpoint& peer : reached) {
+        auto host = source_host_towards(peer);
+        if (!host || is_loopback({*host, 0})) continue;
+        if (host == linked_host_) return;
+        if (!other || Address{*host, port_}.text() == current().back()) other = std::move(host);
+    }
+    if (other || (linked_host_ && !stays_valid(Address{*linked_host_, port_}.text()))) {
+        linked_host_ = std::move(other);
+    }
+}
+
 // Debian resolves a machine's own name to loopback, so any other route comes first.
 std::optional<std::string> OwnAddress::routed_host() const {
+    if (linked_host_) return linked_host_;
     std::optional<std::string> loopback;
     for (const Endpoint& peer : peers_) {
         auto host = source_host_towards(peer);
@@ -114,13 +128,18 @@ std::vector<std::string> OwnAddress::current() const {
     return current_;
 }
 
-std::optional<std::vector<std::string>> OwnAddress::look(BootTime now, const RelayGuest* guest) {
+std::optional<std::vector<std::string>> OwnAddress::look(BootTime now, const Transport& transport,
+                                                         const RelayGuest* guest, Effects& out) {
     if (now < look_at_) return std::nullopt;
     look_at_ = now + address_look_period;
+    if (follows_) note_links(transport.reached());
     auto derived = follows_ ? derive() : std::nullopt;
     bool has_moved = false;
     if (guest != nullptr) {  // I4
         RelayGuest::Reach reach = guest->reach();
+        if (std::exchange(silent_relays_, reach.silent) < reach.silent) {
+            out.trace(Event::relays_silent, reach.silent, reach.addresses.size());
+        }
         has_moved = std::exchange(guest_moves_, reach.moves) != reach.moves;
         derived = reach.addresses.empty() ? current() : std::move(reach.addresses);
     }

@@ -177,7 +177,11 @@ Result<void> check_relay_options(const DriverOptions& options) {
         parse_addresses(options.relay.empty() ? options.via : std::vector{options.relay});
     if (!given) return tl::unexpected<Error>(given.error());
     for (const Address& each : *given) {
-        if (each.port != 0 && via_address(each.text()).size() <= limits::address_bytes) continue;
+        const auto numeric = lookup(each, Names::numeric_only);
+        const bool names_no_host = !options.via.empty() && numeric && numeric->is_unspecified();
+        if (each.port != 0 && !names_no_host &&
+            via_address(each.text()).size() <= limits::address_bytes)
+            continue;
         return failure(ErrorCode::invalid, "bad_address",
                        "\"" + each.text() + "\" is not a valid address of a relay",
                        "write host:port with a fixed port, for example 10.0.0.7:7848");

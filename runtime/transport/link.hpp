@@ -45,6 +45,8 @@ public:
         return state_ == State::connected || state_ == State::open;
     }
 
+    [[nodiscard]] const Endpoint& dialled() const { return to_; }
+
     [[nodiscard]] LinkQueue& queue() { return queue_; }
 
     [[nodiscard]] std::optional<BootTime> deadline() const;

@@ -42,6 +42,7 @@ RelayGuest::Reach RelayGuest::reach() const {
     for (const Booking& booking : bookings_) {
         if (booking.works) reach.addresses.push_back(via_address(booking.address.text()));
     }
+    reach.silent = bookings_.size() - reach.addresses.size();
     return reach;
 }
 

@@ -32,6 +32,7 @@ public:
     struct Reach {
         std::vector<std::string> addresses;  // via:HOST:PORT of the relays that work (I1)
         std::uint64_t moves = 0;             // how often the machine's address has changed
+        std::size_t silent = 0;
     };
 
     // `inlet` is where the node's transport listens.

@@ -395,6 +395,14 @@ std::optional<BootTime> Transport::next_deadline() const {
     return next;
 }
 
+std::vector<Endpoint> Transport::reached() const {
+    std::vector<Endpoint> all;
+    for (const auto& [peer, link] : links_) {
+        if (link->is_connected()) all.push_back(link->dialled());
+    }
+    return all;
+}
+
 TransportNumbers Transport::numbers() const {
     TransportNumbers numbers;
     numbers.links = static_cast<std::size_t>(std::ranges::count_if(

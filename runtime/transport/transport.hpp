@@ -118,6 +118,9 @@ public:
 
     [[nodiscard]] TransportNumbers numbers() const;
 
+    // Where the links lead that are connected.
+    [[nodiscard]] std::vector<Endpoint> reached() const;
+
 private:
     struct NamedProbe {
         NodeId peer;

@@ -7,6 +7,7 @@ from itertools import pairwise
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
+import sandbox
 from fleet import FleetCase, Host, main
 from mesh import await_true, end, must, run, say, starling
 
@@ -51,6 +52,12 @@ class Fleet(FleetCase):
 
     def test_a_fleet_meets_again_after_all_addresses_have_changed(self):
         hosts = self.fleet(3, voters=3)
+        for line in (
+            "link add docker0 up type bridge",
+            "address add 172.17.0.1/16 dev docker0",
+            "route add default dev docker0",
+        ):
+            sandbox.do(*hosts[1].prefix, "ip", *line.split())
         began = time.monotonic()
         hosts[2].renumber("10.77.0.200")
         await_true(hosts[2].locks, "a lock at the new address")
@@ -112,6 +119,7 @@ class Fleet(FleetCase):
                 ended.append(time.monotonic())
         say(check="relay killed", pause=max(b - a for a, b in pairwise(ended)))
         guests[0].shows(addresses=[f"via:{relays[1].address}:7848"], alive=4)
+        self.assertIn("node.relays_silent", Path(guests[0].dir + ".log").read_text())
         relays[0].start(self.secret, *relays[0].options)
         guests[0].shows(addresses=[f"via:{each.address}:7848" for each in relays], alive=5)
 
@@ -153,6 +161,8 @@ class Fleet(FleetCase):
             ("--via a:1 --relay 0.0.0.0:2", "--relay"),
             ("--via a:1 --advertise b:2", "--advertise"),
             ("--via a:1,b:1,c:1,d:1,e:1", "at most 4"),
+            ("--via 0.0.0.0:1", "not a valid address"),
+            ("--ephemeral 0s", "from 1s to 12h"),
             ("--via a", "not a valid address"),
             ("--relay 0.0.0.0:0", "fixed port"),
             ("--relay 0.0.0.0:7847", "relay cannot listen"),

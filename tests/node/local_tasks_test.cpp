@@ -53,6 +53,23 @@ TEST_CASE("a lone node finishes its tasks, and none runs again after the heal", 
     CHECK(mesh.value(robot, TaskShowAsk{"job-99"}).id == last);
 }
 
+TEST_CASE("the deadline of a task without a quorum passes while its node is off", "[node][tasks]") {
+    Dock mesh;
+    TaskOfferAsk offer = local_offer("job");
+    offer.task.deadline = 1min;
+    mesh.value(robot, offer);
+    mesh.kill(robot);
+    const CallId worker = mesh.serve(1);
+    mesh.run(2min);
+    mesh.start(robot);
+    mesh.run(30s);
+    CHECK(mesh.answers(worker).empty());
+    CHECK(mesh.value(robot, TaskShowAsk{"job"}).state == TaskState::dead);
+    LeaveForeverAsk leave;
+    leave.timeout = 3s;
+    CHECK_THAT(mesh.error(robot, leave).message, Catch::Contains("dead letters"));
+}
+
 TEST_CASE("a key names a task without a quorum at its node, across restarts", "[node][tasks]") {
     Dock mesh;
     const std::string id = mesh.value(robot, local_offer("job")).id;

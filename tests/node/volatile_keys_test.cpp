@@ -131,6 +131,51 @@ TEST_CASE("a volatile key refuses what it cannot keep", "[node][volatile]") {
     CHECK(mesh.get(0, "pose/a").is_null());
 }
 
+TEST_CASE("a repeated volatile write has no second effect", "[node][volatile]") {
+    Robots mesh(3);
+    WriteAsk named{{WriteStep::set("pose/a", 1)}, {.id = "first"}};
+    const Written first = mesh.value(0, named);
+    CHECK(first.copies == 0);
+    mesh.set(0, "pose/a", 2);
+    CHECK(mesh.value(0, named).version == first.version);
+    CHECK(mesh.get(0, "pose/a") == Value(2));
+    named.steps.front().value = 3;
+    CHECK(mesh.error(0, named).name == "id_differs");
+}
+
+TEST_CASE("a key that was stored before the rule arrived shows without it", "[node][volatile]") {
+    CallingVillage mesh(3);
+    mesh.drops = [](std::size_t from, std::size_t to, Kind) { return (from == 2) != (to == 2); };
+    mesh.value(2, WriteAsk{{WriteStep::set("pose/a", 1)}});
+    mesh.run(10s);
+    mesh.value(0, policy_with(volatile_rules));
+    mesh.drops = {};
+    mesh.run(20s);
+    mesh.value(0, WriteAsk{{WriteStep::set("pose/b", 1)}});
+    mesh.value(0, WriteAsk{{WriteStep::set(std::string(policy_key), Map{})}});
+    const EntryPage page = mesh.value(0, ListAsk{"pose/", "", 10});
+    REQUIRE(page.entries.size() == 1);
+    CHECK(page.entries.front().key == "pose/a");
+}
+
+TEST_CASE("a full table still takes the values of other nodes", "[node][volatile]") {
+    CallingVillage mesh(3);
+    mesh.value(0, policy_with({{"volatile", true}, {"ttl", "1h"}}));
+    mesh.run(1s);
+    mesh.drops = [](std::size_t, std::size_t, Kind kind) { return kind == Kind::volatile_rows; };
+    for (int batch = 0; batch < 64; ++batch) {
+        WriteAsk write;
+        for (int i = 0; i < 256; ++i)
+            write.steps.push_back(WriteStep::set("pose/" + std::to_string(batch * 256 + i), 1));
+        mesh.value(0, write);
+    }
+    CHECK(mesh.error(0, WriteAsk{{WriteStep::set("pose/a", 1)}}).name == "overloaded");
+    mesh.value(2, WriteAsk{{WriteStep::set("pose/a", 1)}});
+    mesh.drops = {};
+    mesh.run(3s);
+    CHECK(mesh.value(0, GetAsk{"pose/a", {}}).entries.size() == 1);
+}
+
 TEST_CASE("a volatile prefix needs a ttl, and must be empty", "[node][volatile]") {
     CallingVillage mesh(3);
     CHECK(mesh.error(0, policy_with({{"volatile", true}})).name == "policy_malformed");

@@ -28,8 +28,8 @@ Error vote_not_handed_over() {
 
 Error local_tasks_unfinished() {
     return {ErrorCode::unknown, "timed_out",
-            "tasks that only this node stores have not ended, so it remains a member",
-            "let them finish or cancel them; starling task ls shows them", Changed::no};
+            "only this node stores some unfinished tasks or dead letters, so it remains a member",
+            "let the tasks finish or cancel them, and drop the dead letters", Changed::no};
 }
 
 Error departure_unconfirmed() {

@@ -113,9 +113,21 @@ Findings check_readiness(const Examination& exam) {
     return or_passed(std::move(found), "this node is ready");
 }
 
+constexpr const char* advice_for_relayed =
+    "start a member with --relay at each address in this node's --via, and open that port";
+
+bool is_relayed(const Status& status) {
+    return !status.addresses.empty() && relay_in(status.addresses.front());
+}
+
 Finding silent_peer_finding(const ProbedPeer& peer, const Status& status) {
     const std::string label = peer_label(peer);
     const std::string address = quoted_or(peer.address, "its address");
+    if (peer.is_dialled && is_relayed(status)) {
+        return finding_about(peer.id, Severity::problem, "inbound_blocked",
+                             label + " does not respond through this node's relays",
+                             advice_for_relayed);
+    }
     if (peer.is_dialled) {
         return finding_about(peer.id, Severity::problem, "inbound_blocked",
                              "this node connects to " + label + ", but gets no response",
@@ -140,14 +152,13 @@ Finding silent_peer_finding(const ProbedPeer& peer, const Status& status) {
 Findings check_reachability(const Examination& exam) {
     Findings found;
     if (exam.status.unreached) {
-        const auto& own = exam.status.addresses;
-        const bool is_guest = !own.empty() && relay_in(own.front());
         found.push_back(finding_about(
             exam.status.id, Severity::problem, "unreached",
             "no other node can connect to this node at " + own_address_of(exam.status),
-            is_guest ? "start a member with --relay at that address, and open its port"
-                     : "open the firewall, publish the port, pass another address with "
-                       "--advertise, or name a relay with --via"));
+            is_relayed(exam.status)
+                ? advice_for_relayed
+                : "open the firewall, publish the port, pass another address with "
+                  "--advertise, or name a relay with --via"));
     }
     for (const ProbedPeer& peer : exam.peers) {
         if (peer.vitals || peer.has_other_protocol) continue;

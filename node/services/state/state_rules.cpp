@@ -173,6 +173,8 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
             const crdt::View& view = next_keys.front();
             after = view.key;
             if (has_only_acts(view)) continue;
+            // A node wrote it before the rule had reached it. Without the rule, it shows again.
+            if (policy(turn).is_volatile(view.key) && !next->is_strict(view.key)) continue;
             return Error{ErrorCode::conflict, "prefix_in_use",
                          "'" + view.key + "' has a value: '" + prefix +
                              "' cannot change between strict, shared and volatile",

@@ -1,6 +1,7 @@
 #include "node/services/state/volatile_keys.hpp"
 
 #include "base/blob_ref.hpp"
+#include "base/hash.hpp"
 #include "base/value_codec.hpp"
 #include "crdt/operation.hpp"
 #include "node/kit/far_members.hpp"
@@ -12,6 +13,10 @@
 
 namespace starling::node {
 namespace {
+
+constexpr std::size_t volatile_ids_kept = 65'536;
+// Nodes that could not hear each other may together have written more than each one may.
+constexpr std::size_t volatile_rows_max = 4 * volatile_keys_max;
 
 Error volatile_refusal(const std::string& key, const std::string& what, std::string hint) {
     return {ErrorCode::invalid, "invalid", "'" + key + "' is a volatile key, " + what,
@@ -83,8 +88,42 @@ std::optional<Error> VolatileKeys::refusal_of(const WriteAsk& ask) const {
                  "use fewer keys or a shorter ttl", Changed::no};
 }
 
+// No node has the write on its disk, so it has no copies.
+void VolatileKeys::answer(CallId call, std::uint64_t number, const Turn& turn) const {
+    turn.out.answer(
+        call, Ok{Written{version_text({{gossip_.id(), boot_}, volatile_counters + number}), 0}});
+}
+
+bool VolatileKeys::answers_repeat(CallId call, const WriteAsk& ask, const Turn& turn) {
+    if (ask.options.id.empty()) return false;
+    Hasher name("starling/volatile-id");
+    Hasher values("starling/volatile-values");
+    name.add(ask.options.id);
+    for (const WriteStep& step : ask.steps) {
+        name.add(step.key);
+        values.add(ByteView(value_bytes(step.value)));
+    }
+    const std::uint64_t contents = values.finish().prefix();
+    const auto [first, is_new] = named_.try_emplace(
+        name.finish().prefix(), NamedWrite{contents, written_ + ask.steps.size()});
+    if (is_new) {
+        named_order_.push_back(first->first);
+        if (named_order_.size() <= volatile_ids_kept) return false;
+        named_.erase(named_order_.front());
+        named_order_.pop_front();
+    } else if (first->second.contents == contents) {
+        answer(call, first->second.number, turn);
+    } else {
+        turn.out.answer(call, Failed{{ErrorCode::conflict, "id_differs",
+                                      "this id was used for a write with other contents",
+                                      "give each write its own id", Changed::no}});
+    }
+    return !is_new;
+}
+
 void VolatileKeys::write(CallId call, const WriteAsk& ask, const Turn& turn) {
     if (auto fault = refusal_of(ask)) return turn.out.answer(call, Failed{std::move(*fault)});
+    if (answers_repeat(call, ask, turn)) return;
     const WriteOptions& options = ask.options;
     const bool spreads = !reaches_all(turn);
     for (const WriteStep& step : ask.steps) {
@@ -97,7 +136,7 @@ void VolatileKeys::write(CallId call, const WriteAsk& ask, const Turn& turn) {
                options.agent, options.reason, options.trace, ttl, spreads},
               gossip_.id(), turn);
     }
-    turn.out.answer(call, Ok{Written{version_text(changes_.back().version), 1}});
+    answer(call, written_, turn);
 }
 
 crdt::View VolatileKeys::shown(const Held& held) {
@@ -200,7 +239,12 @@ void VolatileKeys::on(const NodeId& from, const VolatileRows& frame, const Turn&
     for (VolatileRow row : frame.rows) {
         if (!rules_.policy().is_volatile(row.key) || !is_sound_row(row)) continue;
         const auto known = table_.find(row.key);
-        if (known == table_.end() && table_.size() >= volatile_keys_max) continue;
+        if (known == table_.end() && table_.size() >= volatile_rows_max) {
+            if (turn.now.boot_time < warn_at_) continue;
+            warn_at_ = turn.now.boot_time + std::chrono::minutes{1};
+            turn.out.trace(Event::volatile_full, table_.size());
+            continue;
+        }
         const auto order = [](const VolatileRow& each) { return std::tie(each.time, each.node); };
         if (known != table_.end() && order(row) <= order(known->second.row)) continue;  // I2
         row.left = std::min(row.left, *rules_.policy().ttl_of(row.key));
@@ -274,7 +318,15 @@ void VolatileKeys::send_owed(const NodeId& node, VolatilePeer& peer, const Turn&
     }
 }
 
+void VolatileKeys::follow_policy(BootTime now) {
+    if (std::exchange(policy_version_, rules_.version()) == rules_.version()) return;
+    for (const auto& [key, held] : table_) {
+        if (!rules_.policy().is_volatile(key)) expiries_.set(key, now);
+    }
+}
+
 std::vector<crdt::Change> VolatileKeys::on_tick(const Turn& turn) {
+    follow_policy(turn.now.boot_time);
     while (const auto key = expiries_.due(turn.now.boot_time)) {
         crdt::Change& change = changes_.emplace_back(change_of(table_.at(*key)));
         change.before = std::exchange(change.after, std::nullopt);

@@ -7,7 +7,7 @@
 //   I2  The write with the highest hybrid time wins, and then the one of the highest node id.
 //   I3  A value travels with its remaining lifetime, so expiry needs no agreement of clocks.
 //
-// Errors: invalid, value_too_long, overloaded, and those of contracts. Not thread safe.
+// Errors: invalid, id_differs, value_too_long, overloaded, and those of contracts. Not thread safe.
 #pragma once
 
 #include "base/hlc.hpp"
@@ -19,6 +19,7 @@
 #include "quorum/timers.hpp"
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -63,6 +64,14 @@ private:
         bool has_missed = false;
     };
 
+    struct NamedWrite {
+        std::uint64_t contents = 0;
+        std::uint64_t number = 0;
+    };
+
+    [[nodiscard]] bool answers_repeat(CallId call, const WriteAsk& ask, const Turn& turn);
+    void answer(CallId call, std::uint64_t number, const Turn& turn) const;
+    void follow_policy(BootTime now);
     [[nodiscard]] std::optional<Error> refusal_of(const WriteAsk& ask) const;
     [[nodiscard]] static crdt::View shown(const Held& held);
     [[nodiscard]] crdt::Change change_of(const Held& held) const;
@@ -80,6 +89,10 @@ private:
     std::uint64_t written_ = 0;
     BootTime writes_until_{};  // this node's last write lives until then
     std::map<std::string, Held> table_;
+    std::map<std::uint64_t, NamedWrite> named_;  // by the hash of the id and the keys
+    std::deque<std::uint64_t> named_order_;
+    std::uint64_t policy_version_ = 0;
+    BootTime warn_at_{};
     quorum::Timers<std::string> expiries_;
     std::vector<crdt::Change> changes_;
     std::map<NodeId, VolatilePeer> peers_;
