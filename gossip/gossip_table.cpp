@@ -336,7 +336,8 @@ Verdict Gossip::apply(const Claims::Held& cell, const NodeId& from, Moment now, 
     const auto known = members_.find(id);
     const bool certified = known && known->is_certified_by(cell->certificate);
     const bool restarted = known && known->claim() && known->claim()->boot < cell->boot;
-    if (known && known->claim() && known->addresses() != cell->addresses) moved_.push_back(id);
+    if (known && known->claim() && !restarted && known->addresses() != cell->addresses)
+        moved_.push_back(id);  // after a restart, the old link must tell a former process of it
     members_.merge(cell, now.boot_time);
     if (!certified) certificates_.push_back({cell.original().value, &cell->certificate});
     if (STARLING_MUTANT(46, true, false)) drop_opinions(id);

@@ -107,7 +107,7 @@ TABLE = [
     row("Leave for ever", "LeaveForeverAsk", "leave_forever",
         "POST /v1/leave/forever", "leave --forever", OPERATOR, NOT_FOR_MODELS),
     row("Leave the mesh", "LeaveAsk", "leave", "POST /v1/leave", "leave", OPERATOR, NOT_FOR_MODELS),
-    row("Drain the node", "DrainAsk, StopAsk", "drain, drain_to_stop",
+    row("Drain the node", "DrainAsk StopAsk", "drain, drain_to_stop",
         BY_SIGNAL, "node --drain", BY_SIGNAL, NOT_FOR_MODELS),
     Row("Get the mesh file", "MeshAsk", "Node::mesh_file", NO_FILES,
         "GET /v1/mesh", "mesh admit, invite", OPERATOR, NOT_FOR_MODELS),

@@ -12,7 +12,9 @@ void use_basic_membership_calls(starling::Node& node) {
     use(node.ask(calls::agents()));
     use(node.ask(calls::admit("certificate", {})));
     use(node.ask(calls::drain()));
+    use(node.ask(calls::drain_to_stop(std::chrono::seconds(8))));
     use(node.ask(calls::leave()));
+    static_cast<void>(starling::found_cluster("directory"));
 }
 
 void use_basic_state_calls(starling::Node& node) {
