@@ -67,15 +67,17 @@ TEST_CASE("a voter that has slept removes nobody at once", "[node][ephemeral]") 
     CHECK(mesh.removed() == 0);
 }
 
+void stop_pod(Pods& mesh, std::uint32_t stopped_before) {
+    mesh.value(pod, StopAsk{8s});
+    mesh.run(10ms);
+    CHECK(mesh.removed() > stopped_before);
+}
+
 void come_and_go(std::uint32_t pods) {
     Pods mesh;
     for (std::uint32_t number = 0; number < pods; ++number) {
         if (number > 0) mesh.restart_pod(true);
-        if (number % 2 == 0) {
-            mesh.value(pod, StopAsk{8s});
-            mesh.run(10ms);
-            CHECK(mesh.removed() > number / 2);
-        }
+        if (number % 2 == 0) stop_pod(mesh, number / 2);
         mesh.kill(pod);
     }
     mesh.run(40s);
