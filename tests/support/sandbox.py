@@ -23,7 +23,7 @@ def skip(why):
     sys.exit(SKIPPED)
 
 
-def enter(*kinds):
+def enter(*kinds: str) -> None:
     """Goes on inside new namespaces of these kinds ("--mount", "--net"), or skips."""
     if os.environ.get(INSIDE):
         return
@@ -38,7 +38,7 @@ def enter(*kinds):
     os.execv(unshare, [*words, sys.executable, "-B", *sys.argv])
 
 
-def do(*words):
+def do(*words: str) -> str:
     """Runs a command that must succeed."""
     code, out, err = run(list(words))
     assert code == 0, f"{' '.join(words)}: {err.strip()}"
