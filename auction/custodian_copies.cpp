@@ -16,7 +16,8 @@ constexpr std::size_t copies_page_bytes = 96 * 1024;        // and one task more
 constexpr std::size_t copies_large = 64;                    // requested at a time
 constexpr std::size_t copies_large_bytes = limits::link_queue_bytes / 2;
 
-TaskCopy copy_from(const Custody& entry, BootTime now) {
+TaskCopy copy_from(const Custody& entry, const Retention& retention, const Members& members,
+                   BootTime now) {
     TaskCopy copy{entry.record,
                   entry.highest,
                   entry.held,
@@ -36,6 +37,9 @@ TaskCopy copy_from(const Custody& entry, BootTime now) {
     }
     if (!entry.accepted) return copy;
     for (Attempt& attempt : copy.attempts) attempt.bids.clear();  // the table is on the disk
+    if (!members.has_level_14()) return copy;
+    const Duration age = entry.retained ? retention.age_of(*entry.retained, now) : Duration{};
+    copy.age_ms = std::min(static_cast<std::uint64_t>(count_ms(age)), task_age_max_ms);
     return copy;
 }
 
@@ -81,7 +85,7 @@ Verdict Custodian::on_wanted(const NodeId& from, const TasksWanted& message, Boo
     const Custody* entry = message.is_page ? nullptr : find(message.task);
     if (entry != nullptr && !entry->record.spec.key.empty()) {
         if (is_away(*entry)) return await(*entry, from, message, out);
-        given.tasks.push_back(copy_from(*entry, now));
+        given.tasks.push_back(copy_from(*entry, retention_, members_, now));
     }
     if (message.is_page) fill_page(given, now);
     tombstones_.add_to(given);
@@ -120,7 +124,10 @@ void Custodian::fill_page(TasksGiven& given, BootTime now) const {
         } else if (const Custody& entry = entries_.at(task); !entry.record.spec.key.empty()) {
             const std::size_t size = large_size_of(entry);
             if (size > 0) add_large(size, entry.record.home.life);
-            if (size == 0) bytes += encoded(given.tasks.emplace_back(copy_from(entry, now))).size();
+            if (size == 0) {
+                given.tasks.push_back(copy_from(entry, retention_, members_, now));
+                bytes += encoded(given.tasks.back()).size();
+            }
         }
         const bool has_room = bytes < copies_page_bytes && given.tasks.size() < most &&
                               large_bytes < copies_large_bytes && given.large.size() < copies_large;
@@ -186,6 +193,10 @@ void Custodian::merge_copy(Custody& entry, const TaskCopy& copy, Moment now, Eff
     merge(entry.attempts, copy.attempts);
     if (copy.accepted) {
         entry.finished_ms = copy.finished_ms;
+        if (copy.age_ms && state_of(copy.held->outcome) != TaskState::dead) {
+            const std::chrono::milliseconds age{*copy.age_ms};
+            entry.retained = retention_.add(task, entry.record.spec.skill, now.boot_time - age);
+        }
         return finish(entry, now, out);
     }
     unfinished_.insert(task);

@@ -10,22 +10,21 @@ namespace {
 
 constexpr std::size_t archive_reads_max = 256;
 constexpr Duration evictions_logged_every = std::chrono::minutes{1};
-constexpr std::uint64_t task_age_max_ms = 1ULL << 36U;  // two years, so that no time overflows
 
 }  // namespace
 
 // A task that comes from the journal, or with many others from a voter, has ended earlier.
 void Custodian::retain(Custody& entry, Moment now, bool is_old) {
+    archive_.note_end(entry.record.id, entry.finished_ms);
+    if (entry.retained) return;  // its copy had an age
     BootTime ended = now.boot_time;
     if (is_old) {
         const std::uint64_t now_ms = wall_ms(now.wall);
         const std::uint64_t age_ms = now_ms - std::min(now_ms, entry.finished_ms);
         ended -= std::chrono::milliseconds{std::min(age_ms, task_age_max_ms)};
         retention_.hold_from(now.boot_time);
-        if (retention_.keeps_all()) retention_.note_copy(ended);
     }
     entry.retained = retention_.add(entry.record.id, entry.record.spec.skill, ended);
-    archive_.note_end(entry.record.id, entry.finished_ms);
 }
 
 void Custodian::release(Custody& entry) {

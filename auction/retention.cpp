@@ -26,12 +26,7 @@ void Retention::remove(const TaskId& task, const Ticket& ticket) {
 }
 
 bool Retention::has_too_many() const {
-    return !keeps_all_ && size_ > STARLING_MUTANT(50, rules_.tasks, 0U);
-}
-
-void Retention::note_copy(BootTime ended) {
-    newest_copy_ = std::max(newest_copy_.value_or(ended), ended);
-    if (due_) due_ = BootTime{};
+    return size_ > STARLING_MUTANT(50, rules_.tasks, 0U);
 }
 
 Duration Retention::keep_of(const std::string& skill) const {
@@ -44,15 +39,22 @@ bool Retention::is_over(const std::optional<Ticket>& ticket, BootTime now) const
 }
 
 // I2
+BootTime Retention::counted_from(BootTime ended, Duration keep) const {
+    if (!held_from_) return ended;
+    return std::max(ended, *held_from_ + std::min(keep, timing_.finished_for) - keep);
+}
+
+Duration Retention::age_of(const Ticket& ticket, BootTime now) const {
+    return std::max(now - counted_from(ticket.ended, keep_of(ticket.skill->first)), Duration{});
+}
+
 BootTime Retention::end_of_oldest(const Skills::value_type& skill) const {
     const Duration keep = keep_of(skill.first);
-    const BootTime end = skill.second.begin()->first + keep;
-    if (end <= newest_copy_) return end;
-    return std::max(end, held_from_ + std::min(keep, timing_.finished_for));
+    return counted_from(skill.second.begin()->first, keep) + keep;
 }
 
 std::optional<Retention::Due> Retention::first_due(BootTime now) {
-    if (!rules_.are_known || skills_.empty()) return std::nullopt;  // I3
+    if (!rules_.are_known || keeps_all_ || skills_.empty()) return std::nullopt;  // I3
     if (due_ && now >= *due_) {
         const auto end_of = [this](const auto& skill) { return end_of_oldest(skill); };
         const auto& first = *std::ranges::min_element(skills_, {}, end_of);
@@ -69,7 +71,7 @@ std::optional<Retention::Due> Retention::first_due(BootTime now) {
 }
 
 std::optional<BootTime> Retention::next_deadline() const {
-    if (!rules_.are_known) return std::nullopt;
+    if (!rules_.are_known || keeps_all_) return std::nullopt;
     return has_too_many() ? BootTime{} : due_;
 }
 

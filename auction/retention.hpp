@@ -4,10 +4,11 @@
 //   I1  A task is kept for the time of its skill. If there are too many, the skill with the most
 //       loses its oldest one, so a batch cannot evict the keys of other skills.
 //   I2  After hold_from(), no time ends within the default retention, or within the skill's if that
-//       is shorter. So a wrong wall clock at a start deletes nothing at once. The exception is
-//       a task whose time had ended when a copied task finished, which needs no clock of this node.
-//   I3  Nothing is due while the rules are unknown.
+//       is shorter. So a wrong wall clock at a start deletes nothing at once.
+//   I3  Nothing is due while the rules are unknown, or while copies arrive.
 //   I4  A task that stays only because of I2 goes first when there are too many, and is no loss.
+//   I5  A copy that has age_of() its original stays as long as that one, whatever any wall clock
+//       says.
 //
 // Not thread safe.
 #pragma once
@@ -73,7 +74,8 @@ public:
     // I2
     void hold_from(BootTime now) { held_from_ = now; }
 
-    void note_copy(BootTime ended);
+    // I5. The part of its retention that a task has used up.
+    [[nodiscard]] Duration age_of(const Ticket& ticket, BootTime now) const;
 
     // I4. A task without a ticket is over too.
     [[nodiscard]] bool is_over(const std::optional<Ticket>& ticket, BootTime now) const;
@@ -92,6 +94,7 @@ public:
 private:
     [[nodiscard]] bool has_too_many() const;
     [[nodiscard]] Duration keep_of(const std::string& skill) const;
+    [[nodiscard]] BootTime counted_from(BootTime ended, Duration keep) const;
     [[nodiscard]] BootTime end_of_oldest(const Skills::value_type& skill) const;
 
     const Timing& timing_;
@@ -99,8 +102,7 @@ private:
     Skills skills_;
     std::size_t size_ = 0;
     std::optional<BootTime> due_;  // no time ends before it
-    BootTime held_from_{};
-    std::optional<BootTime> newest_copy_;
+    std::optional<BootTime> held_from_;
     bool keeps_all_ = false;
 };
 

@@ -27,7 +27,8 @@ bool Tombstone::decode(Reader& in, Tombstone& tombstone) {
 }
 
 void TaskCopy::encode(Writer& out) const {
-    out.list(head == nullptr ? 7 : 8);
+    const std::uint32_t without_age = head == nullptr ? 7 : 8;
+    out.list(age_ms ? 9 : without_age);
     record.encode(out);
     highest.encode(out);
     put_optional(out, held);
@@ -36,6 +37,9 @@ void TaskCopy::encode(Writer& out) const {
     out.uint(finished_ms);
     out.duration(deadline_left);
     if (head != nullptr) head->encode(out);
+    if (!age_ms) return;
+    if (head == nullptr) out.nil();
+    out.uint(*age_ms);
 }
 
 bool TaskCopy::decode(Reader& in, TaskCopy& copy) {
@@ -46,7 +50,12 @@ bool TaskCopy::decode(Reader& in, TaskCopy& copy) {
     take_list(in, copy.attempts, limits::attempts_kept);
     copy.finished_ms = in.uint();
     copy.deadline_left = in.duration();
-    if (in.remaining() > 0) copy.head = take_head(in);
+    if (in.remaining() > 1 && in.shape() == Shape::nil) {
+        in.nil();
+    } else if (in.remaining() > 0) {
+        copy.head = take_head(in);
+    }
+    if (in.remaining() > 0) copy.age_ms = in.uint(task_age_max_ms);
     const bool is_in_range =
         copy.deadline_left >= Duration{0} && copy.deadline_left <= limits::task_duration_max;
     if (!is_in_range || copy.record.spec.key.empty() || (copy.accepted && !copy.held)) in.fail();

@@ -37,6 +37,8 @@ struct Tombstone {
     static bool decode(Reader& in, Tombstone& tombstone);
 };
 
+inline constexpr std::uint64_t task_age_max_ms = 1ULL << 36U;  // two years, so no time overflows
+
 // All that a custodian stores about a task.
 struct TaskCopy {
     Record record;
@@ -45,8 +47,9 @@ struct TaskCopy {
     bool accepted = false;
     Attempts attempts;
     std::uint64_t finished_ms = 0;
-    Duration deadline_left{};  // zero: none
-    HeadPtr head{};            // its segments are read separately
+    Duration deadline_left{};               // zero: none
+    HeadPtr head{};                         // its segments are read separately
+    std::optional<std::uint64_t> age_ms{};  // Retention::age_of, from level 14
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, TaskCopy& copy);

@@ -136,18 +136,22 @@ TEST_CASE("old tasks that a restart has held back make room without an alarm",
     CHECK_THAT(mesh.findings(), !Catch::Contains("_lost"));
 }
 
-TEST_CASE("a new voter drops the copies whose time is over, whatever its clock says",
+TEST_CASE("a new voter keeps a copy as long as its source does, whatever the clocks say",
           "[node][retention]") {
     Archive mesh(4);
+    const Duration error = GENERATE(0h, -25h);
+    for (std::size_t voter = 0; voter < 3; ++voter) mesh.clock_leads[voter] = error;
     mesh.complete("old", 5);
-    mesh.skip(23h);
-    mesh.restart_all();
-    mesh.skip(2h);
+    for (std::size_t voter = 0; voter < 3; ++voter) mesh.clock_leads[voter] = 0h;
+    mesh.skip(20h);
+    mesh.run(20s);
     mesh.complete("new", 3);
     mesh.clock_leads[3] = GENERATE(0h, 1000h);
     mesh.kill(1);
     mesh.run(limits::voter_replaced_after + 20s);
-    CHECK(mesh.rows(0, Table::tasks) == 2 * 8);
+    CHECK(mesh.rows(3, Table::tasks) == 2 * 8);
+    mesh.skip(5h);
+    mesh.run(20s);
     CHECK(mesh.rows(3, Table::tasks) == 2 * 3);
 }
 
