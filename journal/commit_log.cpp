@@ -23,7 +23,8 @@ constexpr std::size_t frame_file_size_at = 32;
 constexpr std::size_t frame_head_bytes = 40;
 constexpr std::uint64_t first_commit_at = 4096;  // so that no commit can tear the first frame
 constexpr std::uint64_t growths_per_file = 16;
-constexpr std::uint64_t file_lengths_max = 8;  // times its usual length
+constexpr std::uint64_t file_lengths_max = 8;   // times its usual length
+constexpr std::uint64_t file_lengths_free = 3;  // beyond these, commits keep pace with folding
 
 std::uint64_t frame_sum(ByteView head, ByteView row, std::uint64_t salt) {
     return short_hash(row, short_hash(head.first(frame_head_bytes).subspan(frame_number_at), salt));
@@ -137,7 +138,9 @@ Result<std::unique_ptr<CommitLog>> CommitLog::open(sqlite3* database, const Opti
 }
 
 bool CommitLog::is_full() const {
-    return end_ > file_lengths_max * options_.log_file_bytes && released_ < newest_in_other_;
+    const std::uint64_t percent =
+        100 * file_lengths_free + (file_lengths_max - file_lengths_free) * percent_of_pass_;
+    return end_ > options_.log_file_bytes * percent / 100 && released_ < newest_in_other_;
 }
 
 Result<Commit> CommitLog::append(Bytes row) {
@@ -152,6 +155,7 @@ Result<Commit> CommitLog::append(Bytes row) {
     if (code == SQLITE_OK) code = files_[0]->sync();
     if (code != SQLITE_OK) return error_of(options_, "commit", files_[0]->cause_of(code));
     file_bytes_ = files_[0]->size() + files_[1]->size();
+    if (end_ > file_lengths_free * options_.log_file_bytes) awaited_ = newest_in_other_;
     return Commit{newest_, std::move(row), end_ > options_.log_file_bytes};
 }
 

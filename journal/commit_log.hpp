@@ -71,11 +71,22 @@ public:
     // REQUIRES: the database has stored salt(). After an error, append nothing more.
     [[nodiscard]] Result<Commit> append(Bytes row);
 
-    // Whether folding is so far behind that append() should wait for release().
+    // Whether folding is so far behind that append() should wait for release(). The room grows
+    // with the progress of the pass, because a wait for a whole pass would take seconds.
     [[nodiscard]] bool is_full() const;
 
-    // The commits up to this number are durable in the tables.
-    void release(std::uint64_t number) { released_ = number; }
+    // The commits up to this number are durable in the tables, and so is a part of the next pass.
+    void release(std::uint64_t number, std::uint64_t percent_of_pass) {
+        released_ = number;
+        percent_of_pass_ = percent_of_pass;
+    }
+
+    // The number whose release would stop commits from waiting, if they may have to. Any thread may
+    // call it.
+    [[nodiscard]] std::optional<std::uint64_t> awaited() const {
+        const std::uint64_t number = awaited_;
+        return number > released_ ? std::optional(number) : std::nullopt;
+    }
 
     // Deletes the files.
     void remove();
@@ -103,6 +114,8 @@ private:
     std::uint64_t newest_ = 0;
     std::uint64_t newest_in_other_ = 0;
     std::atomic<std::uint64_t> released_{0};
+    std::atomic<std::uint64_t> percent_of_pass_{0};
+    std::atomic<std::uint64_t> awaited_{0};
     std::atomic<std::uint64_t> file_bytes_{0};
     Bytes frame_;
 };

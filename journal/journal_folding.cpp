@@ -35,7 +35,7 @@ void Journal::apply(Commit commit) {
 }
 
 void Journal::begin_pass() {
-    if (!recent_.has_pass()) recent_.begin_pass();
+    if (!recent_.has_pass()) recent_.begin_pass(log_->awaited().value_or(UINT64_MAX));
 }
 
 Result<void> Journal::do_chores() {
@@ -43,7 +43,7 @@ Result<void> Journal::do_chores() {
     return run("BEGIN IMMEDIATE", "write")
         .and_then([&] { return fold_some(); })
         .and_then([&] { return run((log_position().sql() + "COMMIT").c_str(), "write"); })
-        .map([&] { log_->release(recent_.passed()); });
+        .map([&] { log_->release(recent_.passed(), recent_.percent_passed()); });
 }
 
 // Trims come first, because only the commit log remembers them.

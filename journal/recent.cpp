@@ -39,10 +39,12 @@ const Recent::Record* Recent::find(Table table, ByteView key) const {
     return found == records_.end() ? nullptr : &found->second;
 }
 
-void Recent::begin_pass() {
-    through_ = newest_;
+void Recent::begin_pass(std::uint64_t last) {
+    through_ = std::min(last, newest_);
     next_ = {};
-    has_erased_ = false;
+    work_ = bytes_ + record_work * records_.size();
+    work_done_ = 0;
+    if (through_ == newest_) has_erased_ = false;
 }
 
 void Recent::end_pass() {

@@ -8,7 +8,7 @@
 //
 // Invariants:
 //   I1  Of two records for one key the later one counts.
-//   I2  A pass takes every record up to the row that was the newest when it began, unless a later
+//   I2  A pass takes every record up to its last row, which existed when it began, unless a later
 //       row has replaced it. Then those rows are not needed any more.
 //
 // Not thread safe.
@@ -82,8 +82,13 @@ public:
 
     [[nodiscard]] bool has_pass() const { return through_ > passed_; }
 
-    // Starts again if a pass is under way.
-    void begin_pass();
+    // Starts again if a pass is under way. It leaves out the rows after `last`.
+    void begin_pass(std::uint64_t last = UINT64_MAX);
+
+    // An estimate of how much of its work the pass has done; 0 without a pass.
+    [[nodiscard]] std::uint64_t percent_passed() const {
+        return has_pass() ? 100 * work_done_ / (work_ + 1) : 0;
+    }
 
     // Gives the next records of the pass to put(key, record), until that returns false.
     template <class Put>
@@ -95,6 +100,7 @@ public:
                 continue;
             }
             wants_more = put(place->first, place->second);
+            work_done_ += record_work + place->second.value.value_or(ByteView()).size();
             place = records_.erase(place);
         }
         if (place == records_.end()) return end_pass();
@@ -107,6 +113,8 @@ private:
         Bytes bytes;
     };
 
+    static constexpr std::uint64_t record_work = 512;  // a record costs as much as so many bytes
+
     void end_pass();
 
     std::deque<Row> rows_;  // records point into them
@@ -116,6 +124,8 @@ private:
     std::uint64_t through_ = 0;  // the last row of the pass
     std::uint64_t passed_ = 0;
     std::pair<Table, Bytes> next_;
+    std::uint64_t work_ = 0;  // of the pass, at most
+    std::uint64_t work_done_ = 0;
     bool has_erased_ = false;
 };
 

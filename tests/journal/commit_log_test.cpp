@@ -212,6 +212,19 @@ TEST_CASE("the commit log is full until folding catches up", "[journal][commit_l
     CHECK_FALSE(writer.journal->log().is_full());
 }
 
+TEST_CASE("commits that outrun the folding wait for a few chores, and not for a whole pass",
+          "[journal][commit_log]") {
+    Writer writer(4 * 1024 * 1024);
+    int longest_wait = 0;
+    for (int commit = 0; commit < 320; ++commit) {
+        int wait = 0;
+        for (; writer.journal->log().is_full(); ++wait) REQUIRE(writer.journal->do_chores());
+        longest_wait = std::max(longest_wait, wait);
+        writer.commit(1, 256 * 1024);
+    }
+    CHECK((longest_wait > 0 && longest_wait <= 3));
+}
+
 TEST_CASE("a log file that a huge commit made long shrinks again", "[journal][commit_log]") {
     Writer writer(4 * frame_bytes);
     writer.commit(1, 1'000'000);
