@@ -60,6 +60,47 @@ struct Robots : CallingVillage {
     }
 };
 
+TEST_CASE("a value that arrives before its rule is sent again", "[node][volatile]") {
+    Robots mesh(4);
+    mesh.drops = [](std::size_t, std::size_t to, Kind kind) {
+        return to == 3 && kind == Kind::batches;
+    };
+    const Map rules{{"pose/", volatile_rules}, {"dock/", Map{{"volatile", true}, {"ttl", "1h"}}}};
+    mesh.call(0, WriteAsk{{WriteStep::set(std::string(policy_key), Map{{"records", rules}})}});
+    mesh.run(200ms);
+    mesh.set(0, "dock/1", 7);
+    mesh.run(200ms);
+    REQUIRE(mesh.get(3, "dock/1").is_null());
+    mesh.drops = {};
+    mesh.run(20s);
+    CHECK(mesh.get(3, "dock/1") == Value(7));
+}
+
+TEST_CASE("a lost value is sent again although the report of it is lost too", "[node][volatile]") {
+    Robots mesh(2);
+    mesh.value(0, policy_with({{"volatile", true}, {"ttl", "1h"}}));
+    mesh.set(0, "pose/0", 1);
+    mesh.run(3s);
+    std::map<Kind, int> frames;
+    mesh.drops = [&](std::size_t, std::size_t, Kind kind) {
+        return (kind == Kind::volatile_rows || kind == Kind::volatile_ack) && ++frames[kind] == 1;
+    };
+    mesh.set(0, "pose/0", 2);
+    mesh.run(5s);
+    CHECK(mesh.get(1, "pose/0") == Value(2));
+}
+
+TEST_CASE("a restarted node gets its own volatile values back", "[node][volatile]") {
+    Robots mesh(3);
+    mesh.value(0, policy_with({{"volatile", true}, {"ttl", "1h"}}));
+    mesh.set(2, "pose/2", 1);
+    mesh.run(1s);
+    mesh.kill(2);
+    mesh.start(2);
+    mesh.run(5s);
+    CHECK(mesh.get(2, "pose/2") == Value(1));
+}
+
 TEST_CASE("a volatile value reaches all nodes, and expires without a record", "[node][volatile]") {
     const std::size_t count = GENERATE(3U, 12U, 36U);
     Robots mesh(count);

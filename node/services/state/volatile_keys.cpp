@@ -231,10 +231,14 @@ std::vector<crdt::View> VolatileKeys::merged(std::vector<crdt::View> stored, con
 
 void VolatileKeys::on(const NodeId& from, const VolatileRows& frame, const Turn& turn) {
     Inflow& inflow = inflows_[from];
-    if (frame.sequence != 1 && frame.sequence != inflow.sequence + 1) inflow.has_missed = true;
-    inflow.sequence = frame.sequence;
-    if (frame.rows.empty() || frame.sequence % 2 == 0) {
-        turn.out.send(from, VolatileAck{frame.sequence, std::exchange(inflow.has_missed, false)});
+    const bool lacks_rule = std::ranges::any_of(
+        frame.rows, [&](const VolatileRow& row) { return !rules_.policy().is_volatile(row.key); });
+    // The report of a gap can be lost too, so it stands until the sender starts again from 1.
+    const bool has_gap = inflow.has_missed || frame.sequence != inflow.sequence + 1;
+    inflow = {frame.sequence, lacks_rule || (has_gap && frame.sequence != 1)};
+    // Without an acknowledgement the sender probes after a second, which gives the policy time.
+    if (frame.rows.empty() || (frame.sequence % 2 == 0 && !lacks_rule)) {
+        turn.out.send(from, VolatileAck{frame.sequence, inflow.has_missed});
     }
     for (VolatileRow row : frame.rows) {
         if (!rules_.policy().is_volatile(row.key) || !is_sound_row(row)) continue;
@@ -257,7 +261,9 @@ void VolatileKeys::on(const NodeId& from, const VolatileAck& ack, const Turn& tu
     if (found == peers_.end() || ack.sequence > found->second.sent) return;
     VolatilePeer& peer = found->second;
     peer.acknowledged = std::max(peer.acknowledged, ack.sequence);
-    if (ack.has_missed) owe_all(from, peer, turn);
+    if (!ack.has_missed) return;
+    peer.sent = peer.acknowledged = 0;
+    owe_all(from, peer, turn);
 }
 
 void VolatileKeys::on_member(const gossip::MemberChange& change) {
@@ -282,7 +288,6 @@ bool VolatileKeys::reaches_all(const Turn& turn) {
 void VolatileKeys::owe_all(const NodeId& node, VolatilePeer& peer, const Turn& turn) const {
     const bool is_neighbour = std::ranges::binary_search(turn.neighbours, node);
     for (const auto& [key, held] : table_) {
-        if (held.row.node == node) continue;
         if (is_neighbour || held.row.node == gossip_.id()) peer.owed.insert(key);
     }
 }
