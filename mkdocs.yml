@@ -66,6 +66,7 @@ nav:
       - guides/typescript.md
       - guides/http.md
       - guides/embedding.md
+      - guides/coroutines.md
       - guides/simulation.md
   - Models and frameworks:
       - guides/mcp.md

@@ -33,6 +33,8 @@ bool Announcer::counts_vote(Work& work, const NodeId& from, std::uint64_t electo
 
 // A recorded task with a key is always on a majority.  If no voter knows it, it has ended long ago.
 void Announcer::on_unknown(Work& work, const NodeId& from, BootTime now, Effects& out) {
+    // Its only replica has found its disk rolled back, so the task may have finished since.
+    if (work.record.spec.local_key) return hand_over(work);
     if (!work.record.spec.key.empty()) work.strangers.insert(from);
     if (work.strangers.size() == work.record.custodians.size() && work.acks.empty()) {
         return hand_over(work);

@@ -25,7 +25,7 @@
 // every machine. The exit code is 1 if an order is lost, or if 40 robots drive over 5 % more with
 // `bids` than with the central dispatcher below full load. At full load both slots of every robot
 // can be taken. The oldest order then gets the first free slot, and the result depends on the map.
-#include "examples/warehouse/robots.hpp"
+#include "examples/warehouse/shift.hpp"
 
 #include <algorithm>
 #include <array>
@@ -45,7 +45,6 @@ using warehouse::opening_time;
 using warehouse::Order;
 using warehouse::Outage;
 using warehouse::outage_of;
-using warehouse::Robot;
 using warehouse::Shift;
 using warehouse::simulate;
 using warehouse::step_time;
@@ -188,8 +187,7 @@ double ratio(std::size_t steps, std::size_t to) {
 // Whether every order was delivered, and the goal was met where it applies.
 bool measure(const Floor& floor, const Shift& shift) {
     const auto fleet = simulate(floor, shift);
-    if (!fleet || fleet->delivered.size() != floor.orders.size() ||
-        fleet->lead_times.size() != floor.orders.size()) {
+    if (!fleet || fleet->lead_times.size() != floor.orders.size()) {
         std::cerr << (fleet ? "some orders were not delivered" : fleet.error().message) << '\n';
         return false;
     }

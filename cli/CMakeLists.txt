@@ -83,7 +83,6 @@ target_sources(starling_cli PRIVATE
   dev/reset.cpp
   dev/selection.cpp
   dev/supervisor.cpp
-  door.cpp
   exec/bid_program.cpp
   exec/child_end.cpp
   exec/event_runner.cpp

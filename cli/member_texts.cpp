@@ -118,6 +118,13 @@ bool has_lost_quorum(const Value& status) {
     return is_short && !trouble_text(status).empty();
 }
 
+// Such a node cannot tell whether the voters run. One behind relays reaches no voter if they fail.
+bool hears_no_peer(const Value& status) {
+    const std::string address = first_address(status);
+    return flag_at(status, "unreached") ||
+           (relay_in(address) && number_at(status, "voters_available") == 0);
+}
+
 std::string free_text(const Value& status) {
     if (at(status, "free_bytes").is_null()) return {};
     return fmt::format(", {} MiB free", number_at(status, "free_bytes") / (1024 * 1024));
@@ -203,12 +210,12 @@ std::string status_text(const Value& status, const std::string& rules) {
         rows.push_back({"advice",
                         "too many voters lost or restored their disks: run starling "
                         "mesh recover"});
-    } else if (has_lost_quorum(status)) {
+    } else if (has_lost_quorum(status) && !hears_no_peer(status)) {
         rows.push_back({"advice",
                         "start the missing voters; if they are permanently lost, run "
                         "starling mesh recover"});
     }
-    if (flag_at(status, "unreached")) rows.push_back({"advice", advice_text(status)});
+    if (hears_no_peer(status)) rows.push_back({"advice", advice_text(status)});
     if (could_have_more_voters(status)) {
         rows.push_back({"advice", R"(to survive more failures, add "voters": {"count": "auto"} )"
                                   "to the policy"});

@@ -19,9 +19,11 @@ if(STARLING_BUILD_PROGRAMS OR STARLING_BUILD_TESTS)
     list(APPEND starling_missing_packages libboost-program-options-dev)
   endif()
   starling_find_library(libseccomp-dev seccomp libseccomp)
+endif()
+if(STARLING_BUILD_SERVER)
   starling_find(libssl-dev OpenSSL 3.0)  # TLS for clients on other machines
 endif()
-if((STARLING_BUILD_PROGRAMS OR STARLING_BUILD_TESTS) AND STARLING_CONSOLE)
+if(STARLING_BUILD_SERVER AND STARLING_CONSOLE)
   find_program(STARLING_ESBUILD esbuild)
   find_path(STARLING_NODE_MODULES react-dom/package.json PATHS /usr/share/nodejs NO_DEFAULT_PATH
     DOC "The directory that holds the packages react, react-dom and scheduler")

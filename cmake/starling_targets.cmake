@@ -151,21 +151,20 @@ function(starling_library)
   target_link_libraries(starling PUBLIC tl::expected PRIVATE ${STARLING_PRIVATE_DEPENDENCIES})
 endfunction()
 
-# The simulator for users' agents, on top of the library: starling::sim.
-function(starling_simulation)
-  set(components starling_sim starling_agents)
+# starling_extension(target name component...): the archive starling::<name>, on top of the library.
+function(starling_extension target name)
+  list(TRANSFORM ARGN PREPEND starling_ OUTPUT_VARIABLE components)
   get_target_property(library_type starling TYPE)
   if(library_type STREQUAL SHARED_LIBRARY)
-    # The shared library hides what the simulator is made of: it brings its own.
-    starling_objects(components agents)
+    # The shared library hides what these components use, so the archive brings its own copy.
+    starling_objects(components ${ARGN})
   endif()
   list(TRANSFORM components REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>" OUTPUT_VARIABLE objects)
-  add_library(starling_simulation STATIC ${objects} ${PROJECT_SOURCE_DIR}/CMakeLists.txt)
-  add_library(starling::sim ALIAS starling_simulation)
-  set_target_properties(starling_simulation PROPERTIES
-    LINKER_LANGUAGE CXX EXPORT_NAME sim OUTPUT_NAME starling_sim)
-  target_link_libraries(starling_simulation
-    PUBLIC starling PRIVATE ${STARLING_PRIVATE_DEPENDENCIES})
+  add_library(${target} STATIC ${objects} ${PROJECT_SOURCE_DIR}/CMakeLists.txt)
+  add_library(starling::${name} ALIAS ${target})
+  set_target_properties(${target} PROPERTIES
+    LINKER_LANGUAGE CXX EXPORT_NAME ${name} OUTPUT_NAME starling_${name})
+  target_link_libraries(${target} PUBLIC starling PRIVATE ${STARLING_PRIVATE_DEPENDENCIES})
 endfunction()
 
 # The program: cli and server on top of the library and the simulator.

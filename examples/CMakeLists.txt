@@ -48,6 +48,18 @@ if(TARGET starling::sim)
   endif()
 endif()
 
+if(TARGET warehouse_floor AND TARGET starling::server)
+  add_executable(example_warehouse_robot warehouse/real.cpp)
+  set_target_properties(example_warehouse_robot PROPERTIES OUTPUT_NAME warehouse_robot
+    CXX_EXTENSIONS OFF RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/examples)
+  target_link_libraries(example_warehouse_robot PRIVATE warehouse_floor starling::server)
+  if(STARLING_BUILD_TESTS AND TARGET starling_program)
+    starling_script_test(example_warehouse_robot LABELS cluster
+      COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tests/cli/embedded_test.py
+        $<TARGET_FILE:example_warehouse_robot>)
+  endif()
+endif()
+
 # This example needs a running node, so its test starts one.
 add_executable(example_connected_worker connected_worker.cpp)
 set_target_properties(example_connected_worker PROPERTIES OUTPUT_NAME connected_worker

@@ -33,6 +33,7 @@ target_sources(starling_node PRIVATE
   client/questions.cpp
   client/recovery_calls.cpp
   client/schedule_calls.cpp
+  client/scheduler.cpp
   client/search_calls.cpp
   client/state_calls.cpp
   client/step_calls.cpp
@@ -42,6 +43,7 @@ target_sources(starling_node PRIVATE
   client/transfer_calls.cpp
   client/upgrade_calls.cpp
   client/vote_calls.cpp
+  client/waits.cpp
   client/work_calls.cpp
   core/call_effects.cpp
   core/call_steps.cpp

@@ -4,6 +4,7 @@ target_sources(starling_runtime PRIVATE
   api/cassette_file.cpp
   api/claim_paths.cpp
   api/claiming.cpp
+  api/coroutine_worker.cpp
   api/group_consumer.cpp
   api/inbox.cpp
   api/node.cpp
@@ -21,6 +22,7 @@ target_sources(starling_runtime PRIVATE
   api/task_choices.cpp
   api/subscription.cpp
   api/task_handling.cpp
+  api/task_run.cpp
   api/time_zone.cpp
   api/tokens.cpp
   api/trace_scope.cpp
@@ -49,6 +51,7 @@ target_sources(starling_runtime PRIVATE
   driver/event_tail.cpp
     driver/fold_thread.cpp
   driver/journal_thread.cpp
+  driver/log_causes.cpp
   driver/log_record.cpp
   driver/own_address.cpp
   driver/peer_file.cpp
@@ -72,6 +75,7 @@ target_sources(starling_runtime PRIVATE
   json/json_forms.cpp
   json/json_reader.cpp
   json/json_writer.cpp
+  json/typed_values.cpp
   os/address.cpp
   os/birthplace.cpp
   os/clocks.cpp

@@ -32,6 +32,9 @@ target_sources(starling_server PRIVATE
   http/server.cpp
   http/tls.cpp
   http/traceparent.cpp
+  local/announcement.cpp
+  local/door.cpp
+  local/local_socket.cpp
   routes/bids.cpp
   routes/cloud_events.cpp
   routes/console_access.cpp

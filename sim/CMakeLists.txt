@@ -79,6 +79,7 @@ target_sources(starling_sim PRIVATE
   clients/state_load.cpp
   clients/worker_load.cpp
   clients/choice_load.cpp
+  clients/fleet_load.cpp
   checks/choice_account.cpp
   clients/step_load.cpp
   clients/step_programs.cpp
@@ -114,6 +115,7 @@ target_sources(starling_sim PRIVATE
   checks/event_retention.cpp
   plan/deadlines.cpp
   plan/swarm_events.cpp
+  plan/swarm_fleet.cpp
   plan/swarm_upgrade.cpp
   world/releases.cpp
   checks/upgrade_check.cpp

@@ -28,6 +28,7 @@
 #include "sim/clients/expiry_load.hpp"
 #include "sim/clients/fact_load.hpp"
 #include "sim/clients/feature_load.hpp"
+#include "sim/clients/fleet_load.hpp"
 #include "sim/clients/group_load.hpp"
 #include "sim/clients/lease_load.hpp"
 #include "sim/clients/limit_load.hpp"
@@ -79,13 +80,11 @@ NoticeTimes notice_of(const std::map<std::int64_t, std::uint64_t>& times) {
     return notice;
 }
 
-// How long the calls took that were answered, ascending.
-std::vector<Duration> answered_within(const CallHistory& calls) {
-    std::vector<Duration> times;
+std::vector<Interval> answered_calls(const CallHistory& calls) {
+    std::vector<Interval> times;
     for (const Call& call : calls) {
-        if (call.return_ns) times.emplace_back(*call.return_ns - call.call_ns);
+        if (call.return_ns) times.push_back({Duration{call.call_ns}, Duration{*call.return_ns}});
     }
-    std::ranges::sort(times);
     return times;
 }
 
@@ -236,6 +235,7 @@ struct Programs {
           marks(writer_setup(plan, plan.load.marks, lost), plan, findings),
           expiries(slow_writer_setup(plan, plan.load.expiries, lost), plan, findings),
           walls(wall_setup(plan, lost), plan, findings),
+          fleet(load_setup(plan, plan.load.fleet, tasks_settle), plan, findings),
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
@@ -244,7 +244,7 @@ struct Programs {
                 &edits,     &facts,   &records,      &acts,     &claims,   &conflicts, &groups,
                 &mail,      &watches, &members,      &names,    &bids,     &retries,   &asks,
                 &questions, &votes,   &reservations, &features, &tokens,   &steps,     &marks,
-                &expiries,  &choices, &walls};
+                &expiries,  &choices, &walls,        &fleet};
     }
 
     Survey survey;
@@ -276,6 +276,7 @@ struct Programs {
     MarkLoad marks;
     ExpiryLoad expiries;
     WallLoad walls;
+    FleetLoad fleet;
     WatchLoad watches;
     MemberWatch members;
 };
@@ -474,7 +475,7 @@ Report run(const Plan& plan, std::span<Check* const> others,
     report.load = counts_of(programs);
     report.executions = programs.tasks.executions();
     report.trace_hash = world.trace_hash();
-    report.register_times = answered_within(programs.registers.history());
+    report.register_calls = answered_calls(programs.registers.history());
     report.probes = probe_hits();
     for (std::size_t i = 0; i < report.probes.size(); ++i) {
         report.probes[i].second -= probes_before[i].second;

@@ -49,7 +49,7 @@ struct Report {
     std::uint64_t signatures_computed = 0;
     NoticeTimes notice;
     RunTimes times;
-    std::vector<Duration> register_times;  // of calls that were answered, ascending
+    std::vector<Interval> register_calls;  // that were answered
     Findings::Results invariants;
     // Rare paths (base/probes.hpp) and how often nodes of this run were on them.
     std::vector<std::pair<std::string_view, std::uint64_t>> probes;

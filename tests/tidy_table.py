@@ -45,7 +45,8 @@ LAYERS = {
              ["services/ladder", "services/tokens"], ["services/overview"], ["core"]],
     "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["cluster"],
                 ["backend"], ["api"]],
-    "server": [["common"], ["http"], ["documents"], ["sql"], ["routes"], ["tools", "console"]],
+    "server": [["common"], ["http"], ["documents"], ["sql"], ["routes"], ["tools", "console"],
+               ["local"]],
 }
 # Tables are read by searching, so their length has no limit.
 TABLES = {"server/common/catalogue.cpp", "python/starling/named_errors.py"}
@@ -64,7 +65,7 @@ SQL_FILES = {f"server/sql/{name}" for name in (
 # Bytes that carry a Value must carry its double; nothing else in base may.
 VALUE_FILES = {"include/starling/value.hpp", "base/value.cpp", "base/codec.hpp", "base/codec.cpp",
                "base/value_codec.hpp", "base/value_codec.cpp", "base/condition.cpp",
-               "base/json_numbers.cpp"}
+               "base/json_numbers.cpp", "include/starling/typed.hpp"}
 # Programs give and read bids as doubles. One file converts them to and from the cores' integers.
 BID_FILES = {"include/starling/bid.hpp", "include/starling/session.hpp", "base/fields.hpp",
              "auction/bid_values.hpp", "auction/bid_values.cpp"}

@@ -24,11 +24,16 @@ std::string count_or_bound(const Value& document, std::string_view field) {
     return fmt::format("{}{}", number_at(document, field), flag_at(document, "exact") ? "" : "+");
 }
 
+std::string kind_of_keys(const Value& rule) {
+    if (flag_at(rule, "is_volatile")) return "volatile";
+    return flag_at(rule, "strict") ? "strict" : "shared";
+}
+
 std::string prefixes_text(const Value& listing) {
     ListingRows rows{{"PREFIX", "KEYS", "KIND"}};
     for (const Value& each : list_at(listing, "items")) {
-        rows.push_back({printable(text_at(each, "prefix")), count_or_bound(each, "keys"),
-                        flag_at(each, "strict") ? "strict" : "shared"});
+        rows.push_back(
+            {printable(text_at(each, "prefix")), count_or_bound(each, "keys"), kind_of_keys(each)});
     }
     const auto others = number_at(listing, "other_keys");
     const std::string rest =
@@ -77,7 +82,7 @@ std::string rule_names_text(const Value::List& names) {
 std::string key_rule_text(const Value& rule) {
     const bool has_rule = !at(rule, "prefix").is_null();
     ListingRows rows{{"rule", has_rule ? printable(text_at(rule, "prefix")) : "none in the policy"},
-                     {"kind", flag_at(rule, "strict") ? "strict" : "shared"}};
+                     {"kind", kind_of_keys(rule)}};
     const auto add = [&](const std::string& name, const std::string& text) {
         if (!text.empty()) rows.push_back({printable(name), printable(text)});
     };

@@ -1,6 +1,5 @@
 #include "cli/api_port.hpp"
 #include "cli/commands.hpp"
-#include "cli/door.hpp"
 #include "cli/local_nodes.hpp"
 #include "cli/signals.hpp"
 #include "cli/socket_group.hpp"
@@ -11,6 +10,7 @@
 #include "server/console/page.hpp"
 #include "server/documents/documents.hpp"
 #include "server/http/server.hpp"
+#include "server/local/door.hpp"
 #include "server/routes/port.hpp"
 #include "server/routes/remote_access.hpp"
 #include "server/routes/routes.hpp"
@@ -173,9 +173,7 @@ Result<std::string> socket_path_of(const Invocation& call, const Node& node) {
                        "--http unix:PATH");
     }
     if (!given.empty()) return given;
-    const auto directory = runtime_dir();
-    if (!directory) return directory;
-    return fmt::format("{}/node-{}.sock", *directory, node.id().substr(0, 8));
+    return default_socket_of(node.id());
 }
 
 // Where programs reach it.
@@ -285,7 +283,8 @@ Result<Exit> serve(const Invocation& call, Node& node, const NodeSurroundings& a
     served.tokens = make_token_holders();
     const auto group = SocketGroup::prepared(call, *path);
     if (!group) return tl::unexpected(group.error());
-    TokenFile file(token_path(directory), [&](const std::string& text) { terminal.note(text); });
+    const auto note = [&](const std::string& text) { terminal.note(text); };
+    TokenFile file(token_path(directory), note);
     auto server =
         HttpServer::listen(*path, [&](const HttpRequest& request, const Exchange& exchange) {
             if (asks_for_page(request)) return exchange.reply(page_response(request));
@@ -306,7 +305,11 @@ Result<Exit> serve(const Invocation& call, Node& node, const NodeSurroundings& a
     });
     const auto status = node.status().wait(call.timeout);
     if (!status) return tl::unexpected(status.error());
-    Door door(*server, {status->name, status->id, *path}, terminal, *group);
+    Door door(*server, {status->name, status->id, *path}, note, [&](HttpServer& lost) {
+        return group->prepare(lost.path())
+            .and_then([&] { return listen_again(lost); })
+            .and_then([&] { return group->share(lost.path()); });
+    });
     introduce(call, *status, {*path, *port, *api}, terminal);
     SystemdNotifier systemd;
     while (!stop.is_due()) {

@@ -1,10 +1,12 @@
 #include "cli/dev/supervisor.hpp"
 
 #include "cli/dev/selection.hpp"
-#include "cli/door.hpp"
+#include "cli/local_nodes.hpp"
+#include "cli/terminal.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/http/client.hpp"
+#include "server/local/door.hpp"
 #include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"
 

@@ -93,7 +93,7 @@ Result<void> check_servable(const sim::Plan& plan) {
 }
 
 Result<Exit> sim_serve(const Invocation& call, Terminal& terminal) {
-    auto plan = read_plan(call.words[0]);
+    auto plan = read_plan(call.words[0], PlanUse::any);
     if (!plan) return tl::unexpected(plan.error());
     if (auto fine = check_servable(*plan); !fine) return tl::unexpected(fine.error());
     const VirtualClocks clocks{

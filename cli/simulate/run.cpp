@@ -98,10 +98,10 @@ Result<void> take_loss(const Invocation& call, sim::Options& options) {
 
 Result<sim::Options> sim_options_of(const Invocation& call) {
     sim::Options options;
-    options.duration = sim_default_duration;
+    if (auto taken = take_loss(call, options); !taken) return tl::unexpected(taken.error());
+    options.duration = options.loss > 0 ? sim::lossy_duration_min : sim_default_duration;
     if (auto taken = take_shape(call, options); !taken) return tl::unexpected(taken.error());
     if (auto taken = take_load(call, options.load); !taken) return tl::unexpected(taken.error());
-    if (auto taken = take_loss(call, options); !taken) return tl::unexpected(taken.error());
     if (auto taken = take_faults(call, options.asked); !taken) {
         return tl::unexpected(taken.error());
     }
@@ -133,9 +133,9 @@ Result<void> refuse(const Invocation& call, std::vector<std::string_view> option
 
 // A file says everything itself.
 Result<Job> job_of_file(const Invocation& call) {
-    if (auto fine =
-            refuse(call, {"nodes", "seed", "swarm", "durable", "walls", "plan-out", "duration"},
-                   "without a scenario file, which sets everything itself");
+    if (auto fine = refuse(
+            call, {"nodes", "seed", "swarm", "durable", "walls", "fleet", "plan-out", "duration"},
+            "without a scenario file, which sets everything itself");
         !fine) {
         return tl::unexpected(fine.error());
     }
@@ -150,7 +150,7 @@ Result<Job> job_of_file(const Invocation& call) {
 Result<Job> job_of_swarm(const Invocation& call) {
     const auto focus = sim_focus_of(call);
     if (!focus) return tl::unexpected(focus.error());
-    const char* flag = call.has("durable") ? "durable" : call.has("walls") ? "walls" : "swarm";
+    const std::string_view flag = sim::focus_flags.at(static_cast<std::size_t>(*focus));
     const std::string why =
         fmt::format("without --{}, whose scenarios choose their own values", flag);
     if (auto fine = refuse(call, {}, why); !fine) return tl::unexpected(fine.error());
@@ -204,7 +204,8 @@ void tell_broken(const Job& job, Verdict& verdict) {
 
 Result<Exit> sim_run(const Invocation& call, Terminal& terminal) {
     if (auto taken = take_mutant(call); !taken) return tl::unexpected(taken.error());
-    const bool is_swarm = call.has("swarm") || call.has("durable") || call.has("walls");
+    const bool is_swarm = std::ranges::any_of(
+        sim::focus_flags, [&](std::string_view flag) { return call.has(flag); });
     const auto job = !call.words.empty() ? job_of_file(call)
                      : is_swarm          ? job_of_swarm(call)
                                          : job_of_options(call);
@@ -234,7 +235,7 @@ std::string summary_of(const sim::Plan& plan) {
 }
 
 Result<Exit> sim_check(const Invocation& call, Terminal& terminal) {
-    const auto plan = read_plan(call.words.front());
+    const auto plan = read_plan(call.words.front(), PlanUse::any);
     if (!plan) return tl::unexpected(plan.error());
     terminal.result({{"ok", true},
                      {"plan_file", call.words.front()},
@@ -250,10 +251,12 @@ std::vector<Option> run_options() {
     std::vector<Option> options{
         {"nodes", "N", "number of nodes (default 5, or 7 with --swarm)", "", 'n'},
         {"seed", "S", "the random seed, which determines the whole run (default 1)"},
-        {"duration", "TIME", "virtual time to simulate (default 20s, or 1m with --swarm)"},
+        {"duration", "TIME",
+         "virtual time to simulate (default 20s; 1m with --swarm; 45s or more with --loss)"},
         {"swarm", "", "use the randomized scenario that sim sweep --swarm generates for this seed"},
         {"durable", "", "use the scenario that sim sweep --durable generates for this seed"},
         {"walls", "", "use the scenario that sim sweep --walls generates for this seed"},
+        {"fleet", "", "use the scenario that sim sweep --fleet generates for this seed"},
         {"crashes", "N", "number of times to kill and restart a node (default one per 25s round)"},
         {"partitions", "N", "number of network partitions (default one per round)"},
         {"loss", "SHARE", "share of packets that TCP must send again, such as 20% (default 0%)"},

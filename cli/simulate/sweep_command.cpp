@@ -332,6 +332,8 @@ const std::vector<Command> sim_sweep_table{
           {"swarm", "", "randomize each scenario's kinds of faults and all rates"},
           {"durable", "", "like --swarm, but only tasks with steps, on 5 to 7 nodes for 48s"},
           {"walls", "", "like --swarm, but with tiny pools that tasks, events and keys fill"},
+          {"fleet", "",
+           "like --swarm, but with volatile keys, tasks without a quorum and lossy links"},
           {"with", "FAULT", "skip the seeds whose scenario does not have this fault"},
           {"nodes", "N", "number of nodes (default 5, or 7 with --swarm)", "", 'n'},
           {"duration", "TIME", "virtual time per run (default 20s, or 1m with --swarm)"},

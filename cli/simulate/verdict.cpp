@@ -136,9 +136,15 @@ Result<Verdict> run_guarded(const sim::Plan& plan, const std::optional<sim::Opti
     return verdict_of(plan, done);
 }
 
-Result<sim::Plan> read_plan(const std::string& path) {
+Result<sim::Plan> read_plan(const std::string& path, PlanUse use) {
     const auto text = written_text(path);
     if (!text) return tl::unexpected(text.error());
+    if (use == PlanUse::own_clients && (*text + '\n').find(sim::agents_mark) != std::string::npos) {
+        return failure(
+            ErrorCode::invalid, "plan_invalid",
+            printable(path) + " is the scenario of your agents, which this command cannot run",
+            "pass it to starling::sim::replay or write_report, or to pytest --sim-plan");
+    }
     auto plan = sim::plan_from(*text, printable(path));
     // An empty file is not the plan of all defaults.
     if (plan && text->find_first_not_of(" \t\n") == std::string::npos) {

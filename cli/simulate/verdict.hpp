@@ -18,6 +18,8 @@
 
 namespace starling::cli {
 
+enum class PlanUse : std::uint8_t { own_clients, any };
+
 inline constexpr std::uint64_t sim_jobs_max = 1024;  // children at once
 inline constexpr Duration sim_default_duration = std::chrono::seconds{20};
 
@@ -46,6 +48,8 @@ struct Verdict {
                                           const std::optional<sim::Options>& options = {});
 
 // The plan in a file; the error of a plan that cannot be read names file, line and column.
-[[nodiscard]] Result<sim::Plan> read_plan(const std::string& path);
+// A run with the simulator's own clients refuses the scenario of a user's agents.
+[[nodiscard]] Result<sim::Plan> read_plan(const std::string& path,
+                                          PlanUse use = PlanUse::own_clients);
 
 }  // namespace starling::cli

@@ -88,6 +88,11 @@ Cell Floor::step(Cell from, Cell to) const {
     return from;
 }
 
+bool Floor::allows(const Order& order) const {
+    const auto is_free = [this](Cell cell) { return cell < cells_.size() && cells_[cell] == '.'; };
+    return !order.empty() && std::ranges::all_of(order, is_free);
+}
+
 std::size_t Floor::length(const Order& order) const {
     std::size_t steps = 0;
     for (std::size_t i = 1; i < order.size(); ++i) steps += distance(order[i - 1], order[i]);

@@ -2,7 +2,9 @@
 // It is the physical world of the example, and knows nothing about Starling.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <filesystem>
 #include <map>
 #include <optional>
@@ -13,6 +15,20 @@ namespace warehouse {
 
 using Cell = std::size_t;         // row * width + column
 using Order = std::vector<Cell>;  // the pickup, and then each cell to deliver to
+
+inline constexpr std::chrono::nanoseconds step_time = std::chrono::milliseconds(100);
+
+// A robot as a machine. It outlasts a crash of its node, and stays where it was.
+struct Chassis {
+    std::string name;
+    Cell position = 0;
+    std::chrono::milliseconds loading{};  // at each stop, where only one robot fits
+    // With two slots, a busy robot can win an order that starts near its destination. With one, a
+    // busy fleet would give each order to the first robot that becomes idle, however far away.
+    std::uint32_t slots = 2;
+    bool bids = true;
+    std::size_t steps = 0;
+};
 
 class Floor {
 public:
@@ -32,6 +48,9 @@ public:
 
     // The steps from the pickup to the last delivery.
     [[nodiscard]] std::size_t length(const Order& order) const;
+
+    // Whether the order has stops, and all of them are free cells.
+    [[nodiscard]] bool allows(const Order& order) const;
 
     std::string name;
     std::vector<Cell> starts;

@@ -1,8 +1,9 @@
-// Forty robots carry the same orders twice: assigned by load alone, and by their bids.
+// Forty robots carry the same orders twice: assigned by load alone, and by their bids. A node
+// crashes in both runs, and the second one is written to warehouse.html.
 //
 //     warehouse [FOLDER]     FOLDER has the maze of the League of Robot Runners (see floor.hpp);
 //                            without it, the robots drive on a generated map
-#include "examples/warehouse/robots.hpp"
+#include "examples/warehouse/shift.hpp"
 
 #include <iostream>
 
@@ -20,14 +21,18 @@ int main(int count, char** words) {
               << '\n';
     std::vector<std::size_t> steps;
     for (const bool bids : {false, true}) {
-        const auto fleet = warehouse::simulate(*floor, {bids ? Dispatch::bids : Dispatch::by_load});
+        const auto fleet =
+            warehouse::simulate(*floor, {.dispatch = bids ? Dispatch::bids : Dispatch::by_load,
+                                         .crash = true,
+                                         .loading = std::chrono::milliseconds(100),
+                                         .report = bids ? "warehouse.html" : ""});
         if (!fleet) {
             std::cerr << fleet.error().message << '\n';
             return 1;
         }
         std::cout << (bids ? "by bids: " : "by load: ") << fleet->steps << " steps for "
-                  << fleet->delivered.size() << " orders\n";
-        if (fleet->delivered.size() != floor->orders.size()) return 1;
+                  << fleet->lead_times.size() << " orders\n";
+        if (fleet->lead_times.size() != floor->orders.size()) return 1;
         steps.push_back(fleet->steps);
     }
     return steps[1] < steps[0] ? 0 : 1;

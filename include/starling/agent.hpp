@@ -50,11 +50,12 @@ namespace starling {
 
 namespace detail {
 class AgentPlace;
+class Scheduler;
 }  // namespace detail
 
 class Agent;
 
-// Takes the answer to a call.  Leave it empty to ignore the answer.
+// Takes the answer to a call.  If it is empty, a failure is logged.
 template <class T>
 using Then = std::function<void(Result<T>)>;
 
@@ -146,7 +147,8 @@ public:
     StreamId follow(calls::Stream<T> stream, std::type_identity_t<Then<T>> handler) {
         Then<T> traced = [this, handler = std::move(handler)](Result<T> item) {
             if (item) context_ = detail::context_for(*item, context_);
-            if (handler) handler(std::move(item));
+            if (handler) return handler(std::move(item));
+            if (!item) log_failure(item.error());
         };
         return open_stream(std::move(stream.call),
                            reader(std::move(stream.read), std::move(traced)));
@@ -226,17 +228,25 @@ public:
     // mesh see it (View); a real node hands it to RunOptions::on_note.
     void note(const std::string& name, const Value& value);
 
+    // Reports a failure that nothing handles: to the node's log, or else to standard error. A
+    // simulation counts it in its report.
+    void log_failure(const Error& error);
+
     // Ends the agent after this handler; no other handler runs.
     void stop();
 
 private:
+    friend class detail::Scheduler;
+
     using Reply = Result<std::vector<std::uint8_t>>;
     using OnReply = std::function<void(const Reply&)>;
 
     template <class T>
     OnReply reader(detail::ReadAnswer<T> read, Then<T> then) {
         return [this, read = std::move(read), then = std::move(then)](const Reply& reply) {
-            if (then) then(reply ? read(*reply, now()) : tl::unexpected<Error>(reply.error()));
+            Result<T> answer = reply ? read(*reply, now()) : tl::unexpected<Error>(reply.error());
+            if (then) return then(std::move(answer));
+            if (!answer) log_failure(answer.error());
         };
     }
 
@@ -269,7 +279,7 @@ public:
     virtual void on_stop(Ctx& /*c*/, const Award& /*award*/, TaskStop /*why*/) {}
 
     // A stream could not be opened, or it ended by itself.  Errors: worker_refused, node_closed.
-    virtual void on_error(Ctx& /*c*/, const Error& /*error*/) {}
+    virtual void on_error(Ctx& c, const Error& error) { c.log_failure(error); }
 };
 
 }  // namespace starling

@@ -32,6 +32,7 @@ struct KeyPrefix {
     std::uint64_t keys = 0;
     bool exact = false;  // false: `keys` is a lower bound
     bool strict = false;
+    bool is_volatile = false;
 };
 
 struct PrefixPage {
@@ -58,6 +59,7 @@ struct KeyRule {
     std::vector<std::string> defers_to{};  // the agents to which its `defer` rules give priority
     std::chrono::nanoseconds ttl{};        // of writes that have none; zero: they do not expire
     Value vector{};  // the field, dimensions, metric and index of its vector; null: it has none
+    bool is_volatile = false;
 };
 
 enum class MatchKind : std::uint8_t { key, task, agent, node, group, question, limit, trace };

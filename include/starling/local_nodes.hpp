@@ -1,7 +1,7 @@
 // Shared by the starling program and connect(): how clients find the nodes of this user, and
 // the node's end of a connection. Nothing here is a stable interface.
 //
-//   starling node ──> RUNTIME/node-PID.json ──┬──find_node()──> the path of a socket
+//   starling node ──> RUNTIME/node-*.json ────┬──find_node()──> the path of a socket
 //   starling dev  ──> RUNTIME/dev.json ───────┘
 //
 // RUNTIME is the user's runtime directory, or its subdirectory mesh-NAME if STARLING_DEV names a
@@ -74,6 +74,17 @@ STARLING_EXPORT void forget_killed_nodes();
 
 // Fails with version_mismatch unless this library can serve a client with this layout.
 [[nodiscard]] STARLING_EXPORT Result<void> check_client_layout(const std::string& layout);
+
+// Returns a second handle of an embedded node, whose handlers another thread runs.
+[[nodiscard]] STARLING_EXPORT Node node_for_server(Node& node);
+
+[[nodiscard]] STARLING_EXPORT bool has_closed(Node& node);
+
+// Closes an embedded node as if it had failed, so that its program learns the reason.
+STARLING_EXPORT void close_because(Node& node, const Error& why);
+
+// Writes a warning to the log of an embedded node. `event` is valid for ever.
+STARLING_EXPORT void log_warning(Node& node, std::string_view event, const std::string& message);
 
 // Takes ownership of a connected, non-blocking socket and serves the calls that arrive on it.
 STARLING_EXPORT void serve_client(Node& node, int socket);

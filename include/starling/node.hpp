@@ -429,7 +429,7 @@ public:
     void run();
 
     // Ends the run(), poll() or next_event() that waits, or else the next one.  Any thread and any
-    // handler may call it; a signal handler may not.
+    // handler may call it, and so may a signal handler.
     void stop();
 
     // Returns the next item of the watches without a handler; nothing when none came in time.

@@ -13,10 +13,16 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
 namespace starling {
+
+class Node;
+
+// Serves a node to local clients, until the result is destroyed. See local_socket.hpp.
+using LocalServer = std::function<Result<std::shared_ptr<void>>(Node& node)>;
 
 struct Options {
     // Directory with the keys and the journal of the node.  It is made (mode 0700) when it is
@@ -127,6 +133,9 @@ struct Options {
     // At most four relays, through which others reach a node that nobody can dial. The node never
     // votes, and cannot have `advertise` or `relay`. Errors: invalid, voter_needed, upgrade_needed.
     std::vector<std::string> via{};
+
+    // With starling::local_socket(), the command line, the console and Python can use this node.
+    LocalServer serve{};
 };
 
 }  // namespace starling

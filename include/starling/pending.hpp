@@ -3,7 +3,7 @@
 //   Pending<Status> pending = node.status();     the call is on its way
 //   Result<Status> status = pending.wait(1s);    or pending.then(handler), run by Node::poll()
 //
-// Dropping a Pending gives up the answer, not the call.
+// Dropping a Pending gives up the answer, not the call. If it fails, the node's log says so.
 //
 // Thread safe for one thread at a time.
 #pragma once

@@ -12,7 +12,7 @@
 //
 // Equal scenarios and equal agents give equal reports, bit by bit, in every build.  For this the
 // agents must be deterministic: draw from Ctx::random, tell time by Ctx::now, keep nothing in
-// globals.  Link with starling::sim.  Nothing throws.
+// globals.  Link with starling::sim.  Nothing throws but your own setups, conditions and figures.
 //
 // Not thread safe: one world at a time in a process.
 #pragma once
@@ -26,6 +26,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -71,6 +72,8 @@ struct Report {
     std::uint64_t faults = 0;     // that struck
     std::uint64_t looks = 0;      // at rules
     std::vector<Note> notes;
+    // The failures that no callback or coroutine received, by the name of their error.
+    std::map<std::string, std::uint64_t> unhandled{};
 
     [[nodiscard]] bool ok() const { return broken.empty(); }
 
@@ -124,6 +127,12 @@ public:
 
     // The condition must hold from `within` after the last repair of a fault until the end.
     void eventually(const std::string& rule, std::chrono::nanoseconds within, Condition condition);
+
+    // These add to the page of write_report(). A figure is computed at the end of the run.
+    void figure(const std::string& name, std::function<Value(const View& view)> compute);
+    // Each note of this name is the time that something took until then, in whole milliseconds. The
+    // page shows healthy and faulty periods apart, and compares the healthy p95 with a `target`.
+    void latency(const std::string& note, std::chrono::nanoseconds target = {});
 
     // Runs the world, once.  Besides the rules given, no agent may throw (agents_do_not_throw).
     // Errors: plan_invalid and those of an option, such as nodes_out_of_range, name the flaw;
@@ -181,6 +190,11 @@ struct Explored {
 
 // Runs one plan, such as one written by Explored::write.
 [[nodiscard]] Result<Report> replay(const Setup& setup, const std::string& plan);
+
+// Runs one scenario, and writes its faults, rules and figures as HTML, also if a rule breaks.
+// Errors: as World::run, file_unwritable, and value_mismatch for a note of World::latency.
+[[nodiscard]] Result<Report> write_report(const Setup& setup, const Scenario& scenario,
+                                          const std::string& path);
 
 }  // namespace agents
 }  // namespace starling::sim

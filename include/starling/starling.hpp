@@ -18,6 +18,8 @@
 #include <starling/cause.hpp>
 #include <starling/claim.hpp>
 #include <starling/cluster.hpp>
+#include <starling/co.hpp>
+#include <starling/co_task.hpp>
 #include <starling/conflict.hpp>
 #include <starling/connect.hpp>
 #include <starling/consult.hpp>
@@ -33,6 +35,7 @@
 #include <starling/journal.hpp>
 #include <starling/limit.hpp>
 #include <starling/listing.hpp>
+#include <starling/local_socket.hpp>
 #include <starling/lock.hpp>
 #include <starling/log.hpp>
 #include <starling/mail.hpp>
@@ -64,6 +67,7 @@
 #include <starling/token.hpp>
 #include <starling/trace.hpp>
 #include <starling/transfer.hpp>
+#include <starling/typed.hpp>
 #include <starling/upgrade.hpp>
 #include <starling/value.hpp>
 #include <starling/version.hpp>

@@ -41,6 +41,9 @@ struct CallContext {
     return epoch + ';' + std::to_string(failures) + ';' + key;
 }
 
+// The reference is valid until the innermost scope ends.
+[[nodiscard]] STARLING_EXPORT const CallContext& current_context();
+
 // Makes a context the current one of this thread, until the scope ends. A context that names only a
 // cause or an agent stays inside the current task step, and an empty one leaves it.
 class STARLING_EXPORT TraceScope {
@@ -51,12 +54,11 @@ public:
     ~TraceScope();
 
 private:
-    CallContext context_;
-    const CallContext* outer_;
-};
+    friend const CallContext& current_context();
 
-// The reference is valid until the innermost scope ends.
-[[nodiscard]] STARLING_EXPORT const CallContext& current_context();
+    CallContext context_;
+    const TraceScope* outer_;
+};
 
 namespace detail {
 

@@ -5,6 +5,8 @@
 //   if (const auto* left = order["left"].as<std::int64_t>()) ...
 //   std::string text = order.json();                       Value::from_json(text) == order
 //
+// With <starling/typed.hpp>, containers, enums and your own structs convert to a Value and back.
+//
 // Not thread safe; a const value is.
 #pragma once
 
@@ -44,6 +46,9 @@ concept Pointing =
     (std::is_class_v<T> && requires(const T& value) {
         requires std::is_function_v<std::remove_reference_t<decltype(*value)>>;
     });
+
+// The argument by which Value finds the conversions of typed.hpp.
+struct IncludeTypedHpp {};
 
 }  // namespace detail
 
@@ -93,6 +98,10 @@ public:
 
     Value(Map value) : alternatives_(std::move(value)) {}
 
+    template <class T,
+              class = decltype(typed_to_value(detail::IncludeTypedHpp(), std::declval<const T&>()))>
+    Value(const T& typed) : Value(typed_to_value(detail::IncludeTypedHpp(), typed)) {}
+
     template <detail::Pointing T>
     Value(const T& pointer) = delete;
 
@@ -116,6 +125,13 @@ public:
     template <class T>
     [[nodiscard]] const T* as() const {
         return std::get_if<T>(&alternatives_);
+    }
+
+    // Converts the value to any type of typed.hpp. Error value_mismatch: its message has the path
+    // of the field, which begins with `name`.
+    template <class T>
+    [[nodiscard]] Result<T> to(std::string_view name = "value") const {
+        return value_to_typed(detail::IncludeTypedHpp(), std::type_identity<T>(), *this, name);
     }
 
     // What a map has under this key, a list at this place; a null Value when there is no such

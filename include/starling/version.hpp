@@ -8,13 +8,13 @@
 #include <string_view>
 
 #define STARLING_VERSION_MAJOR 0
-#define STARLING_VERSION_MINOR 1
+#define STARLING_VERSION_MINOR 2
 #define STARLING_VERSION_PATCH 0
-#define STARLING_VERSION_TEXT "0.1.0"
+#define STARLING_VERSION_TEXT "0.2.0"
 
 namespace starling {
 
-// The version of the library that runs, such as "0.1.0".
+// The version of the library that runs, such as "0.2.0".
 [[nodiscard]] STARLING_EXPORT std::string_view version();
 
 // The highest protocol level that this library supports (starling/upgrade.hpp).

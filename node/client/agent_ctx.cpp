@@ -223,7 +223,7 @@ void Ctx::offer(const TaskOffer& task, Then<TaskInfo> acknowledged, Then<TaskInf
     if (!finished) return ask(calls::offer(task), std::move(acknowledged));
     auto request = calls::offer_and_wait(task);
     if (!request.call) {
-        follow(request, std::move(acknowledged));
+        if (acknowledged) follow(request, std::move(acknowledged));
         follow(request, std::move(finished));
         return;
     }
@@ -308,21 +308,23 @@ void Ctx::cancel_timer(TimerId timer) {
 }
 
 void Ctx::call(const std::string& name, const Value& payload, Time timeout, Then<Value> then) {
-    if (then) {
-        then = [this, context = context_, inner = std::move(then)](Result<Value> result) {
-            context_ = context;
-            inner(std::move(result));
-        };
-    }
+    then = [this, context = context_, inner = std::move(then)](Result<Value> result) {
+        context_ = context;
+        if (inner) return inner(std::move(result));
+        if (!result) log_failure(result.error());
+    };
     const auto bytes = detail::packed(payload);
     if (bytes) return place_.call_external(name, payload, bounded(timeout), std::move(then));
-    if (!then) return;
     place_.post(
         [then = std::move(then), error = bytes.error()] { then(tl::unexpected<Error>(error)); });
 }
 
 void Ctx::note(const std::string& name, const Value& value) {
     place_.note(name, value);
+}
+
+void Ctx::log_failure(const Error& error) {
+    place_.log_failure(error);
 }
 
 void Ctx::stop() {

@@ -15,6 +15,7 @@
 #include "base/bytes.hpp"
 #include "base/ids.hpp"
 #include "base/moment.hpp"
+#include "node/client/scheduler.hpp"
 #include <starling/agent.hpp>
 #include <starling/error.hpp>
 #include <starling/value.hpp>
@@ -46,7 +47,10 @@ public:
     virtual ~AgentPlace() = default;
 
     virtual void post(Task task) = 0;
-    virtual void call(Bytes request, Answered answered) = 0;
+
+    // Returns a number for abandon(), which withdraws the call unless it has ended.
+    virtual std::uint64_t call(Bytes request, Answered answered) = 0;
+    virtual void abandon(std::uint64_t call) = 0;
 
     // An empty body says that the agent was too slow: items are missing.
     virtual StreamId open_stream(Bytes request, Answered item) = 0;
@@ -59,17 +63,27 @@ public:
     virtual void call_external(const std::string& name, const Value& payload, Duration timeout,
                                Then<Value> then) = 0;
     virtual void note(const std::string& name, const Value& value) = 0;
+    virtual void log_failure(const Error& error) = 0;
     virtual void stop() = 0;
+
+    // Runs the task now, so that calls which it makes without its Ctx have this context too.
+    virtual void with_cause(const CallContext& /*context*/, const Task& task) { task(); }
 
     [[nodiscard]] virtual BootTime clock() const = 0;
     [[nodiscard]] virtual Random& random() = 0;
     [[nodiscard]] virtual const NodeId& node() const = 0;
     [[nodiscard]] virtual const std::string& node_text() const = 0;
+
+    [[nodiscard]] Scheduler& scheduler() { return scheduler_; }
+
+private:
+    Scheduler scheduler_{*this};
 };
 
 // Errors that every place gives alike.
 [[nodiscard]] Error external_unknown(const std::string& name);
 [[nodiscard]] Error externals_waiting();
+[[nodiscard]] Error reader_lagged();
 [[nodiscard]] Error external_timed_out(const std::string& name, Duration timeout);
 
 // What an External answers.  Errors: value_too_long; external_threw, with what it threw.

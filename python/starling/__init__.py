@@ -123,4 +123,4 @@ from .upgrades import UpgradeStatus as UpgradeStatus
 from .votes import VoteRequest as VoteRequest
 from .watches import LeaseInfo as LeaseInfo
 
-__version__ = "0.1.0"
+__version__ = "0.2.0"

@@ -50,6 +50,7 @@ class KeyPrefix:
     keys: int  # their number
     exact: bool  # if False, `keys` is a lower bound
     strict: bool
+    is_volatile: bool = False
 
 
 @dataclass(slots=True)
@@ -71,6 +72,7 @@ class KeyRule:
     ttl: float | None  # seconds, for writes that have no ttl; None if they do not expire
     vector: Document | None  # the field, dimensions, metric and index of its vector
     document: Document = field(default_factory=dict, compare=False, repr=False)
+    is_volatile: bool = False
 
 
 @dataclass(slots=True)
@@ -84,8 +86,8 @@ class Match:
 
 
 def _members(record: Any, document: Document) -> Document:
-    """A newer node may send more members than the record has."""
-    return {each.name: document[each.name] for each in fields(record)}
+    """A newer node may send more members than the record has, and an older one fewer."""
+    return {each.name: document[each.name] for each in fields(record) if each.name in document}
 
 
 def _task_query(call: str, filters: TaskFilters) -> Document:

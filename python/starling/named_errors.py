@@ -635,6 +635,14 @@ class NodeSuperseded(Failed):
     """This node shut down because its mesh knows a newer process with the same node key."""
 
 
+class CoroutineCancelled(Failed):
+    """A C++ coroutine was cancelled before it ended."""
+
+
+class StreamEnded(Failed):
+    """A C++ coroutine read past the last item of a stream."""
+
+
 class NodeStalled(Failed):
     """The node shut down because its event loop stalled for 30 s."""
 

@@ -1,11 +1,14 @@
 #include "runtime/api/agent_run.hpp"
 
+#include "base/characters.hpp"
 #include "runtime/os/clocks.hpp"
 #include "runtime/os/thread.hpp"
 
 #include <sodium.h>
 
 #include <algorithm>
+#include <atomic>
+#include <cstdio>
 
 namespace starling::detail {
 namespace {
@@ -14,6 +17,12 @@ using namespace std::chrono_literals;
 
 constexpr Duration looks_again = 1s;  // whether the node was closed
 constexpr Duration ready_again = 10ms;
+
+// The responses to one call that wait in the inbox.
+struct CallBacklog {
+    std::atomic<std::size_t> waiting{0};
+    std::atomic<bool> has_lagged{false};
+};
 
 std::uint64_t system_seed() {
     std::uint64_t seed = 0;
@@ -32,6 +41,7 @@ AgentRun::AgentRun(Node& node, const RunOptions& options)
       alive_(std::make_shared<const bool>(true)) {}
 
 AgentRun::~AgentRun() {
+    scheduler().close();
     alive_.reset();
     streams_.clear();
     for (auto& [number, thread] : threads_) thread.join();  // I3
@@ -43,7 +53,7 @@ Result<void> AgentRun::run(Agent& agent) {
                        "an agent cannot be run inside a handler",
                        "run it from one of your own threads");
     }
-    Ctx ctx(*this, agent);
+    Ctx& ctx = ctx_.emplace(*this, agent);
     while (!is_over() && !node_.ready()) {
         turn(ready_again);
     }
@@ -91,27 +101,39 @@ void AgentRun::post(Task task) {
     inside_->inbox().post(guarded(std::move(task)));
 }
 
-void AgentRun::call(Bytes request, Answered answered) {
+std::uint64_t AgentRun::call(Bytes request, Answered answered) {
     const std::uint64_t number = ++last_id_;
-    const auto sink = [this, number, alive = std::weak_ptr(alive_),
-                       inbox = inside_->shared_inbox()](ByteView body, bool last) {
-        const auto reply = body.empty() ? Result<Bytes>(tl::unexpected<Error>(node_closed()))
-                                        : Result<Bytes>(copy_of(body));
-        inbox->post([this, number, alive, reply, is_last = last || body.empty()] {
+    const auto sink = [this, number, alive = std::weak_ptr(alive_), inbox = inside_->shared_inbox(),
+                       backlog = std::make_shared<CallBacklog>()](ByteView body, bool last) {
+        if (backlog->has_lagged) return;
+        auto reply = body.empty() ? Result<Bytes>(tl::unexpected<Error>(node_closed()))
+                                  : Result<Bytes>(copy_of(body));
+        backlog->has_lagged = ++backlog->waiting > limits::events_undelivered;
+        if (backlog->has_lagged) reply = tl::unexpected<Error>(reader_lagged());
+        inbox->post([this, number, alive, backlog, reply = std::move(reply),
+                     is_last = last || body.empty()] {
+            --backlog->waiting;
             if (!alive.expired()) carry_out([&] { take(number, reply, is_last); });
         });
     };
-    calls_.emplace(number, std::move(answered));
-    if (inside_->call(std::move(request), sink).value != 0) return;
+    const CallId id = inside_->call(std::move(request), sink);
+    calls_.emplace(number, OpenCall{id, std::move(answered)});
+    if (id.value != 0) return number;
     post([this, number, error = inside_->refused()] {
         take(number, tl::unexpected<Error>(error), true);
     });
+    return number;
+}
+
+void AgentRun::abandon(std::uint64_t call) {
+    const auto open = calls_.extract(call);
+    if (open && open.mapped().id.value != 0) inside_->backend().end_call(open.mapped().id);
 }
 
 void AgentRun::take(std::uint64_t number, const Result<Bytes>& body, bool last) {
     const auto call = calls_.find(number);
     if (call == calls_.end()) return;
-    const Answered answered = call->second;
+    const Answered answered = call->second.answered;
     if (last) calls_.erase(call);
     answered(body, last);
 }
@@ -139,14 +161,14 @@ void AgentRun::end_stream(StreamId stream) {
 
 TimerId AgentRun::start_timer(Duration after, Task task) {
     const TimerId id = ++last_id_;
-    timers_.emplace(id, std::move(task));
-    due_.emplace(clock() + std::max(after, Duration{0}), id);
+    const BootTime due = clock() + std::max(after, Duration{0});
+    timers_.emplace(id, Timer{due, std::move(task)});
+    due_.emplace(due, id);
     return id;
 }
 
-// Its time is left in due_ and finds nothing.
 void AgentRun::cancel_timer(TimerId timer) {
-    timers_.erase(timer);
+    if (const auto armed = timers_.extract(timer)) due_.erase({armed.mapped().due, timer});
 }
 
 void AgentRun::fire_timers() {
@@ -155,7 +177,7 @@ void AgentRun::fire_timers() {
         const TimerId timer = due_.extract(due_.begin()).value().second;
         post([this, timer] {
             const auto task = timers_.extract(timer);
-            if (task && task.mapped()) task.mapped()();
+            if (task && task.mapped().task) task.mapped().task();
         });
     }
 }
@@ -206,6 +228,17 @@ void AgentRun::join(std::uint64_t number) {
 
 void AgentRun::note(const std::string& name, const Value& value) {
     if (options_.on_note) options_.on_note(name, value);
+}
+
+void AgentRun::log_failure(const Error& error) {
+    if (inside_->inbox().log_failure(error)) return;
+    std::fprintf(stderr, "starling: a call failed with %s: %s\n", error.name.c_str(),
+                 printable(error.message).c_str());
+}
+
+void AgentRun::with_cause(const CallContext& context, const Task& task) {
+    const TraceScope scope(context);
+    task();
 }
 
 void AgentRun::stop() {

@@ -36,7 +36,8 @@ public:
     [[nodiscard]] Result<void> run(Agent& agent);
 
     void post(Task task) override;
-    void call(Bytes request, Answered answered) override;
+    std::uint64_t call(Bytes request, Answered answered) override;
+    void abandon(std::uint64_t call) override;
     StreamId open_stream(Bytes request, Answered item) override;
     void end_stream(StreamId stream) override;
     TimerId start_timer(Duration after, Task task) override;
@@ -44,7 +45,9 @@ public:
     void call_external(const std::string& name, const Value& payload, Duration timeout,
                        Then<Value> then) override;
     void note(const std::string& name, const Value& value) override;
+    void log_failure(const Error& error) override;
     void stop() override;
+    void with_cause(const CallContext& context, const Task& task) override;
 
     [[nodiscard]] BootTime clock() const override;
 
@@ -56,6 +59,16 @@ public:
 
 private:
     using Inside = std::shared_ptr<Node::Inside>;
+
+    struct OpenCall {
+        CallId id;
+        Answered answered;
+    };
+
+    struct Timer {
+        BootTime due;
+        Task task;
+    };
 
     [[nodiscard]] Task guarded(Task task);
     void carry_out(const Task& task);
@@ -76,12 +89,13 @@ private:
     bool stopped_ = false;
     std::exception_ptr thrown_;
     std::uint64_t last_id_ = 0;
-    std::map<std::uint64_t, Answered> calls_;
-    std::map<TimerId, Task> timers_;
+    std::map<std::uint64_t, OpenCall> calls_;
+    std::map<TimerId, Timer> timers_;
     std::set<std::pair<BootTime, TimerId>> due_;
     std::map<StreamId, Watch> streams_;
     std::map<std::uint64_t, AwaitedCall> awaited_;
     std::map<std::uint64_t, std::thread> threads_;
+    std::optional<Ctx> ctx_;
 };
 
 }  // namespace starling::detail

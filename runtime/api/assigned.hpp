@@ -12,7 +12,7 @@
 #include "node/client/questions.hpp"
 #include "runtime/api/inbox.hpp"
 #include "runtime/api/step_runner.hpp"
-#include "runtime/api/task_choices.hpp"
+#include "runtime/api/task_run.hpp"
 #include <starling/task.hpp>
 
 #include <atomic>
@@ -47,29 +47,11 @@ private:
     std::map<std::string, Entry> entries_;  // by task and epoch
 };
 
-struct Assigned {
-    Assignment assignment;
+struct Assigned : TaskRun {
     std::shared_ptr<Inbox> inbox;
     std::function<Pending<TaskReport>(calls::Request<TaskReport> ask)> report;
     StopMarks::Mark stop;
-    bool ended = false;
-    std::unique_ptr<TaskChoices> choices = std::make_unique<TaskChoices>(assignment);
     std::unique_ptr<StepRunner> steps{};  // from the first Task::step on
 };
-
-// Makes a request with a longer response fit Assigned::report. `whole` gets that response.
-template <class Report>
-[[nodiscard]] calls::Request<TaskReport> as_task_report(
-    const calls::Request<Report>& request,
-    std::shared_ptr<Report> whole = std::make_shared<Report>()) {
-    const auto brief = [read = request.read, whole = std::move(whole)](
-                           ByteView body, std::chrono::nanoseconds now) {
-        return read(body, now).map([&](Report report) {
-            *whole = std::move(report);
-            return TaskReport{whole->counts};
-        });
-    };
-    return {request.call, brief};
-}
 
 }  // namespace starling::detail

@@ -35,6 +35,7 @@ void Inbox::post(Task task) {
     std::unique_lock held(lock_);
     if (discarded_) return;
     tasks_.push_back(std::move(task));
+    if (tasks_.size() > 1) return;  // the first one has woken the program
     show();
     held.unlock();  // or the woken thread would wait for the lock
     changed_.notify_all();
@@ -57,6 +58,17 @@ int Inbox::fd() {
     return wake_.fd();
 }
 
+// The program learns otherwise that its node has closed.
+bool Inbox::log_failure(const Error& error) const {
+    if (error.name == "node_closed" || is_in_child()) return true;
+    if (!log_) return false;
+    log_({LogLevel::warn,
+          0,
+          "client.call_failed",
+          {{"error", error.name}, {"message", Value(error.message).json()}}});
+    return true;
+}
+
 void Inbox::show() {
     if (!has_given_fd_) return;
     if (tasks_.empty() && items_.empty()) {
@@ -69,8 +81,15 @@ void Inbox::show() {
 template <class Due>
 bool Inbox::wait(std::unique_lock<std::mutex>& held, std::chrono::milliseconds timeout,
                  const Due& is_due) {
-    changed_.wait_until(held, io::deadline_in(timeout), [&] { return stopping_ || is_due(); });
-    return std::exchange(stopping_, false);
+    const auto deadline = io::deadline_in(timeout);
+    for (bool has_time = true; has_time;) {
+        const std::uint32_t seen = changed_.read();
+        if (stopping_ || is_due()) break;
+        held.unlock();
+        has_time = changed_.wait(seen, deadline);
+        held.lock();
+    }
+    return stopping_.exchange(false);
 }
 
 Inbox::Ran Inbox::run(std::chrono::milliseconds timeout) {
@@ -109,6 +128,7 @@ void Inbox::put_back(std::deque<Task> due) {
     std::ranges::move(tasks_, std::back_inserter(due));
     tasks_ = std::move(due);
     show();
+    changed_.notify_all();
 }
 
 std::optional<NodeEvent> Inbox::next(std::chrono::milliseconds timeout) {
@@ -132,15 +152,13 @@ std::optional<NodeEvent> Inbox::next(std::chrono::milliseconds timeout) {
 
 void Inbox::stop() {
     if (is_in_child()) return;
-    const std::scoped_lock held(lock_);
     stopping_ = true;
     changed_.notify_all();
 }
 
 bool Inbox::take_stop() {
     if (is_in_child()) return true;
-    const std::scoped_lock held(lock_);
-    return std::exchange(stopping_, false);
+    return stopping_.exchange(false);
 }
 
 void Inbox::close() {

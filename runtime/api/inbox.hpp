@@ -15,11 +15,12 @@
 #pragma once
 
 #include "runtime/os/birthplace.hpp"
+#include "runtime/os/change_count.hpp"
 #include "runtime/os/descriptor.hpp"
 #include <starling/node.hpp>
 
+#include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <cstddef>
 #include <deque>
 #include <functional>
@@ -47,7 +48,7 @@ public:
 
     [[nodiscard]] std::optional<NodeEvent> next(std::chrono::milliseconds timeout);
 
-    void stop();
+    void stop();  // a signal handler may call it
 
     // Whether stop() was called and ended no wait yet; it ends none any more.
     [[nodiscard]] bool take_stop();
@@ -63,6 +64,14 @@ public:
 
     [[nodiscard]] int fd();
 
+    // REQUIRES: no call has been made yet.
+    void set_log(LogHandler log) { log_ = std::move(log); }
+
+    [[nodiscard]] bool has_log() const { return log_ != nullptr; }
+
+    // Logs a failure that the program does not handle. Returns false if there is no log.
+    bool log_failure(const Error& error) const;
+
 private:
     void show();  // keeps I1; the lock is held
     void put_back(std::deque<Task> due);
@@ -72,15 +81,16 @@ private:
               const Due& is_due);
 
     mutable std::mutex lock_;
-    std::condition_variable changed_;
+    io::ChangeCount changed_;
     std::deque<Task> tasks_;
     std::deque<Item> items_;
-    bool stopping_ = false;
+    std::atomic<bool> stopping_{false};
     bool closed_ = false;
     bool discarded_ = false;
     io::Birthplace birthplace_;
     bool has_given_fd_ = false;
     io::Wake wake_;
+    LogHandler log_;
 };
 
 // Whether this thread runs a handler now.

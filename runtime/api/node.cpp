@@ -116,7 +116,10 @@ tl::unexpected<Error> too_little(const std::string& cause) {
 Result<void> Node::Inside::close() {
     if (closing_.exchange(true)) return {};
     if (is_view_) return backend_->close(limits::close_within);
-    auto closed = backend_->driver() == nullptr ? backend_->close(limits::close_within) : leave();
+    Result<void> closed;
+    if (owns_backend_)
+        closed = backend_->driver() == nullptr ? backend_->close(limits::close_within) : leave();
+    if (!inbox_->is_in_child()) server_.reset();
     if (!inbox_->is_in_child()) relay_->close();
     inbox_->close();
     return closed;
@@ -157,6 +160,7 @@ Node::Inside::~Inside() {
     if (!is_view_) inbox_->discard();
     if (!inbox_->is_in_child()) return;
     new std::shared_ptr<detail::Inbox>(std::move(inbox_));
+    new std::shared_ptr<void>(std::move(server_));
     new std::unique_ptr<io::Relay>(std::move(relay_));
 }
 
@@ -187,8 +191,38 @@ Result<Node> Node::Inside::open(const Options& options) {
     if (!port) return tl::unexpected<Error>(std::move(port.error()));
     auto driver = io::Driver::open(wanted);
     if (!driver) return tl::unexpected<Error>(std::move(driver.error()));
-    return Node(std::make_shared<Inside>(io::embedded_backend(std::move(*driver), std::move(*port)),
-                                         inbox, options.drain_within));
+    inbox->set_log(options.log_level == LogLevel::off ? [](const LogRecord&) {}
+                                                      : (*driver)->log_writer());
+    Node node(std::make_shared<Inside>(io::embedded_backend(std::move(*driver), std::move(*port)),
+                                       inbox, options.drain_within));
+    if (!options.serve) return node;
+    auto server = options.serve(node);
+    if (!server) return tl::unexpected<Error>(std::move(server.error()));
+    node.inside_->server_ = std::move(*server);
+    return node;
+}
+
+Node Node::Inside::second_handle() const {
+    auto second = std::make_shared<Inside>(backend_, std::make_shared<detail::Inbox>(), Duration{});
+    second->owns_backend_ = false;
+    return Node(std::move(second));
+}
+
+Node detail::node_for_server(Node& node) {
+    return NodeAccess::second_handle(node);
+}
+
+bool detail::has_closed(Node& node) {
+    return NodeAccess::backend_of(node)->closed();
+}
+
+void detail::close_because(Node& node, const Error& why) {
+    NodeAccess::backend_of(node)->driver()->fail(why);
+}
+
+void detail::log_warning(Node& node, std::string_view event, const std::string& message) {
+    const LogHandler log = NodeAccess::backend_of(node)->driver()->log_writer();
+    if (log) log({LogLevel::warn, 0, event, {{"message", Value(message).json()}}});
 }
 
 Result<Node> connect(ConnectOptions options) {

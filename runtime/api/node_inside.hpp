@@ -44,7 +44,7 @@ public:
     [[nodiscard]] static Result<Node> open(const Options& options);
 
     // `drain_within`: see Options.
-    Inside(std::unique_ptr<io::Backend> backend, std::shared_ptr<detail::Inbox> inbox,
+    Inside(std::shared_ptr<io::Backend> backend, std::shared_ptr<detail::Inbox> inbox,
            Duration drain_within)
         : backend_(std::move(backend)),
           relay_(std::make_unique<io::Relay>(*backend_)),
@@ -54,6 +54,9 @@ public:
 
     // A view shares the inbox of another Node, which runs and closes it.
     void become_view() { is_view_ = true; }
+
+    // The result shares this node's backend, which it does not close, and has an inbox of its own.
+    [[nodiscard]] Node second_handle() const;
 
     Inside(const Inside&) = delete;
     Inside& operator=(const Inside&) = delete;
@@ -204,7 +207,7 @@ private:
                 restarts};
     }
 
-    std::unique_ptr<io::Backend> backend_;
+    std::shared_ptr<io::Backend> backend_;
     std::unique_ptr<io::Relay> relay_;  // serves the clients of connect()
     std::shared_ptr<detail::Inbox> inbox_;
     std::string id_;
@@ -212,6 +215,8 @@ private:
     std::atomic<std::uint64_t> next_watch_{1};
     std::atomic<bool> closing_{false};
     bool is_view_ = false;
+    bool owns_backend_ = true;
+    std::shared_ptr<void> server_;  // of Options::serve
 };
 
 // For the free functions that make a Node or reach into one.
@@ -231,6 +236,8 @@ struct detail::NodeAccess {
         view.inside_->become_view();
         return view;
     }
+
+    static Node second_handle(Node& node) { return node.inside_->second_handle(); }
 
     static io::Relay& relay_of(Node& node) { return node.inside_->relay(); }
 };

@@ -66,7 +66,7 @@ Result<Watch> Node::serve(const ServeOptions& options, TaskHandler handler, Erro
         auto mark = marks->take(told->assignment.award);
         detail::TaskHandling::run(
             handler, Task(std::make_unique<detail::Assigned>(detail::Assigned{
-                         std::move(told->assignment), inbox, report, std::move(mark)})));
+                         {std::move(told->assignment)}, inbox, report, std::move(mark)})));
         return std::nullopt;  // delivered
     };
     // With a handler, so that items are read in poll(); it has nothing left to do.

@@ -21,6 +21,13 @@ Error would_deadlock() {
                  "return from the handler first, or use then()", Changed::no};
 }
 
+std::optional<Error> error_in(ByteView answer) {
+    Decoder decoder;
+    Reader in = decoder.parse(answer);
+    if (in.boolean() || !in.ok()) return std::nullopt;
+    return node::error_from(in);
+}
+
 }  // namespace
 
 Error closed_in_child() {
@@ -28,6 +35,12 @@ Error closed_in_child() {
                  "this process was forked from the one that opened or connected to the node",
                  "after fork(), call connect() again, or open a node in another data directory",
                  Changed::no};
+}
+
+Call::~Call() {
+    if (is_received_ || !reply_ || !inbox_->has_log()) return;
+    if (const auto error = *reply_ ? error_in(**reply_) : reply_->error())
+        inbox_->log_failure(*error);
 }
 
 void Call::settle(Result<Bytes> reply) {
@@ -60,6 +73,7 @@ Result<Bytes> Call::wait(std::chrono::milliseconds timeout) {
     std::unique_lock held(lock_);
     changed_.wait_until(held, io::deadline_in(timeout), [&] { return reply_.has_value(); });
     if (!reply_) return tl::unexpected<Error>(timed_out(timeout, may_change_));
+    is_received_ = true;
     return *reply_;
 }
 
@@ -71,6 +85,7 @@ void Call::then(Handler handler) {
 }
 
 void Call::post() {
+    is_received_ = true;
     inbox_->post([handler = std::exchange(handler_, nullptr), reply = *reply_] { handler(reply); });
 }
 

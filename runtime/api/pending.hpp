@@ -31,6 +31,10 @@ public:
     Call(std::shared_ptr<Inbox> inbox, bool may_change)
         : inbox_(std::move(inbox)), may_change_(may_change) {}
 
+    Call(const Call&) = delete;
+    Call& operator=(const Call&) = delete;
+    ~Call();  // logs a failure that nothing has received
+
     // The answer's bytes; empty when the node closed.
     void answer(ByteView body);
     void fail(Error error);
@@ -51,6 +55,7 @@ private:
     Handler handler_;
     std::shared_ptr<Inbox> inbox_;
     bool may_change_;
+    bool is_received_ = false;
 };
 
 }  // namespace starling::detail

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <thread>
 
 namespace starling {
 namespace {
@@ -21,29 +22,33 @@ Pending<TaskReport> end(detail::Assigned& assigned, calls::Request<TaskReport> c
     return assigned.report(std::move(call));
 }
 
-Pending<TaskReport> end_in_failure(detail::Assigned& assigned, RunFailure failure) {
-    const auto last = assigned.choices->last_failure();
-    if (!last.name.empty() && assigned.assignment.replay) failure.trace = {{last.name}, last.name};
-    if (last.is_final && !failure.retry_after) failure.retry = false;
-    return end(assigned,
-               calls::fail_run(assigned.assignment.award, failure, assigned.choices->take_last()));
-}
-
 // The node refuses a call with an invalid name by itself, and must still get the other choices.
 void note_call_began(detail::Assigned& assigned, const std::string& name, TaskStepKind kind) {
     if (!StepOptions().check(name)) return;
     assigned.choices->note({.how = ChoiceKind::began, .name = name, .kind = kind});
 }
 
-std::optional<Error> lack_of_replay(const Assignment& assignment) {
-    if (assignment.replay) return std::nullopt;
-    if (assignment.key.empty()) {
-        return Error{ErrorCode::invalid, "needs_key", "a step or a wait needs a task with a key",
-                     "offer the task with a key"};
+// These block instead of waiting, so a step runs to its end in one call.
+class BlockingSteps final : public detail::StepHost {
+public:
+    explicit BlockingSteps(detail::Assigned& assigned) : assigned_(assigned) {}
+
+    // It waits without a deadline, because the node responds only when it has a quorum.
+    co::Async<Result<TaskReport>> report(calls::Request<TaskReport> request) override {
+        auto pending = assigned_.report(std::move(request));
+        while (!pending.ready()) static_cast<void>(pending.wait());
+        co_return pending.wait();
     }
-    return Error{ErrorCode::invalid, "upgrade_needed", "this call needs protocol level 14",
-                 "upgrade the mesh, or use Task::recorded and Task::record"};
-}
+
+    co::Async<> pause(Duration time) override { co_return std::this_thread::sleep_for(time); }
+
+    [[nodiscard]] Duration time() const override { return detail::since_boot(); }
+
+    [[nodiscard]] const CallContext& context() const override { return current_context(); }
+
+private:
+    detail::Assigned& assigned_;
+};
 
 }  // namespace
 
@@ -124,19 +129,17 @@ TaskStop Task::stopped() const {
 }
 
 Pending<TaskReport> Task::finish(const Value& result) {
-    const auto choices = assigned_->choices->take_last();
-    auto call =
-        choices ? calls::finish_run(award(), result, *choices) : calls::finish(award(), result);
+    auto call = assigned_->finish_request(result);
     if (!call.call) return detail::failed_call<TaskReport>(assigned_->inbox, call.call.error());
     return end(*assigned_, std::move(call));
 }
 
 Pending<TaskReport> Task::fail(const std::string& reason, bool retry) {
-    return end_in_failure(*assigned_, {reason, retry});
+    return end(*assigned_, assigned_->failure_request({reason, retry}));
 }
 
 Pending<TaskReport> Task::fail(const std::string& reason, std::chrono::nanoseconds retry_after) {
-    return end_in_failure(*assigned_, {reason, true, retry_after});
+    return end(*assigned_, assigned_->failure_request({reason, true, retry_after}));
 }
 
 Pending<TaskReport> Task::decline(const std::string& reason) {
@@ -196,9 +199,18 @@ Result<Value> Task::step(const std::string& name, const StepFunction& function,
                        "Task::step blocks, so it cannot run inside a handler",
                        "move the task to one of your own threads");
     }
-    if (const auto lack = lack_of_replay(assigned_->assignment)) return tl::unexpected(*lack);
-    if (!assigned_->steps) assigned_->steps = std::make_unique<detail::StepRunner>(*assigned_);
-    return assigned_->steps->step(name, function, options);
+    if (const auto lack = assigned_->lack_of_replay()) return tl::unexpected(*lack);
+    if (!assigned_->steps) {
+        assigned_->steps = std::make_unique<detail::StepRunner>(
+            *assigned_, std::make_unique<BlockingSteps>(*assigned_));
+    }
+    const auto try_once = [&](StepTry attempt, CallContext context) -> co::Async<Result<Value>> {
+        const TraceScope scope(std::move(context));
+        co_return function(attempt);
+    };
+    detail::Nested step(assigned_->steps->step({name, try_once, options}));
+    step.start_on(nullptr).resume();
+    return step.await_resume();
 }
 
 std::string Task::step_key(const std::string& name) const {
@@ -208,12 +220,10 @@ std::string Task::step_key(const std::string& name) const {
 }
 
 Pending<TaskReport> Task::end_block(const std::string& name, const Value& value) {
-    if (const auto lack = lack_of_replay(assigned_->assignment)) {
+    if (const auto lack = assigned_->lack_of_replay()) {
         return detail::failed_call<TaskReport>(assigned_->inbox, *lack);
     }
-    assigned_->choices->note_once({.how = ChoiceKind::released, .name = name, .value = value});
-    const RunChoices choices = assigned_->choices->take().value_or(RunChoices());
-    return assigned_->report(detail::as_task_report(calls::begin_calls(award(), {}, choices)));
+    return assigned_->report(assigned_->end_block_request(name, value));
 }
 
 Pending<TaskReport> Task::record(const std::string& name, const Value& value) {

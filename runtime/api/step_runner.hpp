@@ -4,24 +4,52 @@
 //   I1  A failure is stored before the handler receives it, so any later effect may rely on it.
 //   I2  After a request that did not count or has an unknown outcome, no function runs.
 //
-// It blocks while it waits for the node. Not thread safe.
+// Its host decides whether it blocks or suspends while it waits for the node. Not thread safe.
 #pragma once
 
+#include "base/moment.hpp"
+#include "runtime/api/task_run.hpp"
+#include <starling/co_async.hpp>
 #include <starling/task_wait.hpp>
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 
 namespace starling::detail {
 
+class StepHost {
+public:
+    StepHost() = default;
+    StepHost(const StepHost&) = delete;
+    StepHost& operator=(const StepHost&) = delete;
+    virtual ~StepHost() = default;
+
+    virtual co::Async<Result<TaskReport>> report(calls::Request<TaskReport> request) = 0;
+    virtual co::Async<> pause(Duration time) = 0;
+    [[nodiscard]] virtual Duration time() const = 0;
+    [[nodiscard]] virtual const CallContext& context() const = 0;
+};
+
 class StepRunner {
 public:
-    explicit StepRunner(Assigned& run);
+    struct Step {
+        std::string name;
+        // Makes one try, whose calls have this context.
+        std::function<co::Async<Result<Value>>(StepTry, CallContext)> function;
+        StepOptions options;
+    };
 
-    [[nodiscard]] Result<Value> step(const std::string& name, const StepFunction& function,
-                                     const StepOptions& options);
+    StepRunner(TaskRun& run, std::unique_ptr<StepHost> host);
+
+    co::Async<Result<Value>> step(Step step);
+    // Gives the wait if it is recorded, and otherwise suspends the task on it.
+    co::Async<Result<TaskStep>> wait(TaskWait wait);
+
+    [[nodiscard]] bool is_over() const { return is_over_ || run_.ended; }
 
 private:
     struct Tries {
@@ -36,18 +64,18 @@ private:
     };
 
     // These return false if the run is over.
-    [[nodiscard]] bool try_once(const std::string& name, const StepFunction& function,
-                                const StepOptions& options);
-    [[nodiscard]] bool fail(TaskChoice choice, const Error& error, bool is_refused);
-    [[nodiscard]] Result<Value> call(const StepFunction& function, const StepKey& key,
-                                     const StepOptions& options);
-    [[nodiscard]] Result<void> sleep(const TaskWait& wait, bool may_suspend);
-    void end_with(const calls::Request<TaskReport>& request);
+    co::Async<bool> try_once(Step& step);
+    co::Async<bool> fail(TaskChoice choice, Error error, bool is_refused);
+
+    co::Async<Result<Value>> call(Step& step, StepKey key);
+    co::Async<Result<void>> sleep(TaskWait wait, bool may_suspend);
+    co::Async<> end_with(calls::Request<TaskReport> request);
 
     template <class Report>
-    [[nodiscard]] Result<Report> ask(const calls::Request<Report>& request);
+    co::Async<Result<Report>> ask(calls::Request<Report> request);
 
-    Assigned& run_;
+    TaskRun& run_;
+    std::unique_ptr<StepHost> host_;
     std::map<std::string, const TaskStep*> recorded_;
     std::map<std::string, Tries> tries_;
     std::string inside_;  // the step whose function runs

@@ -5,24 +5,27 @@
 namespace starling {
 namespace {
 
-thread_local const CallContext* innermost_trace = nullptr;
+thread_local const TraceScope* innermost_trace = nullptr;
 
 }  // namespace
 
 TraceScope::TraceScope(CallContext context)
-    : context_(std::move(context)), outer_(std::exchange(innermost_trace, &context_)) {
+    : context_(std::move(context)), outer_(std::exchange(innermost_trace, this)) {
     if (outer_ != nullptr && context_.step.empty() && !context_.empty()) {
-        context_.step = outer_->step;
+        context_.step = outer_->context_.step;
     }
 }
 
+// The scope of a coroutine that has waited is no longer in the chain, and its outer one is gone.
 TraceScope::~TraceScope() {
-    innermost_trace = outer_;
+    const TraceScope* each = innermost_trace;
+    while (each != nullptr && each != this) each = each->outer_;
+    if (each != nullptr) innermost_trace = outer_;
 }
 
 const CallContext& current_context() {
     static const CallContext none;
-    return innermost_trace == nullptr ? none : *innermost_trace;
+    return innermost_trace == nullptr ? none : innermost_trace->context_;
 }
 
 }  // namespace starling

@@ -31,7 +31,7 @@ public:
 
     [[nodiscard]] std::optional<Datagram> receive(BootTime now);
 
-    // What a LanPresence of another member says; nothing for any other datagram.
+    // Reads the LanPresence of another member. Returns nothing for any other datagram.
     [[nodiscard]] std::optional<node::PeerHintAsk> hint_in(const SignedDatagram& outer,
                                                            const Endpoint& from) const;
 

@@ -128,7 +128,7 @@ void Driver::Parts::fail(const Error& why) {
     failed = true;
     // These are no faults of the node.
     if (why.name != "node_removed" && why.name != "level_unsupported" &&
-        why.name != "mesh_foreign") {
+        why.name != "mesh_foreign" && why.name != "node_closed") {
         const std::uint64_t free_bytes = journal::free_bytes_at(journal_directory);
         const TraceRecord record{Event::node_failed, 1, {free_bytes}};
         log->write(std::span(&record, 1));
@@ -298,6 +298,10 @@ std::optional<Error> Driver::failure() const {
     if (is_in_child()) return std::nullopt;
     const std::scoped_lock lock(parts_->mutex);
     return parts_->failure;
+}
+
+LogHandler Driver::log_writer() const {
+    return parts_->log->writer();
 }
 
 std::vector<std::uint64_t> Driver::event_counts() const {

@@ -112,6 +112,7 @@ public:
     // How often each event of all_events() happened since open(), in its order.
     [[nodiscard]] std::vector<std::uint64_t> event_counts() const;
     [[nodiscard]] DriverGauges gauges() const;
+    [[nodiscard]] LogHandler log_writer() const;  // see TraceLog::writer
 
 private:
     struct Parts;

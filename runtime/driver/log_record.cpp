@@ -1,4 +1,5 @@
 // Trace records as what a program is told: names, texts and lines.
+#include "runtime/driver/log_causes.hpp"
 #include "runtime/driver/trace_log.hpp"
 
 #include <fmt/format.h>
@@ -59,7 +60,9 @@ LogRecord record_of(const TraceRecord& record, WallTime time) {
     for (std::size_t i = 0; i < record.count; ++i) {
         const std::string_view name = names.substr(0, names.find(' '));
         names.remove_prefix(std::min(names.size(), name.size() + 1));
-        told.fields.push_back({name.empty() ? "more" : name, field_text(name, record.fields[i])});
+        const std::string cause(cause_in_words(record.event, name, record.fields[i]));
+        told.fields.push_back({name.empty() ? "more" : name,
+                               cause.empty() ? field_text(name, record.fields[i]) : cause});
     }
     return told;
 }

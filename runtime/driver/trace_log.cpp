@@ -17,6 +17,7 @@
 #include <string_view>
 #include <system_error>
 #include <utility>
+#include <variant>
 
 namespace starling::io {
 namespace {
@@ -55,14 +56,14 @@ public:
     Desk(LogHandler handler, std::string path, Descriptor file, int fd)
         : handler_(std::move(handler)), path_(std::move(path)), file_(std::move(file)), fd_(fd) {}
 
-    void put(const TraceRecord& record) {
+    void put_record(std::variant<TraceRecord, LogRecord> record) {
         const std::scoped_lock lock(mutex_);
         if (ending_) return;
         if (waiting_.size() >= records_waiting_max) {  // I1
             waiting_.pop_front();
             ++lost_;
         }
-        waiting_.push_back({record, read_clocks().wall});
+        waiting_.push_back({std::move(record), read_clocks().wall});
         changed_.notify_all();
     }
 
@@ -98,7 +99,7 @@ public:
             for (const Waiting& each : waiting) {
                 if (silent_) break;  // I2
                 lock.unlock();
-                tell(record_of(each.record, each.time));
+                tell(each.text());
                 lock.lock();
             }
             if (!last || silent_) continue;
@@ -117,8 +118,17 @@ public:
 
 private:
     struct Waiting {
-        TraceRecord record;
+        std::variant<TraceRecord, LogRecord> record;
         WallTime time;
+
+        [[nodiscard]] LogRecord text() const {
+            if (const auto* traced = std::get_if<TraceRecord>(&record))
+                return record_of(*traced, time);
+            LogRecord dated = std::get<LogRecord>(record);
+            dated.time_us =
+                static_cast<std::uint64_t>(time.time_since_epoch() / std::chrono::microseconds{1});
+            return dated;
+        }
     };
 
     void await_work(std::unique_lock<std::mutex>& lock) {
@@ -203,8 +213,16 @@ Result<std::unique_ptr<TraceLog>> TraceLog::open(const LogOptions& options) {
 void TraceLog::write(std::span<const TraceRecord> records) {
     for (const TraceRecord& record : records) {
         counts_[static_cast<std::size_t>(record.event)].fetch_add(1, std::memory_order_relaxed);
-        if (on_ && info_of(record.event).level >= level_) desk_->put(record);
+        if (on_ && info_of(record.event).level >= level_) desk_->put_record(record);
     }
+}
+
+LogHandler TraceLog::writer() const {
+    if (!on_) return {};
+    return
+        [desk = std::weak_ptr(desk_), is_wanted = level_ <= Level::warn](const LogRecord& record) {
+            if (const auto open = desk.lock(); open && is_wanted) open->put_record(record);
+        };
 }
 
 void TraceLog::tell(std::function<void()> last) {

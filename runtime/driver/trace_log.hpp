@@ -45,6 +45,10 @@ public:
 
     void write(std::span<const TraceRecord> records);
 
+    // Writes warnings that are no trace events, and dates them. The function may outlive this
+    // object. It is empty if the log is off.
+    [[nodiscard]] LogHandler writer() const;
+
     // Runs this after what was written before.
     void tell(std::function<void()> last);
 

@@ -36,6 +36,7 @@ struct AgentCounts {
     std::uint64_t handlers = 0;
     std::uint64_t calls = 0;
     std::uint64_t externals = 0;
+    std::map<std::string, std::uint64_t> unhandled{};  // failures, by the name of their error
 };
 
 // Something that no world may show, whatever its rules.

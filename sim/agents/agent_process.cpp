@@ -33,6 +33,12 @@ AgentProcess::AgentProcess(AgentMachine& machine, AgentGround& ground, std::uint
       random_(draw(ground.seed, random_stream | number, starts)),
       node_text_(machine.id().hex()) {}
 
+// A killed process runs no destructor, so those of the coroutines must have no effect.
+AgentProcess::~AgentProcess() {
+    is_killed_ = true;
+    scheduler().close();
+}
+
 void AgentProcess::begin(std::unique_ptr<Agent> agent) {
     agent_ = std::move(agent);
     ctx_ = std::make_unique<Ctx>(*this, *agent_);
@@ -40,6 +46,7 @@ void AgentProcess::begin(std::unique_ptr<Agent> agent) {
 }
 
 void AgentProcess::post(Task task) {
+    if (is_killed_) return;
     machine_.enqueue([this, task = std::move(task)] { run(task); });
 }
 
@@ -49,6 +56,7 @@ void AgentProcess::run(const Task& task) {
     const std::array<std::uint64_t, 2> numbers = {number_, ground_.counts.handlers};
     ground_.hash.add_numbers(ground_.now, machine_.host(), numbers);
     task();
+    if (stopped_) scheduler().close();
 }
 
 void AgentProcess::take(const Answered& answered, const Result<Bytes>& body, bool last) {
@@ -56,19 +64,26 @@ void AgentProcess::take(const Answered& answered, const Result<Bytes>& body, boo
     run([&] { answered(body, last); });
 }
 
-void AgentProcess::call(Bytes request, Answered answered) {
+std::uint64_t AgentProcess::call(Bytes request, Answered answered) {
+    if (is_killed_) return 0;
     ground_.hash.add_bytes(request);
     if (node::is_call<node::TaskOfferAsk>(request)) ground_.tasks_offered = true;
     const auto taken = [this, answered](const Result<Bytes>& body, bool last) {
         take(answered, body, last);
     };
-    if (machine_.call(std::move(request), taken)) return;
+    if (const auto id = machine_.call(std::move(request), taken)) return id->value;
     post([answered = std::move(answered)] {
         answered(tl::unexpected<Error>(detail::node_closed()), true);
     });
+    return 0;
+}
+
+void AgentProcess::abandon(std::uint64_t call) {
+    if (!is_killed_) machine_.end_call(CallId{call});
 }
 
 StreamId AgentProcess::open_stream(Bytes request, Answered item) {
+    if (is_killed_) return 0;
     const StreamId id = ++last_id_;
     ground_.hash.add_bytes(request);
     const auto taken = [this, item](const Result<Bytes>& body, bool last) {
@@ -84,10 +99,11 @@ StreamId AgentProcess::open_stream(Bytes request, Answered item) {
 
 void AgentProcess::end_stream(StreamId stream) {
     const auto open = streams_.extract(stream);
-    if (open) machine_.end_call(open.mapped());
+    if (open) abandon(open.mapped().value);
 }
 
 TimerId AgentProcess::start_timer(Duration after, Task task) {
+    if (is_killed_) return 0;
     const TimerId id = ++last_id_;
     const Duration wait = std::max(after, Duration{0});
     timers_.emplace(id, Timer{clock() + wait, std::move(task)});
@@ -113,6 +129,7 @@ void AgentProcess::ring(TimerId timer) {
 
 void AgentProcess::call_external(const std::string& name, const Value& payload, Duration timeout,
                                  Then<Value> then) {
+    if (is_killed_) return;
     const auto outside = ground_.outsides.find(name);
     const bool known = outside != ground_.outsides.end();
     if (!known || under_way_ >= detail::externals_max) {
@@ -156,14 +173,19 @@ void AgentProcess::end_external(std::uint64_t number, const Result<Value>& answe
 }
 
 void AgentProcess::note(const std::string& name, const Value& value) {
+    if (is_killed_) return;
     ground_.hash.add_bytes(view_of(name));
     ground_.hash.add_bytes(value_bytes(value));
     ground_.witness.on_note(machine_.host(), name, value);
 }
 
+void AgentProcess::log_failure(const Error& error) {
+    if (!is_killed_) ++ground_.counts.unhandled[error.name];
+}
+
 void AgentProcess::stop() {
     stopped_ = true;
-    for (const auto& [stream, call] : streams_) machine_.end_call(call);
+    for (const auto& [stream, call] : streams_) abandon(call.value);
     streams_.clear();
 }
 

@@ -31,10 +31,13 @@ public:
     AgentProcess(AgentMachine& machine, AgentGround& ground, std::uint32_t number,
                  std::uint64_t starts);
 
+    ~AgentProcess() override;
+
     void begin(std::unique_ptr<Agent> agent);
 
     void post(Task task) override;
-    void call(Bytes request, Answered answered) override;
+    std::uint64_t call(Bytes request, Answered answered) override;
+    void abandon(std::uint64_t call) override;
     StreamId open_stream(Bytes request, Answered item) override;
     void end_stream(StreamId stream) override;
     TimerId start_timer(Duration after, Task task) override;
@@ -42,9 +45,12 @@ public:
     void call_external(const std::string& name, const Value& payload, Duration timeout,
                        Then<Value> then) override;
     void note(const std::string& name, const Value& value) override;
+    void log_failure(const Error& error) override;
     void stop() override;
 
-    [[nodiscard]] BootTime clock() const override { return machine_.clock(); }
+    [[nodiscard]] BootTime clock() const override {
+        return is_killed_ ? BootTime{} : machine_.clock();
+    }
 
     [[nodiscard]] Random& random() override { return random_; }
 
@@ -71,6 +77,7 @@ private:
     Random random_;
     const std::string node_text_;
     bool stopped_ = false;
+    bool is_killed_ = false;
     std::uint64_t last_id_ = 0;
     std::map<TimerId, Timer> timers_;
     std::map<StreamId, CallId> streams_;

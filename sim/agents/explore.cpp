@@ -49,7 +49,7 @@ Result<Explored> examine(const Setup& setup, const Exploration& exploration, con
                          const Performance& performance) {
     Explored explored;
     explored.seed = plan.seed;
-    explored.plan = text_of(plan);
+    explored.plan = text_of(plan) + agents_mark;
     const auto again = perform(setup, plan, Length::to_first_breach);
     explored.repeatable = again && again->trace_hash == performance.trace_hash;
     Shrunk least{plan, 0, true};
@@ -115,6 +115,17 @@ Result<Report> replay(const Setup& setup, const std::string& plan) {
     const auto performance = perform(setup, *parsed, Length::whole);
     if (!performance) return tl::unexpected<Error>(performance.error());
     return report_of(*parsed, *performance);
+}
+
+Result<Report> write_report(const Setup& setup, const Scenario& scenario, const std::string& path) {
+    auto stage = plan_of(scenario).and_then(
+        [&](const Plan& plan) { return Explorer::stage_of(setup, plan); });
+    if (!stage) return tl::unexpected<Error>(stage.error());
+    stage->makes_page = true;
+    const Performance performance = sim::perform(*stage);
+    return performance.page
+        .and_then([&](const std::string& page) { return write_text_file(path, page); })
+        .map([&] { return report_of(stage->plan, performance); });
 }
 
 }  // namespace agents

@@ -59,7 +59,7 @@ agents::Report report_of(const Plan& plan, const Performance& performance) {
     for (const Breach& breach : performance.breaches) {
         report.broken.push_back({breach.rule, breach.at, breach.what});
     }
-    report.plan = text_of(plan);
+    report.plan = text_of(plan) + agents_mark;
     report.trace_hash = performance.trace_hash;
     report.handlers = performance.counts.handlers;
     report.calls = performance.counts.calls;
@@ -67,6 +67,7 @@ agents::Report report_of(const Plan& plan, const Performance& performance) {
     report.faults = performance.faults;
     report.looks = performance.looks;
     report.notes = performance.notes;
+    report.unhandled = performance.counts.unhandled;
     return report;
 }
 
@@ -81,6 +82,8 @@ std::string Report::text() const {
     text += std::to_string(handlers) + " handlers, " + std::to_string(calls) + " calls, " +
             std::to_string(externals) + " external calls, " + std::to_string(faults) + " faults, " +
             std::to_string(looks) + " rule checks; trace hash " + trace_hash + "\n";
+    for (const auto& [error, count] : unhandled)
+        text += "unhandled failures with " + error + ": " + std::to_string(count) + "\n";
     return text + "plan:\n" + plan;
 }
 
@@ -123,6 +126,16 @@ void World::eventually(const std::string& rule, std::chrono::nanoseconds within,
                        Condition condition) {
     always(rule, std::move(condition));
     parts_->stage.rules.back().within = within;
+}
+
+void World::figure(const std::string& name, std::function<Value(const View& view)> compute) {
+    parts_->stage.figures.push_back({name, [compute = std::move(compute)](const Witness& seen) {
+                                         return compute(View(seen));
+                                     }});
+}
+
+void World::latency(const std::string& note, std::chrono::nanoseconds target) {
+    parts_->stage.latencies.emplace_back(note, target);
 }
 
 Result<Report> World::run() {

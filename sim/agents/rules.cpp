@@ -6,7 +6,10 @@
 namespace starling::sim {
 
 Rules::Rules(std::vector<Rule> rules, Duration healed_at)
-    : rules_(std::move(rules)), broken_(rules_.size()), begun_(rules_.size()) {
+    : rules_(std::move(rules)),
+      broken_(rules_.size()),
+      begun_(rules_.size()),
+      looks_(rules_.size()) {
     for (const Rule& rule : rules_) {
         from_.push_back(rule.within ? healed_at + *rule.within : Duration{0});
     }
@@ -35,7 +38,7 @@ void Rules::look_last(const Witness& witness) {
 void Rules::look_at(std::size_t place, const Witness& witness, const std::string& what) {
     begun_[place] = true;
     if (broken_[place]) return;  // I1
-    ++looks_;
+    ++looks_[place];
     if (rules_[place].holds(witness)) return;
     broken_[place] = true;
     breaches_.push_back({rules_[place].name, witness.now(), what});

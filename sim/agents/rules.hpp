@@ -14,6 +14,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <numeric>
 #include <optional>
 #include <string>
 #include <vector>
@@ -49,7 +50,9 @@ public:
 
     [[nodiscard]] const std::vector<Breach>& breaches() const { return breaches_; }
 
-    [[nodiscard]] std::uint64_t looks() const { return looks_; }
+    [[nodiscard]] std::uint64_t looks() const { return std::reduce(looks_.begin(), looks_.end()); }
+
+    [[nodiscard]] std::uint64_t looks_at(std::size_t rule) const { return looks_.at(rule); }
 
 private:
     void look_at(std::size_t place, const Witness& witness, const std::string& what);
@@ -59,7 +62,7 @@ private:
     std::vector<bool> broken_;
     std::vector<bool> begun_;
     std::vector<Breach> breaches_;
-    std::uint64_t looks_ = 0;
+    std::vector<std::uint64_t> looks_;
 };
 
 }  // namespace starling::sim

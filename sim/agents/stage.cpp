@@ -2,7 +2,12 @@
 
 #include "base/hash.hpp"
 #include "sim/agents/agent_load.hpp"
+#include "sim/plan/text.hpp"
+#include "sim/report/charts.hpp"
+#include "sim/report/page.hpp"
+#include "sim/report/sheet.hpp"
 #include "sim/world/world.hpp"
+#include <starling/typed.hpp>
 
 #include <algorithm>
 #include <numeric>
@@ -24,6 +29,55 @@ std::string hash_of(const World& world, const AgentGround& ground) {
     return hash.digest();
 }
 
+Result<std::vector<SheetTime>> noted_times(const Stage& stage, const Witness& witness,
+                                           const Story& story) {
+    std::vector<SheetTime> times;
+    for (const auto& [name, target] : stage.latencies) {
+        std::vector<Interval> intervals;
+        for (const agents::Note& note : witness.notes()) {
+            if (note.name != name) continue;
+            const auto ms = note.value.to<std::uint32_t>("the milliseconds of the note " + name);
+            if (!ms) return tl::unexpected(ms.error());
+            intervals.push_back({note.at - std::chrono::milliseconds{*ms}, note.at});
+        }
+        times.push_back({name, "As the agents have noted it.", story.by_period(intervals), target});
+    }
+    return times;
+}
+
+Result<std::string> page_of_agents(const Stage& stage, const AgentGround& ground,
+                                   const Rules& rules, ToldRun run) {
+    const auto times = noted_times(stage, ground.witness, run.story);
+    if (!times) return tl::unexpected(times.error());
+    auto& invariants = run.report.invariants;
+    for (const char* each : {"agents_do_not_throw", "agents_let_time_pass"})
+        invariants[each].checks = ground.counts.handlers;
+    for (std::size_t rule = 0; rule < stage.rules.size(); ++rule)
+        invariants[stage.rules[rule].name].checks += rules.looks_at(rule);
+    for (const Breach& breach : rules.breaches()) {
+        InvariantResult& result = invariants[breach.rule];
+        result.checks = std::max(result.checks, ++result.violations);
+    }
+    Sheet sheet = sheet_of(run, "starling::sim::replay(setup, scenario)", *times);
+    sheet.scenario += agents_mark;
+    // It follows the violations and the noted times, and only the built-in clients measure it.
+    const auto decision_latency = std::next(sheet.figures.begin(), 1 + std::ssize(*times));
+    sheet.figures.erase(decision_latency);
+    for (const Breach& breach : rules.breaches())
+        sheet.violations.push_back(breach.rule + ", first at " + brief(breach.at) + ": " +
+                                   breach.what);
+    sheet.counts.clear();
+    for (const Figure& figure : stage.figures) {
+        const Value value = figure.compute(ground.witness);
+        sheet.counts.emplace_back(figure.name, value.to<std::string>().value_or(value.json()));
+    }
+    sheet.counts.emplace_back("Calls to nodes", with_commas(ground.counts.calls));
+    sheet.counts.emplace_back("External calls", with_commas(ground.counts.externals));
+    for (const auto& [error, count] : ground.counts.unhandled)
+        sheet.counts.emplace_back("Unhandled " + error, with_commas(count));
+    return page_of(sheet);
+}
+
 }  // namespace
 
 Performance perform(const Stage& stage) {
@@ -39,6 +93,8 @@ Performance perform(const Stage& stage) {
     shown = &world;
     for (const Identity& identity : world.identities().nodes) load.add_host(identity.key.id());
     world.engage(load);
+    Chronicle chronicle(ids_of(world.identities()));
+    if (stage.makes_page) world.watch(chronicle);
 
     const bool whole = stage.length == Length::whole;
     for (Duration until{}; until < stage.plan.duration && (whole || rules.breaches().empty());) {
@@ -46,8 +102,14 @@ Performance perform(const Stage& stage) {
         world.run_until(until);
     }
     if (whole || rules.breaches().empty()) load.conclude(world.now());
-    return {rules.breaches(),       hash_of(world, ground), ground.counts,
-            struck(world.faults()), rules.looks(),          ground.witness.notes()};
+    Performance performance{rules.breaches(),       hash_of(world, ground), ground.counts,
+                            struck(world.faults()), rules.looks(),          ground.witness.notes()};
+    if (!stage.makes_page) return performance;
+    ToldRun run{{}, chronicle.finish(stage.plan.healed_at, stage.plan.duration)};
+    run.report.plan = stage.plan;
+    run.report.trace_hash = performance.trace_hash;
+    performance.page = page_of_agents(stage, ground, rules, std::move(run));
+    return performance;
 }
 
 }  // namespace starling::sim

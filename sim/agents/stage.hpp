@@ -22,12 +22,20 @@ namespace starling::sim {
 
 enum class Length : std::uint8_t { whole, to_first_breach };
 
+struct Figure {
+    std::string name;
+    std::function<Value(const Witness&)> compute;
+};
+
 struct Stage {
     Plan plan;
     std::vector<Actor> actors;
     Outsides outsides;
     std::vector<Rule> rules;
     Length length{};
+    bool makes_page = false;
+    std::vector<Figure> figures{};
+    std::vector<std::pair<std::string, Duration>> latencies{};  // notes, and their targets
 };
 
 struct Performance {
@@ -37,6 +45,7 @@ struct Performance {
     std::uint64_t faults = 0;
     std::uint64_t looks = 0;
     std::vector<agents::Note> notes;
+    Result<std::string> page{};  // if the stage makes one
 };
 
 // REQUIRES: check_plan(stage.plan), actors on its hosts.

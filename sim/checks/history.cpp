@@ -100,7 +100,7 @@ void History::on_fault(const Fault& fault, Phase phase, Duration now) {
     }
 }
 
-// What was lost just before then is repeated for up to two of TCP's timeouts.
+// TCP repeats the last lost packets for up to two of its timeouts.
 void History::on_loss_until(Duration end) {
     Fault loss;
     loss.kind = FaultKind::lose;

@@ -278,7 +278,7 @@ Duration Network::after_losses(std::uint32_t slot, std::size_t bytes, Duration n
     if (!loses_packets(now)) return now;
     Connection& connection = connections_[slot];
     const LossyPath path{model_.loss, 2 * least_latency(connection.from, connection.to),
-                         model_.retransmit_base, model_.unacked_max};
+                         model_.retransmit_base, model_.unacked_max, loss_until_};
     Rng rng = loss_draws(connection);
     const auto passage = connection.lossy.send(bytes, now, path, rng);
     if (passage.is_given_up) schedule(Happening::peer_gone, slot, passage.leaves);

@@ -1,4 +1,4 @@
-// What the loss of packets does to one TCP connection.
+// The effect of packet loss on one TCP connection.
 //
 // A segment or its acknowledgement may be lost. The sender then repeats it after the round trip
 // plus the base wait, which doubles each time. Later frames wait until it is acknowledged, and then
@@ -23,6 +23,7 @@ struct LossyPath {
     Duration round_trip{};
     Duration retransmit_base{};
     Duration unacked_max{};
+    Duration until = Duration::max();  // nothing that leaves later is lost
 };
 
 class LossySender {
@@ -48,16 +49,18 @@ public:
 
 private:
     void send_segment(Passage& passage, const LossyPath& path, Rng& rng) {
-        const auto is_lost = [&] { return rng.below(1'000'000) < path.loss; };
+        const auto is_lost = [&](Duration sent) {
+            return sent < path.until && rng.below(1'000'000) < path.loss;
+        };
         Duration wait = path.round_trip + path.retransmit_base;
         bool has_arrived = false;
         // Acknowledgements are cumulative, so of those for one burst only one must not be lost.
         const bool needs_own_ack = std::exchange(is_first_, false);
         for (Duration sent = began_; sent - began_ < path.unacked_max; sent += wait, wait *= 2) {
-            if (is_lost()) continue;
+            if (is_lost(sent)) continue;
             if (!has_arrived) passage.leaves = std::max(passage.leaves, sent);
             has_arrived = true;
-            if (needs_own_ack && is_lost()) continue;
+            if (needs_own_ack && is_lost(sent)) continue;
             if (sent > began_) held_until_ = std::max(held_until_, sent + path.round_trip);
             return;
         }

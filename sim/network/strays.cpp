@@ -18,10 +18,12 @@ constexpr std::size_t garbage_bytes_max = 512;
 constexpr std::uint64_t edits_max = 4;
 
 // Registers and auctions trust members to say what they did: a member that lies there is not
-// contained, by design.  Their frames are spoilt so that no meaning is left.
+// contained, by design.  Their frames are spoilt so that no meaning is left. Volatile rows are
+// trusted too, because they are not signed.
 bool is_believed(FrameHead head) {
     constexpr std::size_t kind_place = 1;
-    return head[kind_place] >= static_cast<std::uint8_t>(Kind::prepare);
+    const auto kind = static_cast<Kind>(head[kind_place]);
+    return kind >= Kind::prepare || kind == Kind::volatile_rows || kind == Kind::volatile_ack;
 }
 
 // A member that greets under a number its link does not have silences itself until its next boot:

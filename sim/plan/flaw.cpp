@@ -151,6 +151,14 @@ std::optional<PlanFlaw> flaw_of_moves(const Plan& plan) {
     return std::nullopt;
 }
 
+std::optional<PlanFlaw> flaw_of_ephemeral(const Plan& plan) {
+    if (plan.process.ephemeral == Duration{} || plan.nodes > voters_among(plan.nodes))
+        return std::nullopt;
+    const auto field = std::ranges::find(plan_fields(), "ephemeral", &PlanField::name);
+    return PlanFlaw{PlanPart::field, static_cast<std::size_t>(field - plan_fields().begin()),
+                    "ephemeral applies to the last host, which must not be a first voter"};
+}
+
 std::optional<PlanFlaw> flaw_of_guests(const Plan& plan) {
     if (plan.network.guests <= guests_max(plan)) return std::nullopt;
     const auto field = std::ranges::find(plan_fields(), "relayed", &PlanField::name);
@@ -167,6 +175,7 @@ std::optional<PlanFlaw> flaw_of(const Plan& plan) {
         if (auto flaw = FaultJudge(plan, index).flaw()) return flaw;
     }
     if (auto flaw = flaw_of_guests(plan)) return flaw;
+    if (auto flaw = flaw_of_ephemeral(plan)) return flaw;
     return flaw_of_moves(plan);
 }
 

@@ -198,7 +198,8 @@ bool forgets_a_disk(const Plan& plan) {
 }
 
 Result<Plan> default_plan(const Options& options) {
-    if (auto fine = check_shape(options.nodes, options.duration, plan_duration_min); !fine) {
+    const Duration shortest = options.loss > 0 ? lossy_duration_min : plan_duration_min;
+    if (auto fine = check_shape(options.nodes, options.duration, shortest); !fine) {
         return tl::unexpected(fine.error());
     }
     if (auto fine = check_load(options.load); !fine) return tl::unexpected(fine.error());

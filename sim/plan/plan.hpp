@@ -57,6 +57,7 @@ struct Load {
     std::uint32_t marks = 0;         // amounts that fade, some of them repeated
     std::uint32_t expiries = 0;      // keys with a ttl, half of which are overwritten
     std::uint32_t walls = 0;         // events, documents and offers that fill tiny pools
+    std::uint32_t fleet = 0;         // tasks without a quorum, beside volatile poses
 };
 
 // A kind of operation as people name it.
@@ -116,6 +117,8 @@ inline constexpr Duration plan_epoch = std::chrono::seconds{1'767'225'600};
 inline constexpr std::uint32_t plan_nodes_min = 2;
 inline constexpr std::uint32_t plan_nodes_max = 10'000;
 inline constexpr Duration plan_duration_min = std::chrono::seconds{10};
+// After the last lost packet, TCP's backoff can hold a connection for another ten seconds.
+inline constexpr Duration lossy_duration_min = std::chrono::seconds{45};
 inline constexpr Duration plan_duration_max = std::chrono::hours{24};
 inline constexpr std::uint32_t plan_rate_max = 1'000'000;  // 1,000 a second
 inline constexpr std::uint32_t plan_loss_max = 500'000;

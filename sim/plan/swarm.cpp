@@ -3,6 +3,7 @@
 #include "sim/plan/swarm_author.hpp"
 #include "sim/plan/swarm_events.hpp"
 #include "sim/plan/swarm_fading.hpp"
+#include "sim/plan/swarm_fleet.hpp"
 #include "sim/plan/swarm_moves.hpp"
 #include "sim/plan/swarm_newcomers.hpp"
 #include "sim/plan/swarm_outages.hpp"
@@ -58,6 +59,7 @@ enum class SwarmDraw : std::uint64_t {
     fading = 500,
     upgrade = 520,
     guests = 540,
+    fleet = 560,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -429,6 +431,7 @@ std::vector<std::string_view> habits_of(std::uint64_t seed) {
 SwarmOptions swarm_options(std::uint64_t seed, Focus focus) {
     if (focus == Focus::none) return {.seed = seed};
     const auto nodes = static_cast<std::uint32_t>(5 + seed % 3);
+    if (focus == Focus::fleet) return {.nodes = nodes, .seed = seed, .focus = focus};
     return {nodes, seed, focus == Focus::steps ? 48s : 60s, focus};
 }
 
@@ -478,13 +481,14 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     Rng newcomers = rng_of(plan.seed, SwarmDraw::newcomers);
     if (!alone && newcomers.chance(1, 4)) let_hosts_join(plan, newcomers);
     Rng voters = rng_of(plan.seed, SwarmDraw::voters);
-    const bool keeps_voters = alone || options.focus == Focus::walls;  // it has its own policy
+    const bool keeps_voters = alone || options.focus >= Focus::walls;  // these have a policy
     if (!keeps_voters && voters.chance(options.focus == Focus::steps ? 2 : 1, 3))
         change_voters(plan, voters);
     Rng upgrade = rng_of(plan.seed, SwarmDraw::upgrade);
     if (!alone && options.focus == Focus::none && upgrade.chance(1, 8))
         upgrade_hosts(plan, upgrade);
     hide_hosts(plan, rng_of(plan.seed, SwarmDraw::guests));
+    if (options.focus == Focus::fleet) focus_on_fleet(plan, rng_of(plan.seed, SwarmDraw::fleet));
     return plan;
 }
 

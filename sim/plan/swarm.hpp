@@ -29,6 +29,7 @@
 #include "sim/plan/plan.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <span>
 #include <string_view>
@@ -37,7 +38,10 @@
 namespace starling::sim {
 
 // The only load of a plan. With durable tasks, the voters also change more often.
-enum class Focus : std::uint8_t { none, steps, walls };
+enum class Focus : std::uint8_t { none, steps, walls, fleet };
+
+// The flags of `starling sim` that choose them.
+inline constexpr std::array<std::string_view, 4> focus_flags{"swarm", "durable", "walls", "fleet"};
 
 struct SwarmOptions {
     std::uint32_t nodes = 7;

@@ -24,6 +24,10 @@
 
 namespace starling::sim {
 
+// The last line of a scenario that was saved by a test of a user's agents, in C++ or Python. It is
+// a comment, so that earlier releases read the file.
+inline constexpr const char* agents_mark = "# This scenario needs its agents.\n";
+
 inline constexpr std::size_t plan_text_bytes_max = 1024 * 1024;
 inline constexpr std::size_t plan_text_faults_max = 20'000;
 inline constexpr std::size_t plan_text_named_max = 16'000'000;  // nodes on sides of faults

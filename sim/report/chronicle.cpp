@@ -26,6 +26,24 @@ void add_sample(std::vector<Duration>& samples, Duration sample) {
 
 }  // namespace
 
+void Story::add_to(PeriodSamples& samples, Duration from, Duration to) const {
+    const auto overlaps = [&](const Strike& each) { return each.from <= to && from <= each.to; };
+    add_sample(std::ranges::any_of(strikes, overlaps) ? samples.faulty : samples.healthy,
+               to - from);
+}
+
+void PeriodSamples::sort() {
+    std::ranges::sort(healthy);
+    std::ranges::sort(faulty);
+}
+
+PeriodSamples Story::by_period(const std::vector<Interval>& intervals) const {
+    PeriodSamples samples;
+    for (const Interval& each : intervals) add_to(samples, each.from, each.to);
+    samples.sort();
+    return samples;
+}
+
 Chronicle::Chronicle(const std::vector<NodeId>& ids)
     : up_(ids.size()), beliefs_(ids.size(), std::vector<Belief>(ids.size())) {
     for (std::uint32_t host = 0; host < ids.size(); ++host) hosts_[ids[host].prefix()] = host;
@@ -110,6 +128,7 @@ void Chronicle::on_batch(std::uint32_t /*host*/, const TraceRecord& record, Dura
     const Duration after = now - update->second.committed;
     update->second.heard.push_back(after);
     add_sample(story_.staleness, after);
+    story_.add_to(story_.staleness_by_period, update->second.committed, now);
 }
 
 void Chronicle::on_task(const TraceRecord& record, Duration now) {
@@ -129,6 +148,7 @@ void Chronicle::on_task(const TraceRecord& record, Duration now) {
         const auto recorded = recorded_.find(task);
         if (line.awarded.empty() && recorded != recorded_.end()) {
             add_sample(story_.awards, now - recorded->second);
+            story_.add_to(story_.awards_by_period, recorded->second, now);
         }
         line.awarded.push_back(now);
     } else if (record.event == Event::task_started) {
@@ -163,6 +183,8 @@ Story Chronicle::finish(Duration healed_at, Duration now) {
     for (auto* samples : {&story_.staleness, &story_.awards}) {
         std::ranges::sort(*samples);
     }
+    story_.staleness_by_period.sort();
+    story_.awards_by_period.sort();
     return std::move(story_);
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/ids.hpp"
 #include "sim/checks/check.hpp"
+#include "sim/checks/history.hpp"
 #include "sim/plan/fault.hpp"
 
 #include <array>
@@ -62,6 +63,16 @@ struct Message {
     Duration arrived{};
 };
 
+// A sample belongs to a faulty period if a fault was in force at any time of its interval.
+struct PeriodSamples {
+    std::vector<Duration> healthy;  // ascending, once the run has ended
+    std::vector<Duration> faulty;
+
+    [[nodiscard]] bool empty() const { return healthy.empty() && faulty.empty(); }
+
+    void sort();
+};
+
 struct Story {
     std::uint32_t nodes = 0;
     Duration ends{};
@@ -70,6 +81,8 @@ struct Story {
     Spread spread;
     std::vector<Duration> staleness;  // from each commit to each node that applied it, ascending
     std::vector<Duration> awards;     // from the record of a task to its award, ascending
+    PeriodSamples staleness_by_period;
+    PeriodSamples awards_by_period;
     // By node, then second: how many members it was wrong about, as far as the faults tell.
     std::vector<std::vector<std::uint32_t>> wrong;
     std::vector<std::pair<Duration, std::uint32_t>> deaths;  // told when and by whom
@@ -77,6 +90,10 @@ struct Story {
     // From shortly before the first node was hurt: who told whom what.
     std::vector<Message> messages;
     std::vector<std::uint64_t> bytes_sent;  // by node
+
+    // Adds the length of an interval that has ended.
+    void add_to(PeriodSamples& samples, Duration from, Duration to) const;
+    [[nodiscard]] PeriodSamples by_period(const std::vector<Interval>& intervals) const;
 };
 
 class Chronicle final : public Check {

@@ -18,27 +18,48 @@ using namespace std::chrono_literals;
 constexpr Duration staleness_goal = 50ms;
 constexpr Duration decision_goal = 200ms;
 
-SheetFigure p95_figure(const std::string& name, std::span<const Duration> samples, Duration goal) {
-    const auto p95 = percentile(samples, 95);
-    if (!p95) return {name, "–", "", "No samples; the target is " + brief(goal), ""};
-    const std::string text = brief(*p95);
-    const std::size_t blank = text.find(' ');
-    const bool is_within = *p95 <= goal;
-    return {name, text.substr(0, blank), blank == std::string::npos ? "" : text.substr(blank + 1),
-            fmt::format("{} target of {}", is_within ? "Within" : "Over", brief(goal)),
-            is_within ? "ok" : "bad"};
+// The target applies to healthy periods.
+SheetFigure p95_figure(const SheetTime& time) {
+    SheetFigure figure{time.name + ", p95", "–", "", "No healthy samples", ""};
+    if (time.samples.empty()) figure.note = "No samples";
+    if (time.goal > Duration{}) figure.note += "; the target is " + brief(time.goal);
+    if (const auto p95 = percentile(time.samples.healthy, 95)) {
+        const std::string text = brief(*p95);
+        const std::size_t blank = text.find(' ');
+        figure.value = text.substr(0, blank);
+        figure.unit = blank == std::string::npos ? "" : text.substr(blank + 1);
+        figure.note = "While healthy";
+        if (time.goal > Duration{}) {
+            const bool is_within = *p95 <= time.goal;
+            figure.note =
+                fmt::format("{} target of {}", is_within ? "Within" : "Over", brief(time.goal));
+            figure.tone = is_within ? "ok" : "bad";
+        }
+    }
+    if (const auto p95 = percentile(time.samples.faulty, 95))
+        figure.note += "; " + brief(*p95) + " during faults";
+    return figure;
 }
 
-std::vector<SheetFigure> sheet_figures(const ToldRun& run) {
+std::vector<SheetTime> sheet_times(const ToldRun& run, std::vector<SheetTime> times) {
+    times.push_back({"Decision latency", "From a call of a register to its response.",
+                     run.story.by_period(run.report.register_calls), decision_goal});
+    times.push_back({"Time to award", "From the moment a task is stored to its first award.",
+                     run.story.awards_by_period, decision_goal});
+    times.push_back({"Context staleness", "From a commit until another node has applied it.",
+                     run.story.staleness_by_period, staleness_goal});
+    return times;
+}
+
+std::vector<SheetFigure> sheet_figures(const ToldRun& run, const std::vector<SheetTime>& times) {
     const std::uint64_t violations = run.report.violations();
-    return {{"Violations", with_commas(violations), "",
-             violations == 0 ? "Meets target of 0" : "Over target of 0",
-             violations == 0 ? "ok" : "bad"},
-            p95_figure("Decision latency, p95", run.report.register_times, decision_goal),
-            p95_figure("Time to award, p95", run.story.awards, decision_goal),
-            p95_figure("Context staleness, p95", run.story.staleness, staleness_goal),
-            {"Faults injected", std::to_string(run.story.strikes.size()), "",
-             "The latencies include their effects", ""}};
+    std::vector<SheetFigure> figures{{"Violations", with_commas(violations), "",
+                                      violations == 0 ? "Meets target of 0" : "Over target of 0",
+                                      violations == 0 ? "ok" : "bad"}};
+    for (const SheetTime& time : times) figures.push_back(p95_figure(time));
+    figures.push_back({"Faults injected", std::to_string(run.story.strikes.size()), "",
+                       "Targets apply between faults", ""});
+    return figures;
 }
 
 std::vector<std::string> sheet_violations(const Report& report) {
@@ -70,23 +91,15 @@ SheetChart spread_chart(const Story& story) {
             false, distribution_chart("Time since the commit", "Share of updates", curves, 0s)};
 }
 
-void add_distributions(std::vector<SheetChart>& charts, const ToldRun& run) {
-    const auto add = [&](const char* title, const char* about, const Curve& curve, Duration goal) {
-        if (curve.samples.empty()) return;
-        charts.push_back(
-            {title, about, false,
-             distribution_chart(title, fmt::format("Share of {}", curve.name), {curve}, goal)});
-    };
-    add("Decision latency", "From a call of a register to its response.",
-        {"calls", run.report.register_times, 0}, decision_goal);
-    add("Time to award", "From the moment a task is stored to its first award.",
-        {"tasks", run.story.awards, 0}, decision_goal);
-    add("Context staleness", "From a commit until another node has applied it.",
-        {"deliveries", run.story.staleness, 0}, staleness_goal);
-    if (!run.story.spread.times[0].empty()) charts.push_back(spread_chart(run.story));
+SheetChart period_chart(const SheetTime& time) {
+    std::vector<Curve> curves;
+    if (!time.samples.healthy.empty()) curves.push_back({"healthy", time.samples.healthy, 0});
+    if (!time.samples.faulty.empty()) curves.push_back({"during faults", time.samples.faulty, 0});
+    return {time.name, time.about, false,
+            distribution_chart(time.name, "Share of samples", curves, time.goal)};
 }
 
-std::vector<SheetChart> sheet_charts(const ToldRun& run) {
+std::vector<SheetChart> sheet_charts(const ToldRun& run, const std::vector<SheetTime>& times) {
     const Story& story = run.story;
     std::vector<SheetChart> charts;
     charts.push_back({"Faults", "After the last fault has ended, the mesh must converge.", true,
@@ -94,7 +107,10 @@ std::vector<SheetChart> sheet_charts(const ToldRun& run) {
     charts.push_back({"Membership errors",
                       "How many members each node wrongly considered alive or dead.", true,
                       accuracy_chart(story)});
-    add_distributions(charts, run);
+    for (const SheetTime& time : times) {
+        if (!time.samples.empty()) charts.push_back(period_chart(time));
+    }
+    if (!story.spread.times[0].empty()) charts.push_back(spread_chart(story));
     // The traffic fills the row that an odd number of narrow charts leaves half empty.
     const bool is_wide = std::ranges::count(charts, false, &SheetChart::wide) % 2 == 0;
     charts.push_back(
@@ -113,7 +129,7 @@ std::vector<SheetChart> sheet_charts(const ToldRun& run) {
 
 }  // namespace
 
-Sheet sheet_of(const ToldRun& run, const std::string& again) {
+Sheet sheet_of(const ToldRun& run, const std::string& again, const std::vector<SheetTime>& own) {
     const Report& report = run.report;
     const Plan& plan = report.plan;
     Sheet sheet;
@@ -140,14 +156,15 @@ Sheet sheet_of(const ToldRun& run, const std::string& again) {
         report.trace_hash);
     sheet.command = again;
     sheet.violations = sheet_violations(report);
-    sheet.figures = sheet_figures(run);
+    const std::vector<SheetTime> times = sheet_times(run, own);
+    sheet.figures = sheet_figures(run, times);
     const auto p99 = percentile(run.story.staleness, 99);
     sheet.counts = {{"Values written", with_commas(report.load.puts)},
                     {"Tasks offered", with_commas(report.load.tasks)},
                     {"Staleness, p99", p99 ? brief(*p99) : "–"},
                     {"Frames sent", with_commas(report.network.frames)},
                     {"Bytes sent", with_commas(report.network.bytes / 1024) + " KiB"}};
-    sheet.charts = sheet_charts(run);
+    sheet.charts = sheet_charts(run, times);
     return sheet;
 }
 

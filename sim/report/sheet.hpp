@@ -49,7 +49,16 @@ struct Sheet {
     std::string scenario;
 };
 
+// A time that a run has measured besides those of its story.
+struct SheetTime {
+    std::string name;
+    std::string about;
+    PeriodSamples samples;
+    Duration goal{};  // zero: none
+};
+
 // `again` is the command that repeats the run.
-[[nodiscard]] Sheet sheet_of(const ToldRun& run, const std::string& again);
+[[nodiscard]] Sheet sheet_of(const ToldRun& run, const std::string& again,
+                             const std::vector<SheetTime>& own = {});
 
 }  // namespace starling::sim

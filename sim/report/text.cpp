@@ -208,11 +208,9 @@ std::string command_line(const Options& options) {
 }
 
 std::string command_line(const SwarmOptions& options) {
-    const char* flag = options.focus == Focus::steps   ? "--durable"
-                       : options.focus == Focus::walls ? "--walls"
-                                                       : "--swarm";
-    return fmt::format("starling sim run {} --nodes {} --seed {} --duration {}ms", flag,
-                       options.nodes, options.seed, count_ms(options.duration));
+    return fmt::format("starling sim run --{} --nodes {} --seed {} --duration {}ms",
+                       focus_flags.at(static_cast<std::size_t>(options.focus)), options.nodes,
+                       options.seed, count_ms(options.duration));
 }
 
 std::string head_of(const Plan& plan, Duration cpu) {
@@ -237,7 +235,10 @@ std::string body_of(const Report& report) {
                        region_fields_text(regions));
     }
     for (const auto& [name, number] : numbers_of(report)) {
-        fmt::format_to(std::back_inserter(text), "  {:<22}{:>14}\n", name, number);
+        const bool is_errors = name == "answers_failed";  // JSON keeps that name
+        fmt::format_to(std::back_inserter(text), "  {:<22}{:>14}{}\n",
+                       is_errors ? "refusals_and_errors" : name, number,
+                       is_errors ? "  (clients also make calls that must be refused)" : "");
     }
     fmt::format_to(std::back_inserter(text),
                    "  crash to death, ms    p50 {}, p95 {}, max {} of {}\n", report.notice.p50_ms,

@@ -54,6 +54,7 @@ bool Host::make_core(Duration now) {
     const auto journal = disk_.read(Table::meta, view_of(node::journal_id_key));
     if (journal) journal_ = *JournalId::from_bytes(*journal);  // I6: a process replaced it
     node::Setup setup = core_setup();
+    setup.ephemeral = setup_.ephemeral;
     if (release_) setup.levels = release_(disk_);
     setup.level = release_ ? first_level : setup.levels.max;  // that of the founding release
     core_ = std::make_unique<node::NodeCore>(std::move(setup), around_.verifier, disk_, moment(now),

@@ -66,6 +66,7 @@ struct ProcessModel {
     Duration rouse{};         // and works so much later
     Duration frame{};         // of the transport's thread, for a frame, at either end
     Duration drain{};         // as --drain, before a `leave`; 0: it leaves at once
+    Duration ephemeral{};     // as --ephemeral, for the last host; 0: it is not
 };
 
 // Who looks on: clients and checks.
@@ -115,6 +116,7 @@ struct HostSetup {
     Duration wall_offset{};  // wall clock, since 1970, at the beginning of the world
     DiskModel disk;
     Voting voting = Voting::spare;
+    Duration ephemeral{};
 };
 
 struct HostCounts {

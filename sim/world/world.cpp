@@ -198,7 +198,8 @@ void World::make_hosts() {
         // A replacement voids a voter's memory, which with a lost disk is one too many.
         if (forgets_a_disk(plan_) && !changes_voters(plan_)) setup.voting = Voting::keep;
         const Identity& identity = identities_.nodes[number];
-        if (!identity.via.empty()) setup.voting = Voting::decline;
+        if (number + 1 == plan_.nodes) setup.ephemeral = plan_.process.ephemeral;
+        if (!identity.via.empty() || setup.ephemeral > Duration{}) setup.voting = Voting::decline;
         hosts_.push_back(std::make_unique<Host>(setup, *surroundings_));
         if (machine_) machine_->place(*hosts_.back());
         network_.add(

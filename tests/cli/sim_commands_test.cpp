@@ -160,6 +160,16 @@ TEST_CASE("a file without a word is no plan", "[cli][sim_commands]") {
     CHECK(contains(result.err, "my.plan: the file is empty"));
 }
 
+TEST_CASE("the scenario of a user's agents is checked, but not run", "[cli][sim_commands]") {
+    const TestPlace place;
+    const std::string path = place / "my.plan";
+    REQUIRE(write_text(path, "[run] seed=9\r\n# This scenario needs its agents.\r\n"));
+    CHECK(run({"sim", "check", path}).exit == Exit::ok);
+    for (const char* command : {"run", "report", "replay", "shrink"}) {
+        CHECK(contains(run({"sim", command, path}).err, "the scenario of your agents"));
+    }
+}
+
 TEST_CASE("a report that cannot be written leaves nothing behind", "[cli][sim_commands]") {
     const TestPlace place;
     const std::string path = broken_plan_in(place);

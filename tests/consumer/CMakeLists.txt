@@ -18,7 +18,7 @@ set(CMAKE_DISABLE_FIND_PACKAGE_fmt ON)
 find_in_vain(libfmt-dev)
 unset(CMAKE_DISABLE_FIND_PACKAGE_fmt)
 
-find_package(starling 0.1 REQUIRED COMPONENTS sim)
+find_package(starling 0.1 REQUIRED COMPONENTS sim server)
 add_executable(consumer
   calls/asks.cpp
   calls/basic.cpp
@@ -50,6 +50,16 @@ target_link_libraries(consumer PRIVATE starling::starling)
 target_compile_options(consumer PRIVATE -iquote ${CMAKE_CURRENT_LIST_DIR}/../..)
 add_executable(consumer_sim simulate.cpp)
 target_link_libraries(consumer_sim PRIVATE starling::sim)
+
+# The same program with the CMake package, and with the flags of pkg-config.
+add_library(serving OBJECT serve.cpp)
+target_link_libraries(serving PRIVATE starling::starling)
+add_executable(consumer_server $<TARGET_OBJECTS:serving>)
+target_link_libraries(consumer_server PRIVATE starling::server)
+pkg_check_modules(flags REQUIRED starling-server)
+add_executable(consumer_pkg_config $<TARGET_OBJECTS:serving>)
+target_link_libraries(consumer_pkg_config PRIVATE ${flags_LDFLAGS})
+target_link_directories(consumer_pkg_config PRIVATE ${flags_LIBRARY_DIRS})
 
 # A program with a log of its own: its spdlog and that of nobody else.
 find_package(spdlog REQUIRED)

@@ -25,7 +25,7 @@ CALL = re.compile(r"\b((?:calls::)?\w+)(?=\s*(?:<[^;(){}]*>)?\()")
 
 
 def functions_in(text):
-    text = re.sub(r"^namespace detail \{.*?^\}  // namespace detail", "", text, flags=re.S | re.M)
+    text = re.sub(r"^namespace detail\b.*?^\}  // namespace detail", "", text, flags=re.S | re.M)
     text = re.sub(r"^private:.*?^\};", "", strip(text), flags=re.S | re.M)
     for line in re.split(r"[;{}]", text):
         if "#define" in line or "friend" in line or "private:" in line:

@@ -27,7 +27,7 @@ function(consume tree)
     -DCMAKE_PREFIX_PATH=${SCRATCH}/prefix -DCMAKE_CXX_COMPILER=${COMPILER}
     -DCMAKE_CXX_FLAGS=${FLAGS})
   run(${CMAKE_COMMAND} --build ${SCRATCH}/build)
-  foreach(program consumer consumer_sim consumer_host
+  foreach(program consumer consumer_sim consumer_host consumer_server consumer_pkg_config
       consumer_released consumer_released_library consumer_released_test consumer_6ab1d7b)
     run(${SCRATCH}/build/${program})
   endforeach()

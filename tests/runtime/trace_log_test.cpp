@@ -43,7 +43,15 @@ std::string written(const LogOptions& options, const TraceRecord& record) {
 
 TEST_CASE("a line names the event and its fields", "[io][trace_log]") {
     CHECK(text_of_record(dead()) ==
-          "gossip.member_dead node=0000000000009c01 boot=7 incarnation=2 cause=1");
+          "gossip.member_dead node=0000000000009c01 boot=7 incarnation=2 cause=silent");
+}
+
+TEST_CASE("a reason is a word, or a number if this release has no word", "[io][trace_log]") {
+    CHECK(text_of_record({Event::peer_refused, 3, {1, 4, 4}}) ==
+          "node.peer_refused peer=0000000000000001 reason=handshake_failed detail=4");
+    CHECK_THAT(text_of_record({Event::batch_refused, 3, {1, 1, 9}}),
+               Catch::EndsWith("verdict=too_many_origins"));
+    CHECK_THAT(text_of_record({Event::peer_refused, 2, {1, 99}}), Catch::EndsWith("reason=99"));
 }
 
 TEST_CASE("an address is shown with dots", "[io][trace_log]") {

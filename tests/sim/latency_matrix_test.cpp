@@ -184,8 +184,8 @@ TEST_CASE("a mesh spread over the world converges", "[sim][latency]") {
     const Report report = run(*plan);
     CHECK(report.violations() == 0);
     // No answer of a register comes sooner than a round trip, save where a voter asks alone.
-    REQUIRE(!report.register_times.empty());
-    CHECK(report.register_times.back() > 60ms);
+    CHECK(std::ranges::any_of(report.register_calls,
+                              [](Interval call) { return call.to - call.from > 60ms; }));
 }
 
 }  // namespace

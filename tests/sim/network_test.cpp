@@ -110,6 +110,12 @@ TEST_CASE("at 20 % loss, frames are about as late as on Linux", "[sim][network]"
     CHECK((slow > 3100ms / 2 && slow < 1700ms * 2));
 }
 
+TEST_CASE("a retransmission after the end of the loss arrives", "[sim][network]") {
+    Rng rng(1);
+    const auto passage = LossySender().send(200, 0s, {1'000'000, 0s, 200ms, 10s, 1s}, rng);
+    CHECK((passage.leaves == 1400ms && !passage.is_given_up));
+}
+
 TEST_CASE("a queue takes limits::link_queue_frames frames and not one more", "[sim][network]") {
     NetworkWorld world;
     world.dial(ann, bob);

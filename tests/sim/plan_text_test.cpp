@@ -109,13 +109,13 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     [[maybe_unused]] const auto& [journal, sync_min, sync_mean, read, work, pieces, log, history,
                                   event_log] = disk;
     [[maybe_unused]] const auto& [turn, input, verify, link, exit_min, exit_mean, cores, wake, doze,
-                                  rouse, frame, drain] = process;
+                                  rouse, frame, drain, ephemeral] = process;
     [[maybe_unused]] const auto& [puts, swaps, tasks, leases, decisions, edits, workers, facts,
                                   records, events, mail, subjects, bids, asks, questions, votes,
                                   conflicts, reservations, features, tokens, steps, marks, expiries,
-                                  walls] = load;
+                                  walls, fleet] = load;
     [[maybe_unused]] const auto& [fail, silent, late, twice, poison] = workers;
-    CHECK(plan_fields().size() == 5 + 10 + 9 + 12 + 23 + 5);
+    CHECK(plan_fields().size() == 5 + 10 + 9 + 13 + 24 + 5);
 
     Plan before = drawn_plan(100);
     before.faults.clear();
@@ -138,11 +138,11 @@ TEST_CASE("a plan is laid out to be read", "[sim][plan_text]") {
         "[disk]     journal=1 sync_min=300us sync_mean=300us read=100us work=0s pieces=1 log=2048 "
         "history=256MiB event_log=0B\n"
         "[process]  turn=30us input=8us verify=0s link=0s exit_min=0s exit_mean=0s cores=0 wake=0s "
-        "doze=0s rouse=0s frame=0s drain=0s\n"
+        "doze=0s rouse=0s frame=0s drain=0s ephemeral=0s\n"
         "[load]     puts=2/s cas=1/s tasks=0.5/s leases=2/s decisions=0.2/s edits=1/s "
         "facts=0/s records=0/s conflicts=0/s events=0/s mail=0/s subjects=0 bids=0/s asks=0/s "
         "questions=0/s votes=0/s reservations=0/s "
-        "features=0/s tokens=0/s steps=0/s marks=0/s expiries=0/s walls=0/s\n"
+        "features=0/s tokens=0/s steps=0/s marks=0/s expiries=0/s walls=0/s fleet=0/s\n"
         "[workers]  fail=5% silent=0% late=0% twice=0% poison=0%\n"
         "[at 12.5s] crash node 3 for 4s\n"
         "[at 13s]   partition {1,2} | {3-5} one-way for 10s\n"
@@ -309,8 +309,9 @@ TEST_CASE("a plan that cannot be is an error where its cause stands", "[sim][pla
 TEST_CASE("a field at its limits makes a plan, one past them an error", "[sim][plan_text]") {
     for (const PlanField& field : plan_fields()) {
         const std::string head = field.name == "healed_at" ? "[run] duration=24h "
-                                 : field.name == "relayed"
-                                     ? "[run] nodes=133\n[network] "
+                                 : field.name == "relayed" ? "[run] nodes=133\n[network] "
+                                 : field.name == "ephemeral"
+                                     ? "[run] nodes=6\n[process] "
                                      : '[' + std::string(field.section) + "] ";
         const auto error_with = [&](std::uint64_t value) {
             return error_of(head + std::string(field.name) + '=' + text_of(field.quantity, value));

@@ -72,8 +72,8 @@ TEST_CASE("figures are compared with their targets, and no samples are no succes
           "[sim][report]") {
     ToldRun told;
     told.story.bytes_sent = {0};
-    told.story.staleness = {51ms};
-    told.report.register_times = {200ms};
+    told.story.staleness_by_period.healthy = {51ms};
+    told.report.register_calls = {{0ms, 200ms}};
     const std::string page = page_of(told, "</script>");
     CHECK(contains(page, R"("value":"51","unit":"ms","note":"Over target of 50 ms","tone":"bad")"));
     CHECK(contains(page, R"("note":"Within target of 200 ms","tone":"ok")"));

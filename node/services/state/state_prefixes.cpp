@@ -52,6 +52,7 @@ void count_prefixes(std::vector<KeyPrefix>& prefixes, KeyWalk walk, bool is_comp
         each.exact = walk.each(each.prefix, {}, count) && is_complete;
         each.keys = std::max<std::uint64_t>(each.keys, 1);
         each.strict = walk.policy.is_strict(each.prefix);
+        each.is_volatile = walk.policy.is_volatile(each.prefix);
         left += walk.budget;
     }
 }
@@ -179,7 +180,8 @@ void StateService::on(CallId call, const KeyRuleAsk& ask, const Turn& turn) {
                  .arbiter = conflicts.arbiter,
                  .escalate = conflicts.escalate,
                  .defers_to = rules.deferred_to(key),
-                 .ttl = rules.ttl_of(key).value_or(Duration{0})};
+                 .ttl = rules.ttl_of(key).value_or(Duration{0}),
+                 .is_volatile = rules.is_volatile(key)};
     if (const VectorRule* vector = rules.vector_of(key)) rule.vector = vector->value();
     if (conflicts.merge == Merge::owner) rule.preferred = {conflicts.winner};
     turn.out.answer(call, Ok{std::move(rule)});

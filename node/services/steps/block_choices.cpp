@@ -33,7 +33,14 @@ std::optional<Error> fault_in_block_choice(RunSteps& run, const TaskChoice& choi
         return wrong_block("'" + name + "' is not a lock, so it cannot be unlocked",
                            "pass the name of a lock; a reservation ends with a settlement");
     }
-    const bool is_map = choice.value.is_null() || choice.value.as<Value::Map>() != nullptr;
+    const auto* fields = choice.value.as<Value::Map>();
+    const bool is_release = fields != nullptr && choice.how == ChoiceKind::released;
+    for (const auto& [field, value] : is_release ? *fields : Value::Map()) {
+        if (field == "spent" || field == "kind" || field == "raised" || field == "calls") continue;
+        return step_malformed("the end of '" + name + "' has the unknown field '" + field +
+                              R"('; expected a value such as {"spent": "12.5"})");
+    }
+    const bool is_map = choice.value.is_null() || fields != nullptr;
     if (is_map && choice.value["spent"].is_null()) return std::nullopt;
     if (step != nullptr && step->wait && step->wait->owned != auction::Owned::reservation) {
         return wrong_block("'" + name + "' is not a reservation, so it cannot be settled",

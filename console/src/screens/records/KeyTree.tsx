@@ -58,6 +58,7 @@ function FolderRow({ folder, base }: { folder: Folder; base: string }) {
           <b>{folder.prefix.slice(base.length)}</b>
         </code>
         {folder.strict && <Tag>strict</Tag>}
+        {folder.is_volatile && <Tag>volatile</Tag>}
       </Row>
       {open && <Children prefix={folder.prefix} />}
     </>

@@ -34,7 +34,7 @@ export function Rules({ name }: { name: string }) {
           return (
             <Facts
               rows={[
-                ["Kind", data.strict ? "Strict" : "Shared"],
+                ["Kind", data.strict ? "Strict" : data.is_volatile ? "Volatile" : "Shared"],
                 ["Owner", data.owner || fields.join(", ") || "None"],
                 ["Contract", data.contract && <code key="contract">{data.contract}</code>],
                 ["Time to live", data.ttl_ms > 0 && duration(data.ttl_ms)],

@@ -215,7 +215,9 @@ class Search:
         try:
             Path(page).parent.mkdir(exist_ok=True)
             if not self._options.is_replay:
-                Path(path).write_text(f"# {assignment.node_id}\n{plan}", errors="replace")
+                # The last line makes `starling sim run`, which has no agents, refuse the file.
+                saved = f"# {assignment.node_id}\n{plan}# This scenario needs its agents.\n"
+                Path(path).write_text(saved, errors="replace")
         except OSError as cause:
             return f"Cannot write {path}: {cause.strerror}. The plan is:\n{plan}".rstrip()
         command = f"{assignment.command} {option}"

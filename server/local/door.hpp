@@ -8,23 +8,29 @@
 // Not thread safe.
 #pragma once
 
-#include "cli/local_nodes.hpp"
-#include "cli/socket_group.hpp"
-#include "cli/terminal.hpp"
 #include "server/http/server.hpp"
+#include "server/local/announcement.hpp"
 
 #include <chrono>
+#include <functional>
 #include <optional>
+#include <string>
 
 namespace starling::cli {
+
+// The path in the runtime directory at which the node with this id listens by default.
+[[nodiscard]] Result<std::string> default_socket_of(const std::string& id);
 
 // Makes the socket of a server anew where it was, or in the runtime directory of now.
 [[nodiscard]] Result<void> listen_again(HttpServer& server);
 
 class Door {
 public:
-    // Announces the node, whose socket the server has.  All outlive the door.
-    Door(HttpServer& server, LocalNode node, Terminal& terminal, SocketGroup group = {});
+    using Warn = std::function<void(const std::string& message)>;
+    using Reopen = std::function<Result<void>(HttpServer& server)>;
+
+    // Announces the node, whose socket the server has. The server outlives the door.
+    Door(HttpServer& server, LocalNode node, Warn warn, Reopen reopen = cli::listen_again);
 
     // Makes good what vanished; looks once a second at most.
     void look();
@@ -35,8 +41,8 @@ private:
 
     HttpServer& server_;
     LocalNode node_;
-    Terminal& terminal_;
-    SocketGroup group_;
+    Warn warn_;
+    Reopen reopen_;
     std::optional<Announcement> announced_;
     std::chrono::steady_clock::time_point looked_{};
     bool is_told_ = false;  // that it cannot be made good

@@ -1,4 +1,4 @@
-#include "cli/door.hpp"
+#include "server/local/door.hpp"
 
 #include "server/common/places.hpp"
 
@@ -14,6 +14,12 @@ constexpr std::chrono::seconds looked_every{1};
 
 }  // namespace
 
+Result<std::string> default_socket_of(const std::string& id) {
+    return runtime_dir().map([&](const std::string& directory) {
+        return fmt::format("{}/node-{}.sock", directory, id.substr(0, 8));
+    });
+}
+
 Result<void> listen_again(HttpServer& server) {
     auto done = server.move_to(server.path());
     if (done) return done;
@@ -23,8 +29,8 @@ Result<void> listen_again(HttpServer& server) {
     return server.move_to(*elsewhere + "/" + name);
 }
 
-Door::Door(HttpServer& server, LocalNode node, Terminal& terminal, SocketGroup group)
-    : server_(server), node_(std::move(node)), terminal_(terminal), group_(std::move(group)) {
+Door::Door(HttpServer& server, LocalNode node, Warn warn, Reopen reopen)
+    : server_(server), node_(std::move(node)), warn_(std::move(warn)), reopen_(std::move(reopen)) {
     announce();
 }
 
@@ -34,8 +40,8 @@ void Door::announce() {
     if (announced) {
         announced_.emplace(std::move(*announced));
     } else if (!std::exchange(is_told_, true)) {
-        terminal_.note(fmt::format("commands can find this node only with --node unix:{}: {}",
-                                   node_.socket, announced.error().message));
+        warn_(fmt::format("commands can find this node only with --node unix:{}: {}", node_.socket,
+                          announced.error().message));
     }
 }
 
@@ -49,16 +55,14 @@ void Door::look() {
 }
 
 void Door::listen_again() {
-    auto done = group_.prepare(server_.path());
-    if (done) done = cli::listen_again(server_);
-    if (done) done = group_.share(server_.path());
+    const auto done = reopen_(server_);
     if (done) {
         node_.socket = server_.path();
         is_told_ = false;
-        terminal_.note(
+        warn_(
             fmt::format("the socket was deleted and has been recreated at unix:{}", node_.socket));
     } else if (!std::exchange(is_told_, true)) {
-        terminal_.note("the socket was deleted and cannot be recreated: " + done.error().message);
+        warn_("the socket was deleted and cannot be recreated: " + done.error().message);
     }
 }
 

@@ -1,0 +1,290 @@
+// The type of a coroutine, and the things that it can await. co.hpp starts and combines them.
+//
+//   co::Async<int> stock(std::string sku) {
+//       const Result<EntryPage> page = co_await calls::get("stock/" + sku);
+//       co_return page ? count_in(*page) : 0;
+//   }
+//
+// Invariants:
+//   I1  A coroutine starts when it is awaited or spawned, and runs as a handler of its agent.
+//   I2  Cancelling destroys it where it waits. Its destructors run, and its open call is withdrawn.
+//   I3  It keeps its cause (trace.hpp) across a wait. A TraceScope ends at the next wait.
+//
+// An exception travels to the awaiting coroutine. Not thread safe.
+#pragma once
+
+#include <starling/agent.hpp>
+#include <starling/export.hpp>
+#include <starling/pending.hpp>
+
+#include <coroutine>
+#include <exception>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <stdexcept>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+
+// The same as co_await, for every compiler. In a statement with co_await, GCC 12 destroys the
+// members of a temporary struct or lambda twice, even those of a default argument. The lambda keeps
+// the arguments out of that statement.
+#define STARLING_AWAIT(...) (co_await [&] { return ::starling::detail::awaiter(__VA_ARGS__); }())
+
+namespace starling {
+namespace co {
+
+template <class T = void>
+class Async;
+template <class T = void>
+class Job;
+
+}  // namespace co
+
+namespace detail {
+
+#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ < 13
+inline constexpr bool awaits_temporaries = false;
+#else
+inline constexpr bool awaits_temporaries = true;
+#endif
+
+struct Strand;  // a spawned coroutine, and those that it awaits
+
+using Wake = std::function<void()>;
+using Withdraw = std::function<void()>;
+// Arranges for a call of `wake`. Its result, if not empty, is called if the coroutine is cancelled.
+using BeginWait = std::function<Withdraw(Ctx& c, Wake wake)>;
+
+// Returns null if the coroutine can continue at once. Destroying the result ends the wait.
+[[nodiscard]] STARLING_EXPORT std::shared_ptr<void> suspend(Strand& strand,
+                                                            std::coroutine_handle<> frame,
+                                                            const BeginWait& begin);
+
+// A coroutine takes its result only when it continues, so a cancelled one consumes nothing.
+template <class T>
+class [[nodiscard]] Wait {
+public:
+    using Awaited = T;
+
+    Wait(BeginWait begin, std::function<T()> take)
+        : begin_(std::move(begin)), take_(std::move(take)) {}
+
+    [[nodiscard]] bool await_ready() const { return false; }
+
+    template <class Outer>
+    bool await_suspend(std::coroutine_handle<Outer> outer) {
+        suspension_ = suspend(*outer.promise().strand, outer, begin_);
+        return suspension_ != nullptr;
+    }
+
+    T await_resume() { return take_(); }
+
+private:
+    BeginWait begin_;
+    std::function<T()> take_;
+    std::shared_ptr<void> suspension_;
+};
+
+template <class T>
+class Nested {
+public:
+    using Awaited = T;
+
+    explicit Nested(co::Async<T> inner) : inner_(std::move(inner)) {
+        if (!inner_.frame_) throw std::logic_error("a coroutine can be awaited only once");
+    }
+
+    [[nodiscard]] bool await_ready() const { return false; }
+
+    // This is a plain call, because an unoptimized transfer of control would overflow the stack in
+    // a long loop of coroutines that do not wait.
+    template <class Outer>
+    bool await_suspend(std::coroutine_handle<Outer> outer) {
+        start_on(outer.promise().strand).resume();
+        inner_.frame_.promise().outer = outer;
+        return !is_done();
+    }
+
+    T await_resume() {
+        auto& promise = inner_.frame_.promise();
+        if (promise.thrown) std::rethrow_exception(promise.thrown);
+        if constexpr (!std::is_void_v<T>) return std::move(promise.result.value());
+    }
+
+    [[nodiscard]] std::coroutine_handle<> start_on(Strand* strand) {
+        inner_.frame_.promise().strand = strand;
+        return inner_.frame_;
+    }
+
+    [[nodiscard]] bool is_done() const { return inner_.frame_.done(); }
+
+private:
+    co::Async<T> inner_;
+};
+
+// The responses to one call, which is withdrawn when this object ends.
+class STARLING_EXPORT Responses {
+public:
+    Responses(Ctx& c, Result<EncodedCall> call);
+
+    [[nodiscard]] Withdraw when_ready(Wake wake) const;
+
+    template <class T>
+    [[nodiscard]] Result<T> take(const ReadAnswer<T>& read) const {
+        return pop().and_then([&](const auto& body) { return read(body, c_->now()); });
+    }
+
+private:
+    struct Queue;
+
+    [[nodiscard]] Result<Value::Bytes> pop() const;
+
+    Ctx* c_;
+    std::shared_ptr<Queue> queue_;
+};
+
+template <class T>
+Wait<Result<T>> wait_for(calls::Request<T> request) {
+    const auto open = std::make_shared<std::optional<Responses>>();
+    return {[open, call = std::move(request.call)](Ctx& c, Wake wake) mutable {
+                return open->emplace(c, std::move(call)).when_ready(std::move(wake));
+            },
+            [open, read = std::move(request.read)] { return open->value().take(read); }};
+}
+
+template <class T>
+Wait<Result<T>> wait_for(Pending<T> pending) {
+    const auto result = std::make_shared<std::optional<Result<T>>>();
+    return {[result, open = std::make_shared<Pending<T>>(std::move(pending))](Ctx&, Wake wake) {
+                open->then([result, wake = std::move(wake)](Result<T> answer) {
+                    *result = std::move(answer);
+                    wake();
+                });
+                return Withdraw();
+            },
+            [result] { return std::move(result->value()); }};
+}
+
+template <class T>
+Nested<T> wait_for(co::Async<T> inner) {
+    return Nested<T>(std::move(inner));
+}
+
+// clang-format off
+template <class Work> concept Awaiter = requires { typename std::remove_cvref_t<Work>::Awaited; };
+template <class Work> concept Joinable = requires(Work& work) { work.join(); };
+
+// clang-format on
+
+// A named request or job stays usable, and a named coroutine or Pending is used up.
+template <class Work>
+auto awaiter(Work&& work) {
+    using Plain = std::remove_cvref_t<Work>;
+    using Passed = std::conditional_t<std::is_copy_constructible_v<Plain>, Work&&, Plain&&>;
+    if constexpr (Awaiter<Work>) {
+        return static_cast<Passed>(work);
+    } else if constexpr (Joinable<Work>) {
+        static_assert(std::is_lvalue_reference_v<Work>, "name the job, or await its work directly");
+        return work.join();
+    } else {
+        return detail::wait_for(static_cast<Passed>(work));
+    }
+}
+
+// The closure of a lambda is a const parameter too, but it is empty or cannot be assigned.
+template <class Parameter>
+constexpr bool may_dangle() {
+    if constexpr (std::is_const_v<Parameter>) {
+        using Plain = std::remove_const_t<Parameter>;
+        return std::is_move_assignable_v<Plain> && !std::is_empty_v<Plain>;
+    } else {
+        return std::is_same_v<Parameter, std::string_view>;
+    }
+}
+
+struct PromiseBase {
+    struct Return : std::suspend_always {
+        template <class Promise>
+        std::coroutine_handle<> await_suspend(std::coroutine_handle<Promise> own) noexcept {
+            return own.promise().outer;
+        }
+    };
+
+    [[nodiscard]] std::suspend_always initial_suspend() const { return {}; }
+
+    [[nodiscard]] Return final_suspend() const noexcept { return {}; }
+
+    void unhandled_exception() { thrown = std::current_exception(); }
+
+    template <class Work>
+    auto await_transform(Work&& work) {
+        static_assert(awaits_temporaries || std::is_lvalue_reference_v<Work> || Awaiter<Work>,
+                      "GCC before 13 corrupts the arguments of `co_await call(...)`: "
+                      "write STARLING_AWAIT(call(...))");
+        return awaiter(std::forward<Work>(work));
+    }
+
+    Strand* strand = nullptr;
+    std::coroutine_handle<> outer = std::noop_coroutine();
+    std::exception_ptr thrown;
+};
+
+template <class T>
+struct Returning : PromiseBase {
+    void return_value(T value) { result.emplace(std::move(value)); }
+
+    std::optional<T> result;
+};
+
+template <>
+struct Returning<void> : PromiseBase {
+    void return_void() const {}
+};
+
+template <class T>
+struct Promise : Returning<T> {
+    template <class... Parameters>
+    explicit Promise(Parameters&... /*parameters*/) {
+        static_assert(
+            (!may_dangle<Parameters>() && ...),
+            "a coroutine outlives temporary arguments: instead of a const reference, a "
+            "const `this` or a string_view, take a value, a pointer or a plain reference");
+    }
+
+    co::Async<T> get_return_object() {
+        return co::Async<T>(std::coroutine_handle<Promise>::from_promise(*this));
+    }
+};
+
+}  // namespace detail
+
+// It can await a request of starling::calls or a Pending of its own node, which give a Result;
+// another coroutine; a Job; and the results of the functions in co.hpp.
+template <class T>
+class [[nodiscard]] co::Async {
+public:
+    using promise_type = detail::Promise<T>;  // NOLINT(readability-identifier-naming)
+
+    Async(Async&& other) noexcept : frame_(std::exchange(other.frame_, {})) {}
+
+    Async& operator=(Async&& other) noexcept {
+        std::swap(frame_, other.frame_);
+        return *this;
+    }
+
+    ~Async() {
+        if (frame_) frame_.destroy();
+    }
+
+private:
+    friend promise_type;
+    friend class detail::Nested<T>;
+
+    explicit Async(std::coroutine_handle<promise_type> frame) : frame_(frame) {}
+
+    std::coroutine_handle<promise_type> frame_;
+};
+
+}  // namespace starling

@@ -1,0 +1,194 @@
+// The worker of starling/co_task.hpp. It uses only its agent's Ctx, so it can be simulated.
+#include "node/calls/work.hpp"
+#include "node/client/bidder.hpp"
+#include "node/client/coroutine_warnings.hpp"
+#include "node/client/questions.hpp"
+#include "runtime/api/step_runner.hpp"
+#include <starling/co_task.hpp>
+
+#include <list>
+#include <utility>
+
+namespace starling::detail {
+namespace {
+
+class AwaitedSteps final : public StepHost {
+public:
+    explicit AwaitedSteps(Ctx& c) : c_(c) {}
+
+    co::Async<Result<TaskReport>> report(calls::Request<TaskReport> request) override {
+        co_return STARLING_AWAIT(std::move(request));
+    }
+
+    co::Async<> pause(Duration time) override { co_await co::sleep(time); }
+
+    [[nodiscard]] Duration time() const override { return c_.now(); }
+
+    [[nodiscard]] const CallContext& context() const override { return c_.context(); }
+
+private:
+    Ctx& c_;
+};
+
+// The function has a job of its own, which carries the step's context and can be cancelled.
+co::Async<Result<Value>> try_in_job(Ctx& c, StepCoroutine& function, StepTry attempt,
+                                    CallContext context) {
+    auto work = function(attempt);
+    if (attempt.run_limit > Duration{}) work = co::timeout(attempt.run_limit, std::move(work));
+    const CallContext outer = c.context();
+    c.set_context(std::move(context));
+    const auto job = co::spawn(c, std::move(work));
+    c.set_context(outer);
+    co_return co_await job;
+}
+
+}  // namespace
+
+// One assignment, from the start of its handler to its last report.
+class CoroutineRun {
+public:
+    CoroutineRun(Ctx& c, Assignment assignment, TaskCoroutine& handler)
+        : c_(c), run_{std::move(assignment)}, attendant_(c, attend(handler)) {}
+
+    [[nodiscard]] bool is_over() const { return attendant_.is_over(); }
+
+    void stop(const Award& award, TaskStop why) {
+        const Award& own = run_.assignment.award;
+        if (own.task != award.task || own.epoch != award.epoch) return;
+        leave({.reason = "the handler was stopped: " + std::string(starling::name_of(why))});
+    }
+
+private:
+    friend class co::Task;
+
+    void leave(RunFailure failure) {
+        if (!failure_) failure_ = std::move(failure);
+        handler_.cancel(coroutine_cancelled());
+    }
+
+    // These do not return if they end the run.
+    co::Async<> fail(RunFailure failure) {
+        leave(std::move(failure));
+        co_await co::sleep(Duration{});
+    }
+
+    co::Async<> leave_if_over() {
+        if (steps_.is_over()) STARLING_AWAIT(fail({"the run of the task no longer counts"}));
+    }
+
+    // A handler that ignored such an error would finish without the step or the wait.
+    co::Async<> refuse(const Error& error) {
+        return fail({error.name + ": " + error.message + "; " + error.hint,
+                     error.name == "upgrade_needed"});
+    }
+
+    co::Async<> admit_step() {
+        if (const auto lack = run_.lack_of_replay()) STARLING_AWAIT(refuse(*lack));
+        if (handler_.is_running()) co_return;
+        STARLING_AWAIT(
+            refuse({ErrorCode::invalid, "step_malformed",
+                    "a step or a wait cannot begin inside a job, a timeout, a lock or a step",
+                    "await it in the handler itself, and move those inside the step"}));
+    }
+
+    co::Async<> attend(TaskCoroutine& handler) {
+        const auto outcome = new_outcome<Value>();
+        if (!failure_) handler_ = StrandOwner(c_, perform_into<Value>(outcome, handler(task_)));
+        try {
+            co_await handler_.join();
+        } catch (...) {
+            leave({.reason = text_of_exception()});
+        }
+        if (run_.ended || (!failure_ && !outcome->has_value())) co_return;
+        if (!failure_) STARLING_AWAIT(finish(std::move(outcome->value())));
+        if (failure_) c_.ask(run_.failure_request(std::move(*failure_)));
+    }
+
+    // A result that the node refuses fails the attempt.
+    co::Async<> finish(Result<Value> result) {
+        if (!result) co_return leave({.reason = result.error().message});
+        const auto report = STARLING_AWAIT(run_.finish_request(*result));
+        failure_.reset();  // a notice to stop has come too late
+        if (report) co_return;
+        c_.log_failure(report.error());
+        if (report.error().changed == Changed::no) leave({.reason = report.error().message});
+    }
+
+    Ctx& c_;
+    TaskRun run_;
+    StepRunner steps_{run_, std::make_unique<AwaitedSteps>(c_)};
+    co::Task task_{*this};
+    std::optional<RunFailure> failure_;
+    StrandOwner attendant_;
+    StrandOwner handler_;
+};
+
+co::Async<Result<void>> serve_coroutines(ServeOptions options, TaskCoroutine handler) {
+    Ctx* c = co_await own_ctx();
+    const auto request = serve_request(options);
+    calls::Stream<node::AssignmentNews> stream{
+        request.map([](const auto& ask) { return EncodedCall{node::request_bytes(ask)}; }),
+        [](ByteView body, Duration) { return decoded_answer<node::AssignmentNews>(body); }};
+    const co::Items assignments(*c, std::move(stream));
+    std::list<CoroutineRun> runs;
+    while (true) {
+        auto news = co_await assignments.next();
+        if (!news) {
+            c->log_failure(news.error());
+            co_return tl::unexpected<Error>(news.error());
+        }
+        runs.remove_if([](const CoroutineRun& run) { return run.is_over(); });
+        c->set_context({news->assignment.traceparent, options.agent});
+        if (news->bid_request) {
+            if (const auto bid = run_bidder(options, *news->bid_request)) c->ask(request_of(*bid));
+        } else if (news->stop == TaskStop::none) {
+            runs.emplace_back(*c, std::move(news->assignment), handler);
+        } else {
+            for (CoroutineRun& run : runs) run.stop(news->assignment.award, news->stop);
+        }
+    }
+}
+
+}  // namespace starling::detail
+
+namespace starling::co {
+
+const Assignment& Task::assignment() const {
+    return run_.run_.assignment;
+}
+
+Ctx& Task::ctx() const {
+    return run_.c_;
+}
+
+Async<Result<Value>> Task::run_step(std::string name, detail::StepCoroutine function,
+                                    StepOptions options) {
+    STARLING_AWAIT(run_.admit_step());
+    const auto try_once = [&](StepTry attempt, CallContext context) {
+        return detail::try_in_job(ctx(), function, std::move(attempt), std::move(context));
+    };
+    auto value = STARLING_AWAIT(run_.steps_.step({std::move(name), try_once, options}));
+    STARLING_AWAIT(run_.leave_if_over());
+    co_return value;
+}
+
+Async<Result<TaskStep>> Task::wait(TaskWait wait) {
+    STARLING_AWAIT(run_.admit_step());
+    auto ended = STARLING_AWAIT(run_.steps_.wait(std::move(wait)));
+    STARLING_AWAIT(run_.leave_if_over());
+    if (!ended) STARLING_AWAIT(run_.refuse(ended.error()));
+    const Value error = stored_failure(*ended);
+    if (!error.is_null()) co_return tl::unexpected(replayed_error(error));
+    co_return ended;
+}
+
+Async<Result<TaskReport>> Task::end_block(std::string name, Value value) {
+    STARLING_AWAIT(run_.admit_step());
+    co_return STARLING_AWAIT(run_.run_.end_block_request(name, value));
+}
+
+Async<> Task::fail(RunFailure failure) {
+    return run_.fail(std::move(failure));
+}
+
+}  // namespace starling::co

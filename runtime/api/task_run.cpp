@@ -1,0 +1,47 @@
+#include "runtime/api/task_run.hpp"
+
+#include <exception>
+
+namespace starling::detail {
+
+std::optional<Error> TaskRun::lack_of_replay() const {
+    if (assignment.replay) return std::nullopt;
+    if (assignment.key.empty()) {
+        return Error{ErrorCode::invalid, "needs_key", "a step or a wait needs a task with a key",
+                     "offer the task with a key"};
+    }
+    return Error{ErrorCode::invalid, "upgrade_needed", "this call needs protocol level 14",
+                 "upgrade the mesh, or use Task::recorded and Task::record"};
+}
+
+calls::Request<TaskReport> TaskRun::finish_request(const Value& result) const {
+    const auto last = choices->take_last();
+    return last ? calls::finish_run(assignment.award, result, *last)
+                : calls::finish(assignment.award, result);
+}
+
+calls::Request<TaskReport> TaskRun::failure_request(RunFailure failure) const {
+    const auto last = choices->last_failure();
+    if (!last.name.empty() && assignment.replay) failure.trace = {{last.name}, last.name};
+    if (last.is_final && !failure.retry_after) failure.retry = false;
+    return calls::fail_run(assignment.award, failure, choices->take_last());
+}
+
+calls::Request<TaskReport> TaskRun::end_block_request(const std::string& name,
+                                                      const Value& value) const {
+    choices->note_once({.how = ChoiceKind::released, .name = name, .value = value});
+    return as_task_report(
+        calls::begin_calls(assignment.award, {}, choices->take().value_or(RunChoices())));
+}
+
+std::string text_of_exception() {
+    try {
+        throw;
+    } catch (const std::exception& thrown) {
+        return thrown.what();
+    } catch (...) {
+        return "the handler threw an object that is not a std::exception";
+    }
+}
+
+}  // namespace starling::detail

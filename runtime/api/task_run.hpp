@@ -1,0 +1,51 @@
+// One run of a task by a C++ handler, and the requests that end it. A blocking handler and a
+// coroutine send them in different ways.
+//
+// Not thread safe.
+#pragma once
+
+#include "base/bytes.hpp"
+#include "runtime/api/task_choices.hpp"
+#include <starling/task_wait.hpp>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+namespace starling::detail {
+
+struct TaskRun {
+    Assignment assignment;
+    bool ended = false;  // its last report has been sent
+    std::unique_ptr<TaskChoices> choices = std::make_unique<TaskChoices>(assignment);
+
+    // Errors: needs_key, upgrade_needed.
+    [[nodiscard]] std::optional<Error> lack_of_replay() const;
+
+    // Each takes the choices that the run has not sent yet.
+    [[nodiscard]] calls::Request<TaskReport> finish_request(const Value& result) const;
+    [[nodiscard]] calls::Request<TaskReport> failure_request(RunFailure failure) const;
+    [[nodiscard]] calls::Request<TaskReport> end_block_request(const std::string& name,
+                                                               const Value& value) const;
+};
+
+// REQUIRES: an exception is being handled.
+[[nodiscard]] std::string text_of_exception();
+
+// Makes a request with a longer response give a TaskReport. `whole` gets that response.
+template <class Report>
+[[nodiscard]] calls::Request<TaskReport> as_task_report(
+    const calls::Request<Report>& request,
+    std::shared_ptr<Report> whole = std::make_shared<Report>()) {
+    const auto brief = [read = request.read, whole = std::move(whole)](
+                           ByteView body, std::chrono::nanoseconds now) {
+        return read(body, now).map([&](Report report) {
+            *whole = std::move(report);
+            return TaskReport{whole->counts};
+        });
+    };
+    return {request.call, brief};
+}
+
+}  // namespace starling::detail
