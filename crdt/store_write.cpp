@@ -268,7 +268,7 @@ std::vector<Dot> Store::position(std::span<const NodeId> links, Moment now, Effe
         dots = origins_.untold();
     }
     // Who may not write cannot name more: those beyond are not waited for.
-    dots.resize(std::min(dots.size(), limits::position_dots - 1));
+    while (dots.size() >= limits::position_dots) dots.pop_back();
     if (const Head* head = origins_.find(own_); head != nullptr) {
         dots.push_back({own_, head->counter});
     } else if (const auto before = origins_.lineage(); before) {

@@ -60,6 +60,9 @@ class Scripts(unittest.TestCase):
             ("build", ["nosuch"], "there is no preset nosuch"),
             ("wheel", ["--fast"], "unknown argument --fast"),
             ("wheel", [], "needs a git clone"),
+            ("standalone", ["riscv64"], "cannot build for riscv64"),
+            ("package", ["--machine", "arm"], "needs x86_64 or aarch64"),
+            ("package", ["--program", "starling", "standalone"], "not standalone"),
             ("package", [], "needs a git clone"),
         ):
             with self.subTest(name):

@@ -10,8 +10,8 @@ namespace starling::schemas {
 namespace {
 
 // Never destroyed, because a node's thread may still validate while the process exits.
-const RE2& lasting_re2(const std::string& syntax) {
-    return *new RE2(syntax);
+const RE2& lasting_re2(std::string_view syntax) {
+    return *new RE2(std::string(syntax));
 }
 
 bool is_whole_match(std::string_view text, const RE2& syntax) {

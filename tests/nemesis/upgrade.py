@@ -1,7 +1,7 @@
 """A rolling upgrade under load, beside a rolling restart of the same nodes with the same program.
 
 All checks of the fault test must pass, and the upgrade must cause no kind of error that a restart
-does not cause. The newer program is starling_next (next_levels.cpp).
+does not cause. The upgrade is from the last release, or to starling_next (next_levels.cpp).
 """
 
 import asyncio
@@ -98,11 +98,18 @@ class Rollout:
         return bool(status["ready"]) and status["voters_available"] == len(NODES)
 
 
+def call_that_needs(new: Path) -> list[str]:
+    """A command that the mesh refuses until the upgrade to this program has finished."""
+    if new.name == "starling_next":
+        return ["mark", "trail"]
+    return ["task", "offer", "unserved", "1", "--no-quorum"]
+
+
 async def upgrade(cluster: Releases, rollout: Rollout, order: list[int], *programs: Path) -> None:
     old, new = programs
     for node in order[:-1]:
         await rollout.restart(node, new)
-    await rollout.expect_refusal(order[0], "upgrade_needed", "mark", "trail")
+    await rollout.expect_refusal(order[0], "upgrade_needed", *call_that_needs(new))
     await rollout.expect_refusal(order[0], "upgrade_blocked", "upgrade", "finish")
     await rollout.restart(order[-1], new)
     await rollout.restart(order[0], old)
@@ -127,7 +134,7 @@ async def exercise(cluster: Releases, run: Run, old: Path, new: Path, pause: flo
             await load.finish(lambda: checks.quick_violations(run.history))
             of_upgrade = rollout.errors_of("5 upgrades, a rollback, its upgrade and the finish")
         for node in NODES:
-            await cluster.ask(node, "mark", "trail")
+            await cluster.ask(node, *call_that_needs(new))
         cluster.replace(order[0], old)
         cluster.start(order[0])
         if (code := cluster.exit_code(order[0])) != NOT_PERMITTED:

@@ -1,7 +1,6 @@
 """The Debian packages and the archive, as a user of a clean Debian 12 gets them."""
 
 import re
-import shlex
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,13 +11,6 @@ from clean_root import ROOT, CleanRoot, output_of, packages
 from hosts import Network
 from network import require
 
-DEMO = """
-starling dev -n 5 > dev.log 2>&1 &
-until starling status --node dev-5 --wait > /dev/null 2>&1; do kill -0 $!; sleep 0.2; done
-starling load {load}
-kill $!
-wait $!
-"""
 # The steps of the manual, and then what systemd does for the unit.
 SERVICE = """
 starling cluster secret --out /etc/starling/cluster.secret
@@ -64,10 +56,7 @@ def test_lintian_reports_no_errors(program: Path) -> None:
 
 def test_the_installed_program_runs_the_load_of_the_demo(root: CleanRoot, network: Network) -> None:
     (host,) = network.add("a")
-    load = re.search(r"set -- (synthetic .*)", (ROOT / "scripts/demo").read_text())
-    assert load
-    script = shlex.quote(DEMO.format(load=load[1]))
-    print(host.run(*root.shell(f"useradd -m demo; su - demo -c 'bash -e' <<< {script}")).stdout)
+    print(host.run(*root.demo()).stdout)
 
 
 def test_the_package_has_its_manual_completions_and_monitoring_files(root: CleanRoot) -> None:
