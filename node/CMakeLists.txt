@@ -144,6 +144,7 @@ target_sources(starling_node PRIVATE
   services/groups/departed_floors.cpp
   services/groups/event_keeper.cpp
   services/groups/event_losses.cpp
+  services/groups/event_summaries.cpp
   services/groups/event_sweeper.cpp
   services/groups/group_changes.cpp
   services/groups/group_deliveries.cpp

@@ -1,7 +1,7 @@
 starling_test(node_capacity
   SOURCES departure_test.cpp disk_values_test.cpp event_losses_test.cpp mail_room_test.cpp
     pools_test.cpp task_queues_test.cpp task_retention_test.cpp village.cpp year_test.cpp
-    departed_floors_test.cpp
+    departed_floors_test.cpp long_backlog_test.cpp
   COMPONENTS node)
 
 starling_test(node_fleets

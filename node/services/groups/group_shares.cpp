@@ -17,6 +17,11 @@ std::uint64_t fed_number_of(const FetchedRecord& record) {
     return load_u64(ByteView(record.key).first(crdt::number_bytes));
 }
 
+void fetch_for_feeds(const crdt::EventLog& log, std::uint64_t from, Effects& out) {
+    out.fetch(feed_tag, Table::events, crdt::key_of(std::max(from, log.first())),
+              crdt::key_of(log.end() - 1));
+}
+
 }  // namespace
 
 void GroupShares::join(CallId call, const GroupOptions& options) {
@@ -77,7 +82,8 @@ void GroupShares::on_tick(const Turn& turn) {
     read_on(turn);
 }
 
-// For all groups at once, from where the last of them is.
+// Begins a round at the group that is furthest behind. on_fetched() continues it with one page for
+// each group further ahead, so that a long backlog does not hold up the others.
 void GroupShares::read_on(const Turn& turn) {
     if (reading_) return;
     const crdt::EventLog& log = context_.store.events();
@@ -86,8 +92,7 @@ void GroupShares::read_on(const Turn& turn) {
         from = std::min(from, share->feed().wanted().value_or(from));
     if (from == log.end()) return;
     reading_ = {from, log.end()};
-    turn.out.fetch(feed_tag, Table::events, crdt::key_of(std::max(from, log.first())),
-                   crdt::key_of(log.end() - 1));
+    fetch_for_feeds(log, from, turn.out);
 }
 
 bool GroupShares::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
@@ -101,8 +106,11 @@ bool GroupShares::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> r
         auto event = fetched_event(decoder, record, turn.out);
         if (event) events.push_back({fed_number_of(record), std::move(*event)});
     }
+    const crdt::EventLog& log = context_.store.events();
+    std::uint64_t ahead = log.end();
     for (auto& [name, share] : all_) {
         GroupFeed& feed = share.feed();
+        if (feed.wanted() > end) ahead = std::min(ahead, *feed.wanted());
         if (feed.wanted() < reading.from) continue;  // it began again meanwhile, or reads elsewhere
         bool has_events = false;
         for (const auto& [number, event] : events)
@@ -110,7 +118,11 @@ bool GroupShares::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> r
         feed.looked_up_to(end);
         if (has_events) awake_[name] = &share;
     }
-    asleep_from_ = std::max(asleep_from_, end);
+    if (asleep_from_ >= reading.from) asleep_from_ = std::max(asleep_from_, end);
+    if (ahead < log.end()) {
+        reading_ = {ahead, log.end()};
+        fetch_for_feeds(log, ahead, turn.out);
+    }
     return true;
 }
 

@@ -7,7 +7,6 @@
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/events/event_values.hpp"
-#include "node/services/state/state_values.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -20,6 +19,7 @@ namespace {
 constexpr std::uint64_t survey_tag = static_cast<std::uint64_t>(Table::dead_letters) << 56U;
 constexpr std::size_t letter_bytes = 512;  // about, beside its contents
 constexpr std::size_t arrivals_max = 1024;
+constexpr std::size_t series_per_turn = 2048;
 
 }  // namespace
 
@@ -41,6 +41,7 @@ void SurveyService::on_call_ended(CallId call) {
 
 // One entry covers a second. Old entries are thinned out, which only makes events seem younger.
 void SurveyService::on_tick(const Turn& turn) {
+    summaries_.follow(store_.events(), turn.out);
     const std::uint64_t end = store_.events().end();
     const BootTime time = std::chrono::ceil<std::chrono::seconds>(turn.now.boot_time);
     if (!arrivals_.empty()) {
@@ -74,10 +75,25 @@ void SurveyService::begin(const Turn& turn) {
 
 void SurveyService::go_on(const Turn& turn) {
     Asked& asked = reading_->asked;
+    const EventSummary* summary = summaries_.from(asked.next);
+    std::size_t series = 0;
+    const auto is_next = [&] { return summary != nullptr && summary->first == asked.next; };
+    while (is_next() && series < series_per_turn && pass(*summary, turn.now)) {
+        series += summary->series.size();
+        asked.next = summary->end;
+        summary = summaries_.from(asked.next);
+    }
     const bool more = asked.next < reading_->end;
     if (more && reading_->bytes < limits::page_bytes) {
+        if (series >= series_per_turn) {  // a read that finds nothing continues in a later turn
+            reading_->until = asked.next;
+            const auto nothing = crdt::key_of(UINT64_MAX);
+            return turn.out.fetch(survey_tag, Table::events, nothing, nothing);
+        }
+        const EventSummary* later = summaries_.from(asked.next + 1);
+        reading_->until = std::min(reading_->end, later != nullptr ? later->first : UINT64_MAX);
         return turn.out.fetch(survey_tag, Table::events, crdt::key_of(asked.next),
-                              crdt::key_of(reading_->end - 1));
+                              crdt::key_of(reading_->until - 1));
     }
     if (asked.dead) {
         asked.dead->last = std::to_string(asked.next);
@@ -93,10 +109,42 @@ void SurveyService::go_on(const Turn& turn) {
     reading_.reset();
 }
 
+// False if the events of the range must be read.
+bool SurveyService::pass(const EventSummary& summary, Moment now) {
+    GroupSurvey& survey = reading_->survey;
+    if (summary.end > reading_->end) return false;
+    if (reading_->asked.dead) return !survey.may_have_rejected(summary);
+    const auto wait = [&](const EventSeries& series) {
+        return wait_of(series.type, series.first_number, series.oldest_ms, now);
+    };
+    for (const EventSeries& series : summary.series) {
+        if (!survey.can_count(series, wait(series), series.is_whole(store_.events()))) return false;
+    }
+    for (const EventSeries& series : summary.series) {
+        if (survey.look(series, wait(series)))
+            reading_->first_open = std::min(reading_->first_open, summary.first);
+    }
+    return true;
+}
+
+GroupSurvey::Wait SurveyService::wait_of(const std::string& type, std::uint64_t number,
+                                         std::uint64_t published_ms, Moment now) const {
+    const auto arrival = arrivals_.upper_bound(number);
+    const Duration stay = arrival == arrivals_.end() ? Duration{} : now.boot_time - arrival->second;
+    const std::uint64_t since_ms = std::min(published_ms, wall_ms(now.wall - stay));
+    const Duration age = now.wall.time_since_epoch() - std::chrono::milliseconds(since_ms);
+    const Duration* most = rules_.policy().max_lag_of(type);
+    return {since_ms, most != nullptr && age > *most};
+}
+
 bool SurveyService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
                                const Turn& turn) {
+    if (summaries_.on_fetched(tag, records, turn.out)) {
+        summaries_.follow(store_.events(), turn.out);
+        return true;
+    }
     if (tag != survey_tag) return false;
-    if (records.empty()) reading_->asked.next = reading_->end;
+    if (records.empty()) reading_->asked.next = reading_->until;
     Decoder decoder;
     for (const FetchedRecord& record : records) {
         if (reading_->bytes >= limits::page_bytes) break;
@@ -126,11 +174,7 @@ void SurveyService::look(std::uint64_t number, const crdt::StoredEvent& event, M
         }
         return;
     }
-    const Duration* most = rules_.policy().max_lag_of(event.type);
-    const auto arrival = arrivals_.upper_bound(number);
-    const Duration stay = arrival == arrivals_.end() ? Duration{} : now.boot_time - arrival->second;
-    const bool is_overdue = most != nullptr && std::max(age_of(event.time, now.wall), stay) > *most;
-    if (reading.survey.look(event, is_overdue, wall_ms(now.wall - stay)))
+    if (reading.survey.look(event, wait_of(event.type, number, event.time.ms(), now)))
         reading.first_open = std::min(reading.first_open, number);
 }
 

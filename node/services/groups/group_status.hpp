@@ -7,6 +7,7 @@
 //   I2  A survey of lags begins at the first event that the last one found open, unless a group
 //       began, was reset or got events back since.  So metrics of groups that keep up cost little.
 //   I3  An event is at least as old as its stay in this log, even if its time is in the future.
+//   I4  A survey reads only the ranges for which event_summaries.hpp does not give its result.
 //
 // Not thread safe.
 #pragma once
@@ -54,11 +55,15 @@ private:
         GroupSurvey survey;
         std::uint64_t end = 0;
         std::uint64_t first_open = 0;
-        std::size_t bytes = 0;  // of the dead letters
+        std::size_t bytes = 0;    // of the dead letters
+        std::uint64_t until = 0;  // the end of the read that is under way
     };
 
     void begin(const Turn& turn);
     void go_on(const Turn& turn);
+    [[nodiscard]] bool pass(const EventSummary& summary, Moment now);
+    [[nodiscard]] GroupSurvey::Wait wait_of(const std::string& type, std::uint64_t number,
+                                            std::uint64_t published_ms, Moment now) const;
     void look(std::uint64_t number, const crdt::StoredEvent& event, Moment now);
 
     crdt::Store& store_;
@@ -67,6 +72,7 @@ private:
     const StandingRules& rules_;
     const Blobs& blobs_;
     const WriteHooks& hooks_;
+    EventSummaries summaries_;
     std::deque<Asked> asked_;
     std::optional<Reading> reading_;
     std::uint64_t imprint_ = 0;  // I2: of the last survey

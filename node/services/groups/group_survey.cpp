@@ -9,11 +9,32 @@
 #include "node/services/groups/mail.hpp"
 
 #include <algorithm>
+#include <numeric>
 
 namespace starling::node {
 namespace {
 
 constexpr std::size_t records_at_once = 256;
+
+bool requeues_some(const Checkpoint& checkpoint, const EventSeries& series) {
+    return std::ranges::any_of(checkpoint.again, [&](const Floor& at) { return series.spans(at); });
+}
+
+bool surely_has_all(const Checkpoint& checkpoint, const EventSeries& series) {
+    if (requeues_some(checkpoint, series)) return false;
+    if (series.newest_ms < checkpoint.since_ms) return true;
+    const Floor origin{series.last.node, series.last.boot, 0};
+    return checkpoint.is_below_floor(series.last) &&
+           std::ranges::none_of(checkpoint.held, [&](const SubjectPlace& from) {
+               return origin <= from.place && from.place <= series.last;
+           });
+}
+
+bool surely_has_none(const Checkpoint& checkpoint, const EventSeries& series) {
+    return series.oldest_ms >= checkpoint.since_ms && !checkpoint.is_below_floor(series.first) &&
+           std::ranges::none_of(checkpoint.done,
+                                [&](const SubjectPlace& each) { return series.spans(each.place); });
+}
 
 }  // namespace
 
@@ -95,20 +116,78 @@ bool GroupSurvey::is_done(const std::string& group, const crdt::StoredEvent& eve
            is_done(found->second, subject_of(detail::unpacked(event.contents)), event);
 }
 
-void GroupSurvey::Group::count(std::uint64_t published_ms) {
-    ++info.lag;
-    oldest_ms = oldest_ms == 0 ? published_ms : std::min(oldest_ms, published_ms);
+void GroupSurvey::Group::count(std::uint64_t events, Wait wait) {
+    info.lag += events;
+    info.alarm = info.alarm || wait.is_overdue;
+    oldest_ms = oldest_ms == 0 ? wait.since_ms : std::min(oldest_ms, wait.since_ms);
 }
 
-bool GroupSurvey::look(const crdt::StoredEvent& event, bool is_overdue, std::uint64_t arrived_ms) {
+// This is is_done() for a whole series.
+std::optional<std::uint64_t> GroupSurvey::Group::open_in(const EventSeries& series) const {
+    const auto letter = requeued.lower_bound(series.first);
+    if (letter != requeued.end() && series.spans(*letter)) return std::nullopt;
+    const bool skips_all = surely_has_all(record.begin, series);
+    const bool skips_none = surely_has_none(record.begin, series);
+    std::uint64_t open = 0;
+    for (std::uint32_t number = 0; number < group_slots; ++number) {
+        const std::uint64_t events = (record.ordered ? series.ordered : series.unordered)[number];
+        if (events == 0) continue;
+        const Checkpoint& checkpoint = slots[number].checkpoint;
+        const bool is_current = slots[number].reset == record.reset;
+        if (requeues_some(checkpoint, series)) return std::nullopt;
+        if (skips_all || (is_current && surely_has_all(checkpoint, series))) continue;
+        if (!skips_none || (is_current && !surely_has_none(checkpoint, series)))
+            return std::nullopt;
+        open += events;
+    }
+    return open;
+}
+
+bool GroupSurvey::can_count(const EventSeries& series, Wait wait, bool is_whole) const {
+    const auto all = std::accumulate(series.ordered.begin(), series.ordered.end(), 0ULL);
+    for (const auto& [name, group] : groups_) {
+        if (!is_for_group(name, group.record.type, series.type)) continue;
+        const auto open = group.open_in(series);
+        if (open == 0U) continue;
+        // If only some slots are open, the oldest event may be in another one.
+        const bool is_wait_known = group.info.lag > 0 && group.oldest_ms <= wait.since_ms &&
+                                   (group.info.alarm || !wait.is_overdue);
+        if (!open || !is_whole || (*open < all && !is_wait_known)) return false;
+    }
+    return true;
+}
+
+bool GroupSurvey::look(const EventSeries& series, Wait wait) {
+    bool is_open = false;
+    for (auto& [name, group] : groups_) {
+        if (!is_for_group(name, group.record.type, series.type)) continue;
+        const std::uint64_t open = group.open_in(series).value_or(0);
+        if (open > 0) group.count(open, wait);
+        is_open = is_open || open > 0;
+    }
+    return is_open;
+}
+
+bool GroupSurvey::may_have_rejected(const EventSummary& summary) const {
+    for (const auto& [name, group] : groups_) {
+        if (group.dead.empty()) continue;
+        if (summary.has_twins || is_mail(group.record.type)) return true;
+        for (const EventSeries& series : summary.series) {
+            const auto letter = group.dead.lower_bound(series.first);
+            if (letter != group.dead.end() && series.spans(letter->first)) return true;
+        }
+    }
+    return false;
+}
+
+bool GroupSurvey::look(const crdt::StoredEvent& event, Wait wait) {
     bool is_open = false;
     std::optional<std::uint64_t> subject;
     for (auto& [name, group] : groups_) {
         if (!is_for_group(name, group.record.type, event.type)) continue;
         if (!subject) subject = subject_of(detail::unpacked(event.contents));
         if (is_done(group, *subject, event)) continue;
-        group.count(std::min(event.time.ms(), arrived_ms));
-        group.info.alarm = group.info.alarm || is_overdue;
+        group.count(1, wait);
         is_open = is_open || !is_mail(group.record.type);
     }
     return is_open;

@@ -8,12 +8,14 @@
 #include "crdt/store.hpp"
 #include "gossip/gossip.hpp"
 #include "node/services/groups/event_losses.hpp"
+#include "node/services/groups/event_summaries.hpp"
 #include "node/services/groups/group_records.hpp"
 #include <starling/group.hpp>
 
 #include <array>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -42,10 +44,20 @@ public:
     // The key of a record that does not decode, or an empty string.
     [[nodiscard]] const std::string& undecodable() const { return undecodable_; }
 
-    // Whether a group, mailboxes left out, has not done it.  Its alarm is on if it `is_overdue`.
-    // The event counts as published no later than `arrived_ms`.
-    bool look(const crdt::StoredEvent& event, bool is_overdue = false,
-              std::uint64_t arrived_ms = UINT64_MAX);
+    // Of an event, or of the oldest event of a series.
+    struct Wait {
+        std::uint64_t since_ms = 0;
+        bool is_overdue = false;  // this turns on the alarm of a group that has not done it
+    };
+
+    // Whether a group, mailboxes left out, has not done it.
+    bool look(const crdt::StoredEvent& event, Wait wait);
+
+    // Whether look() at the series has exactly the effect of look() at each of its events.
+    [[nodiscard]] bool can_count(const EventSeries& series, Wait wait, bool is_whole) const;
+    bool look(const EventSeries& series, Wait wait);  // REQUIRES: can_count()
+
+    [[nodiscard]] bool may_have_rejected(const EventSummary& summary) const;
 
     // Events that all groups had done stay done for as long as this stays the same.
     [[nodiscard]] std::uint64_t imprint() const;
@@ -78,7 +90,9 @@ private:
         std::map<Floor, std::string> dead;
         std::set<Floor> requeued;  // dead letters that wait for their slot's owner
 
-        void count(std::uint64_t published_ms);
+        void count(std::uint64_t events, Wait wait);
+        // The events that it has not done, unless one of its slots is within the series.
+        [[nodiscard]] std::optional<std::uint64_t> open_in(const EventSeries& series) const;
         [[nodiscard]] bool is_live(WallTime now) const;
     };
 
