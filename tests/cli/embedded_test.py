@@ -11,10 +11,10 @@ import unittest
 from dataclasses import dataclass
 from pathlib import Path
 
+sys.path[:0] = [str(Path(__file__).resolve().parents[2] / x) for x in ("python", "tests/support")]
+
 from home import Home
 from mesh import await_true, free_ports
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "python"))
 
 import starling
 

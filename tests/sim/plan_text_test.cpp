@@ -207,7 +207,7 @@ TEST_CASE("a wrong section or field is named with its line and column", "[sim][p
         {"[process] cores=2 wake=2s", "1:24: wake is 2s, expected 0s to 1s"},
         {"[process] core=2",
          "1:11: found \"core\", expected a field: turn, input, verify, link, exit_min, "
-         "exit_mean, cores, wake, doze, rouse, frame, drain"},
+         "exit_mean, cores, wake, doze, rouse, frame, drain, ephemeral"},
         {"[run]\n# again\n[run]", "3:2: [run] appears on line 1 already"},
         {"[run] seed=1 seed=1", "1:14: seed appears twice"},
         {"[run] seed", "1:11: found the end of the line, expected ="},

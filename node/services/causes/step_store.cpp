@@ -148,10 +148,10 @@ void StepStore::index(const StepChunk& chunk, std::size_t stored_bytes) {
 void StepStore::append(const NodeId& node, ByteView steps, WallTime now, Effects& out) {
     const StepChunk chunk{wall_us(now) / 1000, node, steps};
     const Bytes key = step_chunk_key(open(), segments_.back().chunks);
-    Bytes value(chunk_head_bytes + steps.size());
+    Bytes value(chunk_head_bytes);
     store_u64(std::span(value).subspan(8), chunk.stored_ms);
     copy_into(std::span(value).subspan(16), node.view());
-    copy_into(std::span(value).subspan(chunk_head_bytes), steps);
+    starling::append(value, steps);
     store_u64(value, checksum_of_chunk(key, value));
     out.persist(Table::cause_chunks, key, ByteView(value));
     index(chunk, value.size());
