@@ -7,6 +7,8 @@
 //     auto members = node->members().wait();
 //
 // Link with starling::starling.  The headers need only the standard library and tl/expected.hpp.
+// Include typed.hpp and co_task.hpp yourself: their conversions to Value could make the overloads
+// of an existing program ambiguous.
 #pragma once
 
 #include <starling/act.hpp>
@@ -18,8 +20,6 @@
 #include <starling/cause.hpp>
 #include <starling/claim.hpp>
 #include <starling/cluster.hpp>
-#include <starling/co.hpp>
-#include <starling/co_task.hpp>
 #include <starling/conflict.hpp>
 #include <starling/connect.hpp>
 #include <starling/consult.hpp>
@@ -67,7 +67,6 @@
 #include <starling/token.hpp>
 #include <starling/trace.hpp>
 #include <starling/transfer.hpp>
-#include <starling/typed.hpp>
 #include <starling/upgrade.hpp>
 #include <starling/value.hpp>
 #include <starling/version.hpp>

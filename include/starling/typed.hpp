@@ -16,6 +16,7 @@
 
 #include <starling/error.hpp>
 #include <starling/export.hpp>
+#include <starling/search.hpp>
 #include <starling/value.hpp>
 
 #include <array>
@@ -24,6 +25,7 @@
 #include <cstdint>
 #include <limits>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -316,6 +318,17 @@ Result<T> value_to_typed(IncludeTypedHpp /*tag*/, std::type_identity<T> /*type*/
 }
 
 }  // namespace detail
+
+namespace calls {
+
+// With this header, a container of floats would fit both overloads of search.hpp.
+template <std::convertible_to<std::span<const float>> Floats>
+[[nodiscard]] Request<SearchHits> search(const std::string& prefix, const Floats& vector,
+                                         const SearchOptions& options = {}) {
+    return search(prefix, std::span<const float>(vector), options);
+}
+
+}  // namespace calls
 }  // namespace starling
 
 // NOLINTBEGIN(bugprone-macro-parentheses)

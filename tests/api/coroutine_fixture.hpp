@@ -4,6 +4,7 @@
 #include "node/client/coroutine_warnings.hpp"
 #include "tests/server/test_place.hpp"
 #include "tests/sim/agents_fixture.hpp"
+#include <starling/co_task.hpp>
 #include <starling/starling.hpp>
 
 #include <catch2/catch.hpp>

@@ -1,4 +1,5 @@
 // Serves the socket of an embedded node, and uses it from a coroutine of a connected client.
+#include <starling/co_task.hpp>
 #include <starling/starling.hpp>
 
 #include <sys/wait.h>

@@ -1,4 +1,5 @@
 #include "tests/consumer/calls/use.hpp"
+#include <starling/typed.hpp>
 
 #include <vector>
 
