@@ -1,4 +1,5 @@
 
+#include "base/via_address.hpp"
 #include "cli/bid_texts.hpp"
 #include "cli/terminal.hpp"
 #include "cli/texts.hpp"
