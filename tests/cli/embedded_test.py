@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Five warehouse robots embed their nodes, and the command line and Python work with them.
 
-    embedded_test.py WAREHOUSE_ROBOT
+embedded_test.py WAREHOUSE_ROBOT
 """
 
 import json
@@ -11,12 +11,12 @@ import unittest
 from dataclasses import dataclass
 from pathlib import Path
 
-sys.path[:0] = [str(Path(__file__).resolve().parents[2] / x) for x in ("python", "tests/support")]
-
-from home import Home
-from mesh import await_true, free_ports
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "python"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import starling
+from home import Home
+from mesh import await_true, free_ports
 
 ROBOT = sys.argv.pop(1)
 
@@ -50,8 +50,10 @@ class EmbeddedTest(unittest.TestCase):
             receipt = mesh.offer("carry", [1, 5], id="order-1", returns=Receipt, within=60)
             self.assertGreaterEqual(receipt.steps, 4)
             mesh.set("shift", "night", reason="the day is over")
-        await_true(lambda: "the day is over" in
-                   self.home.run("why", "shift", "--node", "robot-2").stdout, "the cause")
+        await_true(
+            lambda: "the day is over" in self.home.run("why", "shift", "--node", "robot-2").stdout,
+            "the cause",
+        )
         rows = self.home.told("sql", "select key from state", "--node", "robot-2")
         self.assertIn("shift", rows)
         socket.unlink()

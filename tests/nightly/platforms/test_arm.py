@@ -62,7 +62,7 @@ def test_the_stored_mesh_of_the_last_release_opens(arm, network):
 
 def test_pip_installs_the_wheel_for_aarch64(program, tmp_path):
     wheel = output_of(ROOT / "scripts/package", "--machine", "aarch64", "--out", tmp_path, "wheel")
-    options = ["--no-index", "--no-deps", "--platform", "manylinux_2_34_aarch64"]
+    options = ["--no-index", "--no-deps", "--platform", "manylinux_2_35_aarch64"]
     output_of(sys.executable, "-m", "pip", "install", *options, "-t", tmp_path, wheel.strip())
     assert output_of(*QEMU, tmp_path / "bin/starling", "version") == output_of(program, "version")
     assert list(tmp_path.glob("*.dist-info/licenses/LICENSE-libzmq3-dev"))

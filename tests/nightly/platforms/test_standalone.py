@@ -32,7 +32,7 @@ def root(request, program, tmp_path_factory):
 def test_it_needs_only_glibc_and_comes_with_its_notices(program):
     dynamic = output_of("readelf", "--dynamic", "--version-info", program)
     assert set(re.findall(r"Shared library: \[(lib\w+)", dynamic)) == {"libc", "libm"}
-    assert max(map(int, re.findall(r"GLIBC_2\.(\d+)", dynamic))) <= 34
+    assert max(map(int, re.findall(r"GLIBC_2\.(\d+)", dynamic))) <= 35
     assert os.fsencode(ROOT) not in program.read_bytes()
     for pattern in "LICENSE-libssl-dev", "source/zeromq3_*.orig.*", "source/libseccomp_*.orig.*":
         assert list(program.parent.glob(f"notices/{pattern}"))
