@@ -121,7 +121,8 @@ TEST_CASE("the write of a step that a crash interrupts takes effect once", "[cor
     sim::World world(faulty("[at 4s] crash node 2 for 3s"));
     world.spawn_on<co::Agent>(1, [](Ctx& c) {
         return co::serve({.skills = {"work"}}, [&c](co::Task& task, Value) -> co::Async<> {
-            STARLING_AWAIT(task.step("pay", [&] { return pay_slowly(c); }));
+            const auto pay = [&] { return pay_slowly(c); };
+            STARLING_AWAIT(task.step("pay", pay));
             c.note("done", 1);
         });
     });

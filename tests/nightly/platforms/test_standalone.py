@@ -14,7 +14,9 @@ NODE = """
 export HOME=/root
 starling node --secret-file /tmp/secret --peers a.mesh.test,b.mesh.test,c.mesh.test \
     --api 0.0.0.0:7900 &
-until starling token create --agent ann --allow read,write > /tmp/url; do kill -0 $!; sleep 1; done
+starling status --wait --timeout 1m
+until starling set ready yes --copies 3; do kill -0 $!; sleep 1; done
+starling token create --agent ann --allow read,write > /tmp/url
 starling set greeting hello --copies 3 --url /tmp/url
 echo serving "$(cat /tmp/url)"
 wait
