@@ -70,7 +70,9 @@ void TokenLoad::on_created(std::uint32_t issuer, const CreatedToken& created, Du
     }
     if (choice.chance(1, 3)) return;
     const std::uint32_t revoker = choice.chance(1, 2) ? issuer : other;
-    const Duration at = std::min(later(), now + choice.between(Duration{0}, 3s));
+    // Each draw has its own statement, because the order of arguments depends on the processor.
+    const Duration soon = now + choice.between(Duration{0}, 3s);
+    const Duration at = std::min(later(), soon);
     steps_.emplace(at, Asked{Step::revoke, token, revoker});
 }
 

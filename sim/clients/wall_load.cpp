@@ -72,8 +72,10 @@ void WallLoad::apply_policy() {
 void WallLoad::add_task(std::uint64_t number) {
     publish(any_host(), number);
     if (number % 4 == 0) change_document(any_host(), number / 4);
-    if (number % 4 == 1 && !done_keys_.empty())
-        offer(any_host(), done_keys_[rng_.below(done_keys_.size())]);
+    if (number % 4 == 1 && !done_keys_.empty()) {
+        const std::size_t done = rng_.below(done_keys_.size());
+        offer(any_host(), done_keys_[done]);
+    }
 }
 
 // ------------------------------------------------------------------------------------------ tasks

@@ -4,6 +4,7 @@ Emulation keeps the memory ordering and the page size of the host, and has no se
 start the program again, such as `starling dev`, would need binfmt_misc, so they do not run here.
 """
 
+import json
 import re
 import shlex
 import sys
@@ -45,10 +46,13 @@ def test_a_node_joins_under_the_load_of_the_demo_and_runs_tasks(arm, network):
     assert load.wait() == 0, load.output()
     print(load.output())
 
-    def digest(node):
-        return host.status("--node", node)["digest"]
+    def state(node):
+        listed = json.loads(host.run("starling", "ls", "--json", "--node", node).stdout)
+        return {each["key"]: each["value"] for each in listed["items"]}
 
-    wait_for("equal state", lambda: digest(socket) == digest("dev-1"))
+    host.run(arm, "set", "from/arm", "0.1", "--node", socket)
+    wait_for("equal state", lambda: state(socket) == state("dev-1"))
+    assert state("dev-1")["from/arm"] == 0.1
 
 
 def test_the_stored_mesh_of_the_last_release_opens(arm, network):
