@@ -84,6 +84,13 @@ PastChange change_of(const crdt::Batch& batch, const crdt::Section& section,
     return change;
 }
 
+// A cursor is the place of a change. After this mark it names the version of a strict key.
+constexpr char history_version_mark = '-';
+
+bool is_copy_of(const PastChange& change, std::string_view version) {
+    return change.type == KeyType::strict && change.version == version;
+}
+
 }  // namespace
 
 HistoryService::HistoryService(const Cores& cores)
@@ -136,7 +143,7 @@ void HistoryService::begin_next(const Turn& turn) {
     while (index_ == Index::whole && !waiting_.empty() && reading_.size() < reading_max) {
         auto [call, ask] = std::move(waiting_.front());
         waiting_.pop_front();
-        const auto after = from_hex(ask.after);
+        const auto after = from_hex(ask.after.substr(0, ask.after.find(history_version_mark)));
         if (!after) {
             turn.out.answer(call, Failed{Error{ErrorCode::invalid, "invalid",
                                                "after is not a valid history cursor",
@@ -232,7 +239,9 @@ void HistoryService::Reading::take_piece(Slot& slot, std::span<const FetchedReco
     slot.bytes += whole_size(*value);
 }
 
+// Several nodes can replicate one version of a strict key. A page lists the oldest of its copies.
 HistoryPage HistoryService::Reading::page() const {
+    const std::string listed_before = ask.after.substr(ask.after.find(history_version_mark) + 1);
     HistoryPage page;
     page.more = more;
     page.since_ms = since_ms;
@@ -244,10 +253,21 @@ HistoryPage HistoryService::Reading::page() const {
             break;
         }
         page.last = slot.cursor;
-        if (slot.change)
-            page.changes.push_back(*slot.change);
-        else
+        if (!slot.change) {
             page.since_ms = std::max(page.since_ms, slot.place.time.ms() + 1);
+            continue;
+        }
+        const std::string& version = slot.change->version;
+        if (slot.change->type == KeyType::strict) page.last += history_version_mark + version;
+        if (is_copy_of(*slot.change, listed_before)) continue;
+        PastChange change = *slot.change;
+        const auto newer = std::ranges::find_if(
+            page.changes, [&](const PastChange& each) { return is_copy_of(each, version); });
+        if (newer != page.changes.end()) {
+            if (change.value_gone) change = std::move(*newer);
+            page.changes.erase(newer);
+        }
+        page.changes.push_back(std::move(change));
     }
     return page;
 }
