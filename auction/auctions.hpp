@@ -268,6 +268,11 @@ public:
         return participant_.follow_run(award);
     }
 
+    // The log as it was assigned, which may be null. Nothing: the run is over.
+    [[nodiscard]] auto log_of(const Award& award) { return participant_.log_of(award); }
+
+    void note_activity(const Award& award) { participant_.note_activity(award); }
+
     [[nodiscard]] RunStanding standing_of(const Award& award, BootTime now) {
         return participant_.standing_of(award, now);
     }
@@ -304,13 +309,12 @@ public:
 
     [[nodiscard]] std::vector<StuckRun> take_stuck() { return participant_.take_stuck(); }
 
-    // For showing a task. Returns the number of a StepsRead. REQUIRES: the tip has segments.
+    // For showing a task. Returns the number of a read, whose entries are empty if it fails.
+    // REQUIRES: the tip has segments.
     [[nodiscard]] std::uint64_t read_last_steps(const TaskId& task, const LogTip& tip,
                                                 std::uint32_t segments);
 
-    [[nodiscard]] std::vector<StepsRead> take_steps_read() {
-        return std::exchange(steps_read_, {});
-    }
+    [[nodiscard]] std::optional<LogEntries> take_steps_read(std::uint64_t read);
 
     // ---- the duties of a voter
     // Up to `room` tasks whose waits may have ended, whose parent may have ended, or that have
@@ -478,7 +482,7 @@ private:
     Ledger ledger_;
     Pickups pickups_;
     BidArchive archive_;
-    std::vector<StepsRead> steps_read_;
+    std::map<std::uint64_t, LogEntries> steps_read_;
 };
 
 }  // namespace starling::auction

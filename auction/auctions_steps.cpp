@@ -51,8 +51,7 @@ Verdict Auctions::on_log_given(const NodeId& /*from*/, const LogGiven& message, 
 void Auctions::use_log_reads(Moment now, Effects& out) {
     for (LogReads::Ended& read : log_reads_.take_ended()) {
         if (read.wish.reader == LogReader::program) {
-            steps_read_.push_back(
-                {read.read, entries_in(read.segments.value_or(std::vector<Bytes>()))});
+            steps_read_[read.read] = entries_in(read.segments.value_or(std::vector<Bytes>()));
         } else if (read.wish.reader == LogReader::worker) {
             step(now, out, [&] { participant_.on_log_read(read, now, out); });
         } else {
@@ -73,6 +72,11 @@ std::uint64_t Auctions::read_last_steps(const TaskId& task, const LogTip& tip,
     const std::uint32_t first = tip.segments - std::min(tip.segments, segments) + 1;
     return log_reads_.begin(
         {LogReader::program, task, first, tip.segments, tip.hash, tip.segments * 1024ULL});
+}
+
+std::optional<LogEntries> Auctions::take_steps_read(std::uint64_t read) {
+    const auto ended = steps_read_.extract(read);
+    return ended ? std::optional(std::move(ended.mapped())) : std::nullopt;
 }
 
 ReportVerdict Auctions::suspend(const Award& award, LogChange change, Afterwards afterwards,

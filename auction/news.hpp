@@ -185,11 +185,6 @@ struct StuckRun {
     Duration after{};
 };
 
-struct StepsRead {
-    std::uint64_t read = 0;
-    LogEntries entries;  // empty if the read has failed
-};
-
 enum class StopReason : std::uint8_t {
     cancelled,  // the task was cancelled or given up
     lost,       // another node runs it, or it ended otherwise

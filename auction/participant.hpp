@@ -107,6 +107,8 @@ public:
     // ---- steps and waits (participant_steps.cpp): see Auctions
     [[nodiscard]] std::optional<RunState> follow_run(const Award& award);
     [[nodiscard]] RunStanding standing_of(const Award& award, BootTime now);
+    [[nodiscard]] std::optional<std::shared_ptr<const LogEntries>> log_of(const Award& award);
+    void note_activity(const Award& award);  // the handler is not stuck
     [[nodiscard]] bool has_check(const Award& award) const;
     std::uint64_t write_log(const Award& award, LogChange change, BootTime now);
     ReportVerdict suspend(const Award& award, LogChange change, Afterwards afterwards, Moment now,

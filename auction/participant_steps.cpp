@@ -72,6 +72,15 @@ RunStanding Participant::standing_of(const Award& award, BootTime now) {
             entry != nullptr && entry->is_draining};
 }
 
+std::optional<std::shared_ptr<const LogEntries>> Participant::log_of(const Award& award) {
+    const Job* job = running(award);
+    return job == nullptr ? std::nullopt : std::optional(job->log);
+}
+
+void Participant::note_activity(const Award& award) {
+    if (Job* job = running(award)) job->is_active = true;
+}
+
 bool Participant::has_check(const Award& award) const {
     const auto job = jobs_.find(award.task);
     return job != jobs_.end() && !job->second.record.spec.check.empty();

@@ -45,7 +45,8 @@ struct LogEntry {
     STARLING_FIELDS_LATER((name, kind, is_opening, value, details, recorded_ms, event, only_life),
                           took)
 
-    // Such an entry is no step, and its `details` are encoded LoggedChoices.
+    // Such an entry is no step, and its `details` are encoded LoggedChoices. Its `value` is empty,
+    // or holds output (node/services/output/output.hpp).
     [[nodiscard]] bool is_choices() const { return name.empty() && kind == TaskStepKind::step; }
 
     // With its blobs, and an allowance for its other fields.

@@ -102,6 +102,8 @@ enum class Kind : std::uint8_t {
     log_written = 123,
     log_wanted = 124,
     log_given = 125,
+    output_wanted = 114,  // to the node of a worker: the chunks after these
+    output_given = 115,
 
     // agents of other nodes
     agents_asked = 70,
@@ -213,6 +215,8 @@ enum class Kind : std::uint8_t {
         Kind::piece_wanted, Kind::piece,
         // steps: the holder of an epoch asks for a vote, and hashes verify what is read
         Kind::log_write, Kind::log_wanted, Kind::log_given,
+        // output is provisional until the step log has it
+        Kind::output_wanted, Kind::output_given,
         // large values: pieces, and a request
         Kind::blob_piece, Kind::blob_keep,
         // features: they name only values that a quorum has stored

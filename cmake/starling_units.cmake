@@ -55,6 +55,8 @@ starling_unit(auction rest .)
 starling_unit(node core "core/(core|frames|rollback)")
 starling_unit(node kit kit/ policy/ links/ blobs/ calls/ services/limits/
   "client/(questions|state_|event_)")
+starling_unit(node transactions "services/state/(abandoned|commits|intent|transaction)"
+  services/output/)
 starling_unit(node state "services/(state|marks|search|scan|causes)/")
 starling_unit(node events "services/(events|groups|agreement)/")
 starling_unit(node tasks "services/(tasks|steps|gates)/")
@@ -67,12 +69,13 @@ starling_unit(runtime driver api/ backend/ driver/ json/ os/ transport/)
 starling_unit(runtime rest COLD .)
 
 starling_unit(sim world world/ network/ disk/ checks/)
+starling_unit(sim bank WARM clients/bank clients/output)
 starling_unit(sim clients WARM clients/)
 starling_unit(sim rest COLD .)
 
 starling_unit(server http http/ common/ sql/ documents/
   "routes/(fields|request_headers|cloud_events|key_record_json|portable_cursor|route_scopes)"
-  "routes/routes(\\.|_(state|events|groups|tasks|steps))")
+  "routes/routes(\\.|_(state|events|groups|tasks|steps|output))")
 starling_unit(server rest COLD .)
 
 starling_unit(cli commands COLD commands/ causes/ inbox/ task_steps/ transfer/ help/ "[^/]+$")

@@ -62,6 +62,7 @@ bool Store::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Effe
 
 CopiesVerdict Store::on_copies(const NodeId& from, const Copies& message) {
     if (message.origin != own_ || from == own_.node) return CopiesVerdict::not_mine;
+    held_[from] = message.counter;
     copy_waits_.held(from, message.counter, reached_);
     if (copy_waits_.count() == 0) copies_due_.reset();
     return CopiesVerdict::counted;
@@ -94,6 +95,7 @@ void Store::on_peer_lost(const NodeId& peer) {
     taken_.on_peer_lost(peer);
     catch_up_.on_peer_lost(peer);
     reconciled_.erase(peer);
+    held_.erase(peer);
 }
 
 void Store::catch_up(std::span<const NodeId> neighbours, std::span<const NodeId> greeted,
@@ -181,10 +183,13 @@ void Store::ask_copies(const Step& step) {
 
 void Store::ask_far_copies(std::vector<NodeId> far, std::size_t neighbours, Moment now,
                            Effects& out) {
-    const std::vector<NodeId> asked = copy_waits_.to_ask(std::move(far), neighbours, now.boot_time);
-    if (asked.empty()) return;
+    ask_holders(copy_waits_.to_ask(std::move(far), neighbours, now.boot_time), now, out);
+}
+
+void Store::ask_holders(std::span<const NodeId> members, Moment now, Effects& out) {
+    if (members.empty()) return;
     seal(out);
-    ask_copies({asked, now, out});
+    ask_copies({members, now, out});
     out.hold_until_durable(Kind::heads);  // until then, the members could not fetch the batch
 }
 

@@ -75,6 +75,7 @@ struct WriteInfo {
     std::string idempotency_key;
     std::uint64_t copies = 1;  // above 1: take_copies() tells when so many nodes hold the batch
     bool keeps_mail_rising = false;  // a message is not dated before the last; for level 13
+    std::size_t bytes_max = limits::batch_bytes;  // of its batch with the pieces
 };
 
 // Ordered: a frame with several batches answers with the worst.
@@ -330,6 +331,14 @@ public:
     // Asks some of `far`, the live members that are not neighbours, to acknowledge local batches.
     void ask_far_copies(std::vector<NodeId> far, std::size_t neighbours, Moment now, Effects& out);
 
+    // Asks these members how much of this origin they have stored, which held_by() then returns.
+    void ask_holders(std::span<const NodeId> members, Moment now, Effects& out);
+
+    [[nodiscard]] std::uint64_t held_by(const NodeId& member) const {
+        const auto found = held_.find(member);
+        return found == held_.end() ? 0 : found->second;
+    }
+
     [[nodiscard]] const Origin& origin() const { return own_; }
 
     // The next write has this dot or a later one.
@@ -374,7 +383,8 @@ private:
     [[nodiscard]] Batch next_batch(Moment now);
     void open_batch(const Step& step);
     void tell_dependencies(const Step& step);
-    [[nodiscard]] Result<void> make_room(const Section& section, const Step& step);
+    [[nodiscard]] Result<void> make_room(const Section& section, std::size_t bytes_max,
+                                         const Step& step);
     void seal_open(Effects& out);
     void clear_stale_twins(const Step& step);
     void take_effect(const Section& section, const Batch& batch, std::uint64_t first, Cause cause,
@@ -453,6 +463,7 @@ private:
     CopyWaits copy_waits_;
     std::optional<BootTime> copies_due_;
     std::map<NodeId, BootTime> reconciled_;
+    std::map<NodeId, std::uint64_t> held_;
     std::optional<Batch> open_;
     std::vector<NodeId> open_links_;  // where it goes
     std::size_t open_bytes_ = 0;      // what its sections take at most

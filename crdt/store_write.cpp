@@ -88,7 +88,8 @@ Result<Dot> Store::write(std::vector<Operation> operations, const WriteInfo& inf
     }
     const Section section{info.agent,           info.reason, info.trace,
                           info.idempotency_key, info.copies, draft.take()};
-    if (auto fits = make_room(section, step); !fits) return tl::unexpected(fits.error());
+    if (auto fits = make_room(section, info.bytes_max, step); !fits)
+        return tl::unexpected(fits.error());
     const bool is_postdated = has_mail && open_->time < mail_time_;
     if (is_postdated) open_->time.packed = mail_time_.packed + 1;
     if (has_mail) mail_time_ = open_->time;
@@ -212,7 +213,7 @@ void Store::tell_dependencies(const Step& step) {
 
 // Seals what is open when the section does not fit behind it.  On failure the section fits into no
 // batch.
-Result<void> Store::make_room(const Section& section, const Step& step) {
+Result<void> Store::make_room(const Section& section, std::size_t bytes_max, const Step& step) {
     const std::size_t count = section.operations.size();
     if (count > limits::operations_per_batch) return too_many_operations(count);
     const std::size_t bytes = most_bytes_of(section);
@@ -228,7 +229,7 @@ Result<void> Store::make_room(const Section& section, const Step& step) {
         alone.batch = *open_;
         alone.batch.sections.push_back(section);
         alone.body = encoded(alone.batch);
-        if (alone.whole_size() > limits::batch_bytes ||
+        if (alone.whole_size() > bytes_max || alone.body.size() > limits::batch_bytes ||
             alone.batch.origins_named() > limits::origins_per_batch) {
             return batch_too_large(alone.whole_size());
         }

@@ -24,6 +24,7 @@ target_sources(starling_node PRIVATE
   client/mail_calls.cpp
   client/mark_calls.cpp
   client/member_calls.cpp
+  client/output_calls.cpp
   client/overview_calls.cpp
   client/pause_calls.cpp
   client/removal_calls.cpp
@@ -207,6 +208,11 @@ target_sources(starling_node PRIVATE
   services/members/removal_service.cpp
   services/members/storage_service.cpp
   services/members/upgrade_service.cpp
+  services/output/emit_service.cpp
+  services/output/output.cpp
+  services/output/output_copy.cpp
+  services/output/output_service.cpp
+  services/output/run_output.cpp
   services/overview/activity_service.cpp
   services/overview/attention.cpp
   services/overview/event_lag.cpp
@@ -239,11 +245,14 @@ target_sources(starling_node PRIVATE
   services/search/sketch.cpp
   services/search/sketch_graph.cpp
   services/search/vector_index.cpp
+  services/state/abandoned_intents.cpp
   services/state/act_service.cpp
+  services/state/commits.cpp
   services/state/contract_service.cpp
   services/state/disk_values.cpp
   services/state/expiry.cpp
   services/state/history_service.cpp
+  services/state/intent_calls.cpp
   services/state/key_export.cpp
   services/state/key_walk.cpp
   services/state/state_operations.cpp
@@ -251,8 +260,11 @@ target_sources(starling_node PRIVATE
   services/state/state_rules.cpp
   services/state/state_service.cpp
   services/state/state_values.cpp
+  services/state/strict_edits.cpp
   services/state/strict_errors.cpp
   services/state/strict_keys.cpp
+  services/state/transaction_rules.cpp
+  services/state/transactions.cpp
   services/state/transfer_service.cpp
   services/state/volatile_keys.cpp
   services/state/watchers.cpp

@@ -293,20 +293,21 @@ bool Acceptor::is_full_for(const std::string& name) const {
 bool Acceptor::is_full_for(const Accept& message) const {
     if (!room_.is_full_for(message.name) || over_after(message.state)) return false;
     const auto found = records_.find(message.name);
-    return found == records_.end() ||
-           grows(found->second.state.snapshot.contents, message.state.snapshot.contents);
+    return found == records_.end() || grows(found->second.state.snapshot, message.state.snapshot);
 }
 
 // I10
 bool Acceptor::breaks_rules(const Accept& message) const {
     const std::uint64_t rules = version(plain_name(rules_key));
     const Snapshot& next = message.state.snapshot;
-    const auto* bytes = std::get_if<Bytes>(&next.contents);
+    const bool locks =
+        next.intent && next.intent->round == message.ballot.round && !next.intent->record.empty();
+    const auto* bytes = locks ? &next.intent->record : std::get_if<Bytes>(&next.contents);
     if (rules == 0 || bytes == nullptr) return false;
     const bool is_new = std::ranges::any_of(message.state.window, [&](const Entry& entry) {
         return entry.round == message.ballot.round && entry.version == next.version;
     });
-    const auto record = is_new ? quorum::Record::without_value(*bytes) : std::nullopt;
+    const auto record = is_new || locks ? quorum::Record::without_value(*bytes) : std::nullopt;
     const bool is_older = record && record->rules != 0 && record->rules < rules;
     if (!STARLING_MUTANT(157, is_older, false)) return false;
     STARLING_PROBE(older_rules_refused);

@@ -156,6 +156,12 @@ public:
         return {std::get_if<Lease>(&found->second.state.snapshot.contents), found->second.since};
     }
 
+    // Null if no transaction holds the register here.
+    [[nodiscard]] const Intent* intent_under(const std::string& name) const {
+        const auto found = records_.find(name);
+        return found == records_.end() ? nullptr : found->second.state.snapshot.intent.get();
+    }
+
     // Of the state that stands under a name; 0: none does.
     [[nodiscard]] std::uint64_t version(const std::string& name) const;
 

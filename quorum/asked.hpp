@@ -68,6 +68,7 @@ enum class Question : std::uint8_t {
     vote,
     show_decision,
     list,
+    transact,
 };
 
 // How a call ended.

@@ -33,14 +33,16 @@ bool is_over(const Contents& contents) {
 }
 
 // Clients may name an operation again for a minute, and what was settled must not happen later.
+// Whoever creates a key again must learn of the transaction that removed it.
 bool must_remember(const State& state) {
+    if (!state.snapshot.batch.empty()) return true;
     return has_named_results(state) || std::ranges::any_of(state.window, &Entry::cancelled);
 }
 
 }  // namespace
 
 std::optional<Duration> over_after(const State& state) {
-    if (!is_over(state.snapshot.contents)) return std::nullopt;
+    if (!is_over(state.snapshot.contents) || state.snapshot.intent) return std::nullopt;
     if (std::holds_alternative<Decision>(state.snapshot.contents)) {
         return limits::decision_name_held;
     }

@@ -26,7 +26,9 @@ E one_of(Reader& in, E last) {
 }
 
 void encode_edit(Writer& out, const Edit& edit) {
-    out.list(edit.reclaims ? 11 : edit.waited == Duration{} ? 9 : 10);
+    const std::size_t plain_fields = edit.reclaims ? 11 : edit.waited == Duration{} ? 9 : 10;
+    const std::size_t fields = edit.transaction ? 12 : plain_fields;
+    out.list(fields);
     edit.expected ? out.uint(*edit.expected) : out.nil();
     out.text(edit.condition);
     out.boolean(edit.merges);
@@ -36,8 +38,9 @@ void encode_edit(Writer& out, const Edit& edit) {
     out.uint(edit.began_ms);
     out.text(edit.key);
     out.text(edit.agent);
-    if (edit.reclaims || edit.waited != Duration{}) out.duration(edit.waited);
-    if (edit.reclaims) out.boolean(true);
+    if (fields > 9) out.duration(edit.waited);
+    if (fields > 10) out.boolean(edit.reclaims);
+    if (edit.transaction) edit.transaction->encode(out);
 }
 
 bool decode_edit(Reader& in, Edit& edit) {
@@ -61,6 +64,8 @@ bool decode_edit(Reader& in, Edit& edit) {
     edit.agent = in.text(act_text);
     if (in.remaining() > 0) edit.waited = in.duration();
     if (in.remaining() > 0) edit.reclaims = in.boolean();
+    if (in.remaining() > 0) read_field(in, edit.transaction.emplace());
+    if (edit.transaction && edit.transaction->batch.size() > limits::position_bytes) in.fail();
     return in.ok();
 }
 
@@ -170,8 +175,9 @@ void Homes::on_edit_asked(const NodeId& from, const EditAsked& message, Moment n
     const Ticket ticket = tickets_.next(Part::homes);
     Operation operation = message.operation;
     Edit& edit = std::get<Edit>(operation.change);
-    guests_.emplace(ticket, Guest{from, message.boot, message.ticket,
-                                  std::string(called_name(message.name)), edit.reclaims});
+    guests_.emplace(
+        ticket, Guest{from, message.boot, message.ticket, std::string(called_name(message.name)),
+                      edit.reclaims, edit.transaction.has_value()});
     edit.node = from;
     edit.rules = rules_;
     registers_.change(
@@ -181,8 +187,8 @@ void Homes::on_edit_asked(const NodeId& from, const EditAsked& message, Moment n
 void Homes::on_finished(const Finished& finished, Effects& out) {
     const auto guest = guests_.extract(finished.ticket);
     if (!guest) return;
-    const auto& [from, boot, ticket, name, reclaims] = guest.mapped();
-    if (finished.outcome == Outcome::applied) {
+    const auto& [from, boot, ticket, name, reclaims, is_intent] = guest.mapped();
+    if (finished.outcome == Outcome::applied && !is_intent) {
         agreed_.push_back({name, finished.snapshot, from, reclaims});
     }
     out.send(from, EditEnded{boot, ticket, finished.outcome, finished.reason, finished.version,
@@ -201,7 +207,8 @@ std::optional<Finished> Homes::on_edit_ended(const NodeId& from, const EditEnded
     }
     const Request& request = found->second.request;
     registers_.note_back(request.name, request.operation.id);
-    if (message.reason == Reason::version_mismatch) {  // its retry must go to the same home
+    // Its retry must go to the same home.
+    if (message.reason == Reason::version_mismatch || message.reason == Reason::held) {
         registers_.note_contended(request.name, now.boot_time);
     }
     const OpId id = request.operation.id;

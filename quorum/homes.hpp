@@ -100,6 +100,7 @@ private:
         Ticket ticket = 0;
         std::string name;
         bool reclaims = false;
+        bool is_intent = false;  // its transaction replicates it
     };
 
     [[nodiscard]] std::optional<NodeId> home_of(const std::string& name, BootTime now);

@@ -84,6 +84,32 @@ std::optional<Receipt> receipt_of(ByteView operation_name) {
     return Receipt{{std::string(text), 0}, 0};
 }
 
+bool operator==(const Snapshot& a, const Snapshot& b) {
+    const auto plain = [](const Snapshot& each) {
+        return std::tie(each.version, each.contents, each.by, each.wall_ms, each.batch);
+    };
+    return plain(a) == plain(b) &&
+           (a.intent && b.intent ? *a.intent == *b.intent : a.intent == b.intent);
+}
+
+const IntentEdit* intent_edit_of(const Change& change) {
+    const auto* edit = std::get_if<Edit>(&change);
+    return edit != nullptr && edit->transaction ? &*edit->transaction : nullptr;
+}
+
+Commit commit_in(const Snapshot& slot) {
+    const auto* bytes = std::get_if<Bytes>(&slot.contents);
+    Decoder decoder;
+    return bytes == nullptr ? Commit{} : decoded<Commit>(decoder, *bytes).value_or(Commit{});
+}
+
+void release_intent(Snapshot& snapshot, std::uint64_t round) {
+    const auto intent = std::exchange(snapshot.intent, nullptr);
+    if (intent->round != round || intent->version == 0) return;
+    snapshot.version = intent->version;
+    snapshot.contents = intent->record.empty() ? Contents() : Contents(intent->record);
+}
+
 std::string_view name_of(Outcome outcome) {
     switch (outcome) {
         case Outcome::applied:

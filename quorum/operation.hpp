@@ -18,6 +18,7 @@
 #include "quorum/record.hpp"
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -75,6 +76,7 @@ struct Put {
 // Changes nothing: shows what is chosen.
 struct Identity {
     bool rewrites = false;  // sends the chosen state to all voters, even if a quorum has it
+    bool waits = false;     // for the transaction that is changing the register
 };
 
 // Decides whether the named operation happened; if it did not, it never will.
@@ -116,7 +118,7 @@ enum class Reason : std::uint8_t {
     bad_name,
     too_large,
     invalid,     // an argument out of its range
-    held,        // lease: somebody else holds it
+    held,        // somebody else holds the lease, or a transaction the register
     not_holder,  // lease: not, or no longer, the caller's
     exists,      // decision: there is one under this name
     not_found,
@@ -143,8 +145,24 @@ struct Snapshot {
     Contents contents;
     NodeId by;                  // the node whose round applied the last change
     std::uint64_t wall_ms = 0;  // of that node, for people
+    std::shared_ptr<const Intent> intent{};
 
-    friend bool operator==(const Snapshot&, const Snapshot&) = default;
+    // The position of the batch that replicates the register's last transaction; opaque here. A
+    // node that lacks that batch must not replicate these contents.
+    Bytes batch{};
+
+    [[nodiscard]] bool is_being_written() const { return intent && intent->version != 0; }
 };
+
+[[nodiscard]] bool operator==(const Snapshot& a, const Snapshot& b);
+
+// Null unless the change is a part of a transaction.
+[[nodiscard]] const IntentEdit* intent_edit_of(const Change& change);
+
+// What a decision slot holds; empty unless that is a commit.
+[[nodiscard]] Commit commit_in(const Snapshot& slot);
+
+// Ends the intent, and applies it if it was placed in `round`. REQUIRES: there is one.
+void release_intent(Snapshot& snapshot, std::uint64_t round);
 
 }  // namespace starling::quorum

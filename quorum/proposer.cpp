@@ -51,10 +51,13 @@ const FreeName* freeing_of(const Waiting& waiting) {
 }  // namespace
 
 void Proposer::submit(Waiting waiting, Moment now, Effects& out) {
-    STARLING_ASSERT(queue_.size() < limits::register_waiting);
+    STARLING_ASSERT(queue_.size() < 2 * limits::register_waiting);
+    const auto is_twin = [&](const Waiting& other) {
+        return !other.operation.id.stream.empty() && other.operation.id == waiting.operation.id;
+    };
+    if (std::ranges::any_of(blocked_, is_twin)) unblock();
     for (Waiting& other : queue_) {  // the same operation twice: neither may speak for both
-        const bool same = other.operation.id == waiting.operation.id;
-        if (!same || waiting.operation.id.stream.empty()) continue;
+        if (!is_twin(other)) continue;
         other.operation.retried = waiting.operation.retried = true;
     }
     if (queue_.empty()) lacks_room_ = false;
@@ -245,9 +248,10 @@ void Proposer::send_accept(State state, Moment now, Effects& out) {
         auto& after = waiting->operation.tried_after;
         if (!after) after = ballot_.round - 1;
     }
-    // The holder of a lease is the next to change it.
+    // The holder of a lease or an intent is the next to change it.
     const auto* lease = std::get_if<Lease>(&state.snapshot.contents);
-    const bool holds = lease != nullptr && !lease->released && lease->holder.node == desk_->self;
+    const bool holds = state.snapshot.intent ||
+                       (lease != nullptr && !lease->released && lease->holder.node == desk_->self);
     const bool warm = holds || base_.snapshot.version == 0 || base_.snapshot.by == desk_->self ||
                       batch_.size() < queue_.size();
     next_round_ = warm ? desk_->next_round() : 0;
@@ -324,12 +328,14 @@ void Proposer::use_again() {
 
 void Proposer::complete(Moment now, Effects& out) {
     for (Done& done : batch_) {
-        const Waiting* waiting = find(done.ticket);
+        Waiting* waiting = find(done.ticket);
         if (waiting == nullptr) {
             STARLING_PROBE(deadline_before_result);
             continue;
         }  // its deadline came first
-        if (done.result.changed && done.result.outcome == Outcome::applied) {
+        if (block(*waiting, done, now.boot_time)) continue;
+        const bool is_intent = intent_edit_of(waiting->operation.change) != nullptr;
+        if (done.result.changed && done.result.outcome == Outcome::applied && !is_intent) {
             out.trace(Event::register_changed, trace_name(name_), done.result.version,
                       ballot_.round);
         }
@@ -351,6 +357,7 @@ void Proposer::complete(Moment now, Effects& out) {
         drop(done.ticket);
     }
     if (!batch_.empty()) turns_.on_round(batch_.back().snapshot, now.boot_time, desk_->finished);
+    if (!batch_.empty() && !batch_.back().snapshot.intent) unblock();
     batch_.clear();
     lacks_room_ = false;
     base_ = {};
@@ -432,6 +439,11 @@ void Proposer::on_table_full(Moment now, Effects& out) {
 }
 
 void Proposer::on_tick(Moment now, Effects& out) {
+    if (!blocked_.empty() && now.boot_time >= unblocks_at_) {
+        unblock();
+        expire(now, out);
+        if (phase_ == Phase::idle) start(now, out);
+    }
     expire(now, out);
     turns_.on_tick(now.boot_time, desk_->finished);
     if (phase_ == Phase::idle || now.boot_time < until_) return;

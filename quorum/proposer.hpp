@@ -35,6 +35,9 @@
 //   I9  An edit is judged by rules that are no older than those of the voters whose promises count.
 //       It waits for them: a voter with newer ones counts as busy.  The rules themselves are
 //       written over a version, and wait for nothing.
+//   I10 An operation that meets an intent is blocked, and tried again until its deadline. A lock
+//       waits only for a younger transaction, so there is no deadlock. A read waits only for the
+//       first intent that it meets: the contents below a later one were current during the read.
 //
 // Not thread safe.
 #pragma once
@@ -69,6 +72,8 @@ struct Waiting {
     std::uint64_t first_accept = 0;  // round of the first accept that carried it; 0: none was sent
     std::uint64_t joined = 0;        // round that was being prepared when it came; 0: none
     std::uint64_t asked_in = 0;      // round whose promises were asked for its result
+    std::uint64_t blocked_by = 0;    // the round of the last intent that it waited for
+    Duration blocked_for{};          // between its last two tries
 
     // It can only have been applied in a later round than this.
     [[nodiscard]] std::uint64_t after() const { return operation.tried_after.value_or(0); }
@@ -79,7 +84,7 @@ public:
     // The desk outlives the proposer.
     Proposer(std::string name, Desk& desk) : name_(std::move(name)), desk_(&desk) {}
 
-    // REQUIRES: fewer than limits::register_waiting operations wait.
+    // REQUIRES: fewer than twice limits::register_waiting operations wait.
     void submit(Waiting waiting, Moment now, Effects& out);
 
     VoteCounted on_promise(const NodeId& from, const Promise& message, Moment now, Effects& out);
@@ -101,7 +106,9 @@ public:
     void on_tick(Moment now, Effects& out);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
-    [[nodiscard]] std::size_t waiting() const { return queue_.size() + turns_.held(); }
+    [[nodiscard]] std::size_t waiting() const {
+        return queue_.size() + blocked_.size() + turns_.held();
+    }
 
     // Up to where this node's own operations on this register are answered, and nobody will ask
     // again.
@@ -168,11 +175,15 @@ private:
     void end(const Waiting& waiting, Reason reason, Moment now, Effects& out);
     [[nodiscard]] Waiting* find(Ticket ticket);
     void drop(Ticket ticket);
+    [[nodiscard]] bool block(Waiting& waiting, const Done& done, BootTime now);
+    void unblock();
     [[nodiscard]] bool must_ask(BootTime now) const;
 
     std::string name_;
     Desk* desk_;
     std::deque<Waiting> queue_;
+    std::vector<Waiting> blocked_;  // I10
+    BootTime unblocks_at_{};
     Phase phase_ = Phase::idle;
     std::optional<Slot> slot_;
     std::optional<Parting> parting_;  // of the newest ballot

@@ -84,7 +84,9 @@ void Quorum::ask(const Caller& caller, Question question, Moment now, Effects& o
     if (!is_name(caller.name)) return refuse(caller, question, Reason::bad_name);
     const Ticket ticket = tickets_.next(Part::registers);
     plain_.emplace(ticket, Plain{question, caller.call});
-    registers_.read(ticket, plain_name(caller.name), caller.deadline, now, out);
+    const BootTime deadline = std::min(caller.deadline, now.boot_time + limits::operation_lifetime);
+    registers_.read({ticket, plain_name(caller.name), deadline, question != Question::transact},
+                    now, out);
     route(now, out);
 }
 
@@ -121,6 +123,18 @@ void Quorum::edit(const Caller& caller, EditRequest request, Moment now, Effects
                               registers_.next_id()),
                  caller.deadline},
                 now, out);
+    route(now, out);
+}
+
+void Quorum::transact(const Caller& caller, Change change, Moment now, Effects& out) {
+    if (std::holds_alternative<Identity>(change)) return ask(caller, Question::transact, now, out);
+    Operation operation{registers_.next_id(), 0, std::move(change)};
+    if (intent_edit_of(operation.change) == nullptr) {
+        return this->change(caller, Question::transact, std::move(operation), now, out);
+    }
+    const Ticket ticket = tickets_.next(Part::registers);
+    plain_.emplace(ticket, Plain{Question::transact, caller.call});
+    homes_.edit({ticket, plain_name(caller.name), std::move(operation), caller.deadline}, now, out);
     route(now, out);
 }
 
@@ -356,6 +370,7 @@ std::vector<CallEnded> Quorum::take_edits() {
 }
 
 std::vector<CallEnded>& Quorum::tray_of(Question question) {
+    if (question == Question::transact) return transacts_;
     return question == Question::edit || question == Question::look ? edits_ : ended_;
 }
 

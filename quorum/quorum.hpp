@@ -51,6 +51,18 @@ public:
     void cas(const Caller& caller, CasRequest request, Moment now, Effects& out);
     void edit(const Caller& caller, EditRequest request, Moment now, Effects& out);
 
+    // For transactions: an edit of an intent, a put of a slot, or a read that waits for no intent.
+    void transact(const Caller& caller, Change change, Moment now, Effects& out);
+
+    [[nodiscard]] std::vector<CallEnded> take_transacts() { return std::exchange(transacts_, {}); }
+
+    [[nodiscard]] bool has_transacts() const { return !transacts_.empty(); }
+
+    // The slots, and the registers with an intent, that this voter has stored since the last call.
+    [[nodiscard]] std::vector<std::string> take_transacted() {
+        return registers_.take_transacted();
+    }
+
     // A page of the names that there are, of one kind: those that begin with the caller's name.
     void list(const Caller& caller, const ListRequest& request, Moment now, Effects& out);
 
@@ -189,6 +201,7 @@ private:
     Tickets tickets_;
     std::vector<CallEnded> ended_;
     std::vector<CallEnded> edits_;
+    std::vector<CallEnded> transacts_;
     std::map<Ticket, Plain> plain_;
     Homes homes_;
     LeaseCalls leases_;

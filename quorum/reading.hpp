@@ -28,8 +28,8 @@ enum class ReadState : std::uint8_t { asking, settled, contested, too_late };
 
 class Reading {
 public:
-    Reading(Ticket ticket, std::string name, BootTime deadline)
-        : ticket_(ticket), name_(std::move(name)), deadline_(deadline) {}
+    Reading(Ticket ticket, std::string name, BootTime deadline, bool waits = true)
+        : ticket_(ticket), name_(std::move(name)), deadline_(deadline), waits_(waits) {}
 
     void ask(const Desk& desk, std::uint64_t sequence, Moment now, Effects& out);
     VoteCounted on_read_ok(const NodeId& from, const ReadOk& message, Desk& desk, Moment now);
@@ -49,6 +49,8 @@ public:
 
     [[nodiscard]] BootTime deadline() const { return deadline_; }
 
+    [[nodiscard]] bool waits() const { return waits_; }  // as in Identity
+
     [[nodiscard]] std::size_t heard() const { return heard_.count(); }
 
     [[nodiscard]] bool asks_again(Moment now) const { return now.boot_time >= again_; }
@@ -66,6 +68,7 @@ private:
     Ticket ticket_;
     std::string name_;
     BootTime deadline_;
+    bool waits_;
     BootTime started_{};
     BootTime again_{};                    // ask those who did not answer again
     std::optional<BootTime> stragglers_;  // a majority answered: wait for the others until then

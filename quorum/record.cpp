@@ -170,6 +170,13 @@ std::uint64_t deadline_after(const Record& before, const Record& next, const Edi
     return keeps ? before.expires_ms : next.expires_ms;
 }
 
+EditVerdict condition_verdict(const Value& value, const Edit& edit) {
+    if (edit.condition.empty()) return EditVerdict::same;
+    const auto condition = Condition::parse(edit.condition);
+    if (!condition) return EditVerdict::malformed;
+    return condition->holds(value) ? EditVerdict::same : EditVerdict::condition_false;
+}
+
 EditVerdict reclaim(std::optional<Bytes>& contents, const Record& expired) {
     contents = expired.acts.empty() ? std::nullopt : std::optional(expired.bytes());
     return EditVerdict::changed;
@@ -298,6 +305,12 @@ bool finds_expired(ByteView record, const Edit& edit) {
     return notes && notes->has_expired(edit.began_ms);
 }
 
+EditVerdict test_condition(const Bytes* contents, const Edit& edit) {
+    const auto record = contents == nullptr ? Record() : Record::from(*contents);
+    if (!record) return EditVerdict::malformed;
+    return condition_verdict(record->has_expired(edit.began_ms) ? Value() : record->value, edit);
+}
+
 EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit, std::uint64_t version) {
     auto stands = contents ? Record::from(*contents) : std::nullopt;
     if (contents && !stands) return EditVerdict::malformed;
@@ -305,11 +318,8 @@ EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit, std::ui
     const bool has_expired = before.has_expired(edit.began_ms);
     if (has_expired) before.expire();
     if (edit.reclaims) return has_expired ? reclaim(contents, before) : EditVerdict::same;
-    if (!edit.condition.empty()) {
-        const auto condition = Condition::parse(edit.condition);
-        if (!condition) return EditVerdict::malformed;
-        if (!condition->holds(before.value)) return EditVerdict::condition_false;
-    }
+    const EditVerdict tested = condition_verdict(before.value, edit);
+    if (tested != EditVerdict::same) return tested;
     const bool ends = edit.step == ActStep::end || edit.step == ActStep::fail;
     if (ends && STARLING_MUTANT(156, !is_running(before.acts, edit.act), false)) {
         return EditVerdict::act_over;

@@ -18,6 +18,7 @@
 #include "base/bytes.hpp"
 #include "base/ids.hpp"
 #include "base/moment.hpp"
+#include "quorum/intent.hpp"
 #include <starling/value.hpp>
 
 #include <cstdint>
@@ -152,6 +153,7 @@ struct Edit {
     NodeId node{};                 // where the agent is; no frame carries it: its sender is known
     const Rules* rules = nullptr;  // outlives the edit
     bool reclaims = false;         // it only removes an expired value, which no rule forbids
+    std::optional<IntentEdit> transaction{};
 };
 
 // What the value of a record becomes, if nothing refuses the edit.
@@ -170,6 +172,9 @@ struct Edit {
 
 // Whether the edit finds the value of the record expired, and so treats it as absent.
 [[nodiscard]] bool finds_expired(ByteView record, const Edit& edit);
+
+// `same` if the edit's condition holds of the contents.
+[[nodiscard]] EditVerdict test_condition(const Bytes* contents, const Edit& edit);
 
 // Applies the edit to the contents, which have this version. A removed record leaves no contents.
 [[nodiscard]] EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit,

@@ -3,6 +3,7 @@
 #include "base/assert.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
+#include "quorum/names.hpp"
 #include "quorum/registers.hpp"
 
 #include <algorithm>
@@ -14,6 +15,26 @@ namespace {
 
 constexpr std::uint64_t floors_begin_ms = 1'735'689'600'000;  // 2025-01-01
 constexpr std::uint64_t floor_step = limits::register_window;
+
+// Completes the transactions whose commits have survived, and aborts the others. Their batches may
+// be lost, so nobody must wait for those.
+void settle_intents(StoredRegisters& registers) {
+    const auto is_slot = [](const auto& each) {
+        return called_name(each.first).starts_with(slot_prefix);
+    };
+    for (auto& [name, stored] : registers) {
+        Snapshot& snapshot = stored.state.snapshot;
+        snapshot.batch.clear();
+        if (!snapshot.intent) continue;
+        const auto slot = registers.find(plain_name(snapshot.intent->attempt.slot));
+        const Commit commit =
+            slot == registers.end() ? Commit{} : commit_in(slot->second.state.snapshot);
+        const auto key = std::ranges::find(commit.keys, called_name(name), &CommittedKey::key);
+        const bool commits = commit.attempt == snapshot.intent->attempt && key != commit.keys.end();
+        release_intent(snapshot, commits ? key->round : 0);
+    }
+    std::erase_if(registers, is_slot);
+}
 
 }  // namespace
 
@@ -61,6 +82,7 @@ void Registers::recover(const Electorate& electorate, std::uint64_t floor,
     const Ballot ballot{floor + floor_step, desk_.self, desk_.boot};
     take_seat({false, {floor, floor}, ballot.round + floor_step, ballot.round}, out);
     registers.erase(std::string(electorate_name));
+    settle_intents(registers);
     for (auto& [name, stored] : registers) {
         auto state = recovered_state(std::move(stored.state), floor);
         if (!state) continue;

@@ -58,16 +58,22 @@ void Registers::note_record(const std::string& name) {
     if (const auto over = acceptor_->over_at(name)) freeing_->note(name, *over);
     note_use(name);
     const std::string_view plain = called_name(name);
+    const bool is_slot = plain.starts_with(slot_prefix);
+    if (is_slot || acceptor_->intent_under(name) != nullptr) transacted_.emplace_back(plain);
+    if (is_slot) return;
     const bool is_again = !accepted_.empty() && accepted_.back() == plain;
     if (!plain.empty() && !is_again) accepted_.emplace_back(plain);
 }
 
 void Registers::change(Request request, Moment now, Effects& out) {
     request.deadline = std::min(request.deadline, now.boot_time + limits::operation_lifetime);
+    // The operations that fill a queue may all be waiting for this release.
+    const IntentEdit* part = intent_edit_of(request.operation.change);
+    const std::size_t room = part != nullptr && part->step == IntentStep::release ? 2 : 1;
     if (desk_.answering < needed()) {
         refuse(request, Reason::no_quorum, out);  // I3
-    } else if (waiting_ >= limits::operations_waiting ||
-               proposer_of(request.name).waiting() >= limits::register_waiting) {
+    } else if (waiting_ >= room * limits::operations_waiting ||
+               proposer_of(request.name).waiting() >= room * limits::register_waiting) {
         refuse(request, Reason::overloaded, out);
     } else {
         submit(std::move(request), now, out);
@@ -316,14 +322,18 @@ VoteCounted Registers::on_conflict(const NodeId& from, const Conflict& message, 
 
 void Registers::read(Ticket ticket, const std::string& name, BootTime deadline, Moment now,
                      Effects& out) {
-    deadline = std::min(deadline, now.boot_time + limits::operation_lifetime);
+    read({ticket, name, std::min(deadline, now.boot_time + limits::operation_lifetime)}, now, out);
+}
+
+void Registers::read(Reading wanted, Moment now, Effects& out) {
     const bool missing = desk_.answering < needed();
     if (missing || readings_.size() >= limits::operations_waiting) {
-        refuse({ticket, name, {}, deadline}, missing ? Reason::no_quorum : Reason::overloaded, out);
+        refuse({wanted.ticket(), wanted.name(), {}, wanted.deadline()},
+               missing ? Reason::no_quorum : Reason::overloaded, out);
         return;
     }
     const std::uint64_t sequence = ++sequence_;
-    auto& reading = readings_.try_emplace(sequence, ticket, name, deadline).first->second;
+    auto& reading = readings_.try_emplace(sequence, std::move(wanted)).first->second;
     reading.ask(desk_, sequence, now, out);
     reading_timers_.set(sequence, reading.next_deadline());
 }
@@ -343,7 +353,7 @@ VoteCounted Registers::on_read_ok(const NodeId& from, const ReadOk& message, Mom
 void Registers::look_at(std::uint64_t sequence, Moment now, Effects& out) {
     Reading& reading = readings_.at(sequence);
     const Ticket ticket = reading.ticket();
-    Identity identity;
+    Identity identity{.waits = STARLING_MUTANT(500, reading.waits(), false)};
     switch (reading.state(desk_, now)) {
         case ReadState::asking:
             if (reading.asks_again(now)) {
@@ -357,7 +367,7 @@ void Registers::look_at(std::uint64_t sequence, Moment now, Effects& out) {
             // A voter refuses all edits while it holds a newer policy than the agreed one.
             identity.rewrites = acceptor_ && reading.name() == plain_name(rules_key) &&
                                 acceptor_->version(reading.name()) > shown.version;
-            if (identity.rewrites) break;
+            if (identity.rewrites || (identity.waits && shown.is_being_written())) break;
             end_read(sequence, {ticket,
                                 Outcome::applied,
                                 Reason::none,

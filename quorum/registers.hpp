@@ -74,6 +74,7 @@ public:
     // Deadlines further away than limits::operation_lifetime are brought nearer.
     void change(Request request, Moment now, Effects& out);
     void read(Ticket ticket, const std::string& name, BootTime deadline, Moment now, Effects& out);
+    void read(Reading wanted, Moment now, Effects& out);
 
     // Takes back a change that no accept has carried; its ticket then does not end. Returns whether
     // it did.
@@ -155,6 +156,10 @@ public:
     [[nodiscard]] std::vector<Finished> take_finished();
 
     [[nodiscard]] std::vector<std::string> take_accepted() { return std::exchange(accepted_, {}); }
+
+    [[nodiscard]] std::vector<std::string> take_transacted() {
+        return std::exchange(transacted_, {});
+    }
 
     // The next identifier for an operation of this node.
     [[nodiscard]] OpId next_id() { return {desk_.stream, ++sequence_}; }
@@ -251,9 +256,10 @@ private:
     std::optional<Acceptor> acceptor_;
     IdleValues idle_;
     BootTime values_needed_until_{};
-    std::optional<Freeing> freeing_;     // of a voter
-    std::vector<std::string> accepted_;  // plain names, as programs call them
-    std::uint64_t sequence_ = 0;         // operations and reads of this boot
+    std::optional<Freeing> freeing_;       // of a voter
+    std::vector<std::string> accepted_;    // plain names, as programs call them
+    std::vector<std::string> transacted_;  // the same of intents and decision slots
+    std::uint64_t sequence_ = 0;           // operations and reads of this boot
     std::uint64_t calls_ = 0;
     std::size_t waiting_ = 0;  // operations in all proposers
     std::map<std::string, Named> proposers_;

@@ -55,7 +55,8 @@ public:
         if (STARLING_MUTANT(152, !is_expected, false)) return refused(Reason::version_mismatch);
         std::optional<Bytes> next;
         if (stands != nullptr) next = *stands;
-        switch (apply_edit(next, edit, snapshot_.version)) {
+        const bool checks = edit.transaction && edit.transaction->step == IntentStep::check;
+        switch (checks ? test_condition(stands, edit) : apply_edit(next, edit, snapshot_.version)) {
             case EditVerdict::changed:
                 snapshot_.contents = next ? Contents(std::move(*next)) : Contents();
                 return changed;
@@ -313,15 +314,56 @@ Result refuse(State& state, const Operation& operation, Reason reason, std::uint
     return {Outcome::not_applied, reason, version, true};
 }
 
+Result release_key(Snapshot& snapshot, const IntentEdit& edit, const Stamp& stamp) {
+    const std::uint64_t before = snapshot.version;
+    const bool holds = snapshot.intent && snapshot.intent->attempt == edit.intent.attempt;
+    if (!holds) return {Outcome::applied, Reason::none, before, false};
+    const bool commits = snapshot.intent->round == edit.intent.round;
+    if (STARLING_MUTANT(498, commits && !edit.batch.empty(), false)) snapshot.batch = edit.batch;
+    release_intent(snapshot, edit.intent.round);
+    if (snapshot.version != before) {
+        snapshot.by = stamp.node;
+        snapshot.wall_ms = stamp.wall_ms;
+    }
+    return {Outcome::applied, Reason::none, snapshot.version, true};
+}
+
+// `after` is what the edit makes of the register, and has version 0 if it changes nothing.
+Result lock_key(Snapshot& snapshot, Intent intent, Snapshot after, const Stamp& stamp) {
+    if (stamp.is_full && grows(snapshot, after)) {
+        return {Outcome::not_applied, Reason::table_full, snapshot.version, false};
+    }
+    intent.round = stamp.round;
+    intent.version = after.version;
+    auto* record = std::get_if<Bytes>(&after.contents);
+    intent.record = record != nullptr && after.version != 0 ? std::move(*record) : Bytes();
+    snapshot.intent = std::make_shared<const Intent>(std::move(intent));
+    return {Outcome::applied, Reason::none, snapshot.version, true};
+}
+
 Result change(State& state, const Operation& operation, const Stamp& stamp) {
+    const IntentEdit* part = intent_edit_of(operation.change);
+    if (part != nullptr && part->step == IntentStep::release) {
+        return release_key(state.snapshot, *part, stamp);
+    }
+    if (STARLING_MUTANT(499, true, part != nullptr) && state.snapshot.intent) {  // I9
+        const bool is_own =
+            part != nullptr && part->intent.attempt == state.snapshot.intent->attempt;
+        if (is_own) return {Outcome::applied, Reason::none, state.snapshot.version, false};
+        return {Outcome::not_applied, Reason::held, state.snapshot.version, false};
+    }
     const std::uint64_t next =
         next_version(state, stamp.round, removes(state.snapshot, operation.change));
     Snapshot after = state.snapshot;
     const Changed done =
         std::visit(Changer(after, next, stamp.unchanged, state.forgotten.all), operation.change);
     if (done.refused != Reason::none) return refuse(state, operation, done.refused, stamp.round);
+    if (part != nullptr) {
+        after.version = done.same ? 0 : next;
+        return lock_key(state.snapshot, part->intent, std::move(after), stamp);
+    }
     if (done.same) return {Outcome::applied, Reason::none, state.snapshot.version, false};
-    if (stamp.is_full && grows(state.snapshot.contents, after.contents))
+    if (stamp.is_full && grows(state.snapshot, after))
         return refuse(state, operation, Reason::table_full, stamp.round);
     if (!is_repeatable(operation.change) &&  // I5
         !remember(state, {operation.id, operation.done_below, false, next, stamp.round})) {
@@ -338,10 +380,15 @@ Result change(State& state, const Operation& operation, const Stamp& stamp) {
 
 }  // namespace
 
-bool grows(const Contents& before, const Contents& after) {
-    const auto* stored = std::get_if<Bytes>(&before);
-    const auto* next = std::get_if<Bytes>(&after);
-    return next != nullptr && (stored == nullptr || next->size() > stored->size());
+// An intent counts instead of the contents that it replaces, so that its release never grows.
+bool grows(const Snapshot& before, const Snapshot& after) {
+    const auto size_of = [](const Snapshot& each) {
+        const auto* bytes = std::get_if<Bytes>(&each.contents);
+        const bool has_record = each.intent && !each.intent->record.empty();
+        return std::max(bytes == nullptr ? 0 : bytes->size() + 1,
+                        has_record ? each.intent->record.size() + 1 : 0);
+    };
+    return size_of(after) > size_of(before);
 }
 
 bool is_past(const OpId& id, const Entry& entry) {
@@ -397,7 +444,7 @@ const OpId& remembered_id(const Operation& operation) {
 }
 
 bool is_repeatable(const Change& change) {
-    return std::holds_alternative<AcquireLease>(change) ||
+    return intent_edit_of(change) != nullptr || std::holds_alternative<AcquireLease>(change) ||
            std::holds_alternative<RenewLease>(change) ||
            std::holds_alternative<ReleaseLease>(change) ||
            std::holds_alternative<CastVote>(change) || std::holds_alternative<FreeName>(change);

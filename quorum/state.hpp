@@ -16,6 +16,8 @@
 //       knows the version of a removal when it sees one, also when its name came free since.
 //   I8  An operation that may have been applied before the name came free is answered `expired`,
 //       whether the name is free or made again.
+//   I9  An operation that meets a transaction's intent is refused as `held`, and nothing remembers
+//       that, so that its proposer can try it again (proposer.hpp).
 //
 // Everything here is a pure function of state and operation.  Not thread safe.
 #pragma once
@@ -81,7 +83,7 @@ struct Stamp {
 };
 
 // Whether a full voter refuses this change of contents.
-[[nodiscard]] bool grows(const Contents& before, const Contents& after);
+[[nodiscard]] bool grows(const Snapshot& before, const Snapshot& after);
 
 // Results that left the window, as voters keep them.
 struct Aside {

@@ -35,6 +35,20 @@ bool decode_contents(Reader& in, Contents& contents) {
     return in.ok();
 }
 
+// Returns whether the register has met a transaction.
+bool decode_transacted(Reader& in, Snapshot& snapshot) {
+    if (in.remaining() > 0) snapshot.batch = copy_of(in.bytes(limits::position_bytes));
+    if (in.remaining() == 0) return !snapshot.batch.empty();
+    Intent intent;
+    read_field(in, intent);
+    if (intent.record.size() > limits::encoded_value_bytes || intent.version > intent.round ||
+        intent.round > limits::round_max) {
+        in.fail();
+    }
+    snapshot.intent = std::make_shared<const Intent>(std::move(intent));
+    return true;
+}
+
 }  // namespace
 
 void Entry::encode(Writer& out) const {
@@ -71,8 +85,10 @@ void decode_entries(Reader& in, std::vector<Entry>& entries, std::size_t max) {
 }
 
 void State::encode(Writer& out) const {
-    const bool named = forgotten.named != 0;
-    out.list(named ? 10 : aside == 0 ? 7 : 9);  // the contents are two: which, and what
+    const bool is_transacted = snapshot.intent || !snapshot.batch.empty();
+    const bool named = forgotten.named != 0 || is_transacted;
+    const std::size_t fields = named ? 10 : aside == 0 ? 7 : 9;  // the contents take two
+    out.list(fields + (is_transacted ? 1 : 0) + (snapshot.intent ? 1 : 0));
     out.uint(snapshot.version);
     encode_contents(out, snapshot.contents);
     out.id(snapshot.by);
@@ -83,6 +99,8 @@ void State::encode(Writer& out) const {
     encode_entries(out, leaving);
     out.uint(aside);
     if (named) out.uint(forgotten.named);
+    if (is_transacted) out.bytes(snapshot.batch);
+    if (snapshot.intent) snapshot.intent->encode(out);
 }
 
 bool State::decode(Reader& in, State& state) {
@@ -96,7 +114,8 @@ bool State::decode(Reader& in, State& state) {
         decode_entries(in, state.leaving, limits::register_window);
         state.aside = in.uint(limits::round_max);
         if (in.remaining() > 0) state.forgotten.named = in.uint();
-        if (state.aside == 0 && state.forgotten.named == 0) in.fail();
+        const bool is_transacted = decode_transacted(in, state.snapshot);
+        if (state.aside == 0 && state.forgotten.named == 0 && !is_transacted) in.fail();
     }
     const bool absent = std::holds_alternative<std::monostate>(state.snapshot.contents);
     if (state.snapshot.version == 0 && !absent) in.fail();

@@ -14,6 +14,7 @@ target_sources(starling_sim PRIVATE
   clients/claim_load.cpp
   clients/ask_load.cpp
   clients/conflict_load.cpp
+  clients/bank_load.cpp
   clients/bid_load.cpp
   clients/decision_load.cpp
   disk/disk.cpp
@@ -57,6 +58,7 @@ target_sources(starling_sim PRIVATE
   plan/quantity.cpp
   plan/region_fields.cpp
   clients/name_survey.cpp
+  clients/output_load.cpp
   clients/question_load.cpp
   clients/record_load.cpp
   clients/recovery_load.cpp
@@ -73,6 +75,7 @@ target_sources(starling_sim PRIVATE
   shrink/shrink.cpp
   shrink/odds.cpp
   shrink/smaller_plan.cpp
+  checks/serial_history.cpp
   checks/spin_check.cpp
   clients/removal_load.cpp
   clients/retry_load.cpp

@@ -495,6 +495,14 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "a finish does not wait for the last confirmation", "level_needs_a_finish"},
     {496, "auction/announcer_lines.cpp", "subtasks get no room of their own", "accepted_work_ends"},
     {497, "node/services/groups/event_losses.cpp", "no loss is recorded", "losses_are_reported"},
+    {498, "quorum/state.cpp", "a write need not follow the transaction before it",
+     "snapshots_are_whole"},
+    {499, "quorum/state.cpp", "a single write ignores an intent", "transactions_serialize"},
+    {500, "quorum/registers.cpp", "a latest read ignores an intent", "transactions_serialize"},
+    {501, "node/services/state/abandoned_intents.cpp", "a voter drops a committed intent",
+     "transactions_serialize"},
+    {502, "node/services/state/transactions.cpp", "a key that is only read is not checked",
+     "transactions_serialize"},
 });
 
 }  // namespace starling::sim

@@ -19,6 +19,7 @@
 #include "sim/checks/task_check.hpp"
 #include "sim/clients/act_load.hpp"
 #include "sim/clients/ask_load.hpp"
+#include "sim/clients/bank_load.hpp"
 #include "sim/clients/bid_load.hpp"
 #include "sim/clients/choice_load.hpp"
 #include "sim/clients/claim_load.hpp"
@@ -32,10 +33,12 @@
 #include "sim/clients/group_load.hpp"
 #include "sim/clients/lease_load.hpp"
 #include "sim/clients/limit_load.hpp"
+#include "sim/clients/load_setups.hpp"
 #include "sim/clients/mail_load.hpp"
 #include "sim/clients/mark_load.hpp"
 #include "sim/clients/member_watch.hpp"
 #include "sim/clients/name_survey.hpp"
+#include "sim/clients/output_load.hpp"
 #include "sim/clients/question_load.hpp"
 #include "sim/clients/record_load.hpp"
 #include "sim/clients/recovery_load.hpp"
@@ -64,8 +67,6 @@
 namespace starling::sim {
 namespace {
 
-using namespace std::chrono_literals;
-
 // `times`: how often each of them was needed, in milliseconds.
 NoticeTimes notice_of(const std::map<std::int64_t, std::uint64_t>& times) {
     NoticeTimes notice;
@@ -86,70 +87,6 @@ std::vector<Interval> answered_calls(const CallHistory& calls) {
         if (call.return_ns) times.push_back({Duration{call.call_ns}, Duration{*call.return_ns}});
     }
     return times;
-}
-
-constexpr Duration load_from = 2s;
-// Until the survey; far hosts need more.
-constexpr Duration writes_settle = 1500ms;
-constexpr Duration tasks_settle = 4500ms;
-constexpr int hops_to_settle = 16;
-constexpr std::uint32_t swaps_per_listing = 4;  // of the names
-
-LoadSetup load_setup(const Plan& plan, std::uint32_t rate, Duration settle) {
-    return {.seed = plan.seed,
-            .rate = rate,
-            .from = load_from,
-            .until = survey_time(plan) - settle - hops_to_settle * longest_way(plan),
-            .survey_at = survey_time(plan),
-            .healed_at = plan.healed_at,
-            .last_timeout = last_timeout(plan),
-            .handled_within = handled_within(plan)};
-}
-
-// Of those who write what one disk may hold alone.
-LoadSetup writer_setup(const Plan& plan, std::uint32_t rate, const LostWrites& lost) {
-    LoadSetup setup = load_setup(plan, rate, writes_settle);
-    setup.lost = &lost;
-    return setup;
-}
-
-// The same if their writes lead to further work of the nodes.
-LoadSetup slow_writer_setup(const Plan& plan, std::uint32_t rate, const LostWrites& lost) {
-    LoadSetup setup = load_setup(plan, rate, tasks_settle);
-    setup.lost = &lost;
-    return setup;
-}
-
-LoadSetup publisher_setup(const Plan& plan, std::uint32_t rate, const LostWrites& lost,
-                          const EventRetention& retention) {
-    LoadSetup setup = writer_setup(plan, rate, lost);
-    setup.retention = &retention;
-    setup.subjects = plan.load.subjects;
-    return setup;
-}
-
-// A durable task that begins long after the last fault would only cost time.
-LoadSetup step_setup(const Plan& plan, const LostWrites& lost, const EventRetention& retention) {
-    LoadSetup setup = publisher_setup(plan, plan.load.steps, lost, retention);
-    setup.until = std::min(setup.until, std::max(plan.healed_at + load_from, plan.duration / 2));
-    return setup;
-}
-
-// Its group and its tasks need the time after the last fault to catch up.
-LoadSetup wall_setup(const Plan& plan, const LostWrites& lost) {
-    LoadSetup setup = writer_setup(plan, plan.load.walls, lost);
-    setup.until = std::min(setup.until, std::max(plan.healed_at + load_from, plan.duration / 2));
-    return setup;
-}
-
-// Of those who watch what all others write.
-LoadSetup watcher_setup(const Plan& plan) {
-    return load_setup(plan, plan.load.puts + plan.load.edits, writes_settle);
-}
-
-// Whether a run is long enough for one operation.
-bool has_room(std::uint32_t rate, const Options& options) {
-    return rate > 0 && options.duration - load_from - tasks_settle >= rate_unit / rate;
 }
 
 // Everybody who looks on at any plan.
@@ -230,12 +167,16 @@ struct Programs {
                findings),
           reservations(load_setup(plan, plan.load.reservations, tasks_settle), plan, findings),
           tokens(load_setup(plan, plan.load.tokens, writes_settle), plan, findings),
-          steps(step_setup(plan, lost, retention), plan, onlookers.epochs, findings),
-          choices(step_setup(plan, lost, retention), plan, onlookers.epochs, findings),
+          steps(step_setup(plan, plan.load.steps, lost, retention), plan, onlookers.epochs,
+                findings),
+          choices(step_setup(plan, plan.load.steps, lost, retention), plan, onlookers.epochs,
+                  findings),
           marks(writer_setup(plan, plan.load.marks, lost), plan, findings),
           expiries(slow_writer_setup(plan, plan.load.expiries, lost), plan, findings),
           walls(wall_setup(plan, lost), plan, findings),
           fleet(load_setup(plan, plan.load.fleet, tasks_settle), plan, findings),
+          bank(step_setup(plan, plan.load.transactions, lost, retention), findings),
+          outputs(step_setup(plan, plan.load.outputs, lost, retention), findings),
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
@@ -244,7 +185,7 @@ struct Programs {
                 &edits,     &facts,   &records,      &acts,     &claims,   &conflicts, &groups,
                 &mail,      &watches, &members,      &names,    &bids,     &retries,   &asks,
                 &questions, &votes,   &reservations, &features, &tokens,   &steps,     &marks,
-                &expiries,  &choices, &walls,        &fleet};
+                &expiries,  &choices, &walls,        &fleet,    &bank,     &outputs};
     }
 
     Survey survey;
@@ -277,6 +218,8 @@ struct Programs {
     ExpiryLoad expiries;
     WallLoad walls;
     FleetLoad fleet;
+    BankLoad bank;
+    OutputLoad outputs;
     WatchLoad watches;
     MemberWatch members;
 };

@@ -42,14 +42,15 @@ LAYERS = {
              ["services/votes", "services/limits", "services/asking", "services/features"],
              ["services/search", "services/owned"],
              ["services/listings", "services/schedules", "services/steps"],
-             ["services/ladder", "services/tokens"], ["services/overview"], ["core"]],
+             ["services/ladder", "services/tokens", "services/output"],
+             ["services/overview"], ["core"]],
     "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["cluster"],
                 ["backend"], ["api"]],
     "server": [["common"], ["http"], ["documents"], ["sql"], ["routes"], ["tools", "console"],
                ["local"]],
 }
 # Tables are read by searching, so their length has no limit.
-TABLES = {"server/common/catalogue.cpp", "python/starling/named_errors.py"}
+TABLES = {"server/common/catalogue.cpp", "python/starling/named_errors.py", "sim/mutants.hpp"}
 README_FOLDERS = [
     "base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "server", "cli",
     "console", "journal", "sim", "sim/agents", "tests", "bench", "examples"]

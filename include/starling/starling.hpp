@@ -61,11 +61,13 @@
 #include <starling/status.hpp>
 #include <starling/task.hpp>
 #include <starling/task_choice.hpp>
+#include <starling/task_output.hpp>
 #include <starling/task_retry.hpp>
 #include <starling/task_step.hpp>
 #include <starling/task_wait.hpp>
 #include <starling/token.hpp>
 #include <starling/trace.hpp>
+#include <starling/transaction.hpp>
 #include <starling/transfer.hpp>
 #include <starling/upgrade.hpp>
 #include <starling/value.hpp>

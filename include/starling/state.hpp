@@ -79,6 +79,8 @@ struct STARLING_EXPORT WriteStep {
     // cannot expire: error type_mismatch.
     std::optional<std::chrono::nanoseconds> ttl{};
 
+    bool only_checks = false;  // see check()
+
     // This step with a time to live.
     [[nodiscard]] WriteStep with_ttl(std::chrono::nanoseconds time) const {
         WriteStep step = *this;
@@ -101,6 +103,9 @@ struct STARLING_EXPORT WriteStep {
     [[nodiscard]] static WriteStep begin(std::string key, std::string act);
     [[nodiscard]] static WriteStep end(std::string key, std::string act, Value changes = {});
     [[nodiscard]] static WriteStep fail(std::string key, std::string act);
+
+    // In a transaction (transaction.hpp): changes nothing, and requires this version of the key.
+    [[nodiscard]] static WriteStep check(std::string key, std::optional<std::string> version = {});
 
     // An event that is told if and when the other steps take effect.  Its id is only its name: it
     // is WriteOptions::id that makes a write count once.
@@ -277,6 +282,9 @@ struct StateChange {
     std::chrono::nanoseconds staleness{};
 
     bool expired = false;  // with `removed`: the value reached its deadline, and nobody deleted it
+
+    // The next item of this watch belongs to the same transaction. Apply them together.
+    bool partial = false;
 };
 
 [[nodiscard]] STARLING_EXPORT std::string_view name_of(KeyType type);  // lww, mv, counter, set

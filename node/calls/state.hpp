@@ -17,8 +17,10 @@ constexpr WriteAction last_of(WriteAction) {
     return WriteAction::publish;
 }
 
-STARLING_DESCRIBE(WriteStep, key, action, value, type, amount, if_version, condition, act, derived,
-                  replace, ttl)
+STARLING_DESCRIBE_LATER(WriteStep,
+                        (key, action, value, type, amount, if_version, condition, act, derived,
+                         replace, ttl),
+                        only_checks)
 STARLING_DESCRIBE(WriteOptions, agent, reason, trace, copies, within, id, waited, root_signature,
                   seen_by, seen_within)
 STARLING_DESCRIBE(Written, version, copies)
@@ -36,7 +38,8 @@ STARLING_DESCRIBE(EntryPage, entries, more, as_of, last)
 STARLING_DESCRIBE(Rival, value, version, node, agent, reason, written_ms)
 STARLING_DESCRIBE(Contest, key, type, values, rung, state)
 STARLING_DESCRIBE(ContestPage, contests, more, last)
-STARLING_DESCRIBE(StateChange, phase, entry, removed, remote, lost, staleness, expired)
+STARLING_DESCRIBE_LATER(StateChange, (phase, entry, removed, remote, lost, staleness, expired),
+                        partial)
 STARLING_DESCRIBE(PastChange, action, type, value, amount, version, node, agent, reason, trace,
                   written_ms, age, value_gone, act, expires_ms, expired)
 STARLING_DESCRIBE(HistoryPage, changes, last, more, since_ms)
@@ -54,8 +57,9 @@ struct WriteAsk {
 
     std::vector<WriteStep> steps;
     WriteOptions options{};
+    bool is_transaction = false;  // starling/transaction.hpp
 
-    STARLING_FIELDS(steps, options)
+    STARLING_FIELDS_LATER((steps, options), is_transaction)
 };
 
 // Answered with an EntryPage: empty when there is no such key, by type otherwise.
@@ -79,6 +83,17 @@ struct LatestAsk {
     std::chrono::nanoseconds within{};
 
     STARLING_FIELDS(key, within)
+};
+
+struct GetManyAsk {
+    static constexpr Call call{400, Effect::none};
+    using Answer = EntryPage;
+
+    std::vector<std::string> keys;
+    bool latest = false;
+    std::chrono::nanoseconds within = std::chrono::seconds{4};
+
+    STARLING_FIELDS(keys, latest, within)
 };
 
 // Answered with an EntryPage.

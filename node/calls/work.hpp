@@ -396,6 +396,29 @@ struct SubtaskResumeAsk {
     STARLING_FIELDS(task, parent_life, offer)
 };
 
+struct OutputPlace {
+    TaskId task{};  // zero: no replica that has the task has responded
+    TaskState state{};
+    std::string why{};
+    NodeId winner{};
+    std::uint32_t segments = 0;  // of its step log
+    std::uint64_t hash = 0;
+    Bytes mark{};  // of the output that belongs to its result
+    bool partial = false;
+
+    STARLING_FIELDS(task, state, why, winner, segments, hash, mark, partial)
+};
+
+// Between services: where the output of a task can be read.
+struct OutputPlaceAsk {
+    static constexpr Call call{403, Effect::none};
+    using Answer = OutputPlace;
+
+    std::string task;
+
+    STARLING_FIELDS(task)
+};
+
 struct TaskStepAsk {
     static constexpr Call call{488, Effect::none};
     using Answer = TaskStep;
@@ -409,7 +432,7 @@ struct TaskStepAsk {
 using TaskAsks =
     std::tuple<TaskOfferAsk, TaskListAsk, TaskShowAsk, TaskCancelAsk, DeadLetterListAsk,
                DeadLetterShowAsk, DeadLetterRequeueAsk, DeadLetterDropAsk, BidsAsk, TaskWatchAsk,
-               TaskPeekAsk, TaskStepAsk, SubtaskResumeAsk>;
+               TaskPeekAsk, TaskStepAsk, SubtaskResumeAsk, OutputPlaceAsk>;
 using WorkerAsks = std::tuple<TaskServeAsk, TaskFinishAsk, TaskFailAsk, TaskProgressAsk,
                               BidAnswerAsk, BidAnswersAsk, TaskDeclineAsk, TaskHandBackAsk,
                               WorkersDrainAsk, SlotLendAsk, TaskFailAndPauseAsk, PermitYieldAsk>;

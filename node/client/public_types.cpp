@@ -19,6 +19,10 @@ WriteStep WriteStep::patch(std::string key, Value changes) {
     return {std::move(key), WriteAction::patch, std::move(changes), {}, 0};
 }
 
+WriteStep WriteStep::check(std::string key, std::optional<std::string> version) {
+    return {.key = std::move(key), .if_version = std::move(version), .only_checks = true};
+}
+
 WriteStep WriteStep::begin(std::string key, std::string act) {
     return {std::move(key), WriteAction::begin, {}, {}, 0, {}, {}, std::move(act)};
 }

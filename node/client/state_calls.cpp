@@ -5,11 +5,25 @@
 #include "node/calls/state.hpp"
 #include "node/client/questions.hpp"
 #include <starling/calls.hpp>
+#include <starling/transaction.hpp>
 
 namespace starling::calls {
 
 Request<Written> write(const std::vector<WriteStep>& steps, const WriteOptions& options) {
     return detail::request_of(node::WriteAsk{steps, options});
+}
+
+Request<Written> transact(const std::vector<WriteStep>& steps, const WriteOptions& options) {
+    if (!options.seen_by.empty()) {
+        return detail::refused_request<Written>({ErrorCode::invalid, "invalid",
+                                                 "a transaction cannot wait for consumer groups",
+                                                 "omit seen_by", Changed::no});
+    }
+    return detail::request_of(node::WriteAsk{steps, options, true});
+}
+
+Request<EntryPage> get_many(const std::vector<std::string>& keys, const SnapshotOptions& options) {
+    return detail::request_of(node::GetManyAsk{keys, options.latest, options.timeout});
 }
 
 Request<Written> set(const std::string& key, const Value& value, const WriteOptions& options) {

@@ -272,7 +272,7 @@ void NodeCore::Parts::on_link_changed(const LinkChanged& changed, Moment now, Ef
             return;
         case LinkChange::denied:
             out.trace(Event::peer_refused, changed.peer.prefix(),
-                      static_cast<unsigned>(RejectReason::foreign_mesh), changed.detail);
+                      static_cast<unsigned>(RejectReason::refused), changed.detail);
             gossip.on_denied(now);
             return;
         case LinkChange::failed:

@@ -122,7 +122,10 @@ std::optional<Error> LargeRequest::cut_step(WriteStep& step) {
 std::optional<Error> LargeRequest::cut(WriteAsk& ask) {
     parts_.rules.refresh(parts_.store, turn_.out);
     for (WriteStep& step : ask.steps) {
-        if (auto fault = cut_step(step)) return fault;
+        auto fault = ask.is_transaction
+                         ? fault_in_small_value(step.key, step.value, "in a transaction")
+                         : cut_step(step);
+        if (fault) return fault;
     }
     return std::nullopt;
 }

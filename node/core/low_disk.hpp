@@ -19,7 +19,8 @@ template <class Ask>
 
 [[nodiscard]] inline bool only_deletes(const WriteAsk& ask) {
     return std::ranges::all_of(ask.steps, [](const WriteStep& step) {
-        return step.action == WriteAction::erase || step.action == WriteAction::remove;
+        return step.only_checks || step.action == WriteAction::erase ||
+               step.action == WriteAction::remove;
     });
 }
 

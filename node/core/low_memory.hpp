@@ -22,6 +22,7 @@ template <class Ask>
             const bool adds = step.action == WriteAction::put || step.action == WriteAction::add ||
                               step.action == WriteAction::patch ||
                               step.action == WriteAction::insert;
+            if (step.only_checks) return false;
             return adds && !step.key.starts_with(reserved_prefix);  // the policy sets the limit
         });
     } else if constexpr (std::same_as<Ask, RegisterCasAsk>) {

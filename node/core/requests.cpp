@@ -382,6 +382,8 @@ void hold(const Serving& request, Ask ask, const std::vector<BlobRef>& blobs) {
 // A report that may end a task waits for the task's settlements.
 template <class Ask>
 void serve_in_order(const Serving& request, Ask& ask, const std::vector<BlobRef>& blobs) {
+    if constexpr (requires { ask.choices; })
+        request.parts.the<EmitService>().precede(ask, request.turn);
     if constexpr (AmongAsks<Ask, TaskFinishAsk, TaskFailAsk>) {
         StepService& steps = request.parts.the<StepService>();
         if (RunSteps* run = steps.end_blocks(ask.award, ask.choices, request.turn)) {

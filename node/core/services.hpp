@@ -30,6 +30,8 @@
 #include "node/services/members/removal_service.hpp"
 #include "node/services/members/storage_service.hpp"
 #include "node/services/members/upgrade_service.hpp"
+#include "node/services/output/emit_service.hpp"
+#include "node/services/output/output_service.hpp"
 #include "node/services/overview/activity_service.hpp"
 #include "node/services/overview/feed_service.hpp"
 #include "node/services/overview/overview_service.hpp"
@@ -56,14 +58,16 @@
 
 namespace starling::node {
 
-using Services = std::tuple<
-    ActivityService, RecoveryService, VoterService, StateService, HistoryService, ContractService,
-    TokenService, TransferService, EventService, EventExchange, SearchService, GroupService,
-    SurveyService, MailService, SeenByService, AgreementService, TaskService, TaskSearchService,
-    FindService, ScanService, WorkerService, GateService, AskService, AgentService, ActService,
-    ClaimService, RemovalService, DepartureService, FeatureService, MarkService, QuestionService,
-    ConsultService, HandlerService, VoteService, LimitService, ScheduleService, DeadlineService,
-    StepService, GraphService, DoctorService, OverviewService, FeedService, LadderService,
-    CauseService, UpgradeService, StorageService, AddressService, EphemeralService>;
+using Services =
+    std::tuple<ActivityService, RecoveryService, VoterService, StateService, HistoryService,
+               ContractService, TokenService, TransferService, EventService, EventExchange,
+               SearchService, GroupService, SurveyService, MailService, SeenByService,
+               AgreementService, TaskService, TaskSearchService, FindService, ScanService,
+               WorkerService, GateService, AskService, AgentService, ActService, ClaimService,
+               RemovalService, DepartureService, FeatureService, MarkService, QuestionService,
+               ConsultService, HandlerService, VoteService, LimitService, ScheduleService,
+               DeadlineService, StepService, GraphService, DoctorService, OverviewService,
+               FeedService, LadderService, CauseService, UpgradeService, StorageService,
+               AddressService, EphemeralService, EmitService, OutputService>;
 
 }  // namespace starling::node

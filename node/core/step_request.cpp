@@ -41,8 +41,15 @@ bool StepRequest::fill(std::string& id, Call kind, StepIds::IsRefusal is_refusal
 
 // The expected version is no argument, because the write of an earlier execution has changed it.
 void StepRequest::identify(WriteAsk& ask) {
-    bool accumulates = false;
+    // A transaction whose steps were computed may do something else to its keys in each execution.
+    const bool is_computed =
+        ask.is_transaction && std::ranges::any_of(ask.steps, &WriteStep::derived);
+    bool accumulates = ask.is_transaction;
     for (const WriteStep& each : ask.steps) {
+        if (is_computed) {
+            if (each.action != WriteAction::publish) add_arguments(each.key);
+            continue;
+        }
         if (!each.act.empty() || each.key.starts_with(reserved_prefix)) return;
         add_arguments(each.key, each.action, each.ttl, each.derived);
         if (!each.derived) add_arguments(each.value, each.type, each.amount, each.condition);

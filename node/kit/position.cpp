@@ -11,31 +11,42 @@ namespace starling::node {
 namespace {
 
 // No value begins with this byte: msgpack never uses it.  The length of the position follows in two
-// bytes, then the position, then the value.
+// bytes, then the position, then the value. With `output_flag` in the length, the mark of the
+// output precedes the value.
+constexpr std::size_t output_flag = 0x8000;
 constexpr std::uint8_t placed_mark = 0xc1;
 constexpr std::size_t head_bytes = 3;
 
 }  // namespace
 
-Bytes with_position(const Bytes& value, ByteView position) {
-    if (position.empty() || position.size() > limits::position_bytes) return value;
-    Bytes bytes{placed_mark, static_cast<std::uint8_t>(position.size() >> 8U),
-                static_cast<std::uint8_t>(position.size() & 0xffU)};
-    bytes.reserve(head_bytes + position.size() + value.size());
-    std::ranges::copy(position, std::back_inserter(bytes));
-    std::ranges::copy(value, std::back_inserter(bytes));
+Bytes with_position(const Bytes& value, ByteView position, ByteView output) {
+    if (position.size() + output.size() > limits::position_bytes) position = {};
+    if (position.empty() && output.empty()) return value;
+    const std::size_t length = position.size() | (output.empty() ? 0 : output_flag);
+    Bytes bytes{placed_mark, static_cast<std::uint8_t>(length >> 8U),
+                static_cast<std::uint8_t>(length & 0xffU)};
+    bytes.reserve(head_bytes + position.size() + output.size() + value.size());
+    for (const ByteView part : {position, output, ByteView(value)}) {
+        std::ranges::copy(part, std::back_inserter(bytes));
+    }
     return bytes;
 }
 
 Placed placed_in(ByteView bytes) {
     if (bytes.size() < head_bytes || bytes[0] != placed_mark) return {bytes, {}};
-    const std::size_t size = std::size_t{bytes[1]} << 8U | bytes[2];
-    if (bytes.size() < head_bytes + size) return {bytes, {}};
-    return {bytes.subspan(head_bytes + size), bytes.subspan(head_bytes, size)};
+    const std::size_t length = std::size_t{bytes[1]} << 8U | bytes[2];
+    const std::size_t size = length & ~output_flag;
+    const std::size_t output = length == size ? 0 : output_mark_bytes;
+    if (bytes.size() < head_bytes + size + output) return {bytes, {}};
+    return {bytes.subspan(head_bytes + size + output), bytes.subspan(head_bytes, size),
+            bytes.subspan(head_bytes + size, output)};
 }
 
 Bytes Position::here(const Turn& turn) {
-    const std::vector<crdt::Dot> dots = store_.position(turn.neighbours, turn.now, turn.out);
+    return position_of(store_.position(turn.neighbours, turn.now, turn.out));
+}
+
+Bytes position_of(std::span<const crdt::Dot> dots) {
     Bytes bytes;
     if (dots.empty()) return bytes;
     Writer out(bytes);
@@ -70,6 +81,17 @@ std::vector<crdt::Dot> Position::lacked(ByteView position) {
     auto dots = read(position).value_or(std::vector<crdt::Dot>());
     std::erase_if(dots, [&](const crdt::Dot& dot) { return store_.has_seen(dot); });
     return dots;
+}
+
+bool Position::seek(ByteView position, std::span<const NodeId> holders, BootTime since,
+                    const Turn& turn) {
+    const std::vector<crdt::Dot> dots = lacked(position);
+    const auto round = static_cast<std::size_t>((turn.now.boot_time - since) / asks_after);
+    if (dots.empty() || round == 0 || holders.empty()) return dots.empty();
+    const NodeId& holder = holders[round % holders.size()];
+    // A holder that lacks the batch would let a pull time out, so this compares the heads first.
+    if (holder != store_.origin().node) store_.on_reconcile(holder, turn.now, turn.out);
+    return false;
 }
 
 Sight Position::look(ByteView position, const NodeId& sender, BootTime since, const Turn& turn) {

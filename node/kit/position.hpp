@@ -32,12 +32,17 @@
 namespace starling::node {
 
 // A result with the position of who made it, as auctions carry it: they look into neither.
-[[nodiscard]] Bytes with_position(const Bytes& value, ByteView position);
+// `output` is empty, or has the output_mark_bytes that identify what the run has emitted.
+inline constexpr std::size_t output_mark_bytes = 16;
+[[nodiscard]] Bytes with_position(const Bytes& value, ByteView position, ByteView output = {});
 
-// The two parts of such a result, views of its bytes; `position` is empty if it carries none.
+[[nodiscard]] Bytes position_of(std::span<const crdt::Dot> dots);
+
+// The parts of such a result, views of its bytes; `position` is empty if it carries none.
 struct Placed {
     ByteView value;
     ByteView position;
+    ByteView output{};
 };
 
 [[nodiscard]] Placed placed_in(ByteView bytes);
@@ -59,6 +64,10 @@ public:
     // Whether this node is there, of what `sender` said and this node heard at `since`.
     [[nodiscard]] Sight look(ByteView position, const NodeId& sender, BootTime since,
                              const Turn& turn);
+
+    // Whether this node is there. It asks one of the holders after the other, without end.
+    [[nodiscard]] bool seek(ByteView position, std::span<const NodeId> holders, BootTime since,
+                            const Turn& turn);
 
     // The same without waiting or asking.
     [[nodiscard]] bool is_reached(ByteView position);

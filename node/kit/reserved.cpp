@@ -10,7 +10,7 @@ namespace starling::node {
 std::string_view service_range(std::string_view key) {
     constexpr auto services = std::to_array<std::string_view>(
         {"authority", "conflict", "departed", "feature", "hold", "level", "limit", "lock", "mark",
-         "question", "schedule", "skill", "subtask", "token", "vote"});
+         "question", "schedule", "skill", "subtask", "token", "transaction", "vote"});
     if (!key.starts_with(reserved_prefix)) return {};
     const std::size_t start = reserved_prefix.size();
     const std::size_t slash = key.find('/', start);

@@ -83,6 +83,9 @@ struct WriteHooks {
     std::function<void(std::span<const crdt::EventGap> gaps, const Turn& turn)> give_up_events;
     // Gives the reservations of a node that leaves for ever to a voter. True: that is done.
     std::function<bool(const Turn& turn)> hand_over;
+    // The mark of what the local run of a task has emitted, for its result (position.hpp).
+    std::function<Bytes(const TaskId& task)> output_of;
+
     // The handlers of this node that set keys in the latest commits of their groups.
     std::map<CommittedSet, Cause> set_causes;
 

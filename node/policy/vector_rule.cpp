@@ -144,7 +144,7 @@ Result<std::vector<WriteStep>> with_rounded_vectors(const Policy& policy,
         const WriteAction action = steps[place].action;
         const bool has_fields = action == WriteAction::put || action == WriteAction::patch ||
                                 action == WriteAction::begin || action == WriteAction::end;
-        if (!has_fields) continue;
+        if (!has_fields || steps[place].only_checks) continue;
         auto rounded = rounded_value(policy, steps[place].key, steps[place].value);
         if (!rounded) return tl::unexpected(std::move(rounded.error()));
         std::optional<Value>& value = *rounded;

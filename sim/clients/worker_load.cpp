@@ -14,7 +14,7 @@ constexpr std::uint32_t durable_worker_slots = 8;
 WorkerLoad::WorkerLoad(const LoadSetup& setup, Findings& findings, const Pace& pace, const Rng& rng,
                        std::vector<std::string> skills)
     : PacedLoad(setup, findings, pace), rng_(rng), skills_(std::move(skills)) {
-    if (setup.rate != 0) after(setup.from, [this] { serve(); });
+    if (setup.rate != 0 && !skills_.empty()) after(setup.from, [this] { serve(); });
 }
 
 void WorkerLoad::work(Duration now, Clients& /*clients*/) {

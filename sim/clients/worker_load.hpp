@@ -1,5 +1,5 @@
 // The base of the loads that offer durable tasks and also run them. It keeps a worker on each host,
-// and turns responses and timers into callbacks.
+// and turns responses and timers into callbacks. A load without skills has no workers.
 //
 // In a mesh of four nodes or more, the first one is a voter without a worker. Not thread safe.
 #pragma once

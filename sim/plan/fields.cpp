@@ -163,6 +163,8 @@ constexpr auto fields = std::to_array<PlanField>({
     rate<load, &Load::expiries>({"load", "expiries"}),
     rate<load, &Load::walls>({"load", "walls"}),
     rate<load, &Load::fleet>({"load", "fleet"}),
+    rate<load, &Load::transactions>({"load", "transactions"}),
+    rate<load, &Load::outputs>({"load", "outputs"}),
     share<load, workers, &Workers::fail>({"workers", "fail"}),
     share<load, workers, &Workers::silent>({"workers", "silent"}),
     share<load, workers, &Workers::late>({"workers", "late"}),

@@ -58,6 +58,8 @@ struct Load {
     std::uint32_t expiries = 0;      // keys with a ttl, half of which are overwritten
     std::uint32_t walls = 0;         // events, documents and offers that fill tiny pools
     std::uint32_t fleet = 0;         // tasks without a quorum, beside volatile poses
+    std::uint32_t transactions = 0;  // bursts of transfers, single writes and snapshots
+    std::uint32_t outputs = 0;       // tasks that emit chunks, each with two readers
 };
 
 // A kind of operation as people name it.

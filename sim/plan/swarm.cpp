@@ -432,7 +432,7 @@ SwarmOptions swarm_options(std::uint64_t seed, Focus focus) {
     if (focus == Focus::none) return {.seed = seed};
     const auto nodes = static_cast<std::uint32_t>(5 + seed % 3);
     if (focus == Focus::fleet) return {.nodes = nodes, .seed = seed, .focus = focus};
-    return {nodes, seed, focus == Focus::steps ? 48s : 60s, focus};
+    return {nodes, seed, focus == Focus::walls ? 60s : 48s, focus};
 }
 
 Result<Plan> swarm_plan(const SwarmOptions& options) {
@@ -461,8 +461,7 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     add_steps(plan, rng_of(plan.seed, SwarmDraw::steps));
     leave_out_clients(plan);
     add_marks_and_expiries(plan, rng_of(plan.seed, SwarmDraw::fading));
-    if (options.focus == Focus::steps) focus_on_steps(plan, rng_of(plan.seed, SwarmDraw::steps));
-    if (options.focus == Focus::walls) focus_on_walls(plan, rng_of(plan.seed, SwarmDraw::steps));
+    focus_load(plan, options.focus, rng_of(plan.seed, SwarmDraw::steps));
     shape_events(plan, rng_of(plan.seed, SwarmDraw::events));
     for (const std::size_t habit : chosen(options.seed)) {
         Author author(plan, habit);
@@ -482,7 +481,7 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     if (!alone && newcomers.chance(1, 4)) let_hosts_join(plan, newcomers);
     Rng voters = rng_of(plan.seed, SwarmDraw::voters);
     const bool keeps_voters = alone || options.focus >= Focus::walls;  // these have a policy
-    if (!keeps_voters && voters.chance(options.focus == Focus::steps ? 2 : 1, 3))
+    if (!keeps_voters && voters.chance(options.focus == Focus::none ? 1 : 2, 3))
         change_voters(plan, voters);
     Rng upgrade = rng_of(plan.seed, SwarmDraw::upgrade);
     if (!alone && options.focus == Focus::none && upgrade.chance(1, 8))

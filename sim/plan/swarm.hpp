@@ -37,11 +37,12 @@
 
 namespace starling::sim {
 
-// The only load of a plan. With durable tasks, the voters also change more often.
-enum class Focus : std::uint8_t { none, steps, walls, fleet };
+// The only load of a plan. With durable tasks or a bank, the voters also change more often.
+enum class Focus : std::uint8_t { none, steps, bank, walls, fleet };
 
 // The flags of `starling sim` that choose them.
-inline constexpr std::array<std::string_view, 4> focus_flags{"swarm", "durable", "walls", "fleet"};
+inline constexpr std::array<std::string_view, 5> focus_flags{"swarm", "durable", "bank", "walls",
+                                                             "fleet"};
 
 struct SwarmOptions {
     std::uint32_t nodes = 7;
@@ -52,7 +53,8 @@ struct SwarmOptions {
     // Nothing but repair is the last third, 30 s at most. A plan with events may heal earlier.
     // Durable tasks need 22 s to show that none of them stands still.
     [[nodiscard]] Duration faulty() const {
-        if (focus == Focus::steps) return duration - std::chrono::seconds{22};
+        if (focus == Focus::steps || focus == Focus::bank)
+            return duration - std::chrono::seconds{22};
         if (focus == Focus::walls) return duration * 2 / 5;
         return duration - std::min<Duration>(duration / 3, std::chrono::seconds{30});
     }

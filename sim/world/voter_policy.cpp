@@ -8,6 +8,10 @@
 
 namespace starling::sim {
 
+Value::Map bank_policy() {
+    return {{"records", Value::Map{{std::string(bank_prefix), Value::Map{{"strict", true}}}}}};
+}
+
 void VoterPolicy::ask_for(std::int64_t count, std::uint32_t host, Duration now) {
     count_ = count + 1 - count % 2;
     next_host_ = host;
@@ -24,7 +28,8 @@ void VoterPolicy::act(Duration now, Clients& clients) {
     if (!due_ || now < *due_) return;
     due_ = now + std::chrono::seconds{2};
     const std::string after = std::to_string(count_ms(voters_replaced_after)) + "ms";
-    const Value::Map policy{{"voters", Value::Map{{"count", count_}, {"replace_after", after}}}};
+    Value::Map policy = has_bank_ ? bank_policy() : Value::Map();
+    policy["voters"] = Value::Map{{"count", count_}, {"replace_after", after}};
     const node::WriteAsk ask{{WriteStep::set(std::string(node::policy_key), policy)}};
     host_ = next_host_++ % clients.hosts();
     call_ = clients.call(host_, node::request_bytes(ask));

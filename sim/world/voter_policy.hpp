@@ -12,8 +12,14 @@
 
 namespace starling::sim {
 
+// The strict keys of sim/clients/bank_load.hpp, whose rule a change of the voters must keep.
+inline constexpr std::string_view bank_prefix = "bank/";
+[[nodiscard]] Value::Map bank_policy();
+
 class VoterPolicy final : public Workload {
 public:
+    void keep_bank() { has_bank_ = true; }
+
     // Replaces what it was asked for before.  An even count stands for the next odd one.
     void ask_for(std::int64_t count, std::uint32_t host, Duration now);
 
@@ -35,6 +41,7 @@ public:
     [[nodiscard]] LoadCounts counts() const override { return {}; }
 
 private:
+    bool has_bank_ = false;
     std::int64_t count_ = 0;
     std::uint32_t next_host_ = 0;
     std::uint32_t host_ = 0;  // of the call

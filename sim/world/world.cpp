@@ -67,6 +67,7 @@ World::World(Plan plan)
         }
     }
     if (!newcomers_of(plan_).empty()) engage(newcomers_);
+    if (plan_.load.transactions > 0) voter_policy_.keep_bank();
     if (changes_voters(plan_)) engage(voter_policy_);
 }
 

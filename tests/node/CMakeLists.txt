@@ -83,3 +83,9 @@ starling_test(node_test
     large_mesh_test.cpp
     wrong_clocks_test.cpp
   COMPONENTS node)
+
+starling_test(node_transactions
+  SOURCES task_output_test.cpp transactions_test.cpp village.cpp
+  COMPONENTS node)
+starling_script_test(transaction_model LABELS unit
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/transaction_model_test.py)

@@ -20,6 +20,7 @@
 #include "node/services/limits/limit_frames.hpp"
 #include "node/services/listings/task_search.hpp"
 #include "node/services/members/upgrade_service.hpp"
+#include "node/services/output/output.hpp"
 #include "node/services/overview/overview_frames.hpp"
 #include "node/services/recovery/recovery_frames.hpp"
 #include "node/services/state/volatile_rows.hpp"
@@ -99,7 +100,7 @@ constexpr auto known = messages<
     GroupLogWanted, GroupLogGiven, FeatureWanted, FeatureTold, FeatureClock, VoterTime, BlobWanted,
     BlobPiece, BlobKeep, BlobKept, PermitsWanted, PermitsGiven, auction::LogWrite,
     auction::LogWritten, auction::LogWanted, auction::LogGiven, LevelCheck, quorum::LeaseWanted,
-    quorum::LeaseQueue, VolatileRows, VolatileAck>();
+    quorum::LeaseQueue, VolatileRows, VolatileAck, OutputWanted, OutputGiven>();
 
 TEST_CASE("every kind of frame has a frame that was sent", "[released]") {
     std::set<std::string> names;

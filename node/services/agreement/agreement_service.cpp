@@ -417,6 +417,7 @@ void AgreementService::answer(const quorum::CallEnded& ended, const Asked& asked
             return;
         case Question::edit:  // these end in node/services/state/strict_keys.cpp
         case Question::look:
+        case Question::transact:
             return;
     }
 }

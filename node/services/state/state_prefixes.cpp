@@ -1,8 +1,12 @@
-// State service: listings, one level of keys with counts, and the rule of a key.
+// State service: listings and snapshots, one level of keys with counts, and the rule of a key.
+#include "base/blob_ref.hpp"
 #include "base/value_codec.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/services/state/key_walk.hpp"
 #include "node/services/state/state_service.hpp"
 #include "node/services/state/state_values.hpp"
+#include "node/services/state/transaction_rules.hpp"
+#include <starling/transaction.hpp>
 
 #include <algorithm>
 #include <array>
@@ -11,6 +15,7 @@
 namespace starling::node {
 namespace {
 
+constexpr std::size_t contests_per_page = 32;
 constexpr std::size_t keys_counted_per_page = 200'000;
 
 // The key up to and including the first delimiter after the prefix; empty if it has none.
@@ -154,6 +159,67 @@ void StateService::on(CallId call, const PrefixesAsk& ask, const Turn& turn) {
     for (KeyPrefix& each : page.prefixes) each.keys = volatile_.count(each.prefix);
     count_prefixes(page.prefixes, walk, !store_.is_joining());
     turn.out.answer(call, Ok{std::move(page)});
+}
+
+void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
+    const std::size_t max = std::clamp<std::size_t>(ask.max, 1, contests_per_page);
+    const Policy& rules = policy(turn);
+    const auto& all = store_.values().contested();
+    const std::string start = std::max(ask.prefix, ask.after);
+    ContestPage page;
+    page.last = ask.after;
+    std::size_t bytes = 0;
+    for (auto each = all.lower_bound({start, crdt::Type::any}); each != all.end(); ++each) {
+        const auto& [key, type] = *each;
+        if (!key.starts_with(ask.prefix)) break;
+        if (key == ask.after || rules.is_strict(key)) continue;
+        if (rules.conflict_rule(key).merge == Merge::latest) continue;
+        const bool is_full = page.contests.size() >= max || bytes > limits::page_bytes;
+        page.more = is_full && key != page.last;  // the cursor cannot point between types of a key
+        if (page.more) break;
+        page.last = key;
+        for (const crdt::View& view : read(key, turn)) {
+            if (view.type != type || !view.conflicted) continue;
+            page.contests.push_back(contest_of(view));
+            if (hooks_.describe_conflict) hooks_.describe_conflict(page.contests.back(), turn);
+            for (const crdt::Sibling& each : view.siblings) bytes += whole_size(each.value);
+        }
+    }
+    turn.out.answer(call, Ok{std::move(page)});
+}
+
+void StateService::on(CallId call, const GetManyAsk& ask, const Turn& turn) {
+    if (ask.keys.size() > transaction_keys_max) {
+        return turn.out.answer(
+            call, Failed{transaction_too_large(ask.keys.size(), transaction_keys_max, "keys")});
+    }
+    GetManyAsk distinct{{}, ask.latest, ask.within};
+    for (const std::string& key : ask.keys) {
+        if (std::ranges::count(distinct.keys, key) == 0) distinct.keys.push_back(key);
+    }
+    const auto local = [this, keys = distinct.keys](const Turn& at) -> Result<EntryPage> {
+        EntryPage page;
+        page.as_of = as_of(at.now.boot_time);
+        std::size_t bytes = 0;
+        for (const std::string& key : keys) {
+            for (const crdt::View& view : read(key, at)) {
+                if (has_only_acts(view)) continue;
+                page.entries.push_back(entry(view, at));
+                bytes += listed_size_of(view);
+            }
+        }
+        if (bytes <= limits::fetch_bytes) return page;
+        return tl::unexpected(transaction_too_large(bytes, limits::fetch_bytes, "bytes to read"));
+    };
+    if (ask.latest && !ask.keys.empty()) {
+        (void)policy(turn);  // the newest counts
+        const auto fault = mesh_level_.refusal(level_14, gossip_);
+        if (fault) return turn.out.answer(call, Failed{*fault});
+        return transactions_.read(call, distinct, local, turn);
+    }
+    auto page = local(turn);
+    if (!page) return turn.out.answer(call, Failed{page.error()});
+    turn.out.answer(call, Ok{std::move(*page)});
 }
 
 void StateService::on(CallId call, const KeyRuleAsk& ask, const Turn& turn) {

@@ -35,8 +35,14 @@ std::optional<Error> fault_in_event(const WriteHooks& hooks, const WriteStep& st
 }
 
 // An option of a write that this step would ignore.
-std::optional<Error> option_without_effect(const WriteStep& step, const WriteOptions& options,
+std::optional<Error> option_without_effect(const WriteStep& step, const WriteAsk& ask,
                                            const Policy& rules) {
+    const WriteOptions& options = ask.options;
+    if (step.only_checks && (!ask.is_transaction || step.action != WriteAction::put)) {
+        return Error{ErrorCode::invalid, "invalid",
+                     "the check of '" + step.key + "' is not a step of a transaction",
+                     "use transact, and give the step no other action", Changed::no};
+    }
     const bool is_event = step.action == WriteAction::publish;
     if (!options.root_signature.empty() && (is_event || step.key != policy_key)) {
         return Error{ErrorCode::invalid, "invalid",
@@ -49,7 +55,8 @@ std::optional<Error> option_without_effect(const WriteStep& step, const WriteOpt
                      "set them on a step that writes a key", Changed::no};
     }
     const bool has_changes = step.action == WriteAction::begin || step.action == WriteAction::end;
-    if ((step.derived && step.action != WriteAction::put) || (step.replace && !has_changes)) {
+    if ((step.derived && step.action != WriteAction::put && !ask.is_transaction) ||
+        (step.replace && !has_changes)) {
         return Error{ErrorCode::invalid, "invalid",
                      "derived or replace has no effect on this step for '" + step.key + "'",
                      "derived belongs to set, and replace to the begin and end of an act",
@@ -99,11 +106,13 @@ std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& t
     const Policy& rules = policy(turn);
     const std::string& agent = ask.options.agent;
     if (auto fault = rules_.foreign_agent(agent, gossip_.id())) return fault;
+    if (auto fault = mesh_level_.refusal(ask.is_transaction ? level_14 : first_level, gossip_))
+        return fault;
     for (const WriteStep& step : ask.steps) {
         if (step.key == policy_key || !step.key.starts_with(reserved_prefix)) {
             if (auto fault = rules_.undecodable_policy()) return fault;
         }
-        if (auto fault = option_without_effect(step, ask.options, rules)) return fault;
+        if (auto fault = option_without_effect(step, ask, rules)) return fault;
         if (auto fault = fault_in_ttl(step, rules)) return fault;
         if (step.action == WriteAction::publish) {
             if (auto fault = fault_in_event(hooks_, step, agent)) return fault;

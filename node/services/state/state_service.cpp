@@ -20,7 +20,6 @@
 namespace starling::node {
 namespace {
 
-constexpr std::size_t contests_per_page = 32;
 constexpr std::size_t current_per_turn = 256;  // values that a new watch is told in one turn
 
 bool publishes(const WriteStep& step) {
@@ -45,6 +44,18 @@ std::string resume_after(const std::string& key, std::string_view prefix) {
 std::vector<crdt::View> settled(std::vector<crdt::View> views, const Policy& policy) {
     for (crdt::View& view : views) settle_view(view, policy);
     return views;
+}
+
+// Whether one of the later changes belongs to the same transaction, and lies under the prefix.
+bool is_continued(const crdt::Change& change, std::span<const crdt::Change> later,
+                  std::string_view prefix) {
+    if (change.type != crdt::Type::agreed || change.ends_batch) return false;
+    for (const crdt::Change& next : later) {
+        if (next.key.starts_with(reserved_prefix)) break;
+        if (next.key.starts_with(prefix) && !has_only_acts(next)) return true;
+        if (next.ends_batch) break;
+    }
+    return false;
 }
 
 // The acts on a strict key outlive its value. False: the key has none.
@@ -79,10 +90,12 @@ Entry StateService::entry(const crdt::View& view, const Turn& turn) {
 void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     const Policy& rules = policy(turn);
     if (const auto refused = refusal_of(ask, turn)) return turn.out.answer(call, Failed{*refused});
-    if (volatile_.concerns(ask)) return volatile_.write(call, ask, turn);
+    if (!ask.is_transaction && volatile_.concerns(ask)) return volatile_.write(call, ask, turn);
     auto rounded = with_rounded_vectors(rules, ask.steps);
     if (!rounded) return turn.out.answer(call, Failed{rounded.error()});
-    if (!rounded->empty()) return on(call, WriteAsk{std::move(*rounded), ask.options}, turn);
+    if (!rounded->empty())
+        return on(call, WriteAsk{std::move(*rounded), ask.options, ask.is_transaction}, turn);
+    if (ask.is_transaction) return transactions_.write(call, ask, turn);
     const auto is_strict = [&](const WriteStep& step) {
         return !publishes(step) && rules.is_strict(step.key);
     };
@@ -130,8 +143,9 @@ Result<std::vector<crdt::Operation>> StateService::operations_of(const WriteAsk&
 
 bool StateService::uses_disk(const WriteAsk& ask, const Turn& turn) {
     (void)policy(turn);  // the newest counts
-    return std::ranges::any_of(
-        ask.steps, [&](const WriteStep& step) { return disk_.concerns(step, turn.out); });
+    return !ask.is_transaction && std::ranges::any_of(ask.steps, [&](const WriteStep& step) {
+        return disk_.concerns(step, turn.out);
+    });
 }
 
 BlobWrites::Needs StateService::prepare(const WriteAsk& ask, bool may_store, const Turn& turn) {
@@ -317,33 +331,6 @@ void StateService::on(CallId call, const WatchAsk& ask, const Turn& /*turn*/) {
     watchers_.add(call, ask.prefix, ask.changes_only);
 }
 
-void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
-    const std::size_t max = std::clamp<std::size_t>(ask.max, 1, contests_per_page);
-    const Policy& rules = policy(turn);
-    const auto& all = store_.values().contested();
-    const std::string start = std::max(ask.prefix, ask.after);
-    ContestPage page;
-    page.last = ask.after;
-    std::size_t bytes = 0;
-    for (auto each = all.lower_bound({start, crdt::Type::any}); each != all.end(); ++each) {
-        const auto& [key, type] = *each;
-        if (!key.starts_with(ask.prefix)) break;
-        if (key == ask.after || rules.is_strict(key)) continue;
-        if (rules.conflict_rule(key).merge == Merge::latest) continue;
-        const bool is_full = page.contests.size() >= max || bytes > limits::page_bytes;
-        page.more = is_full && key != page.last;  // the cursor cannot point between types of a key
-        if (page.more) break;
-        page.last = key;
-        for (const crdt::View& view : read(key, turn)) {
-            if (view.type != type || !view.conflicted) continue;
-            page.contests.push_back(contest_of(view));
-            if (hooks_.describe_conflict) hooks_.describe_conflict(page.contests.back(), turn);
-            for (const crdt::Sibling& each : view.siblings) bytes += whole_size(each.value);
-        }
-    }
-    turn.out.answer(call, Ok{std::move(page)});
-}
-
 std::optional<Duration> StateService::as_of(BootTime now) const {
     const auto moment = gossip_.as_of(now);
     if (!moment || !store_.has_caught_up()) return std::nullopt;
@@ -352,6 +339,7 @@ std::optional<Duration> StateService::as_of(BootTime now) const {
 
 void StateService::on_call_ended(CallId call) {
     strict_.on_call_ended(call);
+    transactions_.on_call_ended(call);
     watchers_.remove(call);
     if (const auto seeing = notifying_.extract(call)) calls_.end(seeing.mapped());
     end_waits([&](std::uint64_t /*counter*/, const Waiting& wait) { return wait.call == call; });
@@ -372,6 +360,7 @@ void StateService::end_waits(Ends ends) {
 
 void StateService::on_tick(const Turn& turn) {
     (void)policy(turn);  // the newest counts
+    transactions_.on_tick(turn);
     for (AgreedCopy& copy : strict_.on_tick(turn)) write_agreed(std::move(copy), turn);
     for (const auto& [call, key] : strict_.take_readers()) on(call, GetAsk{key, {}}, turn);
     tell_changes(turn);  // a changed copy makes room for the next strict removal
@@ -390,11 +379,14 @@ std::optional<BootTime> StateService::next_deadline() const {
         if (!watchers_.at(call).at_end || store_.has_caught_up()) next = BootTime{};  // at once
     }
     for (const auto& [counter, wait] : waiting_) next = earlier(next, wait.deadline);
-    return earlier(next, volatile_.next_deadline());
+    return earlier(earlier(next, transactions_.next_deadline()), volatile_.next_deadline());
 }
 
 void StateService::tell_changes(const Turn& turn) {
-    for (const crdt::Change& change : store_.take_changes()) {
+    const std::vector<crdt::Change> changes = store_.take_changes();
+    std::span later(changes);
+    for (const crdt::Change& change : changes) {
+        later = later.subspan(1);
         if (change.type == crdt::Type::agreed) strict_.on_copy(change.key, turn.now.boot_time);
         for (const ChangeHook& hook : hooks_.changes) {
             if (change.key.starts_with(hook.prefix)) hook.on_change(change, turn);
@@ -403,7 +395,7 @@ void StateService::tell_changes(const Turn& turn) {
             count_latency(staleness_, age_of(change.time, turn.now.wall));
         }
         steps_.on_change(change, turn);
-        tell_change(change, count_change(change, turn), turn);
+        tell_change(change, count_change(change, turn), turn, later);
     }
 }
 
@@ -424,7 +416,7 @@ void StateService::measure(Metrics& metrics) const {
 }
 
 void StateService::tell_change(const crdt::Change& change, const std::optional<crdt::View>& view,
-                               const Turn& turn) {
+                               const Turn& turn, std::span<const crdt::Change> later) {
     const std::vector<CallId> calls = watchers_.of_key(change.key);
     if (calls.empty() || !is_shown(policy(turn), change) || has_only_acts(change)) return;
     std::optional<StateChange> record;
@@ -438,6 +430,8 @@ void StateService::tell_change(const crdt::Change& change, const std::optional<c
             const bool is_copy = change.type == crdt::Type::agreed && change.after;
             record->entry.behind = is_copy && strict_.is_behind(*change.after);
         }
+        record->partial =
+            !watchers_.behind().contains(call) && is_continued(change, later, watcher.prefix);
         turn.out.stream(call, Ok{*record});
     }
 }

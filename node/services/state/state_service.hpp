@@ -3,7 +3,7 @@
 //   write ──> store ──> answered once durable here
 //     │                 copies > 1: once that many nodes hold it, or at the deadline with what is
 //     │                 known
-//     ├─ strict key ──> agreed first (strict_keys.hpp)
+//     ├─ strict key ──> agreed first (strict_keys.hpp, transactions.hpp)
 //     └─ volatile key ──> memory only (volatile_keys.hpp)
 //   watch ──> current values, some per turn ──> caught_up ──> every change, as it is delivered
 //                                                 └─ once this node has caught up with its mesh
@@ -32,6 +32,7 @@
 #include "node/services/state/expiry.hpp"
 #include "node/services/state/state_steps.hpp"
 #include "node/services/state/strict_keys.hpp"
+#include "node/services/state/transactions.hpp"
 #include "node/services/state/volatile_keys.hpp"
 #include "node/services/state/watchers.hpp"
 
@@ -47,7 +48,7 @@ namespace starling::node {
 class StateService : public Service {
 public:
     using Asks = std::tuple<WriteAsk, GetAsk, LatestAsk, ListAsk, WatchAsk, ContestsAsk,
-                            PolicyCheckAsk, PrefixesAsk, KeyRuleAsk>;
+                            PolicyCheckAsk, PrefixesAsk, KeyRuleAsk, GetManyAsk>;
     using Frames = std::tuple<VolatileRows, VolatileAck>;
 
     explicit StateService(const Cores& cores)
@@ -62,7 +63,8 @@ public:
           decisions_(cores.decisions),
           steps_(cores),
           disk_(cores),
-          strict_(cores.quorum, cores.calls, cores.store, rules_, cores.causes),
+          strict_(cores.quorum, cores.calls, cores.store, rules_, steps_),
+          transactions_(cores, strict_, steps_),
           reclaimer_(cores.store, cores.gossip, strict_),
           volatile_(cores) {}
 
@@ -75,7 +77,10 @@ public:
     void on(CallId call, const PolicyCheckAsk& ask, const Turn& turn);
     void on(CallId call, const PrefixesAsk& ask, const Turn& turn);  // state_prefixes.cpp
     void on(CallId call, const KeyRuleAsk& ask, const Turn& turn);
+    void on(CallId call, const GetManyAsk& ask, const Turn& turn);
     void on_call_ended(CallId call);
+
+    [[nodiscard]] bool is_busy() const { return transactions_.is_busy(); }
 
     template <class Frame>
     void on(const NodeId& from, const Frame& frame, const Turn& turn) {
@@ -159,7 +164,7 @@ private:
     [[nodiscard]] std::optional<crdt::View> count_change(const crdt::Change& change,
                                                          const Turn& turn);
     void tell_change(const crdt::Change& change, const std::optional<crdt::View>& view,
-                     const Turn& turn);
+                     const Turn& turn, std::span<const crdt::Change> later = {});
     void tell_current(const Turn& turn);
     void seek_copies(const Turn& turn);
     void tell_copies(const Turn& turn);
@@ -180,6 +185,7 @@ private:
     StateSteps steps_;
     DiskValues disk_;
     StrictKeys strict_;
+    Transactions transactions_;
     Reclaimer reclaimer_;
     VolatileKeys volatile_;
     Watchers watchers_;

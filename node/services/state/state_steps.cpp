@@ -70,6 +70,18 @@ void StateSteps::on_written(const WriteAsk& ask, const crdt::Dot& first, const T
     }
 }
 
+void StateSteps::on_strict_erase(const std::string& key, std::uint64_t version,
+                                 const WriteOptions& options, Moment now) {
+    if (!has_steps(key)) return;
+    causes_.record({.kind = StepKind::erase,
+                    .id = step_id(StepKind::erase, std::string_view(key), version),
+                    .cause = cause_in(options.trace),
+                    .agent = options.agent,
+                    .subject = key,
+                    .reason = options.reason},
+                   now);
+}
+
 void StateSteps::record_event(const WriteStep& step, const WriteOptions& options,
                               const crdt::Dot& dot, const Turn& turn) {
     const bool is_message = step.key.starts_with(mail_types);

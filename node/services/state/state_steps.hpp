@@ -27,6 +27,10 @@ public:
 
     void on_change(const crdt::Change& change, const Turn& turn);
 
+    // The removal of a strict key leaves no record that could name its author.
+    void on_strict_erase(const std::string& key, std::uint64_t version, const WriteOptions& options,
+                         Moment now);
+
 private:
     void record_event(const WriteStep& step, const WriteOptions& options, const crdt::Dot& dot,
                       const Turn& turn);

@@ -1,6 +1,5 @@
 #include "node/services/state/strict_keys.hpp"
 
-#include "base/condition.hpp"
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
@@ -10,13 +9,12 @@
 #include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
-#include "node/kit/undecodable.hpp"
 #include "node/services/agreement/agreement_service.hpp"
 #include "node/services/state/expiry.hpp"
 #include "node/services/state/state_operations.hpp"
+#include "node/services/state/strict_edits.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 #include <utility>
 
@@ -32,7 +30,6 @@ constexpr Duration copy_missed = 500ms;   // from then on a voter sees to it
 constexpr Duration look_within = 4s;
 constexpr Duration look_again = 2s;  // after a read that found no quorum
 constexpr std::size_t looks_per_turn = 16;
-constexpr std::size_t act_id_max = 200;
 constexpr Duration empty_copy_kept = 10min;  // a late copy of the old value must not count
 
 // The same for the same write, wherever it is repeated.  One that expects another version is
@@ -45,26 +42,6 @@ std::optional<quorum::Receipt> operation_of(const std::string& id, const WriteSt
                              .add(std::string_view(step.if_version.value_or("any")))
                              .finish();
     return quorum::receipt_of(view_of(hash.hex()));
-}
-
-quorum::ActStep act_step_of(WriteAction action) {
-    if (action == WriteAction::begin) return quorum::ActStep::begin;
-    if (action == WriteAction::end) return quorum::ActStep::end;
-    return action == WriteAction::fail ? quorum::ActStep::fail : quorum::ActStep::none;
-}
-
-std::optional<std::uint64_t> version_in(const std::string& text) {
-    if (text.empty()) return 0;
-    std::uint64_t version = 0;
-    const char* last = text.data() + text.size();
-    const auto [end, error] = std::from_chars(text.data(), last, version);
-    if (error != std::errc() || end != last) return std::nullopt;
-    return version;
-}
-
-Failed refused_edit(std::string name, std::string message, std::string hint) {
-    return {Error{ErrorCode::invalid, std::move(name), std::move(message), std::move(hint),
-                  Changed::no}};
 }
 
 const Bytes* record_in(const quorum::Snapshot& snapshot) {
@@ -92,63 +69,27 @@ void keep_time_of_write(AgreedCopy& copy, std::uint64_t agreed_ms) {
     copy.options.trace = stamped_trace(original);
 }
 
-// What is wrong with a write, whatever its key holds.
-std::optional<Failed> fault_in(const WriteAsk& ask) {
-    const WriteStep& step = ask.steps.front();
-    const bool acts = act_step_of(step.action) != quorum::ActStep::none;
-    const bool is_plain = step.action == WriteAction::put || step.action == WriteAction::patch ||
-                          step.action == WriteAction::erase;
-    if (ask.steps.size() == 1 && !acts && !is_plain) {
-        return refused_edit(
-            "strict_key",
-            "'" + step.key +
-                "' is a strict key: it holds one value, and cannot be a counter or a set",
-            "change its value with an update or an act");
-    }
-    if (ask.steps.size() > 1) {
-        return refused_edit("strict_key",
-                            "'" + step.key +
-                                "' is a strict key: it holds one value, and cannot be written "
-                                "together with other keys",
-                            "write each strict key separately");
-    }
-    if (acts && (step.act.empty() || step.act.size() > act_id_max)) {
-        return refused_edit("act_malformed",
-                            "invalid act id: " + std::to_string(step.act.size()) +
-                                " bytes, expected 1 to " + std::to_string(act_id_max),
-                            "pass the same id to begin and end");
-    }
-    if (step.if_version == undecodable_version && step.key.starts_with(group_prefix)) {
-        return Failed{record_undecodable(step.key)};
-    }
-    if (step.if_version && !version_in(*step.if_version)) {
-        return refused_edit("version_malformed",
-                            "'" + *step.if_version + "' is not a valid strict key version",
-                            "use the version that starling get prints");
-    }
-    if (!step.condition) return std::nullopt;
-    const auto condition = Condition::parse(*step.condition);
-    return condition ? std::nullopt : std::optional(Failed{condition.error()});
-}
-
 }  // namespace
 
 StrictKeys::StrictKeys(quorum::Quorum& quorum, ServiceCalls& calls, crdt::Store& store,
-                       const StandingRules& rules, CauseLog& causes)
-    : quorum_(quorum), calls_(calls), store_(store), rules_(rules), causes_(causes) {
+                       const StandingRules& rules, StateSteps& steps)
+    : quorum_(quorum), calls_(calls), store_(store), rules_(rules), steps_(steps) {
     quorum_.judge_by(rules_);
 }
 
 quorum::Caller StrictKeys::caller(Asked asked, Duration within, BootTime now) {
     const CallId call = calls_.next_id();
     const quorum::Caller caller{call, asked.key, now + within};
+    asked.deadline = caller.deadline;
     asked_.emplace(call, std::move(asked));
     return caller;
 }
 
 void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
-    if (const auto fault = fault_in(ask)) return turn.out.answer(program, *fault);
     const WriteStep& step = ask.steps.front();
+    const auto fault =
+        ask.steps.size() > 1 ? strict_key_in_batch(step.key) : fault_in_strict_step(step);
+    if (fault) return turn.out.answer(program, Failed{*fault});
     const quorum::ActStep act = act_step_of(step.action);
     const bool acts = act != quorum::ActStep::none;
     const bool removes = step.action == WriteAction::erase;
@@ -160,21 +101,7 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
     const auto unstamped =
         store_.first_write(options.id, {crdt::Operation::agree(step.key, 0, Bytes())});
     if (!unstamped) options.id = stamped_id(options.id, ask.steps);
-    quorum::Edit edit{.condition = step.condition.value_or(""),
-                      .merges = merges && !step.replace,
-                      .step = act,
-                      .act = step.act,
-                      .began_ms = wall_ms(turn.now.wall),
-                      .key = step.key,
-                      .agent = options.agent,
-                      .waited = std::max<Duration>(options.waited, Duration{}),
-                      .node = store_.origin().node,
-                      .rules = &rules_};
-    if (step.if_version) edit.expected = version_in(*step.if_version);
-    if (!removes) {
-        edit.next = {step.value, options.agent, options.reason, options.trace, options.id};
-        edit.next->expires_ms = deadline_for(step, turn);
-    }
+    quorum::Edit edit = strict_edit_of(step, options, store_, rules_, turn);
     const crdt::WriteInfo info{options.agent, options.reason, options.trace, options.id, 1};
     const auto copy = crdt::Operation::agree(step.key, 0, edit.next ? edit.next->bytes() : Bytes());
     const auto first = merges || step.derived ? unstamped : std::nullopt;
@@ -190,15 +117,6 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
     if (edit.next) edit.next->position = STARLING_MUTANT(221, position_.here(turn), Bytes());
     const quorum::Caller from = caller(std::move(asked), options.within, turn.now.boot_time);
     quorum_.edit(from, {std::move(edit), receipt, false}, turn.now, turn.out);
-}
-
-// The voters keep the deadline for a patch or an act, but they cannot tell that a put is derived.
-std::uint64_t StrictKeys::deadline_for(const WriteStep& step, const Turn& turn) {
-    const std::uint64_t deadline = deadline_of(step, rules_.policy(), turn.now.wall);
-    const bool replaces = step.action == WriteAction::put && !step.derived;
-    if (step.ttl || replaces || (deadline == 0 && !step.derived)) return deadline;
-    const auto views = store_.read(step.key, turn.out, wall_ms(turn.now.wall));
-    return std::max(deadline, views.empty() ? 0 : views.back().expires_ms);
 }
 
 bool StrictKeys::can_reclaim(BootTime now) {
@@ -252,7 +170,7 @@ std::vector<AgreedCopy> StrictKeys::on_tick(const Turn& turn) {
     look_after_copies(turn);
     end_removed(turn);
     spread_for_others(turn);
-    for (const quorum::CallEnded& ended : quorum_.take_edits()) take(ended, turn);
+    take_in_order(turn);
     release_held(turn);
     tell(turn);
     return std::exchange(copies_, {});
@@ -261,7 +179,36 @@ std::vector<AgreedCopy> StrictKeys::on_tick(const Turn& turn) {
 std::optional<BootTime> StrictKeys::next_deadline() const {
     std::optional<BootTime> next = earlier(accepted_.first(), removed_.first());
     for (const Told& told : told_) next = earlier(next, told.until);
-    return earlier(next, held_due_);
+    return earlier(earlier(next, held_due_), early_due_);
+}
+
+// I6
+void StrictKeys::take_in_order(const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    for (quorum::CallEnded& ended : quorum_.take_edits())
+        early_.emplace_back(std::move(ended), now);
+    std::erase_if(early_, [&](std::pair<quorum::CallEnded, BootTime>& each) {
+        auto& [ended, since] = each;
+        if (!position_.seek(ended.snapshot.batch, quorum_.registers().voter_nodes(), since, turn)) {
+            if (now < asked_.at(ended.call).deadline) return false;
+            // The voters replicate a write that this node cannot show.
+            const bool wrote =
+                ended.question == Question::edit && ended.outcome != Outcome::not_applied;
+            ended = quorum::refused(ended.call, ended.question, quorum::Reason::deadline);
+            if (wrote) ended.outcome = Outcome::unknown;
+        }
+        take(ended, turn);
+        return true;
+    });
+    early_due_ = early_.empty() ? std::nullopt : std::optional(now + Position::asks_after);
+}
+
+void StrictKeys::refuse(CallId program, const quorum::Edit& edit, quorum::CallEnded ended,
+                        const Turn& turn) {
+    ended.outcome = Outcome::not_applied;
+    const std::uint64_t version = shows_contents(ended) ? ended.snapshot.version : 0;
+    told_.push_back({program, edit.key, edit.agent, version, turn.now.boot_time + copy_awaited,
+                     std::move(ended), edit});
 }
 
 void StrictKeys::take(const quorum::CallEnded& ended, const Turn& turn) {
@@ -295,14 +242,8 @@ void StrictKeys::take_applied(const quorum::CallEnded& ended, Asked asked, const
         asked.removes = false;
     }
     asked.made = ended.version;
-    if (asked.removes && ended.version > asked.here && has_steps(asked.key)) {
-        causes_.record({.kind = StepKind::erase,
-                        .id = step_id(StepKind::erase, std::string_view(asked.key), ended.version),
-                        .cause = cause_in(asked.options.trace),
-                        .agent = asked.options.agent,
-                        .subject = asked.key,
-                        .reason = asked.options.reason},
-                       turn.now);
+    if (asked.removes && ended.version > asked.here) {
+        steps_.on_strict_erase(asked.key, ended.version, asked.options, turn.now);
     }
     // A removal leaves no record to carry its id, so only this node's copy can make the id known.
     const bool names_removal = asked.removes && !asked.options.id.empty() &&
@@ -355,6 +296,7 @@ void StrictKeys::take_looked(const quorum::CallEnded& ended, Asked asked, const 
 
 void StrictKeys::spread_for_others(const Turn& turn) {
     for (quorum::AgreedHere& agreed : quorum_.take_agreed()) {
+        if (!position_.is_reached(agreed.snapshot.batch)) continue;  // I6; the asker spreads it
         const Bytes* bytes = record_in(agreed.snapshot);
         auto record = bytes == nullptr ? std::nullopt : quorum::Record::without_value(*bytes);
         Asked asked{std::move(agreed.name), std::nullopt, {}};

@@ -19,17 +19,18 @@
 //       (node/kit/position.hpp).
 //   I5  A write is answered with the version that it made, also when it is repeated.  A copy
 //       carries the id of the write that made it, or none.
+//   I6  A copy follows the batch of its key's last transaction, so no node shows half of that.
 //
 // Not thread safe.
 #pragma once
 
 #include "crdt/store.hpp"
 #include "node/calls/state.hpp"
-#include "node/kit/cause_log.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
 #include "node/policy/standing_rules.hpp"
+#include "node/services/state/state_steps.hpp"
 #include "quorum/quorum.hpp"
 #include "quorum/timers.hpp"
 
@@ -58,11 +59,16 @@ class StrictKeys {
 public:
     // All outlive it.
     StrictKeys(quorum::Quorum& quorum, ServiceCalls& calls, crdt::Store& store,
-               const StandingRules& rules, CauseLog& causes);
+               const StandingRules& rules, StateSteps& steps);
 
     static constexpr std::size_t reclaims_max = 64;  // in flight
 
     void write(CallId program, const WriteAsk& ask, const Turn& turn);
+
+    // Answers a transaction whose lock has failed, once the store has what the voters showed.
+    // REQUIRES: this node has the batch that the snapshot names.
+    void refuse(CallId program, const quorum::Edit& edit, quorum::CallEnded ended,
+                const Turn& turn);
 
     // Asks the voters to remove the expired value if the key still has this version. False: that
     // request is in flight, or too many others are.
@@ -98,6 +104,7 @@ private:
         std::optional<quorum::Edit> edit{};  // of a program
         std::uint64_t made = 0;              // the version that the write made, once it is agreed
         bool reclaims = false;
+        BootTime deadline{};
     };
 
     // Who is told how it ended once the store has this version.
@@ -122,6 +129,7 @@ private:
     };
 
     [[nodiscard]] quorum::Caller caller(Asked asked, Duration within, BootTime now);
+    void take_in_order(const Turn& turn);
     void take(const quorum::CallEnded& ended, const Turn& turn);
     void take_applied(const quorum::CallEnded& ended, Asked asked, const Turn& turn);
     [[nodiscard]] static bool is_of_another(const quorum::CallEnded& ended, const Asked& asked);
@@ -133,7 +141,6 @@ private:
     void release_held(const Turn& turn);
     void spread(const quorum::Snapshot& snapshot, Asked asked, const Turn& turn);
     void drop_spent_id(AgreedCopy& copy, const Turn& turn);
-    [[nodiscard]] std::uint64_t deadline_for(const WriteStep& step, const Turn& turn);
     [[nodiscard]] bool is_live(const std::string& key, Effects& out);
     [[nodiscard]] Error error_of(const Told& told, const Turn& turn);
     [[nodiscard]] Error refusal_by_rules(const Told& told) const;
@@ -142,10 +149,12 @@ private:
     ServiceCalls& calls_;
     crdt::Store& store_;
     const StandingRules& rules_;
-    CauseLog& causes_;
+    StateSteps& steps_;
     Position position_{store_};
     std::vector<Held> held_;
     std::optional<BootTime> held_due_;
+    std::vector<std::pair<quorum::CallEnded, BootTime>> early_;  // I6, and since when
+    std::optional<BootTime> early_due_;
     std::vector<std::pair<CallId, std::string>> readers_;
     std::map<CallId, Asked> asked_;
     std::vector<Told> told_;

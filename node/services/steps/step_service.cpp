@@ -2,6 +2,7 @@
 
 #include "base/characters.hpp"
 #include "node/kit/mesh_level.hpp"
+#include "node/kit/write_hook.hpp"
 #include "node/services/steps/choice_rules.hpp"
 #include "node/services/steps/suspension.hpp"
 #include "node/services/tasks/log_values.hpp"
@@ -19,6 +20,7 @@ constexpr std::size_t awaited_bytes_max = 1024 * 1024;  // of one answer, and on
 StepService::StepService(const Cores& cores)
     : auctions_(cores.auctions),
       calls_(cores.calls),
+      hooks_(cores.hooks),
       blobs_(cores.blobs),
       permits_(cores.permits),
       clock_(cores.clock),
@@ -184,7 +186,9 @@ void StepService::on(CallId call, const CallsBeginAsk& ask, const Turn& turn) {
         return turn.out.answer(call, Failed{*fault});
     RunSteps* run = run_for(call, ask, turn);
     if (run == nullptr) return;
-    if (!ask.steps.empty() && !auctions_.standing_of(run->award, turn.now.boot_time).has_lease) {
+    // A request that begins nothing returns when a quorum has the output of its run.
+    if (ask.steps.empty() ? ask.waits.empty() && !hooks_.output_of(run->award.task).empty()
+                          : !auctions_.standing_of(run->award, turn.now.boot_time).has_lease) {
         run->urgent = auctions_.write_log(run->award, {}, turn.now.boot_time);  // tests the epoch
     }
     const auto begun = std::make_shared<Beginning>(Beginning{ask, ask.waits.size() + 1});

@@ -148,6 +148,7 @@ private:
 
     auction::Auctions& auctions_;
     ServiceCalls& calls_;
+    const WriteHooks& hooks_;
     Blobs& blobs_;
     Permits& permits_;
     VoterClock& clock_;

@@ -76,9 +76,11 @@ void TaskService::tell_details(const Details& details, const auction::LogEntries
 }
 
 void TaskService::tell_read_details(const Turn& turn) {
-    for (const auction::StepsRead& read : auctions_.take_steps_read()) {
-        tell_details(details_.extract(read.read).mapped(), read.entries, turn);
-    }
+    std::erase_if(details_, [&](const auto& each) {
+        const auto entries = auctions_.take_steps_read(each.first);
+        if (entries) tell_details(each.second, *entries, turn);
+        return entries.has_value();
+    });
     peeked_.tell(here_, turn, [&](const std::pair<CallId, TaskInfo>& peeked, bool /*behind*/) {
         turn.out.answer(peeked.first, Ok{peeked.second});
     });
@@ -97,6 +99,23 @@ void TaskService::on(CallId call, const TaskPeekAsk& ask, const Turn& turn) {
     show_outcome(view, kept->held->outcome);
     view.finished_ms = kept->finished_ms;
     tell_peeked({call, ask.task, std::move(view)}, turn);
+}
+
+void TaskService::on(CallId call, const OutputPlaceAsk& ask, const Turn& turn) {
+    show(call, ask.task, Wanted::output, turn);
+}
+
+void TaskService::tell_output_place(const auction::Shown& shown, const Turn& turn) {
+    if (!shown.view) return turn.out.answer(shown.call, Ok{OutputPlace{}});
+    const auction::TaskView& view = *shown.view;
+    if (view.result.empty()) {
+        const auto missing = missing_result(info_of(view), view.text);
+        if (missing) return turn.out.answer(shown.call, *missing);
+    }
+    turn.out.answer(
+        shown.call,
+        Ok{OutputPlace{view.id, view.state, view.text, view.winner, view.log.segments,
+                       view.log.hash, copy_of(placed_in(view.result).output), shown.partial}});
 }
 
 void TaskService::tell_peeked(const auction::Shown& shown, const Turn& turn) {

@@ -230,6 +230,8 @@ bool TaskService::continues_lookup(CallId call, Wanted wanted, bool partial, con
     if (lookup == lookups_.end()) return false;
     if (std::exchange(lookup->second.may_be_key, false)) {
         ask_custodians(call, task_of_key(lookup->second.word), wanted, turn);
+    } else if (wanted == Wanted::output && partial) {
+        return false;
     } else if (wanted != Wanted::watch || !looks_again(call, partial, turn.now.boot_time)) {
         turn.out.answer(call, no_such_task(lookup->second.word, partial));
         on_call_ended(call);
@@ -372,8 +374,8 @@ void TaskService::tell_shown(const Turn& turn) {
         lookups_.erase(shown.call);
         const auto named = named_steps_.extract(shown.call);
         const std::string step = named ? named.mapped() : std::string();
-        if (wanted == Wanted::watch) {
-            tell_watched(shown, turn);
+        if (wanted == Wanted::watch || wanted == Wanted::output) {
+            wanted == Wanted::watch ? tell_watched(shown, turn) : tell_output_place(shown, turn);
             continue;
         }
         const bool awaits_handlers = wanted == Wanted::handlers && shown.view &&

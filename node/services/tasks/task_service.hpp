@@ -67,6 +67,7 @@ public:
     void on(CallId call, const BidsAsk& ask, const Turn& turn);
     void on(CallId call, const TaskWatchAsk& ask, const Turn& turn);
     void on(CallId call, const TaskPeekAsk& ask, const Turn& turn);
+    void on(CallId call, const OutputPlaceAsk& ask, const Turn& turn);
     void on(CallId call, const TaskStepAsk& ask, const Turn& turn);
     void on(CallId call, const SubtaskResumeAsk& ask, const Turn& turn);
     void on_call_ended(CallId call);
@@ -97,6 +98,7 @@ private:
         watch,
         cancel,
         peek,
+        output,
         handlers
     };
 
@@ -183,6 +185,7 @@ private:
     // task_details.cpp
     void read_details(Details details, const Turn& turn);
     void tell_details(const Details& details, const auction::LogEntries& entries, const Turn& turn);
+    static void tell_output_place(const auction::Shown& shown, const Turn& turn);
     void tell_peeked(const auction::Shown& shown, const Turn& turn);
     void tell_read_details(const Turn& turn);
 

@@ -140,8 +140,9 @@ void WorkerService::on(CallId call, const TaskFinishAsk& ask, const Turn& turn) 
     if (refuses_result(call, *award, ask.result, turn)) return;
     AttemptStep attempt = record_result(*award, ask.result, result->size(), turn);
     if (begins_review(call, *award, ask.result, turn)) return;
-    const auto verdict = auctions_.finish(*award, with_position(*result, here_.here(turn)),
-                                          slots_.release(*award), turn.now, turn.out);
+    const auto verdict = auctions_.finish(
+        *award, with_position(*result, here_.here(turn), hooks_.output_of(award->task)),
+        slots_.release(*award), turn.now, turn.out);
     if (verdict != auction::ReportVerdict::taken) return report(call, verdict, turn);
     await_settlement(
         {call, *award, turn.now.boot_time + settle_within(*result), std::move(attempt)});

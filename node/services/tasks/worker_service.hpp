@@ -24,6 +24,7 @@
 #include "node/kit/position.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/turn.hpp"
+#include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/gates/permits.hpp"
 #include "node/services/tasks/worker_slots.hpp"
@@ -49,6 +50,7 @@ public:
           permits_(cores.permits),
           level_(cores.level),
           node_name_(cores.setup.name),
+          hooks_(cores.hooks),
           here_(cores.store),
           slots_(cores.auctions) {}
 
@@ -173,6 +175,7 @@ private:
     Permits& permits_;
     const MeshLevel& level_;
     std::string node_name_;
+    const WriteHooks& hooks_;
     Position here_;
     Early<Arrival> assignments_;
     WorkerSlots slots_;

@@ -132,8 +132,9 @@ void WorkerService::offer_review(const Review& review, Value payload, const Turn
         .trace = spec.trace,
         .within = review.award.task.hex(),
         .require = any_agent_but(attempt->agent)};
+    const Bytes output = hooks_.output_of(review.award.task);
     const auction::Outcome outcome{.ending = auction::Ending::done,
-                                   .result = with_position(*result, here_.here(turn)),
+                                   .result = with_position(*result, here_.here(turn), output),
                                    .reason = {},
                                    .executor = auctions_.members().self(),
                                    .origin = run->epoch,

@@ -13,6 +13,7 @@
 #include "node/calls/locks.hpp"
 #include "node/calls/mail.hpp"
 #include "node/calls/marks.hpp"
+#include "node/calls/output.hpp"
 #include "node/calls/overview.hpp"
 #include "node/calls/pauses.hpp"
 #include "node/calls/policy.hpp"
@@ -235,6 +236,12 @@ void token_rule(CallCheck& check, Ask& ask) {
     check.presents({Presented::award, ask.award.task, ask.award.epoch});
 }
 
+void token_rule(CallCheck& check, EmitAsk& ask) {
+    check.needs(scope::work);
+    for (const Emission& run : ask.runs)
+        check.presents({Presented::award, run.award.task, run.award.epoch});
+}
+
 void token_rule(CallCheck& check, WaitOpenAsk& ask) {
     check.needs(scope::work);
     check.presents({Presented::award, ask.award.task, ask.award.epoch});
@@ -430,12 +437,12 @@ std::vector<RightsRow> all_rights_rows() {
     add_scoped<AgentsAsk, TaskShowAsk, TaskWatchAsk, ClaimListAsk, DecideShowAsk, FeatureListAsk,
                LimitShowAsk, LimitListAsk>(rows, scope::read | scope::work);
     add_scoped<TaskSearchAsk, TaskStepAsk, FindAsk>(rows, scope::read);
-    add_ruled<PrefixesAsk, KeyRuleAsk, SearchAsk>(rows);
+    add_ruled<PrefixesAsk, KeyRuleAsk, SearchAsk, GetManyAsk, EmitAsk>(rows);
     add_ruled<MarkAddAsk, MarkListAsk, TaskLocksAsk>(rows);
     add_scoped<CauseMapAsk, AuditAsk>(rows, scope::read);
     add_ruled<ScanAsk, WhyAsk, TraceBeginAsk>(rows);
     add_scoped<ScheduleListAsk>(rows, scope::read);
-    add_scoped<ScheduleFindAsk>(rows, scope::read | scope::work);
+    add_scoped<ScheduleFindAsk, OutputAsk>(rows, scope::read | scope::work);
     add_ruled<ScheduleSetAsk, SchedulePauseAsk, ScheduleRunAsk, ScheduleRemoveAsk>(rows);
     add_scoped<SettleAsk>(rows, scope::work);
     add_scoped<DiagnoseAsk, UpgradeStatusAsk>(rows, scope::read | scope::metrics);

@@ -34,6 +34,11 @@ void token_rule(CallCheck& check, Ask& ask) {
     check.reads(ask.prefix);
 }
 
+inline void token_rule(CallCheck& check, GetManyAsk& ask) {
+    for (const std::string& key : ask.keys) check.reads(key);
+    check.needs(scope::read | scope::write);
+}
+
 inline void token_rule(CallCheck& check, PrefixesAsk& ask) {
     check.reads(ask.query.prefix);
 }
@@ -54,7 +59,7 @@ inline void token_rule(CallCheck& check, WriteAsk& ask) {
             check.needs(is_reserved ? scope::admin : scope::events, "publishing this event");
             continue;
         }
-        check.writes(step.key);
+        step.only_checks ? check.reads(step.key) : check.writes(step.key);
         if (step.action >= WriteAction::begin) {
             check.needs(scope::admin, "a step of an act outside /v1/acts");
         }

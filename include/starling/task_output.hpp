@@ -1,0 +1,85 @@
+// The output of a task: chunks that its handler emits while it runs, such as a model's tokens.
+//
+//   handler ──emit──> its node ──> the nodes of readers
+//                        └─ before each step, wait and result ──> a quorum of voters
+//
+// A run that repeats the chunks of an earlier run adds nothing. From the first chunk that differs,
+// the earlier ones of that step are void, and so are all chunks of a step that fails.
+#pragma once
+
+#include <starling/export.hpp>
+#include <starling/request.hpp>
+#include <starling/task.hpp>
+#include <starling/value.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace starling {
+
+// Of one task. A chunk counts with the name of its step, and with 16 further bytes.
+inline constexpr std::size_t output_bytes_max = std::size_t{4} * 1024 * 1024;
+
+struct EmittedChunk {
+    Value data{};        // at most 64 KiB
+    std::string step{};  // empty: the step inside which the call is made, or the handler itself
+
+    // `step` names a part of the work that the handler checkpoints by itself, such as the node of a
+    // graph. Its chunks stay although no such step is recorded.
+    bool is_part = false;
+    bool restarts = false;  // the earlier chunks of the step are void
+};
+
+struct Emission {
+    Award award{};
+    std::vector<EmittedChunk> chunks{};
+    std::uint64_t number = 0;  // rises within a run, so that a repetition has no effect; 0: none
+};
+
+struct EmitReport {
+    bool counts = false;           // false: the run is over
+    std::optional<Error> error{};  // needs_key, output_full, step_malformed or upgrade_needed
+};
+
+struct EmitReports {
+    std::vector<EmitReport> items{};  // one for each emission
+};
+
+// A chunk, or a marker. A reader keeps its first `index` chunks, and appends `data` unless
+// `is_void`.
+struct OutputChunk {
+    std::uint64_t index = 0;
+    Value data{};
+    std::string step{};
+    std::string cursor{};  // resumes after this item, at any node
+    bool is_void = false;  // the chunks from `index` on no longer count
+};
+
+struct OutputPage {
+    std::vector<OutputChunk> items{};
+    std::string last{};  // the cursor for the next page
+    bool ended = false;  // the task is done, and nothing follows
+};
+
+namespace calls {
+
+// Returns without waiting for a disk. Errors: those of EmitReport.
+[[nodiscard]] STARLING_EXPORT Request<TaskReport> emit_output(const Award& award,
+                                                              const Value& data);
+
+// The chunks of several runs in one call.
+[[nodiscard]] STARLING_EXPORT Request<EmitReports> emit_outputs(const std::vector<Emission>& runs);
+
+// The items after a cursor, of the task with this id or key. It waits up to `wait` for the first.
+// Errors: task_not_found, output_gone, no_quorum, and after the last chunk dead_lettered or
+// task_cancelled.
+[[nodiscard]] STARLING_EXPORT Request<OutputPage> task_output(
+    const std::string& task, const std::string& after = {},
+    std::chrono::nanoseconds wait = std::chrono::seconds(20));
+
+}  // namespace calls
+}  // namespace starling

@@ -1,0 +1,45 @@
+// Calls about the output of a task (starling/task_output.hpp).
+//
+// Values, thread safe.
+#pragma once
+
+#include "node/calls/work.hpp"
+#include <starling/task_output.hpp>
+
+#include <string>
+#include <vector>
+
+namespace starling {
+
+STARLING_DESCRIBE(EmittedChunk, data, step, is_part, restarts)
+STARLING_DESCRIBE(Emission, award, chunks, number)
+STARLING_DESCRIBE(EmitReport, counts, error)
+STARLING_DESCRIBE(EmitReports, items)
+STARLING_DESCRIBE(OutputChunk, index, data, step, cursor, is_void)
+STARLING_DESCRIBE(OutputPage, items, last, ended)
+
+}  // namespace starling
+
+namespace starling::node {
+
+struct EmitAsk {
+    static constexpr Call call{401, Effect::some};
+    using Answer = EmitReports;
+
+    std::vector<Emission> runs;
+
+    STARLING_FIELDS(runs)
+};
+
+struct OutputAsk {
+    static constexpr Call call{402, Effect::none};
+    using Answer = OutputPage;
+
+    std::string task;
+    std::string after{};
+    Duration wait{};
+
+    STARLING_FIELDS(task, after, wait)
+};
+
+}  // namespace starling::node

@@ -1,0 +1,76 @@
+#include "node/services/output/output.hpp"
+
+#include "base/hash.hpp"
+#include "node/kit/position.hpp"
+
+#include <algorithm>
+
+namespace starling::node {
+
+Bytes OutputMark::bytes() const {
+    if (count == 0) return {};
+    Bytes both(output_mark_bytes);
+    store_u64(std::span(both).first(8), count);
+    store_u64(std::span(both).last(8), hash);
+    return both;
+}
+
+std::optional<OutputMark> OutputMark::from(ByteView bytes) {
+    if (bytes.empty()) return OutputMark{};
+    if (bytes.size() != output_mark_bytes) return std::nullopt;
+    return OutputMark{load_u64(bytes.first(8)), load_u64(bytes.last(8))};
+}
+
+Output Output::of(const auction::LogEntries& log, const std::optional<OutputMark>& until) {
+    Output output;
+    Decoder decoder;
+    for (const auction::LogEntry& entry : log) {
+        if (output.mark() == until) break;
+        if (!OutputEdits::are_in(entry)) continue;
+        const auto logged = decoded<OutputEdits>(decoder, entry.value).value_or(OutputEdits{});
+        for (const OutputEdit& edit : logged.edits) output.apply(edit);
+    }
+    return output;
+}
+
+void Output::apply(const OutputEdit& edit) {
+    if (edit.verb == OutputVerb::add) return add(edit.chunk);
+    if (edit.verb == OutputVerb::save) {
+        saved_ = edit.kept;
+        return;
+    }
+    std::size_t first = 0;
+    for (std::uint64_t seen = 0; first < chunks_.size(); ++first) {
+        if (chunks_[first].scope == edit.chunk.scope && seen++ == edit.kept) break;
+    }
+    std::vector later(chunks_.begin() + static_cast<std::ptrdiff_t>(first), chunks_.end());
+    truncate(first);
+    for (ScopedChunk& chunk : later) {
+        if (chunk.scope != edit.chunk.scope) add(std::move(chunk));
+    }
+}
+
+void Output::add(ScopedChunk chunk) {
+    hashes_.push_back(short_hash(chunk.data, short_hash(view_of(chunk.scope), hashes_.back())));
+    bytes_ += chunk.bytes();
+    chunks_.push_back(std::move(chunk));
+}
+
+void Output::truncate(std::size_t count) {
+    for (; chunks_.size() > count; chunks_.pop_back()) {
+        bytes_ -= chunks_.back().bytes();
+        hashes_.pop_back();
+        last_cut_ = count;
+    }
+}
+
+std::size_t Output::page_end(std::size_t first) const {
+    const std::size_t most = std::min(chunks_.size(), first + limits::page_items / 2);
+    std::size_t end = first;
+    for (std::size_t size = 0; end < most && size < limits::value_bytes / 2; ++end) {
+        size += chunks_[end].bytes();
+    }
+    return end;
+}
+
+}  // namespace starling::node

@@ -1,0 +1,61 @@
+// The output of one run of a local handler: which of its chunks are new, and which old ones are
+// void.
+//
+// Each scope that has not completed is replayed: its chunks are compared with those in the log.
+//
+//   equal ──> it stays in its place           different ──> the rest of the scope is void
+//   the scope completes ──> what it has not repeated is void
+//
+// Invariants:
+//   I1  The chunks of a recorded step never change.
+//   I2  The log, followed by the unwritten edits, makes output().
+//
+// Errors: output_full. Not thread safe.
+#pragma once
+
+#include "node/services/output/output.hpp"
+#include <starling/task_choice.hpp>
+
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+
+namespace starling::node {
+
+class RunOutput {
+public:
+    RunOutput(const auction::LogEntries& log, std::uint32_t life);
+
+    [[nodiscard]] std::optional<Error> add(ScopedChunk chunk);
+    void discard(const std::string& scope);
+
+    void on_choices(const RunChoices& sent);
+    void on_step(const std::string& name);
+    void on_save();
+    void on_result();
+
+    [[nodiscard]] auction::LogEntries take_unwritten(std::uint64_t now_ms);
+
+    [[nodiscard]] std::size_t unwritten_bytes() const { return unwritten_bytes_; }
+
+    [[nodiscard]] const Output& output() const { return output_; }
+
+private:
+    struct Scope {
+        std::uint64_t kept = 0;       // chunks that this run has added or repeated
+        std::deque<Bytes> earlier{};  // those after them, of earlier runs
+        bool is_recorded = false;
+    };
+
+    void edit(OutputEdit change);
+    void end_replay(const std::string& name, Scope& scope);
+
+    Output output_;
+    std::map<std::string, Scope> scopes_;
+    std::vector<OutputEdit> unwritten_;
+    std::size_t unwritten_bytes_ = 0;
+    std::uint32_t next_choice_ = 0;
+};
+
+}  // namespace starling::node

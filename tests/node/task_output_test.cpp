@@ -1,0 +1,115 @@
+#include "node/calls/output.hpp"
+#include "tests/node/step_mesh.hpp"
+
+namespace starling::node::task_output_test {
+namespace {
+
+using namespace step_mesh;
+
+// Each letter is a chunk. The worker is at node 3, which is no voter.
+struct Stage : Mesh {
+    using Mesh::Mesh;
+
+    std::string emit(const std::string& letters, const std::string& step = {}) {
+        Emission emission{task.award};
+        for (const char letter : letters) emission.chunks.push_back({std::string(1, letter), step});
+        const auto error = must(reply(task.node, EmitAsk{{emission}})).items.at(0).error;
+        return error ? error->name : "";
+    }
+
+    // What the reader gets until it has to wait. A marker is its index, and the end is a full stop.
+    std::string read(std::size_t index = 1) {
+        for (std::string text;;) {
+            const auto page = reply(index, OutputAsk{"job", cursor, 1500ms});
+            if (!page) return text + ' ' + page.error().name;
+            for (const OutputChunk& each : page->items) {
+                text += each.is_void ? std::to_string(each.index) : *each.data.as<std::string>();
+            }
+            cursor = page->last;
+            if (page->ended) return text + '.';
+            if (page->items.empty()) return text;
+        }
+    }
+
+    void move_worker() {
+        kill(3);
+        worker = serve(2, "bob");
+        task = next(worker);
+    }
+
+    Worker worker = serve(3);
+    Run task = begin(worker);
+    std::string cursor;
+};
+
+TEST_CASE("a reader resumes at another node, and ends with the task", "[output]") {
+    Stage mesh;
+    mesh.emit("ab");
+    CHECK(mesh.read(0) == "ab");
+    mesh.emit("c");
+    CHECK(mesh.read(1) == "c");
+    mesh.emit("d");
+    mesh.finish(mesh.task, "result");
+    mesh.restart_all();
+    CHECK(mesh.read(2) == "d.");
+    mesh.cursor.clear();
+    CHECK(mesh.read(3) == "abcd.");
+    CHECK(mesh.end_of().result == Value("result"));
+}
+
+TEST_CASE("after a crash only the chunks that differ are void", "[output]") {
+    Stage mesh;
+    mesh.emit("a");
+    mesh.emit("bc", "first");
+    mesh.record(mesh.task, "first", 1);
+    mesh.emit("def", "second");
+    mesh.run(3s);
+    CHECK(mesh.read() == "abcdef");
+    mesh.move_worker();
+    mesh.emit("a");
+    CHECK(mesh.read().empty());
+    mesh.emit("dx", "second");
+    mesh.record(mesh.task, "second", 2);
+    mesh.finish(mesh.task);
+    CHECK(mesh.read() == "4x.");
+}
+
+TEST_CASE("chunks that the last attempt does not emit are void", "[output]") {
+    Stage mesh;
+    mesh.emit("ab");
+    CHECK(mesh.read() == "ab");
+    mesh.move_worker();
+    mesh.finish(mesh.task);
+    CHECK(mesh.read() == "0.");
+}
+
+TEST_CASE("a result is not accepted before its chunks are on a quorum", "[output]") {
+    Stage mesh;
+    mesh.lost = {Kind::log_write};
+    mesh.emit("ab");
+    mesh.call(3, TaskFinishAsk{mesh.task.award, {}});
+    mesh.run(500ms);
+    CHECK(mesh.show().state == TaskState::running);
+    mesh.lost.clear();
+    CHECK(mesh.end_of().state == TaskState::done);
+    mesh.kill(3);
+    CHECK(mesh.read() == "ab.");
+}
+
+TEST_CASE("a reader gets the chunks of a failed task, and then its error", "[output]") {
+    Stage mesh;
+    mesh.emit("ab");
+    mesh.fail_for_good(mesh.task);
+    mesh.end_of();
+    CHECK(mesh.read() == "ab dead_lettered");
+}
+
+TEST_CASE("output waits for level 14", "[output]") {
+    Stage mesh(4, Levels{});
+    CHECK(mesh.emit("a") == "upgrade_needed");
+    mesh.finish(mesh.task);
+    CHECK(mesh.read() == ".");
+}
+
+}  // namespace
+}  // namespace starling::node::task_output_test
