@@ -58,6 +58,7 @@ target_sources(starling_cli PRIVATE
   commands/search.cpp
   commands/start.cpp
   commands/state.cpp
+  commands/task_output.cpp
   commands/tasks.cpp
   commands/tokens.cpp
   commands/votes.cpp

@@ -104,6 +104,7 @@ std::vector<OptionRule> task_option_rules() {
         {{"task offer"}, {"key"}, OptionRule::excludes, {"name"}, "the node chooses the key"},
         {{"task offer"}, {"timeout"}, OptionRule::excludes, {"name"}, "use --deadline"},
         {{"dead requeue"}, {"dependents", "from-step"}, OptionRule::excludes, {"all"}},
+        {{"get"}, {"type"}, OptionRule::excludes, {"snapshot"}},
         {{"task step"}, {"backoff"}, OptionRule::needs, {"attempts"}},
         {shows, {"raw", "json-value"}, OptionRule::needs, {"step"}},
         {shows, {"raw", "json-value"}, OptionRule::excludes, {"json"}},
@@ -157,10 +158,10 @@ std::vector<OptionRule> common_rules() {
 // Whether the result of the command has no name for `-o name` to print.
 bool is_nameless(const Invocation& call) {
     constexpr auto nameless = std::to_array<std::string_view>(
-        {"apply",     "policy show", "export",      "import",       "act",        "claim",
-         "invite",    "new",         "openapi",     "backup",       "restore",    "journal check",
-         "dev heal",  "load",        "acp",         "mcp",          "mcp config", "cluster secret",
-         "task save", "task saved",  "task inputs", "task feedback"});
+        {"apply",     "policy show", "export",      "import",        "act",        "claim",
+         "invite",    "new",         "openapi",     "backup",        "restore",    "journal check",
+         "dev heal",  "load",        "acp",         "mcp",           "mcp config", "cluster secret",
+         "task save", "task saved",  "task inputs", "task feedback", "transact"});
     const std::string_view name = call.command->name;
     const auto is_under = [&](std::string_view word) { return name.starts_with(word); };
     return std::ranges::find(nameless, name) != nameless.end() || is_under("sim ") ||

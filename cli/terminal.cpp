@@ -95,6 +95,10 @@ void Terminal::value(std::string_view text) {
     out_.flush();
 }
 
+void Terminal::fragment(std::string_view text) {
+    verbatim(sink_ == Sink::screen ? harmless(text) : std::string(text));
+}
+
 void Terminal::verbatim(std::string_view text) {
     out_ << text;
     out_.flush();

@@ -45,6 +45,7 @@ public:
     // A value as it is and one newline.  On a screen control characters are shown as \xNN, but for
     // lines and tabs.
     void value(std::string_view text);
+    void fragment(std::string_view text);  // the same without the newline
 
     // Every byte as it is, and nothing else.
     void verbatim(std::string_view text);

@@ -72,6 +72,7 @@ target_sources(starling_server PRIVATE
   routes/routes_node.cpp
   routes/routes_removals.cpp
   routes/routes_upgrade.cpp
+  routes/routes_output.cpp
   routes/routes_overview.cpp
   routes/routes_pauses.cpp
   routes/routes_policy.cpp
@@ -103,6 +104,7 @@ target_sources(starling_server PRIVATE
   tools/tools_events.cpp
   tools/tools_mail.cpp
   tools/tools_mesh.cpp
+  tools/tools_output.cpp
   tools/tools_results.cpp
   tools/tools_state.cpp
   tools/tools_tasks.cpp

@@ -6,6 +6,7 @@
 #include "cli/client/node_names.hpp"
 #include "cli/client/values.hpp"
 #include "cli/commands.hpp"
+#include "cli/commands/task_output.hpp"
 #include "cli/commands/tasks.hpp"
 #include "cli/task_steps/step_client.hpp"
 #include "server/common/fresh_key.hpp"
@@ -328,6 +329,11 @@ Error watch_timed_out(const Invocation& call) {
 Result<Exit> task_watch(const Invocation& call, Terminal& terminal) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
+    if (call.has("chunks")) {
+        const auto ended = print_task_output(call, *client, terminal);
+        if (ended.value_or(false)) return Exit::ok;
+        return tl::unexpected(ended ? watch_timed_out(call) : ended.error());
+    }
     const auto target = task_target(call, *client);
     if (!target) return tl::unexpected(target.error());
     NodeNames names(*client);
@@ -434,7 +440,8 @@ const std::vector<Command> offer_table{
      .group = "work",
      .summary = "print a task's state and progress notes until it ends",
      .usage = "ID",
-     .examples = {"starling task watch job-17"},
+     .options = {{"chunks", "", "print the output that its handler emits, from the start"}},
+     .examples = {"starling task watch job-17", "starling task watch answer-17 --chunks"},
      .notes = "Without --timeout it runs until the task ends. Exit code 7: the task was "
               "dead-lettered; 1: it was cancelled.",
      .run = task_watch},

@@ -165,8 +165,39 @@ Result<Exit> remove(const Invocation& call, Terminal& terminal) {
     return change_set(call, terminal, "remove");
 }
 
+Result<Exit> transact_steps(const Invocation& call, Terminal& terminal) {
+    const std::string& word = call.words[0];
+    const bool is_file = word == "-" || word.starts_with('@');
+    const auto steps = is_file ? written_json(word.substr(word == "-" ? 0 : 1)) : typed_value(word);
+    if (!steps) return tl::unexpected(steps.error());
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const Value body = Value::Map{{"steps", *steps},
+                                  {"agent", call.text("as")},
+                                  {"reason", call.text("reason")},
+                                  {"id", call.text("id")},
+                                  {"timeout_ms", timeout_value(call)}};
+    return print(client->post("/v1/transactions", body), terminal,
+                 [](const Value& /*written*/) { return "committed"; });
+}
+
+Result<Value> snapshot_of(const Invocation& call, const HttpClient& client) {
+    const Value body = Value::Map{{"keys", Value::List(call.words.begin(), call.words.end())},
+                                  {"latest", call.has("latest")},
+                                  {"timeout_ms", timeout_value(call)}};
+    auto page = client.post("/v1/snapshot", body);
+    for (const std::string& key : call.words) {
+        const auto is_its = [&](const Value& entry) { return text_at(entry, "key") == key; };
+        if (!page || std::ranges::any_of(list_at(*page, "items"), is_its)) continue;
+        return failure(ErrorCode::not_found, "key_missing",
+                       "there is no value under " + printable(key), "list keys with starling ls");
+    }
+    return page;
+}
+
 // Of several keys all entries, or the error of the first that is missing.
 Result<Value> entries_of(const Invocation& call, const HttpClient& client) {
+    if (call.has("snapshot")) return snapshot_of(call, client);
     Value::Map whole;
     Value::List items;
     const std::string query = call.has("latest")
@@ -279,7 +310,8 @@ const std::vector<Command> state_table{
      .words_max = 1024,
      .options = options_and(
          {{"type", "TYPE", "lww, mv, counter or set (default every type stored under the key)"},
-          {"latest", "", "read a strict key from a quorum"}},
+          {"latest", "", "read a strict key from a quorum"},
+          {"snapshot", "", "read up to 32 keys at one moment, and so never half of a transaction"}},
          shown_value_options),
      .examples = {"starling get stock/sku-42", "starling get price --node dev-2 --json",
                   "starling get price/sku-1 price/sku-2", "starling get logo --raw > logo.png"},
@@ -334,6 +366,17 @@ const std::vector<Command> state_table{
      .notes = "With --prefix, counters are not deleted, and keys that are written concurrently may "
               "remain.",
      .run = del},
+    {.name = "transact",
+     .group = "state",
+     .summary = "change several strict keys and publish events, all or nothing",
+     .usage = "STEPS",
+     .options = {write_options[0], write_options[1], write_options.back()},
+     .examples = {R"(starling transact '[{"key":"a/1","value":1},{"key":"a/2","action":"del"}]')",
+                  "starling transact @steps.json --id order-17"},
+     .notes = "STEPS is a JSON list, @FILE, or - for standard input. A step has a key, an action "
+              "(set, patch, del or check), a value, and the conditions if_version and if. The "
+              "action publish takes type, data and subject. Exit code 5: a condition is false.",
+     .run = transact_steps},
     {.name = "add",
      .group = "state",
      .summary = "add to a counter",

@@ -174,7 +174,7 @@ const std::vector<Command> mcp_table{
          "Authorization: Bearer TOKEN, with the token in STATE/starling/mcp/http.token. The "
          "default groups are state, acts, claims, tasks, work, mail, mesh, leases, events and why; "
          "with --skill there are none. The others are sql, search, marks, features, ask, human, "
-         "votes, limits, schedules and pauses.",
+         "votes, limits, schedules, pauses, transactions and output.",
      .run = serve_models},
     {.name = "mcp config",
      .group = "models",

@@ -75,6 +75,7 @@ async function checkSteps({ check }: Group, tab: Tab): Promise<void> {
     const story = /Attempt \d: suspended.*Step quote.*Step cool-off: woke up.*Resumed.*box 4/;
     await tab.page.getByRole("img", { name: story }).waitFor();
     await list("Waits").getByText("An event about “o-19”").waitFor();
+    await tab.page.getByText("Air freight is the fastest.", { exact: true }).waitFor();
     await list("Subtasks").getByRole("link", { name: /pack/ }).click();
     await tab.page.getByRole("heading", { level: 2, name: "pack" }).waitFor();
     await inspect(tab, "subtask");

@@ -45,6 +45,8 @@ export async function runSteps(mesh: Mesh, named: Named): Promise<string> {
     task: async ({ id, epoch, steps = [] }: Work) => {
       const call = (verb: string, fields: object) =>
         mesh.ask(`POST /v1/tasks/${id}/${verb}`, { epoch, ...fields });
+      const chunks = [{ data: named("Air freight is ") }, { data: "the fastest." }];
+      await mesh.ask("POST /v1/output", { runs: [{ task: id, epoch, chunks }] });
       await call("step", { name: named("quote"), value: { eur: 42.8, by: named("air") } });
       await call("step", { name: named("reserve"), value: named("shelf B4") });
       const wait = inTurn.find(({ name }) => !steps.some((step) => step.name === name));

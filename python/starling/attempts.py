@@ -27,6 +27,7 @@ from typing import Any, NoReturn, cast
 from .choices import Choices
 from .clock import since_boot
 from .delivery import Call, Delivery
+from .emitting import RunOutput
 from .errors import Error, NoQuorum, Unknown, error_of
 from .leases import Lease
 from .local_node import LAST_PAUSE, LocalNode, log
@@ -80,6 +81,8 @@ class Attempt:
         self.suspend_by = self.ends_at = math.inf  # in the time of the event loop
         self.choices = Choices(assignment)
         self.delivery = Delivery(self, self.choices, run)
+        self.output: RunOutput | None = None  # once the handler has emitted
+        self.is_saving = False  # then it is not known which chunks a new award would need
         self._node = node
         self._run = run
         self._slots = slots
@@ -106,6 +109,8 @@ class Attempt:
     def renew(self, epoch: str) -> None:
         """The task was awarded again, and the run goes on."""
         self.epoch, self._confirmed = epoch, -math.inf
+        if self.output is not None:
+            self.output.renew(epoch)
         if self._renewed is not None:
             self._renewed.set()
         for call in list(self.delivery.listening.values()):
@@ -190,6 +195,11 @@ class Attempt:
         fields = {"note": note, "epoch": self.epoch}
         return bool((await self._node.call("POST", path, fields, safe=True)).get("counts"))
 
+    async def emit(self, fields: Document, step: Call | None, size: int) -> None:
+        if self.output is None:
+            self.output = RunOutput(self._node, self.task, self.epoch, self.delivery.is_open)
+        await self.output.add(fields, step, size)
+
     # ---- requests
 
     @cached_property
@@ -238,6 +248,9 @@ class Attempt:
     ) -> Document:
         """Repeats the request until the node accepts it under the newest epoch (I2)."""
         while not (self._is_over or self._run.stopped):
+            if has_choices and self.output is not None:
+                await self.output.flush()
+                self.is_saving |= action == "save"
             epoch, sent_at = self.epoch, since_boot()
             choices, mark, has_more = (
                 self.choices.batch(has_result=action == "step") if has_choices else ({}, 0, False)
@@ -266,6 +279,9 @@ class Attempt:
             if not has_more:
                 if action in ("step", "save"):  # a quorum has checked the epoch
                     self._confirmed = sent_at
+                if action == "save" and self.output is not None:
+                    self.output.forget_saved()
+                    self.is_saving = False
                 return report
         return await self._abort()
 

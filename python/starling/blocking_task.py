@@ -98,6 +98,10 @@ class BlockingTask(Generic[T]):
         """Returns the idempotency key of a step. See Task.step_key."""
         return self._task.step_key(name)
 
+    def emit(self, data: Any) -> None:
+        """Adds a chunk to the task's output. See Task.emit."""
+        self._call(self._task.emit(data))
+
     def save(self, state: Any) -> None:
         """Replaces `saved`. See Task.save."""
         return self._call(self._task.save(state))  # type: ignore[no-any-return]

@@ -110,6 +110,8 @@ class Link(Protocol):
 
     async def progress(self, note: str) -> bool: ...
 
+    async def emit(self, fields: Document, step: Call | None, size: int) -> None: ...
+
 
 _Queue: TypeAlias = list[tuple[float, int, Call]]
 

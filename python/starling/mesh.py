@@ -33,6 +33,7 @@ from .mail import Mail
 from .mail_handler import MailHandlers
 from .marks import Marks
 from .named_errors import AgentMismatch
+from .output import Outputs
 from .overview import Overviews
 from .pauses import Pauses
 from .places import node_place
@@ -48,6 +49,7 @@ from .sql import Sql
 from .supervisor import Registration
 from .task_locks import TaskLocks
 from .tools import Tools
+from .transactions import Transactions
 from .upgrades import Upgrades
 from .votes import Votes
 from .watches import Watches
@@ -66,7 +68,9 @@ class Mesh(
     Limits,
     Listings,
     Marks,
+    Outputs,
     Overviews,
+    Transactions,
     Pauses,
     TaskLocks,
     Questions,

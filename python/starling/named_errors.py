@@ -487,6 +487,18 @@ class StepsFull(Invalid):
     """The task has reached 10,000 steps, or 64 MiB of steps, saved value and payload."""
 
 
+class OutputFull(Invalid):
+    """The output of the task has reached 4 MiB."""
+
+
+class OutputGone(NotFound):
+    """The task is done, but no voter has its output any more."""
+
+
+class KeyRepeated(Invalid):
+    """A transaction names one key in two steps."""
+
+
 class WaitUnknown(Invalid):
     """The task has no step of this name, and this attempt has opened no such wait."""
 

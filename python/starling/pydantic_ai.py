@@ -16,7 +16,7 @@ import asyncio
 import copy
 import hashlib
 import json
-from collections.abc import Awaitable, Callable, Iterable, Iterator
+from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -32,7 +32,11 @@ from .tools import ToolDefinition
 with needs("pydantic-ai"):
     from pydantic_ai import (
         AgentRunResult,
+        PartDeltaEvent,
+        PartStartEvent,
         RunContext,
+        TextPart,
+        TextPartDelta,
         ToolCallPart,
         ToolFailed,
         UnexpectedModelBehavior,
@@ -144,10 +148,24 @@ class _Backend(JournalCallableOperationBackend[None]):
             raise
 
 
+async def _emitting(events: AsyncIterable[Any]) -> AsyncIterator[Any]:
+    task = current_task()
+    async for event in events:
+        text = ""
+        if isinstance(event, PartStartEvent) and isinstance(event.part, TextPart):
+            text = event.part.content
+        elif isinstance(event, PartDeltaEvent) and isinstance(event.delta, TextPartDelta):
+            text = event.delta.content_delta
+        if text and task is not None:
+            await in_loop(worker_loop(), task._emit_text(text, {}))
+        yield event
+
+
 class Durability(BaseDurabilityCapability[Any]):
     """Records each model request and tool call of an agent as a step of the current task.
 
-    Outside the handler of a skill it has no effect. The agent needs a `name`.
+    Outside the handler of a skill it has no effect. The agent needs a `name`. With `stream=True`,
+    it emits the text of each response as the task's output.
     """
 
     engine_spec = DurabilityEngineSpec(
@@ -158,6 +176,18 @@ class Durability(BaseDurabilityCapability[Any]):
         unsupported_runtime_toolset_kinds=frozenset({"function", "mcp", "dynamic"}),
         steps_identified_by_start_order=True,
     )
+
+    def __init__(self, *, stream: bool = False, **options: Any) -> None:
+        handler = options.pop("event_stream_handler", None)
+
+        async def emit(ctx: RunContext[Any], events: AsyncIterable[Any]) -> None:
+            emitted = _emitting(events)
+            if handler is not None:
+                await handler(ctx, emitted)
+            async for _ in emitted:
+                pass
+
+        super().__init__(event_stream_handler=emit if stream else handler, **options)
 
     @property
     def in_durable_context(self) -> bool:

@@ -81,6 +81,11 @@ class Record(Generic[T]):
         return bool(self.document.get("expired"))
 
     @property
+    def partial(self) -> bool:
+        """In a watch: whether the next record belongs to the same transaction."""
+        return bool(self.document.get("partial"))
+
+    @property
     def behind(self) -> bool:
         """For a strict key: whether this node is missing writes that the writer had seen."""
         return bool(self.document.get("behind"))

@@ -157,7 +157,7 @@ class Skill(Serving):
         id, epoch = document["id"], document["epoch"]
         known = self._newest.get(id)
         if known is not None and not known.stopped:
-            if known.item._log.continues_as(document):
+            if not self._attempts[known].is_saving and known.item._log.continues_as(document):
                 self._attempts[known].renew(epoch)
                 self._awarded_again[known] = document
                 self._unknown.discard(known)
@@ -286,8 +286,12 @@ class Skill(Serving):
         task, attempt = run.item, self._attempts[run]
         while True:
             choices = await self._last_choices(run, action)
+            if attempt.output is not None:
+                await attempt.output.flush()
             epoch = fields["epoch"] = attempt.epoch
             try:
+                if attempt.output is not None and action == "finish":
+                    attempt.output.raise_refusal()
                 counts = await self._post(f"{attempt.path}/{action}", fields | choices)
             except FinishUnknown:
                 return False  # the node keeps the result and goes on offering it
@@ -305,7 +309,8 @@ class Skill(Serving):
                 continue
             if counts or epoch == attempt.epoch:
                 break
-        if not counts and action == "finish":
+        # A result that is reported without a run would lack its output.
+        if not counts and action == "finish" and attempt.output is None:
             self._late[_version_of(task)] = action, fields
             if len(self._late) > REMEMBERED_MAX:
                 self._late.popitem(last=False)

@@ -181,6 +181,8 @@ class StateReads(Session):
                         yield Record(slot[0])
                 elif phase in ("current", "change"):
                     entry = document["entry"]
+                    if document.get("partial"):
+                        entry["partial"] = True
                     slot = (entry["key"], entry.get("type", ""))
                     if document.get("removed"):
                         shown.pop(slot, None)

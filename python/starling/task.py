@@ -10,17 +10,19 @@ from urllib.parse import quote
 
 from .bids import Bid
 from .decoding import decoded
+from .emitting import CHUNK_BYTES, chunk_size
 from .encoding import sorting_sets
 from .errors import Invalid
 from .events import Event, moment
 from .generics import UNTYPED, R, T, TypeOf
 from .limits import Amount
+from .named_errors import NeedsKey
 from .offers import SubtaskOptions, result_of, subtask_fields
 from .questions import DAY, question_fields
 from .records import Decision, Document, Record, TaskInfo, Vote, time_of
 from .runs import current_run
 from .shapes import Shape
-from .step_log import StepLog
+from .step_log import StepLog, _enclosing
 from .step_retries import check_function, run_step
 from .step_values import as_replayed
 from .task_blocks import Block, LockBlock, TaskHold
@@ -121,6 +123,43 @@ class Task(Generic[T]):
             False if this attempt's result is no longer needed.
         """
         return await self._log.link.progress(note)
+
+    async def emit(self, data: Any) -> None:
+        """Adds a chunk to the task's output, which Mesh.output reads. It does not wait for a disk.
+
+        The chunks of a step are stored with its result, and are void if it fails. A replay that
+        emits the same chunks again adds nothing.
+
+        Args:
+            data: A text such as a model's token, or any other value of up to 64 KiB.
+
+        Raises:
+            OutputFull: An earlier chunk was refused, because the output would exceed 4 MiB.
+            NeedsKey: The task was offered without a key.
+        """
+        await self._emit(data, {})
+
+    async def _emit_text(self, text: str, scope: Document) -> None:
+        """For frameworks, whose models may return more than one chunk holds."""
+        for start in range(0, len(text), CHUNK_BYTES // 4):
+            await self._emit(text[start : start + CHUNK_BYTES // 4], scope)
+            scope = {name: value for name, value in scope.items() if name != "restarts"}
+
+    async def _emit(self, data: Any, scope: Document) -> None:
+        """`scope` has the fields of a chunk outside steps."""
+        log = self._log
+        await log.link.check()
+        log._refuse_if_ended()
+        if not self.key:
+            raise NeedsKey("output needs a task with a key", "offer the task with a key")
+        log.require_choices("task.emit")
+        inside = _enclosing.get()
+        step = inside[1] if inside and inside[0] is log else None
+        while step is not None and isinstance(step.outcome, dict):  # this code has outlived it
+            step = step.inside
+        value = as_replayed("chunk", data)
+        fields = {"data": value, **({"step": step.name} if step else scope)}
+        await log.link.emit(fields, step, chunk_size(value))
 
     async def step(
         self,

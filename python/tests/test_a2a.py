@@ -28,7 +28,7 @@ from starling.a2a.server import Gateway
 from starling.testing import PrivateMesh
 
 TOKENS = {"ann": "a" * 16, "bob": "b" * 16}
-SKILLS = ["echo", "book", "slow", "typed", "refund", "thread"]
+SKILLS = ["echo", "book", "slow", "typed", "refund", "thread", "speak"]
 SCHEMA = {"type": "object", "required": ["n"], "properties": {"n": {"type": "integer"}}}
 
 worker = starling.Agent("worker")
@@ -55,6 +55,15 @@ async def slow(_: Any, task: starling.Task) -> str:
     while not await worker.mesh.get(f"go/{task.id}"):
         await asyncio.sleep(0.05)
     return "finished"
+
+
+@worker.skill("speak")
+async def speak(_: Any, task: starling.Task) -> None:
+    await task.emit(f"try {task.attempt}")
+    while not await worker.mesh.get(f"heard/try {task.attempt}"):
+        await asyncio.sleep(0.05)
+    assert task.attempt > 1
+    await task.emit(".")
 
 
 @worker.skill("refund")
@@ -233,6 +242,16 @@ async def test_stream_has_progress_then_the_artifact(mesh: PrivateMesh, urls: li
                 await control.set(f"go/{events[0].task.id}", True)
     assert events[-2].artifact_update.artifact.parts[0].text == "finished"
     assert events[-1].status_update.status.state == TaskState.TASK_STATE_COMPLETED
+
+
+async def test_stream_appends_and_replaces_the_output(mesh: PrivateMesh, urls: list[str]) -> None:
+    async with clients(urls, "speak", streaming=True) as (one, _), mesh.connect() as control:
+        text = ""
+        async for event in one.send_message(request("go")):
+            if (update := event.artifact_update).artifact.artifact_id == "output":
+                text = (text if update.append else "") + update.artifact.parts[0].text
+                await control.set(f"heard/{text}", True)
+    assert text == "try 2."
 
 
 async def test_input_requests_are_answered_at_either_gateway(urls: list[str]) -> None:

@@ -11,6 +11,7 @@ from typing import Annotated, Any, TypedDict
 
 import pytest
 from conftest import PATIENCE
+from langchain_core.language_models import GenericFakeChatModel
 from langchain_core.tools import tool
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.prebuilt import ToolNode
@@ -285,3 +286,18 @@ async def test_text_for_a_graph_with_fields_is_rejected(dev: PrivateMesh) -> Non
         with pytest.raises(starling.DeadLettered, match=r"must be an object.*notes"):
             await mesh.offer("graph-object", "hi", attempts=1)
         assert await mesh.offer("graph-text", "hi") == "HI"
+
+
+async def test_a_node_that_runs_again_replaces_its_tokens(dev: PrivateMesh) -> None:
+    model = GenericFakeChatModel(messages=iter(["a b.", "c wrong.", "c d."]))
+
+    async def speak(_: Notes) -> Notes:
+        text = (await model.ainvoke("go")).content
+        assert "wrong" not in text
+        return {"notes": [text]}
+
+    graph = StateGraph(Notes).add_sequence([("one", speak), ("two", speak)]).add_edge(START, "one")
+    async with dev.connect(timeout=PATIENCE) as mesh:
+        serve(mesh, "graph-stream", graph.compile(), stream=True)
+        assert await mesh.offer("graph-stream", {}, id="tokens") == {"notes": ["a b.", "c d."]}
+        assert [x.data async for x in mesh.output("tokens")] == ["a", " ", "b.", "c", " ", "d."]

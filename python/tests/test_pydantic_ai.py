@@ -318,3 +318,22 @@ async def test_offer_that_arrives_after_its_run_was_cancelled_is_cancelled(
 def test_invalid_within_is_refused(within: Any) -> None:
     with pytest.raises(starling.Invalid, match="invalid within="):
         toolset(starling.Agent("lead"), skills=["price"], within=within)
+
+
+async def test_a_response_that_breaks_off_is_not_in_the_output(dev: PrivateMesh) -> None:
+    async def tokens(*_: Any) -> Any:
+        attempt = starling.current_task().attempt
+        yield f"try {attempt}, "
+        assert attempt > 1
+        yield "done"
+
+    model = FunctionModel(stream_function=tokens)
+    agent = Agent(model, name="speaker", capabilities=[Durability(stream=True)])
+    async with dev.connect() as mesh:
+
+        @mesh.skill("ai-stream")
+        async def speak(prompt: str) -> str:
+            return (await agent.run(prompt)).output
+
+        assert await mesh.offer("ai-stream", "go", id="ai-stream") == "try 2, done"
+        assert [each.data async for each in mesh.output("ai-stream")] == ["try 2, ", "done"]

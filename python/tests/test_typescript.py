@@ -126,6 +126,14 @@ def test_every_way_out_of_a_handler_ends_the_attempt(project: Path, dev: Private
             process.kill()
 
 
+def test_the_example_reads_the_output_of_a_task(project: Path, dev: PrivateMesh) -> None:
+    with dev.connect_sync() as mesh:
+        mesh.skill("spell")(lambda word, task: [task.emit(letter) for letter in word])
+        mesh.offer("spell", "Zoë\n😀", id="spelled", wait=False)
+        with start(project, dev, "output", "spelled") as reader:
+            assert reader.communicate(timeout=PATIENCE)[0] == "Zoë\n😀"
+
+
 def test_the_guide_shows_the_code_of_the_example() -> None:
     guide = (ROOT / "docs/guides/typescript.md").read_text()
     shown = re.findall(r"^```typescript\n(.*?)^```$", guide, re.M | re.S)

@@ -69,7 +69,11 @@ Value::Map document_of(const PastChange& change) {
 
 Value::Map document_of(const StateChange& change) {
     if (is_mark(change.phase)) return phase_alone(change.phase);
-    if (change.phase == Phase::change) return all_fields(change);
+    if (change.phase == Phase::change) {
+        Value::Map fields = all_fields(change);
+        if (!change.partial) fields.erase("partial");
+        return fields;
+    }
     Value::Map document = phase_alone(change.phase);
     document["entry"] = document_of(change.entry);
     return document;

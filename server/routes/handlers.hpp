@@ -66,6 +66,29 @@ inline void refuse(const Exchange& exchange, const Error& error, Value::Map curr
     return rest;
 }
 
+// Reads each object of a list. If the field is no list, that is a fault of `in`.
+template <class T>
+[[nodiscard]] Result<std::vector<T>> objects_in(Fields& in, std::string_view key,
+                                                T (*read)(Fields&)) {
+    const Value field = in.value(key);
+    const auto* list = field.as<Value::List>();
+    std::vector<T> all;
+    if (list == nullptr) {
+        in.fault(std::string(key) + " must be a list");
+        return all;
+    }
+    for (const Value& each : *list) {
+        const auto* map = each.as<Value::Map>();
+        Fields object(map == nullptr ? Value::Map{} : *map);
+        all.push_back(read(object));
+        if (const auto error = object.error()) return tl::unexpected(*error);
+    }
+    return all;
+}
+
+// The field `steps` of POST /v1/transactions.
+[[nodiscard]] Result<std::vector<WriteStep>> transaction_steps_in(Fields& in);
+
 // The response of /v1/state with a delimiter (routes_listings.cpp).
 void answer_with_prefixes(Node& node, const PrefixQuery& query, const Exchange& exchange);
 

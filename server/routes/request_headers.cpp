@@ -24,6 +24,7 @@ constexpr unsigned http_not_modified = 304;
 // The field that makes a write to this path idempotent.
 constexpr auto idempotent_paths = std::to_array<std::pair<std::string_view, std::string_view>>({
     {"/v1/state", "id"},
+    {"/v1/transactions", "id"},
     {key_path, "id"},
     {"/v1/events", "id"},
     {"/v1/mail", "id"},
@@ -58,7 +59,8 @@ constexpr auto guarded_headers = std::to_array<Guarded>({
     {"Content-Range", false, range_hint},
     {idempotency_key, true, "send it without the header; starling openapi lists where it works"},
     {"X-Idempotency-Key", true, "send Idempotency-Key"},
-    {last_event_id, false, "only /v1/events/stream and /v1/mail/receipts can be resumed"},
+    {last_event_id, false,
+     "only /v1/events/stream, /v1/mail/receipts and /v1/watch/output can be resumed"},
     {"X-HTTP-Method-Override", false, method_hint},
     {"X-HTTP-Method", false, method_hint},
     {"X-Method-Override", false, method_hint},
@@ -218,6 +220,9 @@ std::vector<HeaderUse> headers_of(const Route& route) {
     }
     if (route.path == "/v1/events/stream" || route.path == "/v1/mail/receipts") {
         return {{last_event_id, "", "resume after this event; it replaces `after` and `from`"}};
+    }
+    if (route.path == "/v1/watch/output/{task}") {
+        return {{last_event_id, "", "resume after this chunk; it replaces `after`"}};
     }
     std::vector<HeaderUse> uses;
     if (route.method == "GET") return uses;

@@ -212,9 +212,10 @@ std::span<const Route> routes() {
               group_routes(),    mail_routes(),      limit_routes(),    listing_routes(),
               task_routes(),     bid_routes(),       ask_routes(),      consult_routes(),
               feature_routes(),  agent_routes(),     tool_routes(),     connect_routes(),
-              search_routes(),   mark_routes(),      watch_routes(),    endpoint_routes(),
-              doctor_routes(),   overview_routes(),  sql_routes(),      recovery_routes(),
-              schedule_routes(), pause_routes(),     step_routes(),     upgrade_routes()}) {
+              search_routes(),   mark_routes(),      watch_routes(),    output_routes(),
+              endpoint_routes(), doctor_routes(),    overview_routes(), sql_routes(),
+              recovery_routes(), schedule_routes(),  pause_routes(),    step_routes(),
+              upgrade_routes()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

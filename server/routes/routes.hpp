@@ -114,6 +114,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> mail_routes();       // routes_mail.cpp
 [[nodiscard]] std::span<const Route> task_routes();       // routes_tasks.cpp
 [[nodiscard]] std::span<const Route> step_routes();       // routes_steps.cpp
+[[nodiscard]] std::span<const Route> output_routes();     // routes_output.cpp
 [[nodiscard]] std::span<const Route> schedule_routes();   // routes_schedules.cpp
 [[nodiscard]] std::span<const Route> listing_routes();    // routes_listings.cpp
 [[nodiscard]] std::span<const Route> sql_routes();        // routes_sql.cpp

@@ -6,6 +6,7 @@
 #include "server/routes/handlers.hpp"
 #include "server/routes/read_into.hpp"
 #include "server/routes/request_headers.hpp"
+#include <starling/transaction.hpp>
 
 #include <fmt/format.h>
 
@@ -93,6 +94,27 @@ WriteStep step_in(Fields& in) {
     return step;
 }
 
+WriteStep transaction_step_in(Fields& in) {
+    const std::string action = in.text("action");
+    if (action == "check") {
+        WriteStep step = WriteStep::check(in.required("key"));
+        take_conditions(in, step);
+        return step;
+    }
+    if (action == "publish") {
+        Publication event;
+        event.type = in.required("type");
+        event.data = in.value("data");
+        event.subject = in.text("subject");
+        event.attributes = in.value("attributes");
+        return WriteStep::publish(event);
+    }
+    if (!action.empty() && action != "set" && action != "patch" && action != "del") {
+        in.fault("action must be set, patch, del, check or publish");
+    }
+    return step_in(in);
+}
+
 // One step; a conflict carries what the key holds as `current`.
 void write_entry(Node& node, const WriteStep& step, const WriteOptions& options,
                  const Exchange& exchange) {
@@ -173,18 +195,31 @@ void write_entries(Node& node, const HttpRequest& request, const Exchange& excha
     Fields in = Fields::of_body(request);
     WriteOptions options = options_in(in);
     options.root_signature = in.text("root_signature");
-    const Value steps = in.value("steps");
-    const auto* list = steps.as<Value::List>();
-    if (list == nullptr) in.fault("steps must be a list");
+    const auto steps = objects_in(in, "steps", step_in);
     if (const auto error = in.error()) return exchange.fail(*error);
-    std::vector<WriteStep> all;
-    for (const Value& each : *list) {
-        const auto* map = each.as<Value::Map>();
-        Fields step(map == nullptr ? Value::Map{} : *map);
-        all.push_back(step_in(step));
-        if (const auto error = step.error()) return exchange.fail(*error);
-    }
-    answer_with(node.write(all, options), exchange, shown_document);
+    if (!steps) return exchange.fail(steps.error());
+    answer_with(node.write(*steps, options), exchange, shown_document);
+}
+
+void transact(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const WriteOptions options = options_in(in);
+    auto steps = transaction_steps_in(in);
+    if (!steps) return exchange.fail(steps.error());
+    const bool is_derived = in.flag("derived");
+    for (WriteStep& step : *steps) step.derived = step.derived || is_derived;
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_while_connected(node, calls::transact(*steps, options), exchange, shown_document);
+}
+
+void get_snapshot(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    if (!in.has("keys")) in.fault("keys is required");
+    const std::vector<std::string> keys = in.texts("keys");
+    const SnapshotOptions options{in.flag("latest"),
+                                  in.duration("timeout_ms", std::chrono::seconds{4})};
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.ask(calls::get_many(keys, options)), exchange, shown_document);
 }
 
 Value::Map keys_document(const EntryPage& page) {
@@ -347,6 +382,26 @@ const std::vector<Route> state_route_table{
           {"root_signature",
            "the signature of a policy, as created by starling apply --root-key"}}),
      Answer::late},
+    {"POST", "/v1/transactions",
+     "changes up to 32 strict keys and publishes events, all or nothing", transact,
+     write_fields_and(
+         {{"steps",
+           "each {key, action: set, patch, del or check, value, if_version, if, ttl_ms}, or "
+           "{action: publish, type, data, subject, attributes}",
+           Field::maps, Field::required},
+          {"derived",
+           "the steps were computed from the stored values, so a retry under the same id may carry "
+           "other steps for the same keys",
+           Field::flag}}),
+     Answer::late},
+    {"POST",
+     "/v1/snapshot",
+     "reads up to 32 keys at one moment; an absent key has no entry",
+     get_snapshot,
+     {{"keys", "the keys", Field::texts, Field::required},
+      {"latest", "read strict keys from a quorum", Field::flag},
+      {"timeout_ms", "how long to wait", Field::duration}},
+     Answer::late},
     {"GET",
      "/v1/state/{key}",
      "reads a key, with one entry per type",
@@ -393,6 +448,10 @@ const std::vector<Route> state_route_table{
 };
 
 }  // namespace
+
+Result<std::vector<WriteStep>> transaction_steps_in(Fields& in) {
+    return objects_in(in, "steps", transaction_step_in);
+}
 
 std::span<const Route> state_routes() {
     return state_route_table;

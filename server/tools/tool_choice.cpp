@@ -41,6 +41,8 @@ constexpr auto tool_groups = std::to_array<ToolGroup>({
     {"limits", limit_tools},
     {"schedules", schedule_tools},
     {"pauses", pause_tools},
+    {"transactions", transaction_tools},
+    {"output", output_tools},
     {"results", result_tools, true},
 });
 

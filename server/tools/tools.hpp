@@ -187,6 +187,9 @@ struct Tool {
 [[nodiscard]] std::span<const Tool> limit_tools();     // tools_limits.cpp
 [[nodiscard]] std::span<const Tool> schedule_tools();  // tools_schedules.cpp
 [[nodiscard]] std::span<const Tool> pause_tools();     // tools_schedules.cpp
+[[nodiscard]] std::span<const Tool> output_tools();    // tools_output.cpp
+
+[[nodiscard]] std::span<const Tool> transaction_tools();  // tools_state.cpp
 
 // All of them, in the order in which a model reads them.
 [[nodiscard]] std::span<const Tool> tools();

@@ -1,8 +1,10 @@
 // Tools of a model: shared state.
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
+#include "server/routes/handlers.hpp"
 #include "server/tools/tools.hpp"
 #include <starling/search.hpp>
+#include <starling/transaction.hpp>
 
 #include <fmt/format.h>
 
@@ -399,7 +401,57 @@ const std::vector<Tool> search_tool_table{
       {"where", "only values that meet this condition, such as .year >= 2020"}}},
 };
 
+void read_snapshot(ToolCall& call) {
+    const std::vector<std::string> keys = call.arguments.texts("keys");
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    call.answer.give(call.node.ask(calls::get_many(keys, {.latest = true})),
+                     [](const EntryPage& page) {
+                         Value::List items;
+                         for (const Entry& entry : page.entries)
+                             items.emplace_back(whole_entry(entry));
+                         return Value::Map{{"items", std::move(items)}};
+                     });
+}
+
+void commit_steps(ToolCall& call) {
+    const auto steps = transaction_steps_in(call.arguments);
+    WriteOptions options = signed_by(call);
+    options.id = call.arguments.text("id");
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    if (!steps) return call.answer.refuse(steps.error());
+    call.answer.give(call.node.ask(calls::transact(*steps, options)),
+                     [](const Written& /*written*/) {
+                         return Value::Map{{"committed", true}};
+                     });
+}
+
+const std::vector<Tool> transaction_tool_table{
+    {"state_snapshot",
+     "Reads up to 32 strict keys at one moment, with their versions. An absent key is left out.",
+     Tool::reads,
+     read_snapshot,
+     "items:[(" + entry_members + ")]",
+     {{"keys", "the keys", Field::texts, Field::required}}},
+    {"state_transact",
+     "Changes several strict keys, all or nothing. After a conflict, read them again and decide "
+     "anew.",
+     Tool::changes,
+     commit_steps,
+     "committed:bool",
+     {{.name = "steps",
+       .help = "one for each key; if_version is from state_snapshot, or empty for an absent key",
+       .kind = Field::maps,
+       .need = Field::required,
+       .type = "[(key action:{set,patch,del,check} value?:any if_version?)]"},
+      {"id", "idempotency key: repeating the call has no effect"},
+      reason_field}},
+};
+
 }  // namespace
+
+std::span<const Tool> transaction_tools() {
+    return transaction_tool_table;
+}
 
 std::span<const Tool> search_tools() {
     return search_tool_table;

@@ -32,6 +32,7 @@ from ..wire import given
 from ..work import ENDED
 from . import context_id
 from .failures import REUSED, TRANSIENT, as_a2a_errors, public_reason
+from .output import OutputArtifact
 from .parts import part_of, value_of
 from .reads import read_task, read_tasks
 
@@ -338,8 +339,18 @@ class SkillHandler(RequestHandler):
         async with aclosing(self._follow(id)) as versions:
             task = await anext(versions)
             yield task
+            output = OutputArtifact(self._mesh, task)
             while task.status.state not in until:
-                task = await anext(versions)
+                change = asyncio.ensure_future(anext(versions))
+                try:
+                    async for update in output.updates_until(change):
+                        yield update
+                finally:
+                    if change.cancel():
+                        await asyncio.wait([change])
+                task = change.result()
+                while task.status.state in until and (last := await output.next_update()):
+                    yield last
                 for artifact in task.artifacts:
                     yield types.TaskArtifactUpdateEvent(
                         task_id=id, context_id=task.context_id, artifact=artifact, last_chunk=True

@@ -26,6 +26,7 @@ from ..task import Task
 from .interrupts import Asked, ask_all, mark_failed
 from .resuming import check_no_breakpoint, check_nodes, check_unbegun, mark_begun
 from .saver import Saver
+from .streaming import Streamer, place_in
 
 
 def serve(
@@ -36,6 +37,7 @@ def serve(
     answer_within: float = DAY,
     keep_threads: bool = False,
     context: Any = None,
+    stream: bool = False,
     **options: Unpack[SkillOptions],
 ) -> None:
     """Registers a compiled graph as a worker for a skill.
@@ -52,6 +54,7 @@ def serve(
         keep_threads: Retain the checkpoints of a task that is done.
         context: The graph's runtime context, or a function from the Task to it, which may be
             `async`. The worker calls the function in each run, and does not store the context.
+        stream: Emit the tokens of the graph's chat models as the task's output.
 
     Raises:
         Invalid: The graph has static breakpoints.
@@ -80,7 +83,8 @@ def serve(
         done = task.saved
         if not done or done["thread"] != thread_id:
             position.set(_position)
-            result = await _run(durable, saver, thread_id, task, answer_within, context)
+            graph = durable.with_config(callbacks=[Streamer(task)]) if stream else durable
+            result = await _run(graph, saver, thread_id, task, answer_within, context)
             if keep_threads:
                 return result
             done = {"thread": thread_id, "result": result}
@@ -92,16 +96,9 @@ def serve(
 
 
 def _position() -> list[str]:
-    """The node that is running, and the checkpoint from which it began.
-
-    The number of the checkpoint stands for its id, which is random in a subgraph that stores none.
-    """
     config = ensure_config()
-    found = config.get("metadata", {})
-    namespace = found.get("langgraph_checkpoint_ns", "").rpartition(":")[0]
     thread_id = config.get("configurable", {}).get("thread_id")
-    parts = thread_id, namespace, found.get("langgraph_step"), found.get("langgraph_path")
-    return [str(part) for part in parts]
+    return [str(thread_id), *place_in(config.get("metadata", {}))]
 
 
 async def _run(

@@ -26,6 +26,9 @@ class FakeLink:
     def __init__(self) -> None:
         self.steps: dict[str, Document] = {}
         self.saved: Any = None
+        self.chunks: list[tuple[Call | None, Any]] = []
+        self._replayed = 0  # the place in `chunks` after the last one that the handler has repeated
+        self._saved_chunks = 0
         self._choices: list[Document] = []
         self._subtasks: dict[Call, asyncio.Task[None]] = {}
 
@@ -34,6 +37,20 @@ class FakeLink:
 
     async def progress(self, note: str) -> bool:
         raise NotImplementedError
+
+    async def emit(self, fields: Document, step: Call | None, size: int) -> None:
+        if step is None:
+            own = (i for i in range(self._replayed, len(self.chunks)) if self.chunks[i][0] is None)
+            place = next(own, None)
+            if place is not None and self.chunks[place][1] == fields["data"]:
+                self._replayed = place + 1
+                return
+            self._end_replay()
+            self._replayed = len(self.chunks) + 1
+        self.chunks.append((step, fields["data"]))
+
+    def _end_replay(self) -> None:
+        self.chunks[self._replayed :] = [x for x in self.chunks[self._replayed :] if x[0]]
 
     async def wait(self, fields: Document) -> Document:
         """Records the step of a wait, and returns it."""
@@ -44,13 +61,16 @@ class FakeLink:
         assignment = copy.deepcopy(
             {"id": id, "steps": steps, "saved": self.saved, "replay": replay}
         )
+        self._replayed = self._saved_chunks
         self.delivery = Delivery(self, Choices(assignment), run)
         return StepLog(assignment, self, "test")
 
     def end_run(self, escaped: Collection[str] | None) -> None:
         """Stores the last choices. After a failed run, it strikes failures as a node does."""
         self._take_choices()
-        if escaped is not None:
+        if escaped is None:
+            self._end_replay()
+        else:
             failed = failed_steps(self._choices)
             kept = {name for name in failed if failed[name] and escaped and name not in escaped}
             waits = {each["name"] for each in self._choices if "kind" in each}
@@ -87,6 +107,8 @@ class FakeLink:
             self.record(fields["name"], "step", fields["value"])
         elif action == "save":
             self.saved = copy.deepcopy(fields["value"])
+            self._end_replay()
+            self._saved_chunks = self._replayed
             for choice in self._choices:
                 choice["before_save"] = choice["how"] != "got"
         return {"counts": True}

@@ -95,6 +95,15 @@ class FakeTask(Task[T]):
         self.sleeps: dict[str, float] = {}  # the seconds of each sleep(), by name
 
     @property
+    def output(self) -> list[Any]:
+        """What the handler has passed to emit(), without the chunks that are void."""
+        return [
+            data
+            for step, data in self._mesh.chunks
+            if step is None or step.is_in_function or isinstance(step.outcome, dict)
+        ]
+
+    @property
     def steps(self) -> dict[str, Any]:
         """The values of the recorded steps and waits, by name."""
         return {name: step["value"] for name, step in self._mesh.steps.items()}

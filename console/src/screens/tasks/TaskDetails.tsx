@@ -29,6 +29,7 @@ import {
   tookMs,
   waitReason,
 } from "./looks";
+import { Output } from "./Output";
 import { LastFailure, Steps } from "./Steps";
 import { Subtasks } from "./Subtasks";
 import { TaskAction } from "./TaskAction";
@@ -133,6 +134,7 @@ function Details({ task }: { task: Api.Task }) {
       <Standing task={task} />
       <LastFailure task={task} />
       {task.partial && <Partly>A replica of the task may know a newer state.</Partly>}
+      {task.key && <Output key={task.id} id={task.id} runs={!hasEnded(task)} />}
       {task.waits.length > 0 && <Waits waits={task.waits} />}
       {task.after.length + dependents.length > 0 && <Graph id={task.id} />}
       {task.steps.length > 0 && <Steps task={task} />}

@@ -1,0 +1,174 @@
+"""Sends the chunks that handlers emit. All runs of a connection share one request at a time.
+
+Invariants:
+  I1  A run's chunks reach its node in order, and before its next step, wait or report.
+  I2  No chunk of a step arrives after the news that this try of the step has failed.
+  I3  Under a new award, a run sends again what a replay would emit. The node drops repetitions.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Callable
+from contextvars import Context
+from typing import Any, NamedTuple
+from weakref import WeakValueDictionary
+
+from .delivery import Call
+from .errors import Error, Unknown, error_of
+from .local_node import LAST_PAUSE, LocalNode
+from .named_errors import ValueTooLong
+from .records import Document
+from .serving import PASSING
+from .values import to_json
+
+CHUNK_BYTES = 64 * 1024
+CHUNKS_PER_REQUEST = 1000
+REQUEST_BYTES = 128 * 1024
+# Seconds between two requests. The first chunk after a pause leaves at once.
+LINGER = 0.004
+
+
+class _Chunk(NamedTuple):
+    fields: Document
+    step: Call | None
+    size: int
+
+
+def chunk_size(data: Any) -> int:
+    """Raises ValueTooLong if a node would refuse the chunk."""
+    stored = data.encode(errors="surrogatepass") if isinstance(data, str) else data
+    size = len(stored if isinstance(stored, bytes) else to_json(stored))
+    if size > CHUNK_BYTES:
+        raise ValueTooLong(f"the chunk has {size} bytes, and the limit is 64 KiB", "split it")
+    return size
+
+
+class RunOutput:
+    """The chunks of one run. `is_open` says whether a try of a step may still be recorded."""
+
+    def __init__(
+        self, node: LocalNode, task: str, epoch: str, is_open: Callable[[Call], bool]
+    ) -> None:
+        self._task, self._epoch, self._is_open = task, epoch, is_open
+        self._outbox = _outboxes.get(id(node)) or _outboxes.setdefault(id(node), _Outbox(node))
+        self._sent: list[_Chunk] = []  # I3
+        self._sending: list[_Chunk] = []
+        self._unsent: deque[_Chunk] = deque()
+        self._number = 0
+        self._done = 0  # counts the chunks that have left the queue
+        self._progress = asyncio.Event()
+        self._error: Error | None = None
+
+    async def add(self, fields: Document, step: Call | None, size: int) -> None:
+        self.raise_refusal()
+        self._unsent.append(_Chunk(fields, step, size))
+        self._outbox.wake(self)
+        if len(self._unsent) >= CHUNKS_PER_REQUEST:
+            await self.flush()
+
+    def raise_refusal(self) -> None:
+        """Raises, once, the error with which the node has refused an earlier chunk."""
+        error, self._error = self._error, None
+        if error is not None:
+            raise error
+
+    async def flush(self) -> None:
+        """I1 and I2. Chunks that other steps add meanwhile do not delay it."""
+        epoch, until = "", 0
+        while True:
+            if epoch != self._epoch:
+                epoch, until = self._epoch, self._done + len(self._sending) + len(self._unsent)
+            if self._done >= until and all(map(self._counts, self._sending)):
+                return
+            self._progress.clear()
+            await self._progress.wait()
+
+    def forget_saved(self) -> None:
+        """A run that resumes from the saved value does not emit the handler's chunks again."""
+        self._sent = [each for each in self._sent if each.fields.keys() != {"data"}]
+
+    def renew(self, epoch: str) -> None:
+        self._epoch = epoch
+        self._unsent.extendleft(reversed(self._sent + self._sending))
+        self._sent, self._sending = [], []
+        self._outbox.wake(self)
+
+    def _counts(self, chunk: _Chunk) -> bool:
+        return chunk.step is None or self._is_open(chunk.step)
+
+    def take(self) -> tuple[Document, int]:
+        """The run's part of the next request, and its size."""
+        size = 0
+        while self._unsent and size < REQUEST_BYTES and len(self._sending) < CHUNKS_PER_REQUEST:
+            chunk = self._unsent.popleft()
+            if self._counts(chunk):
+                self._sending.append(chunk)
+                size += chunk.size + 64
+            else:
+                self._done += 1
+        self._number += 1
+        run = {"task": self._task, "epoch": self._epoch, "number": self._number}
+        return run | {"chunks": [each.fields for each in self._sending]}, size + 256
+
+    def acknowledge(self, error: Error | None) -> None:
+        self._error = self._error or error
+        self._done += len(self._sending)
+        self._sent += self._sending
+        self._sending = []
+        self._progress.set()
+        if self._unsent:
+            self._outbox.wake(self)
+
+
+class _Outbox:
+    def __init__(self, node: LocalNode) -> None:
+        self._node = node
+        self._due: dict[RunOutput, None] = {}
+        self._sender: asyncio.Task[None] | None = None
+
+    def wake(self, run: RunOutput) -> None:
+        self._due[run] = None
+        if self._sender is None or self._sender.done():
+            # Its requests belong to no step and to no trace.
+            self._sender = asyncio.create_task(self._send_all(), context=Context())
+
+    async def _send_all(self) -> None:
+        loop = asyncio.get_running_loop()
+        while self._due:
+            began, size, parts = loop.time(), 0, {}
+            while self._due and size < REQUEST_BYTES:
+                run = next(iter(self._due))
+                del self._due[run]
+                parts[run], more = run.take()
+                size += more
+            await self._send(parts)
+            await asyncio.sleep(began + LINGER - loop.time())
+
+    async def _send(self, parts: dict[RunOutput, Document]) -> None:
+        try:
+            reports = await self._post(list(parts.values()))
+        except Error as error:
+            for run, part in parts.items():  # only the run that has caused the error gets it
+                if len(parts) > 1:
+                    await self._send({run: part})
+                else:
+                    run.acknowledge(error)
+        else:
+            for run, report in zip(parts, reports, strict=True):
+                run.acknowledge(error_of(400, report["error"]) if "error" in report else None)
+
+    async def _post(self, runs: list[Document]) -> Any:
+        while not self._node.is_closed:
+            try:
+                answer = await self._node.call("POST", "/v1/output", {"runs": runs}, safe=True)
+            except _REPEATED:
+                await asyncio.sleep(LAST_PAUSE)
+            else:
+                return answer["items"]
+        return [{} for _ in runs]
+
+
+_REPEATED = (*PASSING, Unknown)
+_outboxes: WeakValueDictionary[int, _Outbox] = WeakValueDictionary()  # by the id of the connection
