@@ -21,6 +21,7 @@ def check_progress(history: History) -> Iterator[str]:
         yield "unavailable: the final state could not be read"
     successes = {
         "strict write": any(c.kind != "read" and c.outcome == "applied" for c in history.strict),
+        "transfer": any(each.acknowledged for each in history.transfers),
         "event": any(each.acknowledged for each in history.events),
         "message": any(each.acknowledged for each in history.messages),
         "lease": any(each.kind == "lease" for each in history.holds),
@@ -38,6 +39,17 @@ def check_strict_replicas(history: History) -> Iterator[str]:
         for key, latest in replica.latest.items():
             if (value := replica.values.get(key)) != latest:
                 yield f"strict.replica: n{node} has {key} = {value}, a quorum has {latest}"
+
+
+def check_bank(history: History) -> Iterator[str]:
+    yield from (f"bank.total: a snapshot adds up to {each}" for each in history.totals if each)
+    balances: Counter[str] = Counter()
+    for each in history.transfers:
+        balances.update({each.source: -each.amount, each.target: each.amount})
+    for node, replica in enumerate(history.replicas):
+        for key, balance in balances.items():
+            if (value := replica.values.get(key)) != balance:
+                yield f"bank.balance: n{node} has {key} = {value}, its transfers make {balance}"
 
 
 def check_events(history: History) -> Iterator[str]:
@@ -259,7 +271,7 @@ def check_linearizable(history: History, program: Path) -> Iterator[str]:
 def quick_violations(history: History) -> list[str]:
     """All checks but linearizability."""
     checks = [check_progress, check_strict_replicas, check_events, check_mail]
-    checks += [check_locks, check_acts, check_tasks, check_steps, check_shared]
+    checks += [check_locks, check_acts, check_tasks, check_steps, check_shared, check_bank]
     return [violation for check in checks for violation in check(history)]
 
 

@@ -24,6 +24,7 @@ from history import (
     Replica,
     Step,
     StrictCall,
+    Transfer,
 )
 
 PROGRAM = Path(os.environ.get("STARLING_PROGRAM", "build/release/starling"))
@@ -31,7 +32,7 @@ PROGRAM = Path(os.environ.get("STARLING_PROGRAM", "build/release/starling"))
 
 def correct_history() -> History:
     latest = {"reg/0": "b", ACTED_KEY: {"number": 2}}
-    values = latest | {"count/s": 2, "sum": 12, "bag": ["kept"]}
+    values = latest | {"count/s": 2, "sum": 12, "bag": ["kept"], "bank/0": -3, "bank/1": 3}
     outputs = [Output("e0", "s", 0, 0, 1), Output("e1", "s", 0, 1, 2)]
     return History(
         strict=[
@@ -67,6 +68,8 @@ def correct_history() -> History:
             Edit("insert", "bag", "gone", "applied"),
             Edit("remove", "bag", "gone", "applied"),
         ],
+        transfers=[Transfer("bank/0", "bank/1", 3, True)],
+        totals=[0],
         replicas=[Replica(dict(values), dict(latest), list(outputs)) for _ in NODES],
     )
 
@@ -83,6 +86,8 @@ CORRUPTIONS: list[tuple[str, Callable[[History], object]]] = [
     ("strict.linearizable", lambda h: change(h.strict, 1, outcome="not_applied")),
     ("strict.linearizable", lambda h: change(h.strict, 1, expected=7)),
     ("strict.replica", lambda h: h.replicas[2].values.update({"reg/0": "a"})),
+    ("bank.total", lambda h: h.totals.append(3)),
+    ("bank.balance", lambda h: h.replicas[2].values.update({"bank/0": -6, "bank/1": 6})),
     ("events.lost", lambda h: change(h.events, 2, acknowledged=True)),
     ("events.phantom", lambda h: h.events.pop(0)),
     ("events.twice", lambda h: h.replicas[2].outputs.append(Output("e1", "s", 0, 1, 3))),

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import functools
 import itertools
 import json
 import random
@@ -15,6 +16,7 @@ from typing import Any, TypeVar
 import starling
 
 from history import (
+    ACCOUNTS,
     ACTED_KEY,
     NODES,
     STEP_NAMES,
@@ -32,9 +34,10 @@ from history import (
     Replica,
     Step,
     StrictCall,
+    Transfer,
 )
 
-POLICY = {"records": {"reg/": {"strict": True}, "acted/": {"strict": True}}}
+POLICY = {"records": {prefix: {"strict": True} for prefix in ("reg/", "acted/", "bank/")}}
 SUBJECTS = 6
 MAILBOXES = 2
 BLOB_PADDING = " " * 70_000  # with it, a value is stored as a blob
@@ -52,12 +55,17 @@ class Run:
     history: History = field(default_factory=History)
     struck: list[int] = field(default_factory=list)  # by the current fault
     is_loading: bool = True
+    has_transactions: bool = True
     copies: int = 1  # of a shared write; it takes 2 to survive the loss of a disk
     machines: list[int] = field(default_factory=lambda: list(NODES))  # that each node runs on
 
 
 def outcome_of(error: starling.Error) -> Outcome:
     return "not_applied" if error.changed == "no" else "unknown"
+
+
+def moved(amount: int, source: int | None, target: int | None) -> tuple[int, int]:
+    return (source or 0) - amount, (target or 0) + amount
 
 
 class Clients:
@@ -80,7 +88,8 @@ class Clients:
         """These return after the load has ended, once their last request has a response."""
         locks = [self._lock("lease"), self._lock("act"), self._lock("claim")]
         offers = [self._offer(), self._offer_durable()]
-        return [self._strict(), self._publish(), self._send(), self._edit(), *offers, *locks]
+        writes = [self._strict(), self._transfer(), self._edit()]
+        return [*writes, self._publish(), self._send(), *offers, *locks]
 
     def consumers(self) -> list[Job]:
         """These run until they are cancelled."""
@@ -153,6 +162,18 @@ class Clients:
         else:
             call.version = int(await self.mesh.set(call.key, call.value, **options))
         call.outcome, call.ended = "applied", time.monotonic()
+
+    async def _transfer(self) -> None:
+        async for number, rng in self._paced("bank", 0.25):
+            if not self.run.has_transactions:
+                continue
+            keys, amount = rng.sample(ACCOUNTS, 2), rng.randint(1, 1000)
+            self.history.transfers.append(transfer := Transfer(keys[0], keys[1], amount))
+            move = functools.partial(moved, amount)
+            await self._retried(self.mesh.transact, keys, move, id=f"{self.node}-{number}")
+            transfer.acknowledged = True
+            seen = await self._retried(self.mesh.get_many, ACCOUNTS, latest=number % 4 == 0)
+            self.history.totals.append(sum(each.value or 0 for each in seen))
 
     async def _publish(self) -> None:
         async for number, rng in self._paced("events", 0.15):

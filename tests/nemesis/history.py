@@ -9,6 +9,7 @@ from typing import Any, Literal
 NODES = range(5)
 ACTED_KEY = "acted/a"
 STRICT_KEYS = ("reg/0", "reg/1", "reg/2")
+ACCOUNTS = ("bank/0", "bank/1", "bank/2", "bank/3")
 STEP_NAMES = ("a", "b", "c", "d")
 
 Outcome = Literal["applied", "not_applied", "unknown"]
@@ -116,6 +117,16 @@ class Edit:
 
 
 @dataclass
+class Transfer:
+    """It is repeated under one id until it is acknowledged."""
+
+    source: str
+    target: str
+    amount: int
+    acknowledged: bool = False
+
+
+@dataclass
 class Replica:
     """The state of one node after the faults."""
 
@@ -136,6 +147,8 @@ class History:
     durable_offers: list[Offer] = field(default_factory=list)  # a result maps steps to values
     steps: list[Step] = field(default_factory=list)
     edits: list[Edit] = field(default_factory=list)
+    transfers: list[Transfer] = field(default_factory=list)
+    totals: list[int] = field(default_factory=list)  # of all accounts, in each snapshot
     replicas: list[Replica] = field(default_factory=list)
     faults: list[str] = field(default_factory=list)
     errors: list[str] = field(default_factory=list)  # that clients received; they are expected

@@ -123,6 +123,7 @@ async def upgrade(cluster: Releases, rollout: Rollout, order: list[int], *progra
 async def exercise(cluster: Releases, run: Run, old: Path, new: Path, pause: float) -> list[str]:
     """Returns the violations."""
     rollout = Rollout(cluster, run, pause)
+    run.has_transactions = False  # the old program may lack them
     order = random.Random(f"{run.seed}/upgrade").sample(NODES, len(NODES))
     try:
         async with Load(cluster, run) as load:
@@ -131,6 +132,7 @@ async def exercise(cluster: Releases, run: Run, old: Path, new: Path, pause: flo
                 await rollout.restart(node, old)
             of_restart = rollout.errors_of("7 restarts")
             await upgrade(cluster, rollout, order, old, new)
+            run.has_transactions = True
             await load.finish(lambda: checks.quick_violations(run.history))
             of_upgrade = rollout.errors_of("5 upgrades, a rollback, its upgrade and the finish")
         for node in NODES:
