@@ -38,6 +38,7 @@ nav:
   - Routing and running work:
       - guides/bids.md
       - guides/asking.md
+      - guides/output.md
       - guides/schedules.md
       - guides/skill-limits.md
       - guides/handlers.md
@@ -52,6 +53,7 @@ nav:
       - guides/marks.md
       - guides/patterns.md
   - Working with data:
+      - guides/transactions.md
       - guides/contracts.md
       - guides/large-values.md
       - guides/features.md
@@ -116,6 +118,7 @@ nav:
           - internals/design/membership.md
           - internals/design/state.md
           - internals/design/agreement.md
+          - internals/design/transactions.md
           - internals/design/voters.md
           - internals/design/removal.md
           - internals/design/recovery.md
@@ -123,6 +126,7 @@ nav:
           - internals/design/tasks.md
           - internals/design/steps.md
           - internals/design/choices.md
+          - internals/design/output.md
           - internals/design/bids.md
           - internals/design/events.md
           - internals/design/causes.md
