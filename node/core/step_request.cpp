@@ -44,7 +44,7 @@ void StepRequest::identify(WriteAsk& ask) {
     // A transaction whose steps were computed may do something else to its keys in each execution.
     const bool is_computed =
         ask.is_transaction && std::ranges::any_of(ask.steps, &WriteStep::derived);
-    bool accumulates = ask.is_transaction;
+    bool accumulates = is_computed;
     for (const WriteStep& each : ask.steps) {
         if (is_computed) {
             if (each.action != WriteAction::publish) add_arguments(each.key);

@@ -53,13 +53,7 @@ class Transactions(Session):
         """
         names, shape = _key_list(keys), None if type is None else shape_of(type)
         page = await self._post_within("/v1/snapshot", {"keys": names, "latest": latest}, timeout)
-        found = {item["key"]: item for item in reversed(page["items"])}
-        return [
-            _typed(Record.of(found[key], page.get("as_of_ms")), shape)
-            if key in found
-            else Record(key)
-            for key in names
-        ]
+        return [_typed(each, shape) if each else each for each in _records_in(page, names)]
 
     async def transact(
         self,
@@ -115,7 +109,7 @@ class Transactions(Session):
                 await locks.enter_async_context(step_ids.update_lock(key))
             # The node tests the id before the conditions, so this succeeds only for a repetition.
             probe = [{"key": key, "action": "check", "if": _NEVER} for key in names]
-            if not (id and await self._try_commit(fields | {"steps": probe}, timeout)):
+            if not id or await self._try_commit(fields | {"steps": probe}, timeout) is not None:
                 await self._retry(names, steps_for, fields, timeout)
 
     async def commit(
@@ -135,7 +129,8 @@ class Transactions(Session):
 
         Args:
             steps: Each is ("set", key, value), ("patch", key, changes) or ("delete", key).
-            if_versions: The version that each of these keys must have; None means absent.
+            if_versions: The version that each of these keys must have; None means absent. With it,
+                a repetition under the same `id` may have other values, and a step needs an `id`.
             ttl: The time after which the values that are set or patched expire.
             events, reason, id, timeout: As for transact().
 
@@ -150,7 +145,16 @@ class Transactions(Session):
         for part in parts:
             if part["key"] in versions:
                 part["if_version"] = versions[part["key"]] or ""
-        fields = {"steps": parts + _event_steps(events), "id": id or step_ids.provisional()}
+        fields: Document = {
+            "steps": parts + _event_steps(events),
+            "id": id or step_ids.provisional(),
+        }
+        if versions and not id and fields["id"]:
+            raise Invalid(
+                "commit(if_versions=) needs an id in a step, whose values may differ in a retry",
+                'pass id=task.step_key("NAME"), or use transact()',
+            )
+        fields["derived"] = bool(versions)
         fields["id"] = fields["id"] or secrets.token_hex(16)  # so that the request can be resent
         await self._post_within("/v1/transactions", self._signed(reason, fields), timeout)
 
@@ -174,21 +178,27 @@ class Transactions(Session):
                 if versions == [record.version for record in records]:
                     raise
                 continue
-            waited_ms = int(1000 * (time.monotonic() - began))
-            if await self._try_commit(fields | {"steps": steps, "waited_ms": waited_ms}, timeout):
+            waited_ms = 1 + int(1000 * (time.monotonic() - began))
+            page = await self._try_commit(
+                fields | {"steps": steps, "waited_ms": waited_ms}, timeout
+            )
+            if page is None:
                 return
-            records = await self.get_many(keys)
+            records = _records_in(page, keys) if page else await self.get_many(keys)
             if is_latest := versions == [record.version for record in records]:
                 records = await self.get_many(keys, latest=True, timeout=timeout)
 
-    async def _try_commit(self, fields: Document, timeout: float | timedelta | None) -> bool:
+    async def _try_commit(
+        self, fields: Document, timeout: float | timedelta | None
+    ) -> Document | None:
+        """Returns None after a commit, and otherwise the snapshot that came with the conflict."""
         try:
             await self._post_within("/v1/transactions", fields, timeout)
         except Conflict as refusal:
             if refusal.name not in ("conflict", "condition_false"):
                 raise
-            return False
-        return True
+            return refusal.current
+        return None
 
     async def _post_within(
         self, path: str, fields: Document, timeout: float | timedelta | None
@@ -196,6 +206,11 @@ class Transactions(Session):
         if (seconds := _seconds(timeout)) is not None:
             fields["timeout_ms"] = milliseconds("timeout", seconds)
         return await self._node.call("POST", path, fields, safe=True, waits=seconds or 0.0)
+
+
+def _records_in(page: Document, keys: list[str]) -> list[Record[Any]]:
+    found = {x["key"]: Record.of(x, page.get("as_of_ms")) for x in reversed(page["items"])}
+    return [found[key] if key in found else Record(key) for key in keys]
 
 
 def _seconds(duration: float | timedelta | None) -> float | None:

@@ -136,6 +136,31 @@ async def test_a_step_that_runs_again_transfers_once(nodes):
         assert await values(mesh, keys) == [-2, 2]
 
 
+async def test_commit_in_a_retried_step_neither_repeats_nor_skips(nodes):
+    async with nodes.connect(timeout=PATIENCE) as mesh:
+
+        @mesh.skill("hold")
+        async def hold(_, task):
+            async def count_and_hold():
+                seen = await mesh.get("t/count")
+                steps, versions = (
+                    [("set", seen.key, (seen.value or 0) + 1)],
+                    {seen.key: seen.version},
+                )
+                with pytest.raises(starling.Invalid, match="needs an id"):
+                    await mesh.commit(steps, if_versions=versions)
+                await mesh.commit(steps, if_versions=versions, id=task.step_key("hold"))
+                await mesh.commit([("set", "t/held", True)])
+                if task.attempt == 1:
+                    await mesh.commit([("delete", "t/held")])
+                    raise ConnectionError
+
+            await task.step("hold", count_and_hold)
+
+        await mesh.offer("hold", attempts=2)
+        assert await values(mesh, ["t/count", "t/held"]) == [1, True]
+
+
 def test_the_blocking_client_and_the_command_line(nodes):
     with nodes.connect_sync() as mesh:
         mesh.transact(["t/a", "t/b"], move)

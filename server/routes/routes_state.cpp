@@ -69,7 +69,7 @@ WriteStep step_for(Fields& in, const std::string& key, const std::string& action
         const Value value = in.required_value("value");
         return set_step(in, key, value, type_in(in));
     }
-    if (action == "del") return WriteStep::del(key);
+    if (action == "del" || action == "delete") return WriteStep::del(key);
     if (action == "add") return WriteStep::add(key, in.amount("amount"));
     if (action == "insert") return WriteStep::insert(key, in.required_value("value"));
     if (action == "remove") return WriteStep::remove(key, in.required_value("value"));
@@ -109,7 +109,8 @@ WriteStep transaction_step_in(Fields& in) {
         event.attributes = in.value("attributes");
         return WriteStep::publish(event);
     }
-    if (!action.empty() && action != "set" && action != "patch" && action != "del") {
+    if (!action.empty() && action != "set" && action != "patch" && action != "del" &&
+        action != "delete") {
         in.fault("action must be set, patch, del, check or publish");
     }
     return step_in(in);
@@ -201,6 +202,7 @@ void write_entries(Node& node, const HttpRequest& request, const Exchange& excha
     answer_with(node.write(*steps, options), exchange, shown_document);
 }
 
+// A conflict carries a snapshot of the keys as `current`, which saves the retry a request.
 void transact(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     const WriteOptions options = options_in(in);
@@ -209,7 +211,19 @@ void transact(Node& node, const HttpRequest& request, const Exchange& exchange) 
     const bool is_derived = in.flag("derived");
     for (WriteStep& step : *steps) step.derived = step.derived || is_derived;
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_while_connected(node, calls::transact(*steps, options), exchange, shown_document);
+    std::vector<std::string> keys;
+    for (const WriteStep& step : *steps) {
+        if (step.action != WriteAction::publish) keys.push_back(step.key);
+    }
+    node.ask(calls::transact(*steps, options))
+        .then([&node, keys, exchange](const Result<Written>& written) {
+            if (written) return exchange.reply(Value(document_of(*written)));
+            if (written.error().name != "conflict") return exchange.fail(written.error());
+            node.ask(calls::get_many(keys))
+                .then([exchange, error = written.error()](const Result<EntryPage>& page) {
+                    refuse(exchange, error, page ? document_of(*page) : Value::Map{});
+                });
+        });
 }
 
 void get_snapshot(Node& node, const HttpRequest& request, const Exchange& exchange) {

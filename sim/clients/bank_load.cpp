@@ -128,6 +128,7 @@ void BankLoad::change(std::uint32_t host, const Accounts& seen) {
     } else {
         add(second, amount == 0 ? std::nullopt : std::optional(amount));
         if (rng_.chance(1, 2)) write.options.id = std::to_string(index);
+        if (rng_.chance(1, 2)) write.options.waited = rng_.between(Duration{}, 1s);
     }
     if (kind == 3) {
         write.steps.push_back(

@@ -16,6 +16,8 @@ using namespace std::chrono_literals;
 constexpr Duration intent_patience_min = 700ms;
 constexpr Duration intent_awaited = 20ms;  // if this voter sees one, before the key is asked
 constexpr Duration decided_within = 1s;    // at least, so that a late commit is not `unknown`
+constexpr Duration conflict_delayed = 1s;  // at most, for a client that retries
+constexpr Duration retry_awaited = 20ms;
 constexpr unsigned try_doublings_max = 5;
 
 BootTime transaction_deadline(Duration within, const Turn& turn) {
@@ -24,6 +26,11 @@ BootTime transaction_deadline(Duration within, const Turn& turn) {
 
 std::uint64_t live_version_in(const quorum::Snapshot& snapshot) {
     return std::holds_alternative<Bytes>(snapshot.contents) ? snapshot.version : 0;
+}
+
+// No key of a transaction has this prefix.
+std::string line_of_retries(const quorum::Commit& commit) {
+    return std::string(quorum::slot_prefix) + commit.id;
 }
 
 std::size_t bytes_to_write(const IntentCalls::Ends& locked) {
@@ -102,6 +109,9 @@ void Transactions::write(CallId call, const WriteAsk& ask, const Turn& turn) {
         if (STARLING_MUTANT(502, false, step.only_checks)) edit.expected.reset();
         run->edits.push_back(std::move(edit));
     }
+    if (waited > Duration{} && !run->id.empty() && runs_ < runs_max) {
+        lines_[line_of_retries(run->commit)].emplace(0, call);
+    }
     unanswered_.insert(call);
     begin(run, turn);
 }
@@ -161,31 +171,49 @@ void Transactions::begin(const RunPtr& run, const Turn& turn) {
 
 void Transactions::end(const Run& run) {
     --runs_;
-    for (const quorum::Edit& edit : run.edits) {
-        std::set<Place>& line = lines_[edit.key];
+    const auto leave = [&](const std::string& name) {
+        std::set<Place>& line = lines_[name];
         line.erase({0, run.call});
         line.erase({run.since_ms, run.call});
-        if (line.empty()) lines_.erase(edit.key);
-    }
+        if (line.empty()) lines_.erase(name);
+    };
+    for (const quorum::Edit& edit : run.edits) leave(edit.key);
+    leave(line_of_retries(run.commit));
 }
 
-// Local transactions that share a key run one after the other, which costs the voters nothing.
+// Local transactions that share a key run one after the other, which costs the voters nothing. A
+// client that retries gets its conflict only when it is first, and keeps that place for a moment.
+// Otherwise each commit would make all of them read and compute again.
 void Transactions::line_up(const RunPtr& run, const Turn& turn) {
-    const auto is_next = [this, run, since = turn.now.boot_time](const Turn& later) {
-        if (!unanswered_.contains(run->call) || ends_locally(*run, later)) return true;
-        const bool is_patient = later.now.boot_time < since + intent_awaited;
-        return std::ranges::all_of(run->edits, [&](const quorum::Edit& edit) {
-            return lines_[edit.key].begin()->second == run->call &&
-                   !(is_patient && calls_.intent_here(edit.key) != nullptr);
+    const BootTime since = turn.now.boot_time;
+    const std::string retries = line_of_retries(run->commit);
+    const BootTime delayed_until =
+        lines_.contains(retries) ? since + std::min(conflict_delayed, (run->deadline - since) / 2)
+                                 : since;
+    const auto is_next = [this, run, delayed_until, waited = since](const Turn& later) mutable {
+        const BootTime now = later.now.boot_time;
+        if (!unanswered_.contains(run->call)) return true;
+        if (now >= delayed_until && ends_locally(*run, later)) return true;
+        const bool is_first = std::ranges::all_of(run->edits, [&](const quorum::Edit& edit) {
+            return lines_[edit.key].begin()->second == run->call;
         });
+        if (!is_first) waited = now;
+        const auto is_free = [&](const auto& edit) {
+            return calls_.intent_here(edit.key) == nullptr;
+        };
+        return is_first &&
+               (now >= waited + intent_awaited || std::ranges::all_of(run->edits, is_free));
     };
-    calls_.when(is_next, run->deadline, [this, run](bool /*is_first*/, const Turn& later) {
+    calls_.when(is_next, run->deadline, [this, run, retries](bool /*is_first*/, const Turn& later) {
         if (later.now.boot_time >= run->deadline) {
             fail(*run, error_of(*run, quorum::Reason::deadline), later);
         }
         if (!unanswered_.contains(run->call)) return end(*run);
         for (const quorum::Edit& edit : run->edits) lines_[edit.key].emplace(0, run->call);
-        take_slot(run, later);
+        if (!ends_locally(*run, later)) return take_slot(run, later);
+        calls_.when([this, retries](const Turn& /*at*/) { return lines_[retries].size() != 1; },
+                    later.now.boot_time + retry_awaited,
+                    [this, run](bool /*has_retried*/, const Turn& /*at*/) { end(*run); });
     });
 }
 
