@@ -8,6 +8,7 @@ COPY = 'cd "$1"; git ls-files -zco --exclude-standard | tar -c --null -T - | tar
 MOUNT = 'mkdir -p "$1" "$2"; mount --bind "$1" "$2"; shift 2; exec "$@"'
 QUICK = """
 cd /srv/starling
+scripts/setup > /dev/null
 CCACHE_DIR=/var/cache/ccache scripts/test quick 2>&1
 cat build/release/configure.log
 """
