@@ -31,7 +31,7 @@ struct EmittedChunk {
     // `step` names a part of the work that the handler checkpoints by itself, such as the node of a
     // graph. Its chunks stay although no such step is recorded.
     bool is_part = false;
-    bool restarts = false;  // the earlier chunks of the step are void
+    bool restarts = false;  // voids the step, or moves it here if recorded; null is no chunk
 };
 
 struct Emission {

@@ -200,6 +200,10 @@ class Attempt:
             self.output = RunOutput(self._node, self.task, self.epoch, self.delivery.is_open)
         await self.output.add(fields, step, size)
 
+    def replayed(self, step: Call) -> None:
+        if self.output is not None:
+            self.output.append({"data": None, "step": step.name, "restarts": True}, None, 256)
+
     # ---- requests
 
     @cached_property

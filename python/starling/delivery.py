@@ -112,6 +112,9 @@ class Link(Protocol):
 
     async def emit(self, fields: Document, step: Call | None, size: int) -> None: ...
 
+    def replayed(self, step: Call) -> None:
+        """The chunks of this recorded step follow those that the run has emitted."""
+
 
 _Queue: TypeAlias = list[tuple[float, int, Call]]
 

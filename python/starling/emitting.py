@@ -61,10 +61,13 @@ class RunOutput:
         self._progress = asyncio.Event()
         self._error: Error | None = None
 
-    async def add(self, fields: Document, step: Call | None, size: int) -> None:
-        self.raise_refusal()
+    def append(self, fields: Document, step: Call | None, size: int) -> None:
         self._unsent.append(_Chunk(fields, step, size))
         self._outbox.wake(self)
+
+    async def add(self, fields: Document, step: Call | None, size: int) -> None:
+        self.raise_refusal()
+        self.append(fields, step, size)
         if len(self._unsent) >= CHUNKS_PER_REQUEST:
             await self.flush()
 

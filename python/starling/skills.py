@@ -304,8 +304,9 @@ class Skill(Serving):
                     continue
                 if action != "finish" or getattr(error, "changed", "no") == "yes":
                     raise  # with "yes", the node has failed the attempt itself
-                log.error("%s: the result of %s cannot be stored: %s", self.name, run.id, error)
-                action, fields = _unfit(reason_of(error))
+                what = "output" if getattr(error, "name", "") == "output_full" else "result"
+                log.error("%s: the %s of %s cannot be stored: %s", self.name, what, run.id, error)
+                action, fields = _unfit(reason_of(error), what)
                 continue
             if counts or epoch == attempt.epoch:
                 break
@@ -354,5 +355,5 @@ def _hand_over(attempt: Attempt, why: str) -> Report:
     return _report_of(Outcome("retry", reason=why, after_ms=1))
 
 
-def _unfit(why: str) -> Report:
-    return "fail", {"reason": reason_of(f"the result cannot be stored: {why}"), "retry": False}
+def _unfit(why: str, what: str = "result") -> Report:
+    return "fail", {"reason": reason_of(f"the {what} cannot be stored: {why}"), "retry": False}

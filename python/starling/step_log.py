@@ -129,6 +129,8 @@ class StepLog:
                     del self._delivery.running[call]
                 if not self._delivery.take_turn(call):
                     await self._delivery.park(call)
+            elif isinstance(call.outcome, dict):
+                self.link.replayed(call)
         except BaseException as error:
             await self._abandon(call, error)
             raise

@@ -143,7 +143,14 @@ class Task(Generic[T]):
         """For frameworks, whose models may return more than one chunk holds."""
         for start in range(0, len(text), CHUNK_BYTES // 4):
             await self._emit(text[start : start + CHUNK_BYTES // 4], scope)
-            scope = {name: value for name, value in scope.items() if name != "restarts"}
+
+    async def _restart_part(self, part: str, kept: str) -> None:
+        """Replaces the chunks of a part. Inside a step, chunks belong to the step instead."""
+        inside = _enclosing.get()
+        if not (inside and inside[0] is self._log):
+            await self._emit(None, {"part": part, "restarts": True})
+            await self._emit_text(kept, {"part": part})
+            await self._log.flush()
 
     async def _emit(self, data: Any, scope: Document) -> None:
         """`scope` has the fields of a chunk outside steps."""

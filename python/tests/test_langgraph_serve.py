@@ -11,7 +11,7 @@ from typing import Annotated, Any, TypedDict
 
 import pytest
 from conftest import PATIENCE
-from langchain_core.language_models import GenericFakeChatModel
+from langchain_core.language_models import FakeListChatModel, GenericFakeChatModel
 from langchain_core.tools import tool
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.prebuilt import ToolNode
@@ -301,3 +301,23 @@ async def test_a_node_that_runs_again_replaces_its_tokens(dev: PrivateMesh) -> N
         serve(mesh, "graph-stream", graph.compile(), stream=True)
         assert await mesh.offer("graph-stream", {}, id="tokens") == {"notes": ["a b.", "c d."]}
         assert [x.data async for x in mesh.output("tokens")] == ["a", " ", "b.", "c", " ", "d."]
+
+
+async def test_discarded_responses_are_not_in_the_output(dev: PrivateMesh) -> None:
+    broken = FakeListChatModel(responses=["bad"], error_on_chunk_number=2)
+    model = broken.with_fallbacks([FakeListChatModel(responses=["ok"])])
+
+    async def cached(_: Notes) -> None:
+        if starling.current_task().attempt == 1:
+            await model.ainvoke("go")
+            raise ConnectionError
+
+    async def twice(_: Notes) -> None:
+        await model.ainvoke("go")
+        await model.ainvoke("go")
+
+    graph = StateGraph(Notes).add_sequence([cached, twice]).add_edge(START, "cached")
+    async with dev.connect(timeout=PATIENCE) as mesh:
+        serve(mesh, "graph-fallback", graph.compile(), stream=True)
+        await mesh.offer("graph-fallback", {}, id="fallback")
+        assert "".join([each.data async for each in mesh.output("fallback")]) == "okok"

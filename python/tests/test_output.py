@@ -109,3 +109,52 @@ async def test_a_fake_task_lists_its_output():
 
     await call(echo, task := FakeTask("tea"))
     assert task.output == ["tea"]
+
+
+async def footer(task):
+    async def body():
+        assert task.attempt > 1
+        await task.emit("b")
+
+    await task.emit("a")
+    try:
+        await task.step("body", body)
+    finally:
+        await task.emit("c")
+
+
+async def header(task):
+    await task.emit("a" if task.attempt > 1 else "x")
+    await task.step("outer", lambda: task.step("inner", lambda: task.emit("b")))
+    await task.emit("c")
+    assert task.attempt > 1
+
+
+async def nested(task):
+    tries = iter([False, True])
+
+    async def outer():
+        await task.emit("a")
+        await task.step("inner", lambda: task.emit("b"))
+        await task.emit("c")
+        assert next(tries)
+
+    await task.step("outer", outer, attempts=2, backoff=0.01)
+
+
+@pytest.mark.parametrize("handler", [footer, header, nested])
+async def test_the_output_has_the_order_of_the_last_run(dev, handler):
+    async def run(_, task):
+        await handler(task)
+
+    async with dev.connect() as mesh:
+        mesh.skill(name := handler.__name__)(run)
+        await mesh.offer(name, id=name, wait=False)
+        assert await applied(mesh.output(name)) == ["a", "b", "c"]
+    fake = FakeTask(None)
+    try:
+        await call(run, fake)
+    except AssertionError:
+        fake.attempt += 1
+        await call(run, fake)
+    assert fake.output == ["a", "b", "c"]

@@ -38,7 +38,8 @@ std::optional<Error> add_emitted(RunOutput& output, const EmittedChunk& chunk,
     if (!data) return data.error();
     const char kind = chunk.is_part ? ScopedChunk::part_scope : ScopedChunk::step_scope;
     const std::string scope = name.empty() ? name : kind + name;
-    if (chunk.restarts) output.discard(scope);
+    if (chunk.restarts) output.restart(scope);
+    if (chunk.restarts && chunk.data.is_null()) return std::nullopt;
     return output.add({scope, std::move(*data)});
 }
 
@@ -101,6 +102,7 @@ EmitReport EmitService::take(const Emission& emission, const Turn& turn) {
     for (const EmittedChunk& chunk : emission.chunks) {
         if (!run.report.error) run.report.error = add_emitted(run.output, chunk, around);
     }
+    run.output.move_restarted();
     auctions_.note_activity(*award);
     changed_.insert(award->task);
     if (run.output.unwritten_bytes() > limits::value_bytes) write(run, turn);

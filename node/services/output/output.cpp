@@ -4,6 +4,7 @@
 #include "node/kit/position.hpp"
 
 #include <algorithm>
+#include <set>
 
 namespace starling::node {
 
@@ -39,15 +40,24 @@ void Output::apply(const OutputEdit& edit) {
         saved_ = edit.kept;
         return;
     }
+    const bool moves = edit.verb == OutputVerb::move;
+    std::set<std::uint64_t> moved;
+    for (ByteView rest = edit.scopes; rest.size() >= 8; rest = rest.subspan(8)) {
+        moved.insert(load_u64(rest.first(8)));
+    }
+    const auto stays = [&](const ScopedChunk& chunk) {
+        return moves ? !moved.contains(short_hash(view_of(chunk.scope), 0))
+                     : chunk.scope != edit.chunk.scope;
+    };
     std::size_t first = 0;
     for (std::uint64_t seen = 0; first < chunks_.size(); ++first) {
-        if (chunks_[first].scope == edit.chunk.scope && seen++ == edit.kept) break;
+        if (!stays(chunks_[first]) && seen++ == edit.kept) break;
     }
     std::vector later(chunks_.begin() + static_cast<std::ptrdiff_t>(first), chunks_.end());
     truncate(first);
-    for (ScopedChunk& chunk : later) {
-        if (chunk.scope != edit.chunk.scope) add(std::move(chunk));
-    }
+    const auto others = std::stable_partition(later.begin(), later.end(), stays);
+    if (!moves) later.erase(others, later.end());
+    for (ScopedChunk& chunk : later) add(std::move(chunk));
 }
 
 void Output::add(ScopedChunk chunk) {

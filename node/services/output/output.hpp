@@ -50,18 +50,20 @@ enum class OutputVerb : std::uint8_t {
     add,
     cut,   // the scope keeps only its first `kept` chunks
     save,  // later runs start after the handler's first `kept` chunks
+    move,  // the chunks of `scopes` go to the end
 };
 
 constexpr OutputVerb last_of(OutputVerb) {
-    return OutputVerb::save;
+    return OutputVerb::move;
 }
 
 struct OutputEdit {
     OutputVerb verb{};
     ScopedChunk chunk{};
     std::uint64_t kept = 0;
+    Bytes scopes{};  // the 8-byte hash of each
 
-    STARLING_FIELDS(verb, chunk, kept)
+    STARLING_FIELDS(verb, chunk, kept, scopes)
 };
 
 // The value of an entry in the step log.

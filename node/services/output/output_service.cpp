@@ -25,7 +25,8 @@ std::optional<Error> error_at_end(const OutputPlace& place) {
     const std::string id = place.task.hex();
     if (place.state == TaskState::dead) {
         return Error{ErrorCode::failed, "dead_lettered",
-                     "task " + id + " was dead-lettered: " + printable(place.why),
+                     "task " + id + " was dead-lettered: " +
+                         printable(place.why.substr(0, place.why.find('\n'))),
                      "starling dead requeue " + id, Changed::no};
     }
     if (place.state != TaskState::cancelled) return std::nullopt;

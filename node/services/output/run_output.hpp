@@ -3,12 +3,14 @@
 //
 // Each scope that has not completed is replayed: its chunks are compared with those in the log.
 //
-//   equal ──> it stays in its place           different ──> the rest of the scope is void
+//   equal ──> it stays in its place           new ──> what was not repeated is void
 //   the scope completes ──> what it has not repeated is void
 //
 // Invariants:
 //   I1  The chunks of a recorded step never change.
 //   I2  The log, followed by the unwritten edits, makes output().
+//   I3  After its first new chunk, the run moves each recorded step that it reaches to the end. The
+//       output therefore has the order of the last run.
 //
 // Errors: output_full. Not thread safe.
 #pragma once
@@ -19,6 +21,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 namespace starling::node {
@@ -28,12 +31,15 @@ public:
     RunOutput(const auction::LogEntries& log, std::uint32_t life);
 
     [[nodiscard]] std::optional<Error> add(ScopedChunk chunk);
-    void discard(const std::string& scope);
+
+    // The run has reached the scope again. Its chunks are void unless it is a recorded step.
+    void restart(const std::string& scope);
+    void move_restarted();  // I3
 
     void on_choices(const RunChoices& sent);
     void on_step(const std::string& name);
     void on_save();
-    void on_result();
+    void end_replays();
 
     [[nodiscard]] auction::LogEntries take_unwritten(std::uint64_t now_ms);
 
@@ -45,14 +51,19 @@ private:
     struct Scope {
         std::uint64_t kept = 0;       // chunks that this run has added or repeated
         std::deque<Bytes> earlier{};  // those after them, of earlier runs
-        bool is_recorded = false;
+        bool is_recorded = false;     // by an earlier run
     };
 
+    void discard(const std::string& scope);
     void edit(OutputEdit change);
     void end_replay(const std::string& name, Scope& scope);
 
     Output output_;
     std::map<std::string, Scope> scopes_;
+    std::set<std::string> complete_;  // steps that any run has recorded
+    std::map<std::string, std::set<std::string>> nested_;
+    std::set<std::string> restarted_;
+    bool has_added_ = false;
     std::vector<OutputEdit> unwritten_;
     std::size_t unwritten_bytes_ = 0;
     std::uint32_t next_choice_ = 0;

@@ -46,7 +46,7 @@ class Streamer(AsyncCallbackHandler):
         self._task, self._loop = task, asyncio.get_running_loop()
         self._parts: dict[UUID, str] = {}  # of the model calls that are running
         self._streamed: set[UUID] = set()
-        self._restarts: dict[str, bool] = {}  # of the parts that this run has emitted
+        self._tokens: dict[str, list[tuple[UUID, str]]] = {}  # by part, with their calls
 
     # LangChain lets a model stream only for a handler that has these two methods.
     def tap_output_aiter(self, run_id: UUID, output: T) -> T:
@@ -57,8 +57,18 @@ class Streamer(AsyncCallbackHandler):
     async def on_chain_start(self, *_: Any, **run: Any) -> None:
         part = _part_of(run.get("metadata") or {})
         is_node = any(tag.startswith("graph:step:") for tag in run.get("tags") or ())
-        if is_node and part in self._restarts:  # after a retry or an interrupt
-            self._restarts[part] = True
+        if is_node:  # it may have run before a crash, a retry or an interrupt
+            await self._restart(part, [])
+
+    async def on_llm_error(self, error: BaseException, **run: Any) -> None:
+        call = run["run_id"]
+        if call in self._streamed and isinstance(error, Exception):  # a fallback may follow
+            part = self._parts[call]
+            await self._restart(part, [each for each in self._tokens[part] if each[0] != call])
+
+    async def _restart(self, part: str, kept: list[tuple[UUID, str]]) -> None:
+        self._tokens[part] = kept
+        await in_loop(self._loop, self._task._restart_part(part, "".join(x for _, x in kept)))
 
     async def on_chat_model_start(self, *_: Any, **run: Any) -> None:
         if TAG_NOSTREAM not in (run.get("tags") or ()):
@@ -81,6 +91,5 @@ class Streamer(AsyncCallbackHandler):
         if part is None or not text:
             return
         self._streamed.add(call)
-        scope = {"part": part, "restarts": self._restarts.get(part, False)}
-        self._restarts[part] = False
-        await in_loop(self._loop, self._task._emit_text(text, scope))
+        self._tokens.setdefault(part, []).append((call, text))
+        await in_loop(self._loop, self._task._emit_text(text, {"part": part}))

@@ -7,7 +7,7 @@ import copy
 import math
 import time
 from collections.abc import Collection
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..choices import Choices, failed_steps
 from ..delivery import SETTLE_MAX, Call, Delivery
@@ -15,6 +15,18 @@ from ..records import Document
 from ..runs import Run
 from ..step_log import StepLog
 from ..step_values import as_replayed
+
+
+class FakeChunk(NamedTuple):
+    scope: Call | str  # a try of a step, a part, or "" for the handler
+    data: Any
+    is_saved: bool = False
+
+    def is_inside(self, name: str) -> bool:
+        step = self.scope if isinstance(self.scope, Call) else None
+        while step is not None and step.name != name:
+            step = step.inside
+        return step is not None
 
 
 class FakeLink:
@@ -26,9 +38,7 @@ class FakeLink:
     def __init__(self) -> None:
         self.steps: dict[str, Document] = {}
         self.saved: Any = None
-        self.chunks: list[tuple[Call | None, Any]] = []
-        self._replayed = 0  # the place in `chunks` after the last one that the handler has repeated
-        self._saved_chunks = 0
+        self.chunks: list[FakeChunk] = []
         self._choices: list[Document] = []
         self._subtasks: dict[Call, asyncio.Task[None]] = {}
 
@@ -39,18 +49,14 @@ class FakeLink:
         raise NotImplementedError
 
     async def emit(self, fields: Document, step: Call | None, size: int) -> None:
-        if step is None:
-            own = (i for i in range(self._replayed, len(self.chunks)) if self.chunks[i][0] is None)
-            place = next(own, None)
-            if place is not None and self.chunks[place][1] == fields["data"]:
-                self._replayed = place + 1
-                return
-            self._end_replay()
-            self._replayed = len(self.chunks) + 1
-        self.chunks.append((step, fields["data"]))
+        part = fields.get("part", "")
+        if fields.get("restarts"):
+            self.chunks = [each for each in self.chunks if each.scope != part]
+        else:
+            self.chunks.append(FakeChunk(step or part, fields["data"]))
 
-    def _end_replay(self) -> None:
-        self.chunks[self._replayed :] = [x for x in self.chunks[self._replayed :] if x[0]]
+    def replayed(self, step: Call) -> None:
+        self.chunks.sort(key=lambda each: each.is_inside(step.name))
 
     async def wait(self, fields: Document) -> Document:
         """Records the step of a wait, and returns it."""
@@ -61,16 +67,14 @@ class FakeLink:
         assignment = copy.deepcopy(
             {"id": id, "steps": steps, "saved": self.saved, "replay": replay}
         )
-        self._replayed = self._saved_chunks
+        self.chunks = [each for each in self.chunks if each.scope or each.is_saved]
         self.delivery = Delivery(self, Choices(assignment), run)
         return StepLog(assignment, self, "test")
 
     def end_run(self, escaped: Collection[str] | None) -> None:
         """Stores the last choices. After a failed run, it strikes failures as a node does."""
         self._take_choices()
-        if escaped is None:
-            self._end_replay()
-        else:
+        if escaped is not None:
             failed = failed_steps(self._choices)
             kept = {name for name in failed if failed[name] and escaped and name not in escaped}
             waits = {each["name"] for each in self._choices if "kind" in each}
@@ -107,8 +111,7 @@ class FakeLink:
             self.record(fields["name"], "step", fields["value"])
         elif action == "save":
             self.saved = copy.deepcopy(fields["value"])
-            self._end_replay()
-            self._saved_chunks = self._replayed
+            self.chunks = [each._replace(is_saved=True) for each in self.chunks]
             for choice in self._choices:
                 choice["before_save"] = choice["how"] != "got"
         return {"counts": True}

@@ -99,8 +99,8 @@ class FakeTask(Task[T]):
         """What the handler has passed to emit(), without the chunks that are void."""
         return [
             data
-            for step, data in self._mesh.chunks
-            if step is None or step.is_in_function or isinstance(step.outcome, dict)
+            for step, data, _ in self._mesh.chunks
+            if isinstance(step, str) or step.is_in_function or isinstance(step.outcome, dict)
         ]
 
     @property
