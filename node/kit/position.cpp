@@ -85,7 +85,11 @@ std::vector<crdt::Dot> Position::lacked(ByteView position) {
 
 bool Position::seek(ByteView position, std::span<const NodeId> holders, BootTime since,
                     const Turn& turn) {
-    const std::vector<crdt::Dot> dots = lacked(position);
+    // A register keeps its position for ever, and every member has all of a retired origin.
+    std::vector<crdt::Dot> dots = lacked(position);
+    std::erase_if(dots, [&](const crdt::Dot& dot) {
+        return crdt::reach_of(store_.heads(), dot.origin) >= dot.counter;
+    });
     const auto round = static_cast<std::size_t>((turn.now.boot_time - since) / asks_after);
     if (dots.empty() || round == 0 || holders.empty()) return dots.empty();
     const NodeId& holder = holders[round % holders.size()];

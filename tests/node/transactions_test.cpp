@@ -92,6 +92,20 @@ TEST_CASE("a transaction survives the restart of all nodes at any moment", "[tra
     }
 }
 
+TEST_CASE("keys stay writable when the boot of their transaction is retired", "[transactions]") {
+    Bank mesh;
+    must(mesh.reply(3, transfer(1)));
+    for (int restart = 0; restart < 3; ++restart) {
+        mesh.run(1s);
+        const std::size_t retired = mesh.traced(Event::origins_retired);
+        mesh.kill(3);
+        mesh.start(3);
+        REQUIRE(mesh.run_until([&] { return mesh.traced(Event::origins_retired) > retired; }, 90s));
+    }
+    must(mesh.reply(0, WriteAsk{{WriteStep::set("bank/a", 1)}}));
+    must(mesh.reply(1, transfer(2)));
+}
+
 TEST_CASE("of two transactions that each check the other's key, one commits", "[transactions]") {
     Bank mesh;
     const CallId one = mesh.call(

@@ -296,7 +296,8 @@ void StrictKeys::take_looked(const quorum::CallEnded& ended, Asked asked, const 
 
 void StrictKeys::spread_for_others(const Turn& turn) {
     for (quorum::AgreedHere& agreed : quorum_.take_agreed()) {
-        if (!position_.is_reached(agreed.snapshot.batch)) continue;  // I6; the asker spreads it
+        // I6: otherwise the asker spreads it.
+        if (!position_.seek(agreed.snapshot.batch, {}, turn.now.boot_time, turn)) continue;
         const Bytes* bytes = record_in(agreed.snapshot);
         auto record = bytes == nullptr ? std::nullopt : quorum::Record::without_value(*bytes);
         Asked asked{std::move(agreed.name), std::nullopt, {}};
