@@ -63,7 +63,11 @@ Result<bool> print_task_output(const Invocation& call, const HttpClient& client,
     for (std::string after; has_ended == false && Clock::now() < until;) {
         const auto page = client.get("/v1/output/" + percent_encoded(*task) +
                                      query_of({{"after", after}, {"wait_ms", "500"}}));
-        if (page) {
+        if (page && !at(*page, "error").is_null()) {
+            const Value& error = at(*page, "error");
+            has_ended = failure(ErrorCode::failed, text_at(error, "name"),
+                                text_at(error, "message"), text_at(error, "hint"));
+        } else if (page) {
             for (const Value& chunk : list_at(*page, "items")) printer.print(chunk);
             after = text_at(*page, "last");
             has_ended = flag_at(*page, "ended") || !terminal.has_reader();

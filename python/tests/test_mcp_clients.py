@@ -124,6 +124,8 @@ def use_state(model: Model) -> None:
     model("state_set", key="a/1", value={"n": 1}, ttl_seconds=3600, reason="first")
     model("state_patch", key="a/1", changes={"m": None, "k": 2})
     assert model("state_get", key="a/1").keys() >= {"expires_at", "version"}
+    model("state_transact", steps=[{"key": "account/new", "action": "set", "value": 7}])
+    assert model("state_snapshot", keys=["account/new"])["items"][0]["value"] == 7
     assert model("state_add", key="a/2", amount=3)["value"] == 3
     assert model("state_list", prefix="a/")["items"][0]["value"] == {"n": 1, "k": 2}
     last = model("state_list", prefix="a/", reverse=True, keys_only=True, max=1)
@@ -186,6 +188,7 @@ def use_tasks(model: Model) -> None:
     assert (
         model("task_show", task=model("double", n=3)["task"], wait_seconds=PATIENCE)["result"] == 6
     )
+    assert model("task_output", task=model("double", n=6)["task"], wait_seconds=PATIENCE)["ended"]
     assert model("ask", skill="double", data={"n": 4}, within_seconds=PATIENCE)["value"] == 8
     merged = model(
         "ask_all", skill="double", data={"n": 5}, merge="median", within_seconds=PATIENCE

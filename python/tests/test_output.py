@@ -81,6 +81,7 @@ async def test_a_full_output_fails_the_task_and_keeps_its_chunks(dev):
             assert (await anext(chunks)).index == index
         with pytest.raises(starling.DeadLettered, match="4 MiB"):
             await anext(chunks)
+    assert dev.run("task", "watch", "flood", "--chunks").returncode == 7
 
 
 async def test_a_reader_learns_why_there_is_no_output(dev):

@@ -221,6 +221,7 @@ def test_no_field_names_another_agent(mesh: TokenMesh) -> None:
     ann = mesh.agent("ann", "read,write,work,events,write:starling/question/")
     needed: Json = {
         "POST /v1/state": {"steps": [{"key": "x", "value": 1}]},
+        "POST /v1/transactions": {"steps": [{"key": "x", "value": 1}]},
         "POST /v1/decisions/x/votes": {"option": "x"},
         "POST /v1/limits/x/reserve": {"amount": 1},
         "POST /v1/resolutions/x": {"value": 1},

@@ -52,13 +52,23 @@ void list_chunks(Node& node, const HttpRequest& request, const Exchange& exchang
     const std::string after = in.text("after");
     const auto wait = in.duration("wait_ms", {});
     if (const auto error = in.error()) return exchange.fail(*error);
-    const auto show = [](const OutputPage& page) {
+    const auto respond = [exchange, after](const Result<OutputPage>& read) {
+        // The failure of the task is no failure of this request.
+        if (!read && read.error().name != "dead_lettered" &&
+            read.error().name != "task_cancelled") {
+            return exchange.fail(read.error());
+        }
+        const OutputPage page = read.value_or(OutputPage{{}, after, true});
         Value::List items;
         for (const OutputChunk& chunk : page.items) items.emplace_back(chunk_document(chunk));
-        return Value::Map{{"items", std::move(items)}, {"last", page.last}, {"ended", page.ended}};
+        Value::Map document{
+            {"items", std::move(items)}, {"last", page.last}, {"ended", page.ended}};
+        if (!read) document["error"] = document_of(read.error());
+        exchange.reply(Value(std::move(document)));
     };
-    answer_while_connected(node, calls::task_output(path_rest(request, "/v1/output/"), after, wait),
-                           exchange, show);
+    auto asked = calls::task_output(path_rest(request, "/v1/output/"), after, wait);
+    calls::Stream<OutputPage> stream{std::move(asked.call), std::move(asked.read)};
+    keep_while_connected(node.follow(std::move(stream), respond), exchange);
 }
 
 // Asks for the next page only when the client has read the last one.

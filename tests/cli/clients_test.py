@@ -210,8 +210,12 @@ def state(ask):
     ask("DELETE /v1/state/{key}", key)
     ask("GET /v1/state/{key}", key, status=404)
     assert ask("POST /v1/policy/check", policy={})["warnings"] == []
-    indexed = {"records": {"vector/": {"vector": {"dimensions": 2}}}}
+    indexed = {"records": {"vector/": {"vector": {"dimensions": 2}}, "t/": {"strict": True}}}
     ask("PUT /v1/state/{key}", "starling/policy", value=indexed)
+    created = [{"key": "t/" + TEXT, "value": TEXT, "if_version": ""}]
+    ask("POST /v1/transactions", steps=created)
+    assert ask("POST /v1/transactions", status=409, steps=created)["current"]["items"]
+    assert ask("POST /v1/snapshot", keys=["t/" + TEXT])["items"][0]["value"] == TEXT
     ask("PUT /v1/state/{key}", "vector/a", value={"embedding": [1, 0], "text": TEXT})
     assert ask("POST /v1/search", prefix="vector/", vector=[1, 0])["items"][0]["score"] == 1
     ask("POST /v1/contracts/{contract}", "count", schema={"type": "integer"})
@@ -366,6 +370,9 @@ def steps(ask):
     assert ask("POST /v1/tasks/{task}/begin", task, **run, steps=[TEXT])["counts"]
     assert ask("POST /v1/tasks/{task}/step", task, **run, name=TEXT, value=TEXT)["counts"]
     assert ask("GET /v1/tasks/{task}/step", task, name=TEXT)["value"] == TEXT
+    ask("POST /v1/output", runs=[{"task": task, **run, "chunks": [{"data": TEXT}]}])
+    assert ask.stream("GET /v1/watch/output/{task}", task)("chunk")["data"] == TEXT
+    assert ask("GET /v1/output/{task}", task)["items"][0]["data"] == TEXT
     assert ask("POST /v1/tasks/{task}/save", task, **run, value=TEXT)["counts"]
     ask("POST /v1/tasks/{task}/wait", task, **run, name="paid", kind="event", types=["paid"])
     assert ask("POST /v1/tasks/{task}/await", task, **run, names=[TEXT])["steps"][0]["name"] == TEXT

@@ -104,6 +104,25 @@ TEST_CASE("a reader gets the chunks of a failed task, and then its error", "[out
     CHECK(mesh.read() == "ab dead_lettered");
 }
 
+TEST_CASE("a reader learns that the task was cancelled", "[output]") {
+    Stage mesh;
+    must(mesh.reply(0, TaskCancelAsk{"job", "not needed"}));
+    CHECK(error_of(mesh.reply(1, OutputAsk{"job"})) == "task_cancelled");
+}
+
+TEST_CASE("an output that no voter has is an error, and not an empty stream", "[output]") {
+    Stage mesh;
+    mesh.emit("ab");
+    mesh.finish(mesh.task);
+    for (std::size_t node = 0; node < mesh.size; ++node) {
+        mesh.kill(node);
+        mesh.forget_table(node, Table::task_steps);
+    }
+    for (std::size_t node = 0; node < mesh.size; ++node) mesh.start(node);
+    mesh.run(1s);
+    CHECK(error_of(mesh.reply(1, OutputAsk{"job", {}, 19s})) == "output_gone");
+}
+
 TEST_CASE("output waits for level 14", "[output]") {
     Stage mesh(4, Levels{});
     CHECK(mesh.emit("a") == "upgrade_needed");

@@ -153,6 +153,14 @@ TEST_CASE("voters delete the decision slots of an idle node", "[transactions]") 
     CHECK(mesh.run_until([&] { return mesh.rows(0, Table::registers) <= before; }, 120s));
 }
 
+TEST_CASE("a transaction cannot name a key twice", "[transactions]") {
+    Bank mesh;
+    WriteAsk twice = transfer(1);
+    twice.steps.push_back(WriteStep::del("bank/a"));
+    CHECK(error_of(mesh.reply(0, twice)) == "key_repeated");
+    CHECK(mesh.balance(0, true) == 0);
+}
+
 TEST_CASE("transactions wait for level 14", "[transactions]") {
     Bank mesh{Levels{}};
     CHECK(error_of(mesh.reply(0, transfer(1))) == "upgrade_needed");

@@ -42,6 +42,7 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
     act.act = "began";
     StateChange change;
     change.phase = Phase::change;
+    change.partial = true;
     MemberEvent event;
     event.phase = Phase::change;
     TaskInfo task;

@@ -69,6 +69,7 @@ Value::Map required_arguments(const Tool& tool) {
         if (field.need == Field::optional) continue;
         arguments.emplace(field.name, field.kind == Field::text ? Value("x") : Value(1));
         if (field.kind == Field::texts) arguments[std::string(field.name)] = Value::List{"x"};
+        if (field.kind == Field::maps) arguments[std::string(field.name)] = Value::List{};
         if (field.name == tool.object_field) arguments[std::string(field.name)] = Value::Map{};
     }
     if (tool.name == "state_add") arguments.emplace("amount", 1);
