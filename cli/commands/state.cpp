@@ -5,6 +5,7 @@
 #include "cli/client/values.hpp"
 #include "cli/commands.hpp"
 #include "cli/texts.hpp"
+#include "cli/typed.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"

@@ -1,10 +1,8 @@
 #include "node/calls/output.hpp"
 #include "tests/node/step_mesh.hpp"
 
-namespace starling::node::task_output_test {
+namespace starling::node::step_mesh {
 namespace {
-
-using namespace step_mesh;
 
 // Each letter is a chunk. The worker is at node 3, which is no voter.
 struct Stage : Mesh {
@@ -131,4 +129,4 @@ TEST_CASE("output waits for level 14", "[output]") {
 }
 
 }  // namespace
-}  // namespace starling::node::task_output_test
+}  // namespace starling::node::step_mesh

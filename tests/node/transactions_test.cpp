@@ -1,10 +1,8 @@
 #include "node/calls/events.hpp"
 #include "tests/node/step_mesh.hpp"
 
-namespace starling::node::transactions_test {
+namespace starling::node::step_mesh {
 namespace {
-
-using namespace step_mesh;
 
 // Node 3 is no voter.
 struct Bank : Mesh {
@@ -180,4 +178,4 @@ TEST_CASE("history lists a strict version once, however many nodes replicate it"
 }
 
 }  // namespace
-}  // namespace starling::node::transactions_test
+}  // namespace starling::node::step_mesh

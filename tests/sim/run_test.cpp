@@ -38,7 +38,8 @@ TEST_CASE("another seed gives another trace hash", "[sim][run]") {
     CHECK(run(options_of(5, 1, 20s))->trace_hash != run(options_of(5, 2, 20s))->trace_hash);
 }
 
-void check_focus(Focus focus, std::initializer_list<const char*> exercised) {
+TEST_CASE("every invariant holds with full pools, and with transactions", "[sim][run]") {
+    const Focus focus = GENERATE(Focus::walls, Focus::bank);
     std::map<std::string, std::uint64_t> checks;
     for (std::uint64_t seed = 0; seed < effort(30, 10); ++seed) {
         const Report report = run(*swarm_plan(swarm_options(seed, focus)));
@@ -49,16 +50,10 @@ void check_focus(Focus focus, std::initializer_list<const char*> exercised) {
             checks[name] += result.checks;
         }
     }
-    for (const char* name : exercised) CHECK(checks[name] > 0);
-}
-
-TEST_CASE("every invariant holds when the pools are full", "[sim][run]") {
-    check_focus(Focus::walls, {"accepted_work_ends", "losses_are_reported", "disk_values_agree"});
-}
-
-TEST_CASE("every invariant holds with transactions and task output", "[sim][run]") {
-    check_focus(Focus::bank, {"snapshots_are_whole", "events_follow_commits", "keys_come_free",
-                              "output_equals_result"});
+    const auto of_walls = {"accepted_work_ends", "losses_are_reported", "disk_values_agree"};
+    const auto of_bank = {"snapshots_are_whole", "events_follow_commits", "keys_come_free",
+                          "output_equals_result"};
+    for (const char* name : focus == Focus::walls ? of_walls : of_bank) CHECK(checks[name] > 0);
 }
 
 TEST_CASE("every invariant holds in small meshes", "[sim][run]") {
