@@ -214,7 +214,7 @@ def state(ask):
     ask("PUT /v1/state/{key}", "starling/policy", value=indexed)
     created = [{"key": "t/" + TEXT, "value": TEXT, "if_version": ""}]
     ask("POST /v1/transactions", steps=created)
-    assert ask("POST /v1/transactions", status=409, steps=created)["current"]["items"]
+    assert ask("POST /v1/transactions", status=412, steps=created)["current"]["items"]
     assert ask("POST /v1/snapshot", keys=["t/" + TEXT])["items"][0]["value"] == TEXT
     ask("PUT /v1/state/{key}", "vector/a", value={"embedding": [1, 0], "text": TEXT})
     assert ask("POST /v1/search", prefix="vector/", vector=[1, 0])["items"][0]["score"] == 1

@@ -115,7 +115,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
                                   conflicts, reservations, features, tokens, steps, marks, expiries,
                                   walls, fleet, transactions, outputs] = load;
     [[maybe_unused]] const auto& [fail, silent, late, twice, poison] = workers;
-    CHECK(plan_fields().size() == 5 + 10 + 9 + 13 + 24 + 5);
+    CHECK(plan_fields().size() == 5 + 10 + 9 + 13 + 26 + 5);
 
     Plan before = drawn_plan(100);
     before.faults.clear();
