@@ -17,6 +17,25 @@ constexpr Duration wait_retried_after = std::chrono::milliseconds{500};
 // Timers run on the boot-time clock, and nothing reports that the voters' clocks have stepped.
 constexpr Duration wait_tested_within = std::chrono::seconds{30};
 
+// Ends the loan of a slot when the wait has been opened, or the run is over.
+struct LoanUntilOpened {
+    ServiceCalls* calls;
+    CallId loan;
+
+    void operator()(const std::optional<Error>& /*fault*/, const Turn& /*turn*/) const {
+        calls->end(loan);
+    }
+};
+
+// The subtasks that fill the pool may need the slot of a parent that waits for room in it.
+void lend_until_opened(NamedStep& step, const TaskId& parent, ServiceCalls& calls) {
+    const auto is_loan = [](const WaitOpened& each) {
+        return each.target<LoanUntilOpened>() != nullptr;
+    };
+    if (step.openers.empty() || std::ranges::any_of(step.openers, is_loan)) return;
+    step.openers.emplace_back(LoanUntilOpened{&calls, calls.ask(SlotLendAsk{parent.hex()})});
+}
+
 // Whether a later run needs to know how the wait began.
 bool needs_opening(const TaskWait& wait) {
     return wait.kind != TaskStepKind::event || wait.duration.has_value() || wait.since_ms != 0;
@@ -199,6 +218,9 @@ void StepService::on_started(const Place& place, const std::optional<Error>& fau
     NamedStep* step = find(place);
     if (step == nullptr) return;
     if (fault && may_pass(*fault)) {
+        if (step->kind == TaskStepKind::subtask && fault->code == ErrorCode::overloaded) {
+            lend_until_opened(*step, place.award.task, calls_);
+        }
         return timers_.set({place.award.task, place.name}, turn.now.boot_time + wait_retried_after);
     }
     if (fault && fault->name != "key_differs" && fault->name != "id_differs") {
