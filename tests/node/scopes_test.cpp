@@ -12,6 +12,7 @@
 #include "node/calls/locks.hpp"
 #include "node/calls/mail.hpp"
 #include "node/calls/marks.hpp"
+#include "node/calls/output.hpp"
 #include "node/calls/overview.hpp"
 #include "node/calls/pauses.hpp"
 #include "node/calls/policy.hpp"
@@ -170,6 +171,7 @@ void add_reads(CallTable& table) {
                     LeaseWatchAsk{key}, EscalationsAsk{{key}});
         table.allow(kinds & reader, WhyAsk{{key}});
         table.allow(reader, FindAsk{key});
+        table.allow(kinds, GetManyAsk{{key}});
     }
     const std::map<std::string, int> listings{{"", reader | writer},
                                               {"pay/", reader | writer},
@@ -194,6 +196,7 @@ void add_reads(CallTable& table) {
                 QuestionWaitAsk{"ended"}, ScheduleFindAsk{"daily"}, SkillPausesAsk{});
     table.allow(reader | monitor, DiagnoseAsk{}, UpgradeStatusAsk{});
     table.allow(monitor, MetricsAsk{});
+    table.allow(reader | worker, OutputAsk{"dead"});
     table.allow(reader | consumer | monitor, GroupsAsk{});
     table.allow(reader | consumer, DeadEventsAsk{}, EventsAsk{{"*", {}, 0}},
                 EventsAsk{{"s*", {}, 0}});
@@ -223,6 +226,7 @@ void add_calls_as_the_shop(CallTable& table, const Shop& shop) {
         ClaimEndAsk{"claim"}, DecideVoteAsk{"pay/up", {"b"}, 1s}, QuestionWithdrawAsk{"asked"},
         GroupReportAsk{{shop.delivery}}, GroupDrainAsk{shop.member}, MailReportAsk{shop.mail},
         ConsultAnswerAsk{shop.consultation}, FeatureReportAsk{shop.computation, {}});
+    table.allow(nobody, EmitAsk{{Emission{award}}});
     // These are allowed, but reach nothing of the shop.
     table.allow(worker, WorkersDrainAsk{"shop"}, ConsultDrainAsk{"shop", "vote"},
                 FeatureDrainAsk{"f", "shop"}, BidAnswerAsk{}, BidAnswersAsk{});
