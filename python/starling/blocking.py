@@ -6,35 +6,30 @@ The thread serves skills, renews leases and follows watches while the caller doe
 ends with close(), with the `with` block, or with the program.
 
 Most methods take their signature from Mesh through a ParamSpec. That cannot carry overloads or the
-default of a type variable, so those signatures are repeated here, and a test compares them.
+default of a bare type variable, so those signatures are repeated here, and a test compares them.
 """
 
 from __future__ import annotations
 
 import atexit
 import functools
-from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Iterator, Mapping
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from types import TracebackType
-from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, Unpack, overload
+from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, Unpack, cast, overload
 
 from . import forks
-from .asking import ABSENT, Answer, Answers, Merge
-from .blocking_features import SyncFeatures
-from .blocking_holds import SyncHolds
-from .blocking_listings import SyncListings
-from .blocking_parts import SyncMessage
-from .blocking_pauses import SyncPauses
-from .blocking_questions import SyncQuestions
-from .blocking_search import SyncSearch
+from .blocking_parts import SyncAct, SyncClaim, SyncLease, SyncMessage
 from .conflicts import ConflictHandler
 from .connection_string import selected_node
 from .consults import SLOTS
 from .errors import Failed
+from .features import FeatureDecorator
 from .generics import UNTYPED, T, TypeOf
 from .handlers import Handler
+from .limits import SyncHold
 from .loop_thread import LoopThread
 from .mesh import Mesh
-from .offers import OfferOptions, Prefer
+from .offers import OfferOptions
 from .records import Decision, Record, Register, TaskInfo
 from .session import GRACE
 from .signatures import (
@@ -47,11 +42,11 @@ from .signatures import (
     SkillOptions,
 )
 from .supervisor import stop_signals
-from .tracing import Trace
 from .votes import Elector
 
 P = ParamSpec("P")
 R = TypeVar("R")
+W = TypeVar("W")
 
 
 def _blocking(
@@ -88,6 +83,22 @@ def _iterating(
     return follow
 
 
+def _wrapping(
+    method: Callable[Concatenate[Mesh, P], R], wrap: Callable[[SyncMesh, R], W]
+) -> Callable[Concatenate[SyncMesh, P], W]:
+    """The same for a method that does not wait. `wrap` adapts its result to blocking code."""
+
+    @functools.wraps(method)
+    def call(self: SyncMesh, /, *args: P.args, **kwargs: P.kwargs) -> W:
+        return wrap(self, method(self._mesh, *args, **kwargs))
+
+    return call
+
+
+def _serving(mesh: SyncMesh, decorator: Any) -> FeatureDecorator:
+    return cast(FeatureDecorator, mesh._registering(decorator))
+
+
 async def _next(items: AsyncGenerator[R, None]) -> R:
     return await anext(items)
 
@@ -95,7 +106,7 @@ async def _next(items: AsyncGenerator[R, None]) -> R:
 _watch: Callable[..., Iterator[Record]] = _iterating(Mesh.watch)
 
 
-class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions, SyncSearch):
+class SyncMesh:
     """The blocking client. See Mesh for the behaviour and guarantees of each method."""
 
     def __init__(self, mesh: Mesh) -> None:
@@ -158,6 +169,11 @@ class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions,
     remove = _blocking(Mesh.remove)
     write = _blocking(Mesh.write)
     ls = _blocking(Mesh.ls)
+    prefixes = _blocking(Mesh.prefixes)
+    key_rule = _blocking(Mesh.key_rule)
+    find = _blocking(Mesh.find)
+    search = _blocking(Mesh.search)
+    ensure_vector_index = _blocking(Mesh.ensure_vector_index)
     history = _blocking(Mesh.history)
     mark = _blocking(Mesh.mark)
     marks = _blocking(Mesh.marks)
@@ -198,6 +214,7 @@ class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions,
 
     question = _blocking(Mesh.question)
     questions = _blocking(Mesh.questions)
+    ask_human = _blocking(Mesh.ask_human)
     answer_question = _blocking(Mesh.answer_question)
     withdraw_question = _blocking(Mesh.withdraw_question)
 
@@ -240,10 +257,17 @@ class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions,
     return_amount = _blocking(Mesh.return_amount)
 
     bids = _blocking(Mesh.bids)
+    ask = _blocking(Mesh.ask)
+    ask_all = _blocking(Mesh.ask_all)
     task = _blocking(Mesh.task)
+    tasks = _blocking(Mesh.tasks)
+    task_counts = _blocking(Mesh.task_counts)
     watch_task = _iterating(Mesh.watch_task)
     output = _iterating(Mesh.output)
     cancel = _blocking(Mesh.cancel)
+    pause = _blocking(Mesh.pause)
+    resume = _blocking(Mesh.resume)
+    pauses = _blocking(Mesh.pauses)
     dead_letters = _blocking(Mesh.dead_letters)
     dead_letter = _blocking(Mesh.dead_letter)
     requeue_dead_letter = _blocking(Mesh.requeue_dead_letter)
@@ -252,6 +276,7 @@ class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions,
     drop_dead_letter = _blocking(Mesh.drop_dead_letter)
 
     features = _blocking(Mesh.features)
+    get_feature = _blocking(Mesh.get_feature)
     feature_values = _blocking(Mesh.feature_values)
     remove_feature = _blocking(Mesh.remove_feature)
     remove_feature_value = _blocking(Mesh.remove_feature_value)
@@ -268,62 +293,19 @@ class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions,
     ready = _blocking(Mesh.ready)
     call_tool = _blocking(Mesh.call_tool)
 
+    act = _wrapping(Mesh.act, lambda self, act: SyncAct(act, self._loop))
+    claim = _wrapping(Mesh.claim, lambda self, claim: SyncClaim(claim, self._loop))
+    reserve = _wrapping(Mesh.reserve, lambda self, hold: SyncHold(hold, self._loop))
+    lease = _wrapping(Mesh.lease, lambda self, lease: SyncLease(lease, self._loop, self.lease_info))
+    feature = _wrapping(Mesh.feature, _serving)
+    tools = _wrapping(Mesh.tools, lambda _, tools: tools)
+    trace = _wrapping(Mesh.trace, lambda _, trace: trace)
+
     def result(
         self, id: str, *, within: float | None = None, returns: TypeOf[T] | None = UNTYPED
     ) -> T:
         """Waits for a task to end, and returns its result. See Mesh.result."""
         return self._loop.run(self._mesh.result(id, within=within, returns=returns))
-
-    def ask(
-        self,
-        skill: str,
-        data: Any = None,
-        *,
-        within: float = 60.0,
-        max_age: float | None = None,
-        fallback: Any = ABSENT,
-        returns: TypeOf[T] | None = UNTYPED,
-        require: str | None = None,
-        prefer: Prefer = None,
-        id: str | None = None,
-    ) -> Answer[T]:
-        """Asks one agent that has a skill. See Mesh.ask."""
-        options: dict[str, Any] = {"within": within, "max_age": max_age, "fallback": fallback}
-        options |= {"require": require, "prefer": prefer, "id": id}
-        return self._loop.run(self._mesh.ask(skill, data, returns=returns, **options))
-
-    def ask_all(
-        self,
-        skill: str,
-        data: Any = None,
-        *,
-        n: int | None = None,
-        agents: Iterable[str] | None = None,
-        within: float = 60.0,
-        merge: Merge | Callable[[dict[str, Any]], Any] | None = None,
-        field: str | None = None,
-        weights: Mapping[str, float] | None = None,
-        fallback: Any = ABSENT,
-        returns: TypeOf[T] | None = UNTYPED,
-        require: str | None = None,
-        prefer: Prefer = None,
-        id: str | None = None,
-    ) -> Answers[T]:
-        """Asks several different agents at once. See Mesh.ask_all."""
-        options: dict[str, Any] = {"n": n, "agents": agents, "within": within, "merge": merge}
-        options |= {"field": field, "weights": weights, "fallback": fallback}
-        options |= {"require": require, "prefer": prefer, "id": id}
-        return self._loop.run(self._mesh.ask_all(skill, data, returns=returns, **options))
-
-    def tools(
-        self,
-        form: Literal["anthropic", "openai"] = "anthropic",
-        *,
-        groups: Iterable[str] | None = None,
-        skills: Iterable[str] = (),
-        read_only: bool = False,
-    ) -> list[dict[str, Any]]:
-        return self._mesh.tools(form, groups=groups, skills=skills, read_only=read_only)
 
     @overload
     def get(
@@ -466,12 +448,9 @@ class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions,
         with stop_signals(lambda number: loop.post(self._mesh._on_signal, number)):
             loop.run(self._mesh._run())
 
-    def trace(self, reason: str = "") -> Trace:
-        return self._mesh.trace(reason)
-
 
 _OVERLOADED = ("get", "offer", "on", "on_mail", "register_get", "skill", "vote", "watch")
-for _name in (*_OVERLOADED, "on_conflict", "run", "tools", "trace"):
+for _name in (*_OVERLOADED, "on_conflict", "run"):
     functools.update_wrapper(getattr(SyncMesh, _name), getattr(Mesh, _name))  # for help()
 
 

@@ -4,28 +4,42 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
+import functools
 import threading
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, Unpack
+from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Generic, ParamSpec, TypeVar, Unpack
 
 from .bids import Bid
-from .events import Event
 from .failures import raise_unchanged
 from .generics import UNTYPED, R, T, TypeOf
 from .limits import Amount
 from .offers import SubtaskOptions
-from .records import Decision, Document
+from .records import Document
 from .runs import Run
 from .step_retries import check_function, run_step
 from .step_threads import StepThread
-from .task import HumanAnswer, QuestionOptions, Task
+from .task import Task
 from .task_blocks import LockBlock, SyncBlock, TaskHold
-from .votes import VoteOptions
+
+P = ParamSpec("P")
+V = TypeVar("V")
+
+
+def _blocking(
+    method: Callable[Concatenate[Task[Any], P], Coroutine[Any, Any, V]],
+) -> Callable[Concatenate[BlockingTask[Any], P], V]:
+    """The method of Task, for a thread. It is looked up by name, because a fake may override it."""
+
+    @functools.wraps(method)
+    def call(self: BlockingTask[Any], /, *args: P.args, **kwargs: P.kwargs) -> Any:
+        return self._call(getattr(self._task, method.__name__)(*args, **kwargs))
+
+    return call
 
 
 class BlockingTask(Generic[T]):
-    """The equivalent of Task for handlers that are not coroutines.
+    """The equivalent of Task for handlers that are not coroutines, with the same methods.
 
     A thread cannot be cancelled, so a wait raises asyncio.CancelledError in it when the run is
     stopped or suspended. That is not an Exception, and it unwinds the handler through its `finally`
@@ -56,17 +70,13 @@ class BlockingTask(Generic[T]):
         self._loop_thread = threading.current_thread()
         self._run = run
 
-    def progress(self, note: str) -> bool:
-        """Reports progress.
-
-        Args:
-            note: A text for people, which TaskInfo shows.
-
-        Returns:
-            False if this attempt's result is no longer needed.
-        """
-        counts: bool = self._call(self._task.progress(note))
-        return counts
+    progress = _blocking(Task.progress)
+    emit = _blocking(Task.emit)
+    save = _blocking(Task.save)
+    sleep = _blocking(Task.sleep)
+    wait_event = _blocking(Task.wait_event)
+    ask_human = _blocking(Task.ask_human)
+    decide = _blocking(Task.decide)
 
     def step(
         self,
@@ -98,48 +108,6 @@ class BlockingTask(Generic[T]):
         """Returns the idempotency key of a step. See Task.step_key."""
         return self._task.step_key(name)
 
-    def emit(self, data: Any) -> None:
-        """Adds a chunk to the task's output. See Task.emit."""
-        self._call(self._task.emit(data))
-
-    def save(self, state: Any) -> None:
-        """Replaces `saved`. See Task.save."""
-        return self._call(self._task.save(state))  # type: ignore[no-any-return]
-
-    def sleep(self, name: str, seconds: float) -> None:
-        """Waits for some time. See Task.sleep."""
-        return self._call(self._task.sleep(name, seconds))  # type: ignore[no-any-return]
-
-    def wait_event(
-        self,
-        name: str,
-        type: str | Iterable[str],
-        *,
-        subject: str | None = None,
-        within: float | None = None,
-        since: datetime | float | None = None,
-        returns: TypeOf[R] | None = UNTYPED,
-    ) -> Event[R] | None:
-        """Returns an event that this task has not taken yet. See Task.wait_event."""
-        options: dict[str, Any] = {"subject": subject, "within": within, "since": since}
-        event: Event[R] | None
-        event = self._call(self._task.wait_event(name, type, returns=returns, **options))
-        return event
-
-    def ask_human(
-        self,
-        name: str,
-        question: str,
-        options: Iterable[str] = (),
-        *,
-        returns: TypeOf[R] | None = UNTYPED,
-        **more: Unpack[QuestionOptions],
-    ) -> HumanAnswer[R]:
-        """Asks a person, and waits for the answer. See Task.ask_human."""
-        asking = self._task.ask_human(name, question, options, returns=returns, **more)
-        answer: HumanAnswer[R] = self._call(asking)
-        return answer
-
     def lock(self, name: str, key: str, *, within: float | None = None) -> SyncBlock[None]:
         """Holds a lock for a `with` block. See Task.lock."""
         thread = threading.current_thread()
@@ -151,20 +119,6 @@ class BlockingTask(Generic[T]):
     ) -> SyncBlock[TaskHold]:
         """Reserves for a `with` block, once for all runs. See Task.reserve."""
         return SyncBlock(self._task.reserve(name, limit, amount, unit=unit), self._call)
-
-    def decide(
-        self,
-        name: str,
-        question: str,
-        options: Iterable[str],
-        *,
-        electors: Iterable[str],
-        **more: Unpack[VoteOptions],
-    ) -> Decision:
-        """Holds a vote, and waits until it has closed. See Task.decide."""
-        voting = self._task.decide(name, question, options, electors=electors, **more)
-        decision: Decision = self._call(voting)
-        return decision
 
     def offer(
         self,

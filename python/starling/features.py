@@ -8,7 +8,7 @@ import math
 from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import dataclass, field
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Protocol, TypeVar
 
 from .decoding import decoded, shape_of
 from .feature_errors import FeatureMalformed
@@ -121,6 +121,10 @@ def _duration(keyword: str, seconds: float) -> str:
     if seconds < 0:
         raise FeatureMalformed(f"invalid {keyword}={seconds!r}", "use 0 seconds or more")
     return str(min(count, round(1000 * DURATION_MAX)))
+
+
+class FeatureDecorator(Protocol):
+    def __call__(self, handler: FeatureHandler, /) -> FeatureHandler: ...
 
 
 class Features(Supervisor):

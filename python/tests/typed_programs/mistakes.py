@@ -36,6 +36,13 @@ async def durable(task: Task[Order]) -> None:
 
 def price_in_thread(order: Order, task: starling.BlockingTask[Order]) -> Quote:
     assert_type(task.step("quote", lambda: Quote(1), returns=Quote), Quote)
+    assert_type(task.offer("price"), Any)
+    assert_type(task.offer("price", returns=Quote, attempts=2), Quote)
+    assert_type(task.wait_event("paid", "paid"), Event[Any] | None)
+    assert_type(task.wait_event("paid", "paid", returns=Quote), Event[Quote] | None)
+    assert_type(task.ask_human("ok", "how much?", returns=Quote, to="ann").answer, Quote | None)
+    task.offer("price", id="a")  # wrong
+    task.ask_human("ok", "how much?", too="ann")  # wrong
     return Quote(task.atempt)  # wrong
 
 
@@ -139,6 +146,27 @@ def blocking(mesh: starling.SyncMesh) -> None:
     print(mesh.offer("price", returns=Quote).euros)  # wrong
     order: Order = mesh.offer("price", returns=Quote)  # wrong
     print(order)
+
+
+def forwarded(mesh: starling.SyncMesh) -> None:
+    untyped = mesh.ask("price")
+    assert_type(untyped, starling.Answer[Any])
+    assert_type(mesh.ask("price", returns=Quote), starling.Answer[Quote])
+    assert_type(mesh.ask_all("price", returns=Quote), starling.Answers[Quote])
+    assert_type(mesh.ask_human("how much?", returns=Quote), starling.HumanQuestion[Quote])
+    assert_type(mesh.get_feature("f", "s"), starling.FeatureValue[Any])
+    assert_type(mesh.get_feature("f", "s", type=Quote).value, Quote)
+    assert_type(mesh.lease("l"), starling.SyncLease)
+    assert_type(mesh.reserve("l", 1), starling.SyncHold)
+    assert_type(mesh.trace(), starling.Trace)
+    assert_type(mesh.tasks(skill="price"), list[starling.TaskInfo])
+    mesh.tasks(skil="price")  # wrong
+
+    @mesh.feature("f")
+    def length(subject: str) -> int:
+        return len(subject)
+
+    assert_type(length("s"), int)
 
 
 def unions(mesh: starling.SyncMesh) -> None:
