@@ -22,6 +22,7 @@ from contextlib import suppress
 from typing import Any, TypeVar
 
 from . import forks, step_ids
+from .backoff import Backoff
 from .errors import Error, Invalid, NotFound, Overloaded, error_of
 from .named_errors import (
     ConnectionLost,
@@ -201,7 +202,7 @@ class LocalNode:
     ) -> Any:
         """Sends the request until it gets a response. Each lost response is added to `losses`."""
         began = sent = self._loop.time()
-        pause = FIRST_PAUSE
+        backoff = Backoff(FIRST_PAUSE, LAST_PAUSE)
         while True:
             try:
                 return document_in(await self._exchange(request, waits, sent))
@@ -214,13 +215,14 @@ class LocalNode:
                         raise lost from None
                 has_waited = waits and self._loop.time() - sent > GRACE
                 if has_waited or self._loop.time() - began > self.timeout:
-                    began, pause = self._loop.time(), FIRST_PAUSE  # it had been there for long
+                    began = self._loop.time()  # it had been there for long
+                    backoff.reset()
             except (NodeUnreachable, NotReady, TooManyConnections) as nothing_happened:
                 error = nothing_happened
-            if self.is_closed or self._loop.time() - began + pause > self.timeout:
+            if self.is_closed or self._loop.time() - began + backoff.pause > self.timeout:
                 raise error
-            await asyncio.sleep(pause)
-            sent, pause = self._loop.time(), min(2 * pause, LAST_PAUSE)
+            await asyncio.sleep(backoff.take())
+            sent = self._loop.time()
 
     def _lost(self, request: bytes) -> ConnectionLost:
         method, path = (word.decode() for word in request.split(b" ", 2)[:2])
@@ -350,25 +352,25 @@ class LocalNode:
         Each time it begins with the event "opened". Ends with the node's refusal. A function is
         asked for the path each time.
         """
-        pause, was_told = FIRST_PAUSE, False
+        backoff, was_told = Backoff(FIRST_PAUSE, LAST_PAUSE), False
         while True:
             try:
                 stream = await self.open_stream(path if isinstance(path, str) else path())
                 try:
                     while True:
                         yield _unless_refused(await stream.next())
-                        pause, was_told = FIRST_PAUSE, False
+                        backoff.reset()
+                        was_told = False
                 finally:
                     stream.close()
             except (Broken, NodeUnreachable, NotReady, TooManyConnections) as gone:
                 if self.is_closed:
                     raise self.closed() from None
-                if pause == LAST_PAUSE and not was_told:
+                if backoff.pause == LAST_PAUSE and not was_told:
                     why = gone.message if isinstance(gone, Error) else "it closed the stream"
                     log.warning("waiting for the node: %s", why)
                     was_told = True
-            await asyncio.sleep(pause)
-            pause = min(2 * pause, LAST_PAUSE)
+            await asyncio.sleep(backoff.take())
 
     async def open_stream(self, path: str, fields: dict[str, Any] | None = None) -> EventStream:
         """Opens a stream, with a POST if there are `fields`. The caller closes it."""

@@ -13,6 +13,7 @@ import math
 from collections.abc import Callable, Coroutine
 from typing import Any
 
+from .backoff import Backoff
 from .delivery import STEPS_LOOK
 from .errors import Invalid
 from .failures import Failure, StepFailed
@@ -78,7 +79,7 @@ def _check_seconds(option: str, value: object, least: float) -> None:
 async def _retry(
     log: StepLog, name: str, one_try: Callable[[], Any], attempts: int, backoff: float
 ) -> Any:
-    pause = backoff
+    pauses = Backoff(backoff, max(backoff, BACKOFF_MAX))
     for left in reversed(range(attempts)):
         try:
             return await one_try()
@@ -86,10 +87,9 @@ async def _retry(
             last = next(iter(log.failures.behind(error)), None)
             if not last or last.error is not error or last.is_unfit or isinstance(error, SIGNALS):
                 raise
-        if left and pause:
-            duration = {"duration_ms": math.ceil(1000 * pause)}
+        if left and backoff:
+            duration = {"duration_ms": math.ceil(1000 * pauses.take())}
             await log.wait(f"{name}/retry-{last.number}", "sleep", duration)
-            pause = min(2 * pause, max(backoff, BACKOFF_MAX))
     assert last is not None
     cause = f"{type(last.error).__name__}: {reason_of(last.error)}".removesuffix(": ")
     times = "once" if attempts == 1 else f"{attempts} times"

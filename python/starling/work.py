@@ -10,6 +10,7 @@ from datetime import datetime
 from typing import Any, Literal, Unpack, overload
 
 from . import step_ids
+from .backoff import Backoff
 from .bids import BidEntry
 from .decoding import shape_of
 from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown, error_of
@@ -268,7 +269,7 @@ class Work(Session):
             finally:
                 self._waiting -= 1
         task = TaskInfo.of(await self._submit(fields))
-        pause = LOOK_FIRST
+        backoff = Backoff(LOOK_FIRST, LOOK_LAST)
         while task.state not in ENDED:
             if asyncio.get_running_loop().time() >= until:
                 raise TimedOut(
@@ -281,8 +282,7 @@ class Work(Session):
             if parent and is_queued and self._waiting < WAITING_MAX and self._may_repeat(fields):
                 left = until - asyncio.get_running_loop().time() - node.timeout
                 return await self._ended(fields, None if within is None else max(left, 0))
-            await asyncio.sleep(pause)
-            pause = min(2 * pause, LOOK_LAST)
+            await asyncio.sleep(backoff.take())
             try:
                 with suppress(NoQuorum, Overloaded, Unknown):  # the mesh keeps the task meanwhile
                     task = await self.task(task.id)

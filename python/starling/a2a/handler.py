@@ -20,6 +20,7 @@ from contextlib import aclosing, suppress
 from datetime import UTC, datetime
 from typing import Any, NoReturn
 
+from ..backoff import Backoff
 from ..errors import NoQuorum, NotFound
 from ..extras import needs
 from ..mesh import Mesh
@@ -320,20 +321,21 @@ class SkillHandler(RequestHandler):
         It polls, because Mesh.watch_task does not report that a running handler asks a question.
         Only the first read has a timeout.
         """
-        last, pause, give_up = None, LOOK_FIRST, time.monotonic() + self._mesh._node.timeout
+        backoff = Backoff(LOOK_FIRST, LOOK_LAST)
+        last, give_up = None, time.monotonic() + self._mesh._node.timeout
         while True:
             try:
                 task = await self._task_of(await self._read(id))
                 if task.status != last:
-                    last, pause, give_up = task.status, LOOK_FIRST, math.inf
+                    last, give_up = task.status, math.inf
+                    backoff.reset()
                     yield task
                 with suppress(TimedOut, DeadLettered, TaskCancelled):
-                    await self._mesh.result(id, within=pause)  # returns early if the task ends
+                    await self._mesh.result(id, within=backoff.take())  # or until the task ends
             except TRANSIENT:  # the mesh keeps the task meanwhile
                 if time.monotonic() > give_up:
                     raise
-                await asyncio.sleep(pause)
-            pause = min(2 * pause, LOOK_LAST)
+                await asyncio.sleep(backoff.take())
 
     async def _events(self, id: str, until: set[Any]) -> AsyncGenerator[Event, None]:
         async with aclosing(self._follow(id)) as versions:

@@ -24,6 +24,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
+from ..backoff import Backoff
 from ..errors import Error, Failed
 from ..local_node import log
 from ..mesh import Mesh
@@ -117,7 +118,7 @@ class ThreadLog:
     # ---- reading
 
     async def _refresh(self) -> None:
-        pause, give_up = 0.002, time.monotonic() + self._mesh._node.timeout
+        backoff, give_up = Backoff(0.002, 0.1), time.monotonic() + self._mesh._node.timeout
         while True:
             register = await self._mesh.register_get(self._name)
             if not register:
@@ -131,8 +132,7 @@ class ThreadLog:
                         f"a part of the thread {self._name} has not reached this node",
                         "try again, or use another node",
                     )
-                await asyncio.sleep(pause)
-                pause = min(2 * pause, 0.1)
+                await asyncio.sleep(backoff.take())
                 continue  # the segment is on its way, or a rewrite has deleted it
             self._version = register.version
             return

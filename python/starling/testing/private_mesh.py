@@ -23,6 +23,7 @@ from typing import Any
 
 from .. import program
 from ..agent import Agent
+from ..backoff import Backoff
 from ..blocking import SyncMesh, connect_sync
 from ..errors import Failed, Invalid, error_of
 from ..mesh import Mesh, connect
@@ -365,12 +366,11 @@ def _duration(name: str, seconds: float) -> str:
 
 
 def _wait_until(condition: Callable[[], bool], what: str) -> None:
-    end, pause = time.monotonic() + PATIENCE, 0.005
+    end, backoff = time.monotonic() + PATIENCE, Backoff(0.005, 0.1)
     while not condition():
         if time.monotonic() > end:
             raise Failed(
                 f"the private mesh waited {PATIENCE:.0f} s for {what}",
                 "read the log files that nodes() lists",
             )
-        time.sleep(pause)
-        pause = min(2 * pause, 0.1)
+        time.sleep(backoff.take())
