@@ -25,15 +25,10 @@ extern starling::RunOptions options;
 extern starling::sim::World& world;
 extern starling::Value order;
 extern std::string text;
-starling::Value parse(const starling::Value&);
 starling::Result<starling::Value> call_model(const starling::Value&);
 std::int64_t fake_price(const starling::Value&);
 void alert(const std::string&);
-void run_report();
 void follow();
-void send_offer(const std::optional<starling::Value>&);
-void report(const starling::Result<starling::Written>&);
-namespace spdlog { void warn(const char*, const std::string&); }
 """
 
 
