@@ -18,23 +18,23 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/announcer.hpp"
-#include "auction/bid_archive.hpp"
-#include "auction/copying.hpp"
+#include "auction/announcer/announcer.hpp"
+#include "auction/bidding/digests.hpp"
 #include "auction/counters.hpp"
-#include "auction/custodian.hpp"
-#include "auction/digests.hpp"
-#include "auction/ledger.hpp"
-#include "auction/long_results.hpp"
-#include "auction/members.hpp"
-#include "auction/messages.hpp"
+#include "auction/custodian/copying.hpp"
+#include "auction/custodian/custodian.hpp"
+#include "auction/custodian/recovery.hpp"
+#include "auction/listing/ledger.hpp"
+#include "auction/listing/search.hpp"
+#include "auction/messages/messages.hpp"
+#include "auction/messages/verdict.hpp"
 #include "auction/news.hpp"
-#include "auction/participant.hpp"
-#include "auction/pickups.hpp"
-#include "auction/recovery.hpp"
-#include "auction/search.hpp"
-#include "auction/timing.hpp"
-#include "auction/verdict.hpp"
+#include "auction/participant/participant.hpp"
+#include "auction/results/long_results.hpp"
+#include "auction/results/pickups.hpp"
+#include "auction/retention/bid_archive.hpp"
+#include "auction/task/members.hpp"
+#include "auction/task/timing.hpp"
 #include "base/effects.hpp"
 #include "base/records.hpp"
 
@@ -245,7 +245,7 @@ public:
     // The same in constant time, for a call that has only offered this task and waited for it.
     void forget_offer(CallId call, const TaskId& task);
 
-    // ---- local workers (participant.hpp)
+    // ---- local workers (participant/participant.hpp)
     WorkerVerdict worker_waiting(const std::string& skill, WorkerId worker, Moment now,
                                  Effects& out, const SlotOwner& owner = {});
     void worker_gone(WorkerId worker, Moment now, Effects& out);
@@ -327,7 +327,7 @@ public:
         return custodian_.next_due(room_for_wakeups(room));
     }
 
-    // Makes the tasks due that wait for this topic (step_log.hpp).
+    // Makes the tasks due that wait for this topic (steps/step_log.hpp).
     void notify(std::uint64_t topic, BootTime now) { custodian_.alarms().notify(topic, now); }
 
     void watch_end(const TaskId& task, bool is_on) { custodian_.alarms().watch_end(task, is_on); }

@@ -3,8 +3,8 @@
 // Values: thread safe to read.
 #pragma once
 
-#include "auction/task.hpp"
-#include "auction/view.hpp"
+#include "auction/task/task.hpp"
+#include "auction/task/view.hpp"
 #include "base/ids.hpp"
 
 #include <optional>

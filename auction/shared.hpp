@@ -3,10 +3,10 @@
 // References: as thread safe as what they refer to.
 #pragma once
 
+#include "auction/bidding/digests.hpp"
 #include "auction/counters.hpp"
-#include "auction/digests.hpp"
-#include "auction/members.hpp"
-#include "auction/timing.hpp"
+#include "auction/task/members.hpp"
+#include "auction/task/timing.hpp"
 
 namespace starling::auction {
 

@@ -49,7 +49,7 @@ function(starling_unit component name)
 endfunction()
 
 # A component that is not named here is one unit.
-starling_unit(auction announcing announcer auctions market round quote ledger)
+starling_unit(auction announcing announcer/ auctions "bidding/(market|quote)" listing/ledger)
 starling_unit(auction rest .)
 
 starling_unit(node core "core/(core|frames|rollback)")
@@ -74,8 +74,8 @@ starling_unit(sim clients WARM clients/)
 starling_unit(sim rest COLD .)
 
 starling_unit(server http http/ common/ sql/ documents/
-  "routes/(fields|request_headers|cloud_events|key_record_json|portable_cursor|route_scopes)"
-  "routes/routes(\\.|_(state|events|groups|tasks|steps|output))")
+  routes/requests/ "routes/.*(cloud_events|key_record_json|portable_cursor|route_scopes)"
+  "routes/(.*/)?routes(\\.|_(state|events|groups|tasks|steps|output))")
 starling_unit(server rest COLD .)
 
 starling_unit(cli commands COLD commands/ causes/ inbox/ task_steps/ transfer/ help/ "[^/]+$")

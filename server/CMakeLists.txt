@@ -35,59 +35,59 @@ target_sources(starling_server PRIVATE
   local/announcement.cpp
   local/door.cpp
   local/local_socket.cpp
-  routes/bids.cpp
-  routes/cloud_events.cpp
-  routes/console_access.cpp
-  routes/console_secrets.cpp
-  routes/fields.cpp
-  routes/key_record_json.cpp
-  routes/openapi.cpp
-  routes/port.cpp
-  routes/portable_cursor.cpp
-  routes/remote_access.cpp
-  routes/request_headers.cpp
-  routes/response_schemas.cpp
-  routes/route_scopes.cpp
+  routes/access/console_access.cpp
+  routes/access/console_secrets.cpp
+  routes/access/port.cpp
+  routes/access/remote_access.cpp
+  routes/access/route_scopes.cpp
+  routes/access/routes_connect.cpp
+  routes/access/routes_endpoints.cpp
+  routes/access/routes_tokens.cpp
+  routes/deciding/routes_agreement.cpp
+  routes/deciding/routes_claims.cpp
+  routes/deciding/routes_consults.cpp
+  routes/deciding/routes_limits.cpp
+  routes/deciding/routes_questions.cpp
+  routes/deciding/routes_votes.cpp
+  routes/events/cloud_events.cpp
+  routes/events/portable_cursor.cpp
+  routes/events/routes_causes.cpp
+  routes/events/routes_events.cpp
+  routes/events/routes_groups.cpp
+  routes/events/routes_mail.cpp
+  routes/mesh/routes_agents.cpp
+  routes/mesh/routes_doctor.cpp
+  routes/mesh/routes_node.cpp
+  routes/mesh/routes_overview.cpp
+  routes/mesh/routes_policy.cpp
+  routes/mesh/routes_recovery.cpp
+  routes/mesh/routes_removals.cpp
+  routes/mesh/routes_upgrade.cpp
+  routes/openapi/openapi.cpp
+  routes/openapi/response_schemas.cpp
+  routes/requests/fields.cpp
+  routes/requests/request_headers.cpp
   routes/routes.cpp
-  routes/routes_agents.cpp
-  routes/routes_agreement.cpp
-  routes/routes_asks.cpp
-  routes/routes_bids.cpp
-  routes/routes_causes.cpp
-  routes/routes_claims.cpp
-  routes/routes_conflicts.cpp
-  routes/routes_connect.cpp
-  routes/routes_doctor.cpp
-  routes/routes_consults.cpp
-  routes/routes_contracts.cpp
-  routes/routes_endpoints.cpp
-  routes/routes_events.cpp
-  routes/routes_features.cpp
-  routes/routes_groups.cpp
-  routes/routes_holds.cpp
-  routes/routes_limits.cpp
-  routes/routes_listings.cpp
-  routes/routes_mail.cpp
-  routes/routes_marks.cpp
-  routes/routes_node.cpp
-  routes/routes_removals.cpp
-  routes/routes_upgrade.cpp
-  routes/routes_output.cpp
-  routes/routes_overview.cpp
-  routes/routes_pauses.cpp
-  routes/routes_policy.cpp
-  routes/routes_questions.cpp
-  routes/routes_recovery.cpp
-  routes/routes_schedules.cpp
-  routes/routes_search.cpp
-  routes/routes_sql.cpp
-  routes/routes_state.cpp
-  routes/routes_steps.cpp
-  routes/routes_tasks.cpp
-  routes/routes_tokens.cpp
-  routes/routes_transfer.cpp
-  routes/routes_votes.cpp
-  routes/routes_watches.cpp
+  routes/state/key_record_json.cpp
+  routes/state/routes_conflicts.cpp
+  routes/state/routes_contracts.cpp
+  routes/state/routes_features.cpp
+  routes/state/routes_marks.cpp
+  routes/state/routes_search.cpp
+  routes/state/routes_sql.cpp
+  routes/state/routes_state.cpp
+  routes/state/routes_transfer.cpp
+  routes/state/routes_watches.cpp
+  routes/tasks/bids.cpp
+  routes/tasks/routes_asks.cpp
+  routes/tasks/routes_bids.cpp
+  routes/tasks/routes_holds.cpp
+  routes/tasks/routes_listings.cpp
+  routes/tasks/routes_output.cpp
+  routes/tasks/routes_pauses.cpp
+  routes/tasks/routes_schedules.cpp
+  routes/tasks/routes_steps.cpp
+  routes/tasks/routes_tasks.cpp
   sql/memory.cpp
   sql/query.cpp
   sql/state_table.cpp
@@ -119,12 +119,12 @@ target_sources(starling_server PRIVATE
   ${CMAKE_CURRENT_BINARY_DIR}/response_texts.cpp
 )
 
-# The schemas of the responses are text, which routes/response_schemas.cpp reads.
-file(READ routes/schemas.txt schemas_text)
-file(READ routes/responses.txt responses_text)
-configure_file(routes/response_texts.cpp.in response_texts.cpp @ONLY)
+# The schemas of the responses are text, which routes/openapi/response_schemas.cpp reads.
+file(READ routes/openapi/schemas.txt schemas_text)
+file(READ routes/openapi/responses.txt responses_text)
+configure_file(routes/openapi/response_texts.cpp.in response_texts.cpp @ONLY)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS
-  routes/schemas.txt routes/responses.txt)
+  routes/openapi/schemas.txt routes/openapi/responses.txt)
 # A unit of its own, so that a change of the text does not recompile the server.
 set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/response_texts.cpp
   TARGET_DIRECTORY starling_server PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

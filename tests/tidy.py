@@ -123,8 +123,9 @@ def layer_of(name):
     """The component, row and folder of a file in LAYERS; None if it is in no layer."""
     component, _, folder = name.rpartition("/")[0].partition("/")
     for row, folders in enumerate(LAYERS.get(component, [])):
-        if folder in folders:
-            return component, row, folder
+        for each in folders:
+            if f"{folder}/".startswith(f"{each}/"):
+                return component, row, each
     return None
 
 

@@ -69,7 +69,7 @@ VALUE_FILES = {"include/starling/value.hpp", "base/value.cpp", "base/codec.hpp",
                "base/json_numbers.cpp", "include/starling/typed.hpp"}
 # Programs give and read bids as doubles. One file converts them to and from the cores' integers.
 BID_FILES = {"include/starling/bid.hpp", "include/starling/session.hpp", "base/fields.hpp",
-             "auction/bid_values.hpp", "auction/bid_values.cpp"}
+             "auction/bidding/bid_values.hpp", "auction/bidding/bid_values.cpp"}
 # A merged answer goes only to its caller, so no replica depends on its arithmetic.
 MERGE_FILES = {"node/services/asking/merging.cpp"}
 # The same for the scores of a search, which use only operations that IEEE 754 rounds exactly.

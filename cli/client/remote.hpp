@@ -32,7 +32,7 @@ namespace starling::cli {
                                                         std::uint64_t before);
 
 // The latest events that a reader has shown. Another node replays some of them
-// (server/routes/portable_cursor.hpp).
+// (server/routes/events/portable_cursor.hpp).
 class SeenEvents {
 public:
     // False if another node has sent the event before. `moves` is the result of node_moves().

@@ -1,5 +1,5 @@
 // `starling openapi`.
-#include "server/routes/openapi.hpp"
+#include "server/routes/openapi/openapi.hpp"
 
 #include "cli/commands.hpp"
 #include "cli/terminal.hpp"

@@ -11,8 +11,8 @@
 #include "server/documents/documents.hpp"
 #include "server/http/server.hpp"
 #include "server/local/door.hpp"
-#include "server/routes/port.hpp"
-#include "server/routes/remote_access.hpp"
+#include "server/routes/access/port.hpp"
+#include "server/routes/access/remote_access.hpp"
 #include "server/routes/routes.hpp"
 #include <starling/cluster.hpp>
 #include <starling/mesh.hpp>

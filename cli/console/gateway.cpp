@@ -8,10 +8,10 @@
 #include "server/documents/fields.hpp"
 #include "server/http/client.hpp"
 #include "server/http/remote_mesh.hpp"
-#include "server/routes/console_access.hpp"
-#include "server/routes/fields.hpp"
-#include "server/routes/port.hpp"
-#include "server/routes/route_scopes.hpp"
+#include "server/routes/access/console_access.hpp"
+#include "server/routes/access/port.hpp"
+#include "server/routes/access/route_scopes.hpp"
+#include "server/routes/requests/fields.hpp"
 
 #include <fmt/format.h>
 

@@ -19,7 +19,7 @@
 #include "server/common/descriptor.hpp"
 #include "server/http/client.hpp"
 #include "server/http/server.hpp"
-#include "server/routes/console_secrets.hpp"
+#include "server/routes/access/console_secrets.hpp"
 #include "server/routes/routes.hpp"
 #include <starling/error.hpp>
 

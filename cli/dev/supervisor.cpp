@@ -7,8 +7,8 @@
 #include "server/common/words.hpp"
 #include "server/http/client.hpp"
 #include "server/local/door.hpp"
-#include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"
+#include "server/routes/requests/fields.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>

@@ -26,7 +26,7 @@
 
 namespace starling::cli {
 
-// The route that holds a lock (server/routes/lock_stream.hpp).
+// The route that holds a lock (server/routes/deciding/lock_stream.hpp).
 struct LeaseWish {
     std::string name;    // of the lease, for messages
     std::string target;  // a POST if there is a body, else a GET with a query

@@ -8,7 +8,7 @@
 #include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
 #include "server/http/server.hpp"
-#include "server/routes/port.hpp"
+#include "server/routes/access/port.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>

@@ -1,7 +1,7 @@
 #include "cli/sim_serve/front.hpp"
 
 #include "runtime/api/node_inside.hpp"
-#include "server/routes/remote_access.hpp"
+#include "server/routes/access/remote_access.hpp"
 
 #include <algorithm>
 #include <array>

@@ -7,7 +7,7 @@
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/http/server.hpp"
-#include "server/routes/key_record_json.hpp"
+#include "server/routes/state/key_record_json.hpp"
 #include <starling/transfer.hpp>
 
 #include <fmt/format.h>

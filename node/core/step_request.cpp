@@ -1,6 +1,6 @@
 #include "node/core/step_request.hpp"
 
-#include "auction/epoch.hpp"
+#include "auction/task/epoch.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/steps/wait_probes.hpp"
 

@@ -29,7 +29,7 @@
 // Values, thread safe to read.
 #pragma once
 
-#include "auction/bids.hpp"
+#include "auction/bidding/bids.hpp"
 #include "base/bytes.hpp"
 #include "base/condition.hpp"
 #include "base/protocol.hpp"

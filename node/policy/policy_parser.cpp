@@ -1,5 +1,5 @@
 // Turns the document of a policy into its rules.
-#include "auction/bid_values.hpp"
+#include "auction/bidding/bid_values.hpp"
 #include "base/durations.hpp"
 #include "base/nearest.hpp"
 #include "crdt/operation.hpp"

@@ -1,6 +1,6 @@
 #include "runtime/driver/log_causes.hpp"
 
-#include "auction/view.hpp"
+#include "auction/task/view.hpp"
 #include "gossip/messages.hpp"
 #include "quorum/operation.hpp"
 

@@ -2,7 +2,7 @@
 
 #include "server/common/words.hpp"
 #include "server/http/server.hpp"
-#include "server/routes/console_access.hpp"
+#include "server/routes/access/console_access.hpp"
 
 #include <algorithm>
 #include <string>

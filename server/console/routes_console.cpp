@@ -3,10 +3,10 @@
 #include "node/calls/tokens.hpp"
 #include "server/console/page.hpp"
 #include "server/documents/fields.hpp"
-#include "server/routes/console_access.hpp"
-#include "server/routes/console_secrets.hpp"
-#include "server/routes/fields.hpp"
+#include "server/routes/access/console_access.hpp"
+#include "server/routes/access/console_secrets.hpp"
 #include "server/routes/handlers.hpp"
+#include "server/routes/requests/fields.hpp"
 #include <starling/token.hpp>
 
 namespace starling::cli {

@@ -1,4 +1,4 @@
-// Events as CloudEvents 1.0: the JSON of one. server/routes/cloud_events.hpp reads them.
+// Events as CloudEvents 1.0: the JSON of one. server/routes/events/cloud_events.hpp reads them.
 //
 //   CloudEvent ──envelope_of──> {"specversion": "1.0", "id": .., "source": .., "type": .., ..}
 //

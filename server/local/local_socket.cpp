@@ -1,7 +1,7 @@
 #include "server/console/page.hpp"
 #include "server/local/door.hpp"
-#include "server/routes/port.hpp"
-#include "server/routes/remote_access.hpp"
+#include "server/routes/access/port.hpp"
+#include "server/routes/access/remote_access.hpp"
 #include "server/routes/routes.hpp"
 #include <starling/local_nodes.hpp>
 #include <starling/local_socket.hpp>

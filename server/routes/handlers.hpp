@@ -5,7 +5,7 @@
 
 #include "server/common/catalogue.hpp"
 #include "server/common/json.hpp"
-#include "server/routes/fields.hpp"
+#include "server/routes/requests/fields.hpp"
 #include "server/routes/routes.hpp"
 #include <starling/listing.hpp>
 #include <starling/question.hpp>
@@ -89,7 +89,7 @@ template <class T>
 // The field `steps` of POST /v1/transactions.
 [[nodiscard]] Result<std::vector<WriteStep>> transaction_steps_in(Fields& in);
 
-// The response of /v1/state with a delimiter (routes_listings.cpp).
+// The response of /v1/state with a delimiter (tasks/routes_listings.cpp).
 void answer_with_prefixes(Node& node, const PrefixQuery& query, const Exchange& exchange);
 
 // A moment that a request names: start, or a time such as 10:00.  Nothing for now, or without it.
@@ -111,7 +111,7 @@ inline constexpr Field epoch_field{"epoch", "the epoch from the task's assignmen
                                    Field::required};
 
 // A stream of events, as fast as the client reads them. It resumes after the request's
-// Last-Event-ID (routes_events.cpp).
+// Last-Event-ID (events/routes_events.cpp).
 void push_events(Node& node, EventQuery query, const HttpRequest& request,
                  const Exchange& exchange);
 

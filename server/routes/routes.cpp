@@ -4,10 +4,10 @@
 #include "server/common/words.hpp"
 #include "server/http/headers.hpp"
 #include "server/http/traceparent.hpp"
-#include "server/routes/cloud_events.hpp"
-#include "server/routes/fields.hpp"
+#include "server/routes/events/cloud_events.hpp"
 #include "server/routes/handlers.hpp"
-#include "server/routes/request_headers.hpp"
+#include "server/routes/requests/fields.hpp"
+#include "server/routes/requests/request_headers.hpp"
 #include <starling/trace.hpp>
 
 #include <fmt/format.h>

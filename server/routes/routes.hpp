@@ -10,10 +10,10 @@
 #pragma once
 
 #include "server/http/server.hpp"
-#include "server/routes/console_secrets.hpp"
-#include "server/routes/cut_results.hpp"
-#include "server/routes/held_acts.hpp"
-#include "server/routes/taken_tasks.hpp"
+#include "server/routes/access/console_secrets.hpp"
+#include "server/routes/deciding/held_acts.hpp"
+#include "server/routes/tasks/cut_results.hpp"
+#include "server/routes/tasks/taken_tasks.hpp"
 #include <starling/node.hpp>
 #include <starling/token.hpp>
 
@@ -56,7 +56,7 @@ enum class Answer : std::uint8_t {
     events,  // a stream of them, until the client leaves
 };
 
-class TokenHolders;  // remote_access.hpp
+class TokenHolders;  // access/remote_access.hpp
 
 // Handlers work with these.
 struct Served {
@@ -87,45 +87,45 @@ struct Route {
 };
 
 // The tables, one a file; routes.cpp joins them.
-[[nodiscard]] std::span<const Route> node_routes();       // routes_node.cpp
-[[nodiscard]] std::span<const Route> removal_routes();    // routes_removals.cpp
-[[nodiscard]] std::span<const Route> upgrade_routes();    // routes_upgrade.cpp
-[[nodiscard]] std::span<const Route> connect_routes();    // routes_connect.cpp
-[[nodiscard]] std::span<const Route> doctor_routes();     // routes_doctor.cpp
-[[nodiscard]] std::span<const Route> overview_routes();   // routes_overview.cpp
-[[nodiscard]] std::span<const Route> endpoint_routes();   // routes_endpoints.cpp
-[[nodiscard]] std::span<const Route> recovery_routes();   // routes_recovery.cpp
-[[nodiscard]] std::span<const Route> state_routes();      // routes_state.cpp
-[[nodiscard]] std::span<const Route> conflict_routes();   // routes_conflicts.cpp
-[[nodiscard]] std::span<const Route> policy_routes();     // routes_policy.cpp
-[[nodiscard]] std::span<const Route> contract_routes();   // routes_contracts.cpp
-[[nodiscard]] std::span<const Route> transfer_routes();   // routes_transfer.cpp
-[[nodiscard]] std::span<const Route> agreement_routes();  // routes_agreement.cpp
-[[nodiscard]] std::span<const Route> vote_routes();       // routes_votes.cpp
-[[nodiscard]] std::span<const Route> watch_routes();      // routes_watches.cpp
-[[nodiscard]] std::span<const Route> hold_routes();       // routes_holds.cpp
-[[nodiscard]] std::span<const Route> cause_routes();      // routes_causes.cpp
-[[nodiscard]] std::span<const Route> claim_routes();      // routes_claims.cpp
-[[nodiscard]] std::span<const Route> question_routes();   // routes_questions.cpp
-[[nodiscard]] std::span<const Route> limit_routes();      // routes_limits.cpp
-[[nodiscard]] std::span<const Route> event_routes();      // routes_events.cpp
-[[nodiscard]] std::span<const Route> feature_routes();    // routes_features.cpp
-[[nodiscard]] std::span<const Route> group_routes();      // routes_groups.cpp
-[[nodiscard]] std::span<const Route> mail_routes();       // routes_mail.cpp
-[[nodiscard]] std::span<const Route> task_routes();       // routes_tasks.cpp
-[[nodiscard]] std::span<const Route> step_routes();       // routes_steps.cpp
-[[nodiscard]] std::span<const Route> output_routes();     // routes_output.cpp
-[[nodiscard]] std::span<const Route> schedule_routes();   // routes_schedules.cpp
-[[nodiscard]] std::span<const Route> listing_routes();    // routes_listings.cpp
-[[nodiscard]] std::span<const Route> sql_routes();        // routes_sql.cpp
-[[nodiscard]] std::span<const Route> ask_routes();        // routes_asks.cpp
-[[nodiscard]] std::span<const Route> bid_routes();        // routes_bids.cpp
-[[nodiscard]] std::span<const Route> pause_routes();      // routes_pauses.cpp
-[[nodiscard]] std::span<const Route> search_routes();     // routes_search.cpp
-[[nodiscard]] std::span<const Route> mark_routes();       // routes_marks.cpp
-[[nodiscard]] std::span<const Route> consult_routes();    // routes_consults.cpp
-[[nodiscard]] std::span<const Route> agent_routes();      // routes_agents.cpp
-[[nodiscard]] std::span<const Route> token_routes();      // routes_tokens.cpp
+[[nodiscard]] std::span<const Route> node_routes();       // mesh/routes_node.cpp
+[[nodiscard]] std::span<const Route> removal_routes();    // mesh/routes_removals.cpp
+[[nodiscard]] std::span<const Route> upgrade_routes();    // mesh/routes_upgrade.cpp
+[[nodiscard]] std::span<const Route> connect_routes();    // access/routes_connect.cpp
+[[nodiscard]] std::span<const Route> doctor_routes();     // mesh/routes_doctor.cpp
+[[nodiscard]] std::span<const Route> overview_routes();   // mesh/routes_overview.cpp
+[[nodiscard]] std::span<const Route> endpoint_routes();   // access/routes_endpoints.cpp
+[[nodiscard]] std::span<const Route> recovery_routes();   // mesh/routes_recovery.cpp
+[[nodiscard]] std::span<const Route> state_routes();      // state/routes_state.cpp
+[[nodiscard]] std::span<const Route> conflict_routes();   // state/routes_conflicts.cpp
+[[nodiscard]] std::span<const Route> policy_routes();     // mesh/routes_policy.cpp
+[[nodiscard]] std::span<const Route> contract_routes();   // state/routes_contracts.cpp
+[[nodiscard]] std::span<const Route> transfer_routes();   // state/routes_transfer.cpp
+[[nodiscard]] std::span<const Route> agreement_routes();  // deciding/routes_agreement.cpp
+[[nodiscard]] std::span<const Route> vote_routes();       // deciding/routes_votes.cpp
+[[nodiscard]] std::span<const Route> watch_routes();      // state/routes_watches.cpp
+[[nodiscard]] std::span<const Route> hold_routes();       // tasks/routes_holds.cpp
+[[nodiscard]] std::span<const Route> cause_routes();      // events/routes_causes.cpp
+[[nodiscard]] std::span<const Route> claim_routes();      // deciding/routes_claims.cpp
+[[nodiscard]] std::span<const Route> question_routes();   // deciding/routes_questions.cpp
+[[nodiscard]] std::span<const Route> limit_routes();      // deciding/routes_limits.cpp
+[[nodiscard]] std::span<const Route> event_routes();      // events/routes_events.cpp
+[[nodiscard]] std::span<const Route> feature_routes();    // state/routes_features.cpp
+[[nodiscard]] std::span<const Route> group_routes();      // events/routes_groups.cpp
+[[nodiscard]] std::span<const Route> mail_routes();       // events/routes_mail.cpp
+[[nodiscard]] std::span<const Route> task_routes();       // tasks/routes_tasks.cpp
+[[nodiscard]] std::span<const Route> step_routes();       // tasks/routes_steps.cpp
+[[nodiscard]] std::span<const Route> output_routes();     // tasks/routes_output.cpp
+[[nodiscard]] std::span<const Route> schedule_routes();   // tasks/routes_schedules.cpp
+[[nodiscard]] std::span<const Route> listing_routes();    // tasks/routes_listings.cpp
+[[nodiscard]] std::span<const Route> sql_routes();        // state/routes_sql.cpp
+[[nodiscard]] std::span<const Route> ask_routes();        // tasks/routes_asks.cpp
+[[nodiscard]] std::span<const Route> bid_routes();        // tasks/routes_bids.cpp
+[[nodiscard]] std::span<const Route> pause_routes();      // tasks/routes_pauses.cpp
+[[nodiscard]] std::span<const Route> search_routes();     // state/routes_search.cpp
+[[nodiscard]] std::span<const Route> mark_routes();       // state/routes_marks.cpp
+[[nodiscard]] std::span<const Route> consult_routes();    // deciding/routes_consults.cpp
+[[nodiscard]] std::span<const Route> agent_routes();      // mesh/routes_agents.cpp
+[[nodiscard]] std::span<const Route> token_routes();      // access/routes_tokens.cpp
 [[nodiscard]] std::span<const Route> tool_routes();       // server/tools/routes_tools.cpp
 [[nodiscard]] std::span<const Route> console_routes();    // server/console/routes_console.cpp
 

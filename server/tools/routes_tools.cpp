@@ -1,6 +1,6 @@
 // The tools of a model, for programs that talk to one.
-#include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"
+#include "server/routes/requests/fields.hpp"
 #include "server/tools/tools.hpp"
 
 namespace starling::cli {

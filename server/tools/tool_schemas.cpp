@@ -1,6 +1,6 @@
 // The JSON Schemas of the tools' arguments and results.
 #include "server/common/json.hpp"
-#include "server/routes/response_schemas.hpp"
+#include "server/routes/openapi/response_schemas.hpp"
 #include "server/tools/tools.hpp"
 
 #include <fmt/format.h>

@@ -19,10 +19,10 @@
 // Not thread safe, as server/routes/routes.hpp.
 #pragma once
 
-#include "server/routes/fields.hpp"
-#include "server/routes/held_acts.hpp"
+#include "server/routes/deciding/held_acts.hpp"
+#include "server/routes/requests/fields.hpp"
 #include "server/routes/routes.hpp"
-#include "server/routes/taken_tasks.hpp"
+#include "server/routes/tasks/taken_tasks.hpp"
 #include <starling/error.hpp>
 #include <starling/node.hpp>
 #include <starling/value.hpp>

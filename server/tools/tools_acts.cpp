@@ -2,7 +2,7 @@
 #include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
-#include "server/routes/held_acts.hpp"
+#include "server/routes/deciding/held_acts.hpp"
 #include "server/tools/tools.hpp"
 #include <starling/act.hpp>
 #include <starling/claim.hpp>

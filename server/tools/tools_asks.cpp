@@ -1,7 +1,7 @@
 // Tools of a model: asking agents within a time budget, and asking a person.
 #include "node/calls/asking.hpp"
 #include "server/common/words.hpp"
-#include "server/routes/read_into.hpp"
+#include "server/routes/requests/read_into.hpp"
 #include "server/tools/tools.hpp"
 #include <starling/question.hpp>
 

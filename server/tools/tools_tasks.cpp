@@ -1,8 +1,8 @@
 // Tools of a model: work that others do for it, and work that it does for others.
 #include "server/common/words.hpp"
-#include "server/routes/bids.hpp"
 #include "server/routes/handlers.hpp"
-#include "server/routes/read_into.hpp"
+#include "server/routes/requests/read_into.hpp"
+#include "server/routes/tasks/bids.hpp"
 #include "server/tools/tools.hpp"
 
 #include <fmt/format.h>

@@ -15,7 +15,7 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/messages.hpp"
+#include "auction/messages/messages.hpp"
 #include "base/codec.hpp"
 #include "sim/checks/check.hpp"
 #include "sim/checks/dues.hpp"

@@ -19,9 +19,9 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/log_messages.hpp"
-#include "auction/messages.hpp"
-#include "auction/seat_messages.hpp"
+#include "auction/messages/log_messages.hpp"
+#include "auction/messages/messages.hpp"
+#include "auction/messages/seat_messages.hpp"
 #include "base/codec.hpp"
 #include "sim/checks/check.hpp"
 #include "sim/checks/dues.hpp"

@@ -4,7 +4,7 @@
 // It listens only in plans with steps. Not thread safe.
 #pragma once
 
-#include "auction/messages.hpp"
+#include "auction/messages/messages.hpp"
 #include "base/codec.hpp"
 #include "sim/checks/check.hpp"
 #include "sim/world/electorates.hpp"

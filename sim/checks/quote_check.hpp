@@ -15,7 +15,7 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/quote_messages.hpp"
+#include "auction/messages/quote_messages.hpp"
 #include "base/codec.hpp"
 #include "sim/checks/check.hpp"
 

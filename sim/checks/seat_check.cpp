@@ -1,6 +1,6 @@
 #include "sim/checks/seat_check.hpp"
 
-#include "auction/seats.hpp"
+#include "auction/task/seats.hpp"
 
 #include <algorithm>
 #include <string>

@@ -15,7 +15,7 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/epoch.hpp"
+#include "auction/task/epoch.hpp"
 #include "sim/checks/check.hpp"
 #include <starling/task_step.hpp>
 

@@ -1,6 +1,6 @@
 #include "sim/clients/bid_load.hpp"
 
-#include "auction/bid_values.hpp"
+#include "auction/bidding/bid_values.hpp"
 
 #include <algorithm>
 #include <array>

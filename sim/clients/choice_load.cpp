@@ -1,6 +1,6 @@
 #include "sim/clients/choice_load.hpp"
 
-#include "auction/task.hpp"
+#include "auction/task/task.hpp"
 #include "node/calls/state.hpp"
 #include "sim/plan/deadlines.hpp"
 

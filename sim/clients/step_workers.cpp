@@ -1,5 +1,5 @@
 // The workers of StepLoad. A callback names its run by number, because the run may have ended.
-#include "auction/task.hpp"
+#include "auction/task/task.hpp"
 #include "base/limits.hpp"
 #include "sim/clients/step_load.hpp"
 

@@ -1,6 +1,6 @@
 #include "sim/clients/task_load.hpp"
 
-#include "auction/task.hpp"
+#include "auction/task/task.hpp"
 #include "base/value_codec.hpp"
 #include "sim/network/liar.hpp"
 

@@ -1,6 +1,6 @@
 #include "sim/clients/wall_load.hpp"
 
-#include "auction/view.hpp"
+#include "auction/task/view.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/policy/policy.hpp"
 #include "node/services/groups/group_records.hpp"

@@ -4,7 +4,7 @@
 // In a mesh of four nodes or more, the first one is a voter without a worker. Not thread safe.
 #pragma once
 
-#include "auction/epoch.hpp"
+#include "auction/task/epoch.hpp"
 #include "node/calls/steps.hpp"
 #include "sim/clients/paced_load.hpp"
 

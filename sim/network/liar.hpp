@@ -4,7 +4,7 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/messages.hpp"
+#include "auction/messages/messages.hpp"
 #include "base/crypto.hpp"
 #include "base/rng.hpp"
 #include "base/value_codec.hpp"

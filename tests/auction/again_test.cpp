@@ -1,6 +1,6 @@
 // Tasks that are done later, or again: put off by their workers, run under a later award, retried
 // after they failed for good.
-#include "auction/retry.hpp"
+#include "auction/task/retry.hpp"
 #include "tests/auction/world.hpp"
 
 #include <catch2/catch.hpp>

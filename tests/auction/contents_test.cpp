@@ -1,5 +1,5 @@
 // What is long of ended tasks lies on the disk alone, and is there for whoever asks.
-#include "auction/encoding.hpp"
+#include "auction/messages/encoding.hpp"
 #include "base/limits.hpp"
 #include "tests/auction/world.hpp"
 

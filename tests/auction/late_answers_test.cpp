@@ -1,5 +1,5 @@
 // Questions of which the answer lies on the disk, one by one.
-#include "auction/encoding.hpp"
+#include "auction/messages/encoding.hpp"
 #include "base/limits.hpp"
 #include "tests/auction/parts.hpp"
 

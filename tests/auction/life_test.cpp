@@ -1,5 +1,5 @@
 // The life of a task when nobody dies.
-#include "auction/retry.hpp"
+#include "auction/task/retry.hpp"
 #include "base/limits.hpp"
 #include "tests/auction/world.hpp"
 

@@ -1,10 +1,10 @@
 // Messages survive the wire; hostile bytes do not survive the decoder.
-#include "auction/messages.hpp"
+#include "auction/messages/messages.hpp"
 
-#include "auction/log_messages.hpp"
-#include "auction/quote_messages.hpp"
-#include "auction/retry.hpp"
-#include "auction/seat_messages.hpp"
+#include "auction/messages/log_messages.hpp"
+#include "auction/messages/quote_messages.hpp"
+#include "auction/messages/seat_messages.hpp"
+#include "auction/task/retry.hpp"
 #include "base/limits.hpp"
 #include "base/rng.hpp"
 

@@ -3,8 +3,8 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/announcer.hpp"
-#include "auction/participant.hpp"
+#include "auction/announcer/announcer.hpp"
+#include "auction/participant/participant.hpp"
 
 #include <catch2/catch.hpp>
 

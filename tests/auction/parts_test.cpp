@@ -1,7 +1,7 @@
 // Rounds, digests, announcer, retries and members, each by itself.
 #include "tests/auction/parts.hpp"
 
-#include "auction/retry.hpp"
+#include "auction/task/retry.hpp"
 #include "base/limits.hpp"
 
 #include <catch2/catch.hpp>

@@ -1,7 +1,7 @@
 // The step log at one voter and at its writer, message by message.
-#include "auction/step_log.hpp"
+#include "auction/steps/step_log.hpp"
 
-#include "auction/log_writer.hpp"
+#include "auction/steps/log_writer.hpp"
 #include "tests/auction/parts.hpp"
 #include "tests/node/mutant_check.hpp"
 

@@ -5,7 +5,7 @@
 #include "cli/help/conventions.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
-#include "server/routes/openapi.hpp"
+#include "server/routes/openapi/openapi.hpp"
 #include "server/routes/routes.hpp"
 #include "tests/cli/command_run.hpp"
 #include "tests/server/test_place.hpp"

@@ -27,7 +27,7 @@ class OpenApi:
                        for path, methods in document["paths"].items()
                        for method, operation in methods.items()}
         for route, responses in self.routes.items():
-            assert {"101", "200"} & set(responses), f"server/routes/responses.txt lacks {route}"
+            assert {"101", "200"} & set(responses), f"routes/openapi/responses.txt lacks {route}"
         for each in objects_in(document):
             self.resolved(each)
             assert each.get("type") != "integer" or each["format"] == "int64", each
@@ -41,7 +41,7 @@ class OpenApi:
     def check(self, route, status, media_type, value):
         """`value` is the decoded body, or one event of a stream."""
         differences = self.differences(route, status, media_type, value)
-        assert not differences, f"{route} differs from server/routes/schemas.txt: {differences}"
+        assert not differences, f"{route} differs from routes/openapi/schemas.txt: {differences}"
 
     def differences(self, route, status, media_type, value):
         responses = self.routes[route]

@@ -7,11 +7,11 @@
 #include "server/http/headers.hpp"
 #include "server/http/message.hpp"
 #include "server/http/traceparent.hpp"
-#include "server/routes/bids.hpp"
-#include "server/routes/cloud_events.hpp"
-#include "server/routes/portable_cursor.hpp"
-#include "server/routes/request_headers.hpp"
+#include "server/routes/events/cloud_events.hpp"
+#include "server/routes/events/portable_cursor.hpp"
+#include "server/routes/requests/request_headers.hpp"
 #include "server/routes/routes.hpp"
+#include "server/routes/tasks/bids.hpp"
 #include "tests/fuzz/parsers.hpp"
 
 #include <string>

@@ -1,10 +1,10 @@
 // Conversations about tasks.
-#include "auction/demand.hpp"
-#include "auction/log_messages.hpp"
-#include "auction/messages.hpp"
-#include "auction/quote_messages.hpp"
-#include "auction/seat_messages.hpp"
-#include "auction/step_log.hpp"
+#include "auction/bidding/demand.hpp"
+#include "auction/messages/log_messages.hpp"
+#include "auction/messages/messages.hpp"
+#include "auction/messages/quote_messages.hpp"
+#include "auction/messages/seat_messages.hpp"
+#include "auction/steps/step_log.hpp"
 #include "tests/fuzz/wire.hpp"
 
 using namespace starling::auction;

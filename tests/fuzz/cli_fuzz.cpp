@@ -11,7 +11,7 @@
 #include "node/client/cassette_bytes.hpp"
 #include "node/kit/key_records.hpp"
 #include "server/common/words.hpp"
-#include "server/routes/key_record_json.hpp"
+#include "server/routes/state/key_record_json.hpp"
 #include "sim/network/latency_matrix.hpp"
 #include "tests/fuzz/parsers.hpp"
 #include "tests/fuzz/scratch.hpp"

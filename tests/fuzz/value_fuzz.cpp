@@ -1,5 +1,5 @@
 // Encodings inside records and messages: values, packed vectors, blob references, steps and keys.
-#include "auction/step_log.hpp"
+#include "auction/steps/step_log.hpp"
 #include "base/assert.hpp"
 #include "base/base64.hpp"
 #include "base/blob_ref.hpp"

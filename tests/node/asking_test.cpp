@@ -1,5 +1,5 @@
 // The pure parts of asking: merge rules, the cache of answers, and the stored form of its tasks.
-#include "auction/task.hpp"
+#include "auction/task/task.hpp"
 #include "node/services/asking/answer_cache.hpp"
 #include "node/services/asking/merging.hpp"
 

@@ -1,5 +1,5 @@
 // Which ends of an attempt count, who gets the retry, and how programs follow a task.
-#include "auction/quote_round.hpp"
+#include "auction/bidding/quote_round.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "tests/node/bidding_mesh.hpp"
 

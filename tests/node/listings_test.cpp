@@ -1,7 +1,7 @@
 // Filtered listings and counts of tasks across their replicas.
 #include "node/calls/listings.hpp"
 
-#include "auction/tally.hpp"
+#include "auction/listing/tally.hpp"
 #include "tests/node/mutant_check.hpp"
 #include "tests/node/village.hpp"
 

@@ -1,5 +1,5 @@
 // Queues that are longer than a node keeps in memory, and the order in which their tasks start.
-#include "auction/view.hpp"
+#include "auction/task/view.hpp"
 #include "node/calls/diagnosis.hpp"
 #include "node/calls/listings.hpp"
 #include "node/calls/pauses.hpp"

@@ -1,9 +1,9 @@
 // Frames that the released version sent still say the same to this one.
 #include "node/core/frames.hpp"
 
-#include "auction/log_messages.hpp"
-#include "auction/messages.hpp"
-#include "auction/quote_messages.hpp"
+#include "auction/messages/log_messages.hpp"
+#include "auction/messages/messages.hpp"
+#include "auction/messages/quote_messages.hpp"
 #include "crdt/messages.hpp"
 #include "crdt/snapshot.hpp"
 #include "gossip/messages.hpp"

@@ -1,4 +1,4 @@
-#include "server/routes/fields.hpp"
+#include "server/routes/requests/fields.hpp"
 
 #include "server/documents/documents.hpp"
 

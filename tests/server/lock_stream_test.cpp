@@ -1,5 +1,5 @@
 // The expiry that a lock's event stream sends.
-#include "server/routes/lock_stream.hpp"
+#include "server/routes/deciding/lock_stream.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,6 +1,6 @@
 // tests/cli/clients_test.py compares real responses with the schemas. This covers the optional and
 // nested members that a mesh of one node does not produce.
-#include "server/routes/response_schemas.hpp"
+#include "server/routes/openapi/response_schemas.hpp"
 
 #include "node/calls/steps.hpp"
 #include "server/documents/documents.hpp"

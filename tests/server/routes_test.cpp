@@ -57,8 +57,8 @@ std::set<std::string> possible_fields() {
     const auto root = environment_value("STARLING_SOURCE_DIR");
     REQUIRE(root);
     for (const auto& entry : std::filesystem::recursive_directory_iterator(*root + "/server")) {
-        const std::string folder = entry.path().parent_path().filename();
-        if (folder != "routes" && folder != "tools") continue;
+        const std::string folder = *entry.path().lexically_relative(*root + "/server").begin();
+        if (entry.is_directory() || (folder != "routes" && folder != "tools")) continue;
         const auto text = read_text(entry.path());
         REQUIRE(text);
         for (auto each = std::sregex_iterator(text->begin(), text->end(), quoted);

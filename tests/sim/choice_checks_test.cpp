@@ -1,4 +1,4 @@
-#include "auction/task.hpp"
+#include "auction/task/task.hpp"
 #include "sim/checks/choice_account.hpp"
 #include "tests/sim/custody_talk.hpp"
 

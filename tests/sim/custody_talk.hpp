@@ -1,7 +1,7 @@
 // What custodians of one task say in tests: epochs, grants, duties, and a task up to its end.
 #pragma once
 
-#include "auction/messages.hpp"
+#include "auction/messages/messages.hpp"
 #include "sim/checks/custody_check.hpp"
 #include "tests/sim/talk.hpp"
 

@@ -1,7 +1,7 @@
 #include "node/services/asking/ask_reasons.hpp"
 
-#include "auction/bid_values.hpp"
-#include "auction/bids.hpp"
+#include "auction/bidding/bid_values.hpp"
+#include "auction/bidding/bids.hpp"
 
 #include <algorithm>
 #include <vector>

@@ -3,7 +3,7 @@
 // Pure functions, thread safe.
 #pragma once
 
-#include "auction/view.hpp"
+#include "auction/task/view.hpp"
 #include "base/moment.hpp"
 #include <starling/ask.hpp>
 #include <starling/task.hpp>

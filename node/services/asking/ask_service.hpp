@@ -18,8 +18,8 @@
 // Not thread safe.
 #pragma once
 
+#include "auction/task/view.hpp"
 #include "auction/timers.hpp"
-#include "auction/view.hpp"
 #include "node/calls/asking.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/service.hpp"

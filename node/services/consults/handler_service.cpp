@@ -1,6 +1,6 @@
 #include "node/services/consults/handler_service.hpp"
 
-#include "auction/task.hpp"
+#include "auction/task/task.hpp"
 #include "node/calls/members.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"

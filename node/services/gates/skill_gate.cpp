@@ -1,6 +1,6 @@
 #include "node/services/gates/skill_gate.hpp"
 
-#include "auction/rank.hpp"
+#include "auction/task/rank.hpp"
 #include "base/mutant.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "node/services/ladder/escalation.hpp"
 
-#include "auction/task.hpp"
+#include "auction/task/task.hpp"
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
 #include "crdt/ancestry.hpp"

@@ -1,5 +1,5 @@
 // Ladder service: the steps that change a record or write a resolution.
-#include "auction/task.hpp"
+#include "auction/task/task.hpp"
 #include "base/mutant.hpp"
 #include "crdt/store.hpp"
 #include "node/calls/questions.hpp"

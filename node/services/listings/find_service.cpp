@@ -1,6 +1,6 @@
 #include "node/services/listings/find_service.hpp"
 
-#include "auction/search.hpp"
+#include "auction/listing/search.hpp"
 #include "crdt/store.hpp"
 #include "node/calls/causes.hpp"
 #include "node/calls/questions.hpp"

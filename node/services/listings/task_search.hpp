@@ -11,7 +11,7 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/search.hpp"
+#include "auction/listing/search.hpp"
 #include "base/kinds.hpp"
 #include "node/calls/listings.hpp"
 #include "node/kit/service.hpp"

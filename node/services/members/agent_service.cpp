@@ -1,7 +1,7 @@
 #include "node/services/members/agent_service.hpp"
 
 #include "auction/auctions.hpp"
-#include "auction/bid_values.hpp"
+#include "auction/bidding/bid_values.hpp"
 #include "base/limits.hpp"
 #include "node/policy/standing_rules.hpp"
 

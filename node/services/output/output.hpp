@@ -7,7 +7,7 @@
 // Values, not thread safe.
 #pragma once
 
-#include "auction/step_log.hpp"
+#include "auction/steps/step_log.hpp"
 #include "base/fields.hpp"
 #include "base/kinds.hpp"
 

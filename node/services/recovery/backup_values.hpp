@@ -8,7 +8,7 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/long_results.hpp"
+#include "auction/results/long_results.hpp"
 #include "base/blob_ref.hpp"
 #include "node/kit/service.hpp"
 

@@ -12,7 +12,7 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/recovery.hpp"
+#include "auction/custodian/recovery.hpp"
 #include "base/effects.hpp"
 #include "base/records.hpp"
 #include "node/kit/service.hpp"

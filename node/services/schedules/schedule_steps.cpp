@@ -1,5 +1,5 @@
 // Schedule service: the steps that need no client. Any voter may take each of them.
-#include "auction/view.hpp"
+#include "auction/task/view.hpp"
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
 #include "node/kit/schedule_times.hpp"

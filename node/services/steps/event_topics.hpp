@@ -11,7 +11,7 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/step_log.hpp"
+#include "auction/steps/step_log.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/service.hpp"
 #include <starling/event.hpp>
@@ -43,7 +43,7 @@ public:
     // this call.
     void find(auction::Wait wait, std::uint64_t latest_ms, Then then);
 
-    // The topics of new events (auction/step_log.hpp).
+    // The topics of new events (auction/steps/step_log.hpp).
     [[nodiscard]] std::vector<std::uint64_t> take_news() { return std::exchange(news_, {}); }
 
     bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);

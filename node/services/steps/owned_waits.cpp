@@ -1,6 +1,6 @@
 #include "node/services/steps/owned_waits.hpp"
 
-#include "auction/subtasks.hpp"
+#include "auction/task/subtasks.hpp"
 #include "base/characters.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"

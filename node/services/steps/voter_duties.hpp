@@ -1,6 +1,6 @@
 // What a voter does for tasks that have no worker or coordinator to do it.
 //
-//   due task ──its parent has ended──> cancelled, or shelved (auction/subtasks.hpp)
+//   due task ──its parent has ended──> cancelled, or shelved (auction/task/subtasks.hpp)
 //        ├────suspended──> each wait is tested ──> woken, or left as it is (wakeup_rules.hpp)
 //        └────ended──> its open questions are withdrawn, and what it owns is ended
 //

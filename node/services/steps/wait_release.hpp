@@ -7,7 +7,7 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/step_log.hpp"
+#include "auction/steps/step_log.hpp"
 #include "node/kit/service_calls.hpp"
 
 #include <functional>

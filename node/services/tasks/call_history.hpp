@@ -17,7 +17,7 @@
 // Pure. A history points into the entries from which it was made. Not thread safe.
 #pragma once
 
-#include "auction/step_log.hpp"
+#include "auction/steps/step_log.hpp"
 #include "node/services/tasks/owned_blocks.hpp"
 
 #include <cstdint>

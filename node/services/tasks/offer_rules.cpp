@@ -1,6 +1,6 @@
 #include "node/services/tasks/offer_rules.hpp"
 
-#include "auction/subtasks.hpp"
+#include "auction/task/subtasks.hpp"
 
 #include <algorithm>
 

@@ -9,7 +9,7 @@
 // Pure. Places are those of the history. Not thread safe.
 #pragma once
 
-#include "auction/step_log.hpp"
+#include "auction/steps/step_log.hpp"
 #include <starling/limit.hpp>
 
 #include <functional>

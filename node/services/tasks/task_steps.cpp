@@ -1,6 +1,6 @@
 #include "node/services/tasks/task_steps.hpp"
 
-#include "auction/bid_values.hpp"
+#include "auction/bidding/bid_values.hpp"
 #include "node/kit/carried_causes.hpp"
 
 #include <algorithm>

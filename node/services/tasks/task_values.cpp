@@ -1,7 +1,7 @@
 #include "node/services/tasks/task_values.hpp"
 
-#include "auction/bid_values.hpp"
-#include "auction/view.hpp"
+#include "auction/bidding/bid_values.hpp"
+#include "auction/task/view.hpp"
 #include "base/condition.hpp"
 #include "base/limits.hpp"
 #include "base/nearest.hpp"

@@ -1,6 +1,6 @@
 #include "node/services/tasks/worker_bids.hpp"
 
-#include "auction/bid_values.hpp"
+#include "auction/bidding/bid_values.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"

@@ -1,6 +1,6 @@
 #include "node/services/tasks/worker_service.hpp"
 
-#include "auction/bid_values.hpp"
+#include "auction/bidding/bid_values.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "node/blobs/blobs.hpp"

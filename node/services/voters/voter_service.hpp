@@ -16,7 +16,7 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/seats.hpp"
+#include "auction/task/seats.hpp"
 #include "node/calls/members.hpp"
 #include "node/kit/departures.hpp"
 #include "node/kit/far_members.hpp"

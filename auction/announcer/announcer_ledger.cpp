@@ -1,0 +1,482 @@
+// The runner and the custodians: recording, epochs, outcomes.
+#include "auction/announcer/announcer.hpp"
+#include "auction/task/retry.hpp"
+#include "base/assert.hpp"
+#include "base/buggify.hpp"
+#include "base/limits.hpp"
+#include "base/mutant.hpp"
+#include "base/probes.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+namespace starling::auction {
+namespace {
+
+// A record that nobody has yet, and an outcome, are put to few at first.
+bool is_thrifty(const Work& work) {
+    const bool fresh = work.stage == Stage::recording && !work.acknowledged;
+    return work.repetitions == 0 && (fresh || work.stage == Stage::storing);
+}
+
+}  // namespace
+
+bool Announcer::is_own(const Epoch& epoch) const {
+    return epoch.granter == shared_.members.self() && epoch.boot == shared_.members.boot();
+}
+
+// An epoch is awarded to one node.  Of those that this node granted itself for this work it knows
+// whom; of an earlier runner's only what the custodians were told, which is not the last award.
+bool Announcer::may_report(const Work& work, const NodeId& from, const Epoch& epoch) const {
+    if (is_own(epoch) && epoch.term == work.term) {
+        const Attempt* awarded = find_attempt(work.attempts, epoch);
+        return awarded != nullptr && awarded->node == from;
+    }
+    return !was_another(work.attempts, epoch, from);
+}
+
+Epoch Announcer::next_epoch(const Work& work) const {
+    return {work.epoch.round + STARLING_MUTANT(55, 1U, 0U), shared_.members.self(),
+            shared_.members.boot(), work.term};
+}
+
+// A fresh epoch, above every one seen: whatever was awarded before counts no longer.
+void Announcer::ask(Work& work, Intent intent, Moment now, Effects& out) {
+    take_next_epoch(work, intent, now.boot_time, out);
+    send_ledger(work, now, out);
+}
+
+void Announcer::take_next_epoch(Work& work, Intent intent, BootTime now, Effects& out) {
+    leave_round(work, out);
+    const bool ends = intent == Intent::cancel || intent == Intent::bury;
+    if (ends && work.winner && work.intent == Intent::award) {
+        Attempt& attempt = attempt_of(work.attempts, work.epoch, work.winner->node);
+        attempt.end = AttemptEnd::superseded;  // the winner is told when it is certain
+    }
+    work.intent = intent;
+    work.epoch = next_epoch(work);
+    work.found.reset();
+    work.head.reset();
+    enter(work, Stage::granting, now);
+}
+
+// Everything still unanswered in this stage, and again after a while.
+void Announcer::send_ledger(Work& work, Moment now, Effects& out) {
+    for (const NodeId& node : audience(work, now.boot_time)) {
+        send_one(work, node, now.boot_time, out);
+    }
+    const Duration wait = is_thrifty(work) ? shared_.timing.widen_after
+                                           : resend_after(rng_, shared_.timing, work.repetitions);
+    ++work.repetitions;
+    work.act_at = now.boot_time + wait;
+    arm(work);
+}
+
+// Which custodians are asked now.  At first as many as must answer, three at least, this node
+// before all others; everybody as soon as one of them objects, goes, or keeps silent for
+// widen_after.  So the long list of a key costs no more copies than the short one of a task
+// without.
+std::vector<NodeId> Announcer::audience(const Work& work, BootTime now) const {
+    const NodeId& self = shared_.members.self();
+    std::vector<NodeId> nodes;
+    for (const NodeId& node : work.record.custodians) {
+        const bool reachable = !shared_.members.is_away(node, now);
+        const bool waits = node == self && asks_self_once_ && work.repetitions > 0;
+        if (reachable && !waits && !work.acks.contains(node)) nodes.push_back(node);
+    }
+    const std::size_t enough =
+        std::max(shared_.members.majority_of(work.record), limits::custodians);
+    if (STARLING_BUGGIFY(custodians_in_reverse)) std::ranges::reverse(nodes);
+    const bool all = !is_thrifty(work) || STARLING_BUGGIFY(custodians_all_at_once);
+    if (all || nodes.size() <= enough) return nodes;
+    std::stable_partition(nodes.begin(), nodes.end(),
+                          [&](const NodeId& node) { return node == self; });
+    nodes.resize(enough);
+    return nodes;
+}
+
+// What the first ones could not settle is put to all.
+void Announcer::widen(Work& work, Moment now, Effects& out) {
+    const bool thrifty = work.stage == Stage::recording || work.stage == Stage::storing;
+    if (thrifty && work.repetitions == 1) {
+        STARLING_PROBE(audience_widened);
+        send_ledger(work, now, out);
+    }
+}
+
+void Announcer::send_one(const Work& work, const NodeId& to, BootTime now, Effects& out) const {
+    const TaskId task = work.record.id;
+    if (work.stage == Stage::granting) {
+        out.send(to, Grant{task, work.record.home, work.epoch, work.attempts});
+    } else if (work.stage == Stage::writing) {
+        out.send(to, LogWrite{task, work.head, work.segment});
+    } else if (work.stage == Stage::storing) {
+        STARLING_ASSERT(work.outcome.has_value());
+        const Held held{work.epoch, *work.outcome};
+        out.send(to, StoreResult{task, work.record.home, held, false, work.attempts});
+    } else {
+        send_record(work, to, now, out);
+    }
+}
+
+void Announcer::send_record(const Work& work, const NodeId& to, BootTime now, Effects& out) const {
+    const bool first = work.record.home.generation == 1 && !work.acknowledged;
+    // Who forgot what it granted may have granted a task without a key when it was asked before.
+    const bool asked = work.repetitions > 0 || work.stage == Stage::joining;
+    const bool again = !work.record.spec.is_named() && asked;
+    const bool offers = work.stage == Stage::recording || work.stage == Stage::joining;
+    const bool fresh = first && offers && !again;
+    out.send(to, RecordTask{work.record, work.epoch, fresh, left_until(work.deadline, now),
+                            work.found, work.attempts});
+}
+
+// ------------------------------------------------------------------------------- custodians answer
+
+Verdict Announcer::on_granted(const NodeId& from, const GrantAnswer& message, Moment now,
+                              Effects& out) {
+    backlog_.on_epoch(message.task, message.highest);
+    Work* work = find(message.task);
+    if (work == nullptr) return Verdict::unknown_task;
+    if (!counts_vote(*work, from, message.electorate, now, out)) return Verdict::not_invited;
+    const bool is_displaced = (work->stage == Stage::open || work->stage == Stage::collecting) &&
+                              (message.accepted || message.verdict == GrantVerdict::lower ||
+                               message.verdict == GrantVerdict::superseded);  // I11
+    if (!(talks_to_ledger(work->stage) || is_displaced) || message.epoch != work->epoch)
+        return Verdict::stale;
+    merge(work->attempts, message.attempts);
+    // A custodian that missed the last retry shows how the life before that ended.
+    const bool is_late = message.held && message.held->epoch.life() < work->record.home.life;
+    if (is_displaced && is_late) return Verdict::stale;
+    work->has_seen_outcome = work->has_seen_outcome || (message.held && !is_late);
+    if (message.accepted && message.held && !is_late) {
+        on_ended(*work, message, now, out);
+        return Verdict::done;
+    }
+    if (work->stage == Stage::writing) return Verdict::too_late;
+    if (message.verdict == GrantVerdict::granted) {
+        // Whoever held a rival holds it no more.
+        work->rivals.erase(from);
+        if (work->rivals.empty()) work->rival_at.reset();
+    }
+    return on_grant_verdict(*work, from, message, now, out);
+}
+
+// A key protects from doing a thing twice, not from doing it at all: when it is offered again its
+// dead letter is retried. A parent offers its subtasks again in every run, which retries nothing.
+void Announcer::on_ended(Work& work, const GrantAnswer& message, Moment now, Effects& out) {
+    const Outcome& outcome = message.held->outcome;
+    const bool fresh = work.stage == Stage::recording && !work.acknowledged;
+    if (!fresh) {
+        STARLING_PROBE(acceptance_spread);
+        spread_accepted(work, *message.held, out);
+        answer_calls(work, outcome);
+        return erase(message.task);
+    }
+    withdraw(work, out);
+    if (message.record && is_other_work(work.record.spec, message.record->spec)) {
+        answer_offers(work, AckVerdict::other_work);
+    } else if (outcome.ending == Ending::dead && !work.offers.empty() &&
+               outcome.origin.life() < Epoch::last_life && !parent_in(work.record.spec.key)) {
+        if (outcome.origin.life() < work.life_max) {
+            return begin_next_life(work, outcome.origin, now, out);
+        }
+        answer_offers(work, AckVerdict::dead_letter);
+    }
+    answer_calls(work, outcome);
+    erase(message.task);
+}
+
+Verdict Announcer::on_grant_verdict(Work& work, const NodeId& from, const GrantAnswer& message,
+                                    Moment now, Effects& out) {
+    switch (message.verdict) {
+        case GrantVerdict::granted:
+            if (work.stage == Stage::storing) {
+                send_one(work, from, now.boot_time, out);
+                break;
+            }
+            work.acks.insert(from);
+            note_head(work, message.head);
+            if (message.held && message.held->epoch.life() >= work.record.home.life &&
+                (!work.found || work.found->epoch < message.held->epoch)) {
+                work.found = message.held;
+            }
+            on_majority(work, now, out);
+            break;
+        case GrantVerdict::lower:
+            if (work.stage == Stage::joining) {
+                work.acks.insert(from);
+                on_majority(work, now, out);
+            } else {
+                outbid(work, message.highest, now, out);
+            }
+            break;
+        case GrantVerdict::exists:
+            if (message.record && message.record->home.life < work.record.home.life) {
+                // The dead letter of this key is of other work.
+                answer_offers(work, AckVerdict::other_work);
+                withdraw(work, out);
+                hand_over(work);
+                break;
+            }
+            widen(work, now, out);
+            if (message.record) meet_rival(work, from, *message.record, now, out);
+            break;
+        case GrantVerdict::superseded:
+            if (message.record) move(work, *message.record, now, out);
+            break;
+        case GrantVerdict::unknown:
+            on_unknown(work, from, now.boot_time, out);
+            break;
+        case GrantVerdict::forgotten:
+            on_forgotten(work, message.highest, now, out);
+            break;
+        case GrantVerdict::overloaded:
+            widen(work, now, out);
+            count_refusal(work, from, out);
+            break;
+    }
+    return Verdict::done;
+}
+
+void Announcer::on_majority(Work& work, Moment now, Effects& out) {
+    if (work.acks.size() + STARLING_MUTANT(54, 0U, 1U) < shared_.members.majority_of(work.record))
+        return;
+    work.is_held = true;
+    if (work.acknowledged) answer_offers(work);  // of a task that was adopted
+    if (work.stage == Stage::storing) {
+        conclude(work, *work.outcome, now, out);
+        return;
+    }
+    if (work.stage == Stage::recording && !work.acknowledged) {
+        backlog_.hand_over(work.record.id);  // an earlier task of this key, which has ended
+        acknowledge(work, now.boot_time, out);
+    }
+    if (work.stage == Stage::joining) {
+        acknowledge(work, now.boot_time, out);
+        hand_over(work);
+        return;
+    }
+    if (STARLING_MUTANT(56, work.found.has_value(), false)) {
+        STARLING_PROBE(found_result_taken_up);
+        store(work, work.found->outcome, now, out);  // never another one
+    } else if (work.outcome) {
+        store(work, *work.outcome, now, out);
+    } else if (work.stage == Stage::writing) {
+        on_head_stored(work, now, out);
+    } else {
+        follow_intent(work, now, out);
+    }
+}
+
+void Announcer::follow_intent(Work& work, Moment now, Effects& out) {
+    if (work.intent == Intent::bury && work.is_out_of_attempts &&
+        !given_up(counted_attempts(work), work.record.spec.attempts_max)) {
+        work.intent = Intent::award;
+    }
+    const bool runs = work.intent == Intent::award || work.intent == Intent::resume;
+    if (runs && store_head(work, now, out)) return;
+    switch (work.intent) {
+        case Intent::award:
+            if (work.runners_up.empty()) {
+                open(work, now, out);
+            } else {
+                const Bid next = work.runners_up.front();
+                work.runners_up.erase(work.runners_up.begin());
+                award(work, next, now, out);
+            }
+            break;
+        case Intent::resume:
+            open(work, now, out);
+            break;
+        case Intent::cancel:
+        case Intent::bury:
+            store(work, given_up_outcome(work), now, out);
+            break;
+    }
+}
+
+void Announcer::acknowledge(Work& work, BootTime now, Effects& out) {
+    work.acknowledged = now;
+    work.rivals.clear();
+    work.rival_at.reset();
+    if (work.stage == Stage::recording) ++shared_.counters.offered;
+    out.trace(Event::task_recorded, work.record.id.prefix(), work.acks.size());
+    answer_offers(work);
+}
+
+void Announcer::answer_offers(Work& work, AckVerdict verdict) {
+    for (const CallId call : std::exchange(work.offers, {})) {
+        acknowledged_.push_back({call, work.record.id, verdict, work.has_seen_outcome});
+    }
+}
+
+// Somebody was granted a higher epoch.  A runner that is there keeps the task; from one that is
+// gone, and for a cancellation, it is taken.  A rival that recorded the key at a few custodians has
+// no majority, as this node has it: its epoch, of round 1, is gone beyond.
+void Announcer::outbid(Work& work, const Epoch& highest, Moment now, Effects& out) {
+    if (highest <= work.epoch) return;
+    STARLING_PROBE(announcer_outbid);
+    out.trace(Event::task_superseded, work.record.id.prefix(), work.epoch.round, highest.round);
+    const bool own = is_own(highest);
+    const bool gone = shared_.members.is_gone(highest.granter, highest.boot, now.boot_time);
+    const Epoch first = work.record.first_epoch();
+    const bool late = highest.round == first.round && work.epoch == first;
+    if (work.stage == Stage::recording && !work.acknowledged) {
+        join(work, work.record, now, out);
+        return;
+    }
+    if (work.intent != Intent::cancel && !gone && !own && !late) {
+        ++shared_.counters.superseded;
+        // Offers that joined an adoption begin again, since no majority has confirmed the record.
+        const TaskSpec spec = work.record.spec;
+        const std::uint32_t life_max = work.life_max;
+        std::vector<CallId> offers;
+        const bool can_offer =
+            spec.is_named() && fault_of(spec) == SpecFault::none && has_room_for(spec);
+        if (!work.is_held && can_offer) offers.swap(work.offers);
+        hand_over(work);
+        for (const CallId call : offers) static_cast<void>(offer(spec, call, now, out, life_max));
+        return;
+    }
+    if (!own && !late) work.previous = highest;
+    work.epoch = highest;
+    if (gone || own || late || work.contests++ == 0) return ask(work, work.intent, now, out);
+    // The other node may be cancelling too. Without a pause, neither could store its outcome.
+    take_next_epoch(work, work.intent, now.boot_time, out);
+    const Duration longest = resend_after(rng_, shared_.timing, work.contests - 2);
+    work.act_at = now.boot_time + rng_.between(longest / 4, longest);
+    arm(work);
+}
+
+// Several nodes were offered one key.
+void Announcer::meet_rival(Work& work, const NodeId& from, const Record& record, Moment now,
+                           Effects& out) {
+    const bool asked = work.stage == Stage::recording || work.stage == Stage::joining;
+    if (record.id != work.record.id || record.home == work.record.home || !asked) return;
+    if (record.home.replaces(work.record.home)) {
+        join(work, record, now, out);
+    } else if (work.stage == Stage::joining) {
+        work.acks.insert(from);  // any record of the task will do
+        on_majority(work, now, out);
+    } else {
+        STARLING_PROBE(key_met_rival);
+        work.rivals.insert_or_assign(from, record);
+        if (!work.rival_at) work.rival_at = now.boot_time;
+        judge_rivals(work, now, out);
+    }
+}
+
+// Whose record a majority of the custodians has goes on.  Where none has, it is the one whose home
+// orders last: the others give in to it, and it waits for that, but not for long.
+void Announcer::judge_rivals(Work& work, Moment now, Effects& out) {
+    std::map<HomeTag, std::size_t> holders;
+    for (const auto& [node, record] : work.rivals) ++holders[record.home];
+    const auto most = std::ranges::max_element(holders, {}, [](const auto& e) { return e.second; });
+    const HomeTag last = holders.rbegin()->first;
+    const bool won = most->second >= shared_.members.majority_of(work.record);
+    const bool waits = last < work.record.home;
+    const BootTime until = *work.rival_at + shared_.timing.joint_within * (waits ? 2 : 1);
+    const std::size_t answered = work.acks.size() + work.rivals.size() + work.refusals.size();
+    const bool split = !waits && answered >= work.record.custodians.size();
+    if (!won && !split && now.boot_time < until) {
+        const BootTime again = now.boot_time + shared_.timing.resend_base;
+        work.act_at = std::min({work.act_at, until, again});
+        arm(work);
+        return;
+    }
+    const HomeTag chosen = won ? most->first : last;
+    for (const auto& [node, record] : work.rivals) {
+        if (record.home != chosen) continue;
+        join(work, record, now, out);
+        return;
+    }
+}
+
+// The task is on record already: this node only makes sure that a majority has it.
+void Announcer::join(Work& work, const Record& record, Moment now, Effects& out) {
+    STARLING_PROBE(key_joined);
+    withdraw(work, out);
+    if (is_other_work(work.record.spec, record.spec)) answer_offers(work, AckVerdict::other_work);
+    take_record(work, record, now.boot_time);  // one of the rivals, which go away, or its own
+    // What storing a record grants: anybody may pass it on.
+    work.epoch = work.record.first_epoch();
+    enter(work, Stage::joining, now.boot_time);
+    send_ledger(work, now, out);
+}
+
+void Announcer::count_refusal(Work& work, const NodeId& from, Effects& out) {
+    work.refusals.insert(from);
+    const std::size_t left = work.record.custodians.size() - work.refusals.size();
+    if (left >= shared_.members.majority_of(work.record) || work.acknowledged ||
+        !work.rivals.empty())
+        return;
+    answer_offers(work, AckVerdict::overloaded);
+    withdraw(work, out);
+    hand_over(work);
+}
+
+void Announcer::withdraw(const Work& work, Effects& out) const {
+    const Cancel cancel{work.record.id, work.epoch, CancelPurpose::withdraw};
+    for (const NodeId& node : work.record.custodians) out.send(node, cancel);
+}
+
+void Announcer::store(Work& work, const Outcome& outcome, Moment now, Effects& out) {
+    work.outcome = outcome;
+    end_earlier_attempts(work, now);
+    enter(work, Stage::storing, now.boot_time);
+    send_ledger(work, now, out);
+}
+
+Verdict Announcer::on_stored(const NodeId& from, const StoredResult& message, Moment now,
+                             Effects& out) {
+    Work* work = find(message.task);
+    if (work == nullptr) return Verdict::unknown_task;
+    if (!counts_vote(*work, from, message.electorate, now, out)) return Verdict::not_invited;
+    if (work->stage != Stage::storing || message.epoch != work->epoch) return Verdict::stale;
+    switch (message.verdict) {
+        case StoreVerdict::stored:
+            work->acks.insert(from);
+            work->refusals.erase(from);
+            work->is_awaited = work->is_awaited || message.is_awaited;
+            on_majority(*work, now, out);
+            break;
+        case StoreVerdict::lacking:
+            lose_result(*work, from, now, out);
+            break;
+        case StoreVerdict::stale:
+            if (message.accepted) {
+                answer_calls(*work, message.accepted->outcome);
+                erase(message.task);
+            } else {
+                outbid(*work, message.highest, now, out);
+            }
+            break;
+        case StoreVerdict::unknown:
+            on_unknown(*work, from, now.boot_time, out);
+            break;
+        case StoreVerdict::superseded:
+            ask(*work, work->intent, now, out);
+            break;
+    }
+    return Verdict::done;
+}
+
+// I8.  Its winner is gone, and took the pieces along.
+void Announcer::lose_result(Work& work, const NodeId& from, Moment now, Effects& out) {
+    work.refusals.insert(from);
+    const std::size_t left = work.record.custodians.size() - work.refusals.size();
+    if (STARLING_MUTANT(163, left >= shared_.members.majority_of(work.record), true)) return;
+    const Outcome& lost = *work.outcome;
+    out.trace(Event::task_reassigned, work.record.id.prefix(), lost.origin.round,
+              static_cast<unsigned>(AttemptEnd::left));
+    ++shared_.counters.reassigned;
+    Attempt& attempt = attempt_of(work.attempts, lost.origin, lost.executor);
+    attempt.end = AttemptEnd::left;
+    attempt.ended_ms = wall_ms(now.wall);
+    attempt.reason = "its result was lost";
+    report_lost(work, attempt);
+    work.outcome.reset();
+    try_again(work, now, out);
+}
+
+}  // namespace starling::auction

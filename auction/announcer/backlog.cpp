@@ -1,0 +1,205 @@
+#include "auction/announcer/backlog.hpp"
+
+#include "base/limits.hpp"
+
+#include <algorithm>
+
+namespace starling::auction {
+namespace {
+
+constexpr Duration backlog_sweep_period = std::chrono::seconds{1};
+constexpr std::size_t backlog_reads_max = 128;
+constexpr std::size_t backlog_page = 1024;
+constexpr std::size_t backlog_rows_scanned = 32 * backlog_page;
+
+}  // namespace
+
+void Backlog::store(const Work& work, const TaskView& view, WaitingLines::Line line) {
+    const TaskId& task = view.id;
+    TaskRows::Row& row = rows_.put(view, false, work.deadline);
+    row.deadline_ms = wall_deadline_ms(work.record);
+    row.group = tally_group_of({&members_.self(), 1}, false);
+    stubs_[task] = {line, work.rank.offered, work.intent, work.awarded_before};
+    if (!work.waits.empty()) waits_[task] = work.waits;
+    if (work.deadline) deadlines_.set(task, *work.deadline);
+    lines_.add_stored(line, {work.rank.offered, task});
+}
+
+void Backlog::load(const TaskId& task) {
+    const auto stub = stubs_.find(task);
+    if (stub == stubs_.end() || std::exchange(stub->second.is_coming, true)) return;
+    WaitingLines::add_coming(stub->second.line);
+    lines_.remove_stored(stub->second.line, {stub->second.offered, task});
+    read(task);
+}
+
+void Backlog::read(const TaskId& task) {
+    if (!std::exchange(stubs_.at(task).is_read, true)) unread_.push_back(task);
+}
+
+// This node comes first if it is one of them.
+std::vector<NodeId> Backlog::custodians_of(const TaskId& task) const {
+    const TaskRows::Row& row = *rows_.find(task);
+    auto nodes = row.has_key() ? members_.custodians_of_key(task) : rows_.lists()[row.custodians];
+    std::stable_partition(nodes.begin(), nodes.end(),
+                          [&](const NodeId& node) { return node == members_.self(); });
+    return nodes;
+}
+
+void Backlog::ask(std::uint64_t request, BootTime now, Effects& out) {
+    Read& reading = reads_.at(request);
+    if (!rows_.contains(reading.task)) return static_cast<void>(reads_.erase(request));
+    read_timers_.set(request, now + timing_.answer_within);
+    const std::vector<NodeId> nodes = custodians_of(reading.task);
+    for (std::size_t left = nodes.size(); left > 0; --left) {
+        const NodeId& node = nodes[reading.asked++ % nodes.size()];
+        if (members_.is_away(node, now)) continue;
+        return out.send(node, Query{.request = request, .task = reading.task, .after = {}});
+    }
+}
+
+std::optional<Backlog::Loaded> Backlog::on_answer(const QueryAnswer& message, BootTime now) {
+    for (const TaskView& view : message.views) {
+        const TaskRows::Row* row = rows_.find(view.id);
+        if (row == nullptr || view.epoch.life() < rows_.epoch_of(*row).life()) continue;
+        if (is_final(view.state) || view.epoch > rows_.epoch_of(*row)) hand_over(view.id);
+    }
+    const auto reading = reads_.find(message.request);
+    if (reading == reads_.end()) return std::nullopt;
+    const TaskId task = reading->second.task;
+    const TaskRows::Row* row = rows_.find(task);
+    const auto& record = message.record;
+    if (row != nullptr &&
+        (!record || record->id != task || record->home.life != rows_.epoch_of(*row).life())) {
+        // A custodian that is away may have it, so only a round of all of them settles that.
+        const std::size_t count = custodians_of(task).size();
+        const std::size_t lacking = ++reading->second.lacking;
+        if (lacking >= 2 * count) hand_over(task);  // I2
+        if (lacking != count) read_timers_.set(message.request, now);
+        return std::nullopt;
+    }
+    reads_.erase(reading);
+    read_timers_.clear(message.request);
+    if (row == nullptr) return std::nullopt;
+    Loaded loaded{stubs_.at(task), rows_.epoch_of(*row), {}, {}, {}};
+    if (row->deadline != BootTime{}) loaded.deadline = row->deadline;
+    const auto homeless = homeless_.find(rows_.lists()[row->custodians]);
+    if (homeless != homeless_.end()) loaded.homeless_since = homeless->second;
+    if (auto waits = waits_.extract(task)) loaded.waits = std::move(waits.mapped());
+    if (!loaded.stub.is_coming) lines_.remove_stored(loaded.stub.line, {loaded.stub.offered, task});
+    erase(task);
+    return loaded;
+}
+
+void Backlog::on_epoch(const TaskId& task, const Epoch& later) {
+    const TaskRows::Row* row = rows_.find(task);
+    if (row != nullptr && later > rows_.epoch_of(*row)) hand_over(task);
+}
+
+void Backlog::hand_over(const TaskId& task) {
+    for (const CallId call : drop(task)) handed_over_.emplace_back(call, task);
+}
+
+std::vector<CallId> Backlog::drop(const TaskId& task) {
+    const auto stub = stubs_.find(task);
+    if (stub == stubs_.end()) return {};
+    if (stub->second.is_coming) {
+        lines_.remove_coming(stub->second.line);
+    } else {
+        lines_.remove_stored(stub->second.line, {stub->second.offered, task});
+    }
+    erase(task);
+    auto waits = waits_.extract(task);
+    return waits ? std::move(waits.mapped()) : std::vector<CallId>();
+}
+
+void Backlog::erase(const TaskId& task) {
+    deadlines_.clear(task);
+    stubs_.erase(task);
+    rows_.erase(task);
+    if (stubs_.empty()) homeless_.clear();
+}
+
+bool Backlog::wait(const TaskId& task, CallId call) {
+    if (rows_.contains(task)) waits_[task].push_back(call);
+    return rows_.contains(task);
+}
+
+void Backlog::forget(CallId call) {
+    for (auto& [task, calls] : waits_) std::erase(calls, call);
+    std::erase_if(waits_, [](const auto& each) { return each.second.empty(); });
+}
+
+void Backlog::forget(CallId call, const TaskId& task) {
+    const auto calls = waits_.find(task);
+    if (calls == waits_.end()) return;
+    std::erase(calls->second, call);
+    if (calls->second.empty()) waits_.erase(calls);
+}
+
+void Backlog::on_time_jump(const TimeJump& jump) {
+    for (auto& [task, row] : rows_.rows()) {
+        if (row.deadline == BootTime{}) continue;
+        row.deadline = jump.moved(row.deadline, row.deadline_ms);
+        deadlines_.set(task, row.deadline);
+    }
+}
+
+// I3
+void Backlog::check_awaited(BootTime now, Effects& out) {
+    if (now < check_at_) return;
+    auto each = waits_.upper_bound(checked_);
+    for (std::size_t left = backlog_page / 4; each != waits_.end() && left > 0; ++each, --left) {
+        checked_ = each->first;
+        const Query query{.request = first_request, .task = checked_, .after = {}, .watches = true};
+        for (const NodeId& node : custodians_of(checked_)) {
+            if (members_.is_alive(node)) out.send(node, query);
+        }
+    }
+    if (each != waits_.end()) return;
+    checked_ = {};
+    check_at_ = now + timing_.duty;
+}
+
+void Backlog::move_homeless(BootTime now, bool may_move) {
+    std::vector<bool> is_due;
+    for (const std::vector<NodeId>& nodes : rows_.lists()) {
+        Record record;
+        record.custodians = nodes;
+        const bool is_homeless = !nodes.empty() && members_.lacks_majority(record, now);
+        if (!is_homeless) homeless_.erase(nodes);
+        is_due.push_back(is_homeless && now >= homeless_.try_emplace(nodes, now).first->second +
+                                                   timing_.rehome_after);
+    }
+    if (!may_move || std::ranges::count(is_due, true) == 0) return;
+    auto row = rows_.rows().upper_bound(moved_);
+    for (std::size_t left = backlog_rows_scanned;
+         row != rows_.rows().end() && left > 0 && read_count() < backlog_page; ++row, --left) {
+        moved_ = row->first;
+        if (is_due[row->second.custodians]) read(row->first);
+    }
+    if (row == rows_.rows().end()) moved_ = {};
+}
+
+void Backlog::on_tick(BootTime now, bool may_move, Effects& out) {
+    while (const auto task = deadlines_.take_due(now)) read(*task);
+    if (!stubs_.empty() && now >= sweep_at_) {
+        sweep_at_ = now + backlog_sweep_period;
+        lines_.retry();
+        check_awaited(now, out);
+        move_homeless(now, may_move);
+    }
+    while (const auto request = read_timers_.take_due(now)) ask(*request, now, out);
+    for (; !unread_.empty() && reads_.size() < backlog_reads_max; unread_.pop_front()) {
+        reads_.emplace(++last_request_, Read{unread_.front()});
+        ask(last_request_, now, out);
+    }
+}
+
+std::optional<BootTime> Backlog::next_deadline() const {
+    if (!unread_.empty() && reads_.size() < backlog_reads_max) return BootTime{};
+    const auto next = earlier(deadlines_.next(), read_timers_.next());
+    return stubs_.empty() ? next : earlier(next, sweep_at_);
+}
+
+}  // namespace starling::auction

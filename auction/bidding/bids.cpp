@@ -1,0 +1,202 @@
+#include "auction/bidding/bids.hpp"
+
+#include "auction/messages/encoding.hpp"
+#include "base/limits.hpp"
+
+#include <array>
+#include <utility>
+
+namespace starling::auction {
+namespace {
+
+constexpr std::uint64_t bid_outcomes = 8;
+
+void put_number(Writer& out, std::optional<std::int64_t> number) {
+    if (number) {
+        out.sint(*number);
+    } else {
+        out.nil();
+    }
+}
+
+std::int64_t take_between(Reader& in, std::int64_t least, std::int64_t most) {
+    const std::int64_t number = in.sint();
+    if (number < least || number > most) in.fail();
+    return number;
+}
+
+std::optional<std::int64_t> take_number(Reader& in, std::int64_t least, std::int64_t most) {
+    if (in.shape() != Shape::nil) return take_between(in, least, most);
+    in.nil();
+    return std::nullopt;
+}
+
+// The product of two numbers in millionths. Splitting the value avoids an overflow.
+std::int64_t weighted(std::int64_t weight, std::int64_t value) {
+    return weight * (value / one_whole) + weight * (value % one_whole) / one_whole;
+}
+
+void put_row(Writer& out, const Quote& row) {
+    out.list(6);
+    out.id(row.node);
+    out.text(row.worker.agent);
+    put_enum(out, row.outcome);
+    row.price.encode(out);
+    out.sint(row.reliability);
+    put_number(out, row.score);
+}
+
+Quote take_row(Reader in) {
+    Quote row;
+    row.node = in.id<NodeId>();
+    row.worker.agent = take_text(in, limits::name_bytes);
+    row.outcome = take_enum<BidOutcome>(in, bid_outcomes);
+    take(in, row.price);
+    row.reliability = take_between(in, 0, one_whole);
+    row.score = take_number(in, INT64_MIN, INT64_MAX);
+    return row;
+}
+
+}  // namespace
+
+void WorkerName::encode(Writer& out) const {
+    out.list(2);
+    out.ordinal(id);
+    out.text(agent);
+}
+
+bool WorkerName::decode(Reader& in, WorkerName& name) {
+    name.id = in.ordinal<AgentId>();
+    name.agent = take_text(in, limits::name_bytes);
+    return in.ok();
+}
+
+void Price::encode(Writer& out) const {
+    out.list(4);
+    put_number(out, cost);
+    put_number(out, seconds);
+    put_number(out, confidence);
+    out.text(reason);
+}
+
+bool Price::decode(Reader& in, Price& price) {
+    price.cost = take_number(in, 0, price_max);
+    price.seconds = take_number(in, 0, price_max);
+    price.confidence = take_number(in, 0, one_whole);
+    price.reason = take_text(in, limits::name_bytes);
+    return in.ok();
+}
+
+void Preference::encode(Writer& out) const {
+    out.list(4);
+    for (const std::int64_t weight : {cost, seconds, confidence, reliability}) out.sint(weight);
+}
+
+bool Preference::decode(Reader& in, Preference& preference) {
+    preference.cost = take_between(in, -weight_max, weight_max);
+    preference.seconds = take_between(in, -weight_max, weight_max);
+    preference.confidence = take_between(in, -weight_max, weight_max);
+    preference.reliability = take_between(in, -weight_max, weight_max);
+    return in.ok();
+}
+
+std::optional<std::int64_t> score_of(const Price& price, std::int64_t reliability,
+                                     const Preference& preference) {
+    std::int64_t score = weighted(preference.reliability, reliability);
+    for (const auto& [weight, value] :
+         {std::pair{preference.cost, price.cost}, std::pair{preference.seconds, price.seconds},
+          std::pair{preference.confidence, price.confidence}}) {
+        if (weight == 0) continue;
+        if (!value) return std::nullopt;
+        score += weighted(weight, *value);
+    }
+    return score;
+}
+
+std::string_view name_of(BidOutcome outcome) {
+    constexpr std::array<std::string_view, bid_outcomes> names{
+        "won", "lost", "breaker_open", "busy", "declined", "unmatched", "late", "failed"};
+    return names.at(static_cast<std::size_t>(outcome));
+}
+
+std::string_view name_of(Breaker breaker) {
+    constexpr std::array<std::string_view, 3> names{"closed", "open", "half_open"};
+    return names.at(static_cast<std::size_t>(breaker));
+}
+
+void Quote::encode(Writer& out) const {
+    out.list(9);
+    worker.encode(out);
+    put_enum(out, outcome);
+    price.encode(out);
+    out.boolean(bids);
+    out.boolean(is_candidate);
+    put_enum(out, breaker);
+    out.sint(reliability);
+    out.uint(free);
+    out.uint(slots);
+}
+
+bool Quote::decode(Reader& in, Quote& quote) {
+    take(in, quote.worker);
+    quote.outcome = take_enum<BidOutcome>(in, bid_outcomes);
+    take(in, quote.price);
+    quote.bids = in.boolean();
+    quote.is_candidate = in.boolean();
+    quote.breaker = take_enum<Breaker>(in, 3);
+    quote.reliability = take_between(in, 0, one_whole);
+    quote.free = static_cast<std::uint32_t>(in.uint(limits::workers));
+    quote.slots = static_cast<std::uint32_t>(in.uint(limits::workers));
+    if (quote.outcome == BidOutcome::won) in.fail();
+    return in.ok();
+}
+
+void Chosen::encode(Writer& out) const {
+    out.list(3);
+    out.ordinal(worker);
+    put_optional(out, price);
+    out.boolean(despite_breaker);
+}
+
+bool Chosen::decode(Reader& in, Chosen& chosen) {
+    chosen.worker = in.ordinal<AgentId>();
+    take_optional(in, chosen.price);
+    chosen.despite_breaker = in.boolean();
+    return in.ok();
+}
+
+Bytes stored_table(const QuoteTable& table) {
+    constexpr std::size_t header_bytes = 16;
+    Bytes rows;
+    Writer row_writer(rows);
+    std::size_t count = 0;
+    std::size_t size = 0;
+    for (const Quote& row : table.rows) {
+        put_row(row_writer, row);
+        if (rows.size() + header_bytes > limits::bid_table_bytes) break;
+        size = rows.size();
+        ++count;
+    }
+    if (count == 0) return {};
+    rows.resize(size);
+    Bytes stored;
+    Writer out(stored);
+    out.list(2);
+    out.uint(table.omitted + table.rows.size() - count);
+    out.list(count);
+    stored.insert(stored.end(), rows.begin(), rows.end());
+    return stored;
+}
+
+QuoteTable table_from(ByteView stored) {
+    if (stored.empty()) return {};
+    Decoder decoder;
+    Reader in = decoder.parse(stored);
+    QuoteTable table;
+    table.omitted = static_cast<std::uint32_t>(in.uint(UINT32_MAX));
+    Reader rows = in.list();
+    while (rows.remaining() > 0) table.rows.push_back(take_row(rows.list()));
+    return in.ok() ? table : QuoteTable{};
+}
+
+}  // namespace starling::auction

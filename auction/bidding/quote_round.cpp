@@ -1,0 +1,171 @@
+#include "auction/bidding/quote_round.hpp"
+
+#include "auction/task/retry.hpp"
+#include "base/mutant.hpp"
+#include "base/rng.hpp"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+namespace starling::auction {
+namespace {
+
+constexpr Duration decline_lasts = std::chrono::minutes{1};
+constexpr Duration last_attempt_waits = std::chrono::minutes{1};
+
+// The clock that wrote the attempt may be ahead of this one. A time in the future counts as far as
+// one in the past, so that a clock that is hours off does not exclude a worker for hours.
+Duration age_of(const Attempt& attempt, Moment now) {
+    const std::uint64_t time = wall_ms(now.wall);
+    const std::uint64_t apart = std::max(time, attempt.ended_ms) - std::min(time, attempt.ended_ms);
+    constexpr std::uint64_t a_day_ms = 86'400'000;
+    return std::chrono::milliseconds{std::min(apart, a_day_ms)};
+}
+
+bool could_take_it(const Quote& quote) {
+    return quote.outcome == BidOutcome::lost || quote.outcome == BidOutcome::busy;
+}
+
+}  // namespace
+
+PastAttempts PastAttempts::of(const Record& record, const Attempts& attempts, Moment now) {
+    PastAttempts past;
+    Duration since_failure{};
+    for (const Attempt& attempt : attempts) {
+        if (attempt.epoch.life() < record.home.life) continue;
+        const WorkerKey worker{attempt.node, attempt.worker.id};
+        if (attempt.end == AttemptEnd::failed || attempt.end == AttemptEnd::run_limit) {
+            past.failed.insert(worker);
+            since_failure = age_of(attempt, now);
+        }
+        if (attempt.end == AttemptEnd::unwanted && age_of(attempt, now) < decline_lasts) {
+            past.declined[worker] = attempt.reason;
+        }
+    }
+    if (past.failed.empty()) return past;
+    const std::size_t failures = failures_in(attempts_since(attempts, record.home.life));
+    if (failures + 1 >= record.spec.attempts_max) {
+        past.waits_for_another = std::max(Duration{0}, last_attempt_waits - since_failure);
+    }
+    return past;
+}
+
+QuoteRound::QuoteRound(std::span<const NodeId> asked, const Preference& preference,
+                       std::uint64_t tie_seed)
+    : preference_(preference), tie_seed_(tie_seed), silent_(asked.begin(), asked.end()) {}
+
+bool QuoteRound::on_quotes(const NodeId& from, const Quotes& answer) {
+    if (silent_.erase(from) == 0) return false;
+    answers_[from] = {answer.boot, STARLING_MUTANT(273, answer.standing, Standing::able)};
+    table_.omitted += answer.omitted;
+    for (const Quote& quote : answer.quotes) table_.rows.emplace_back(quote).node = from;
+    return true;
+}
+
+void QuoteRound::on_gone(const NodeId& node) {
+    if (silent_.erase(node) > 0) table_.rows.push_back({.worker = {}, .node = node});
+    answers_.erase(node);
+    for (Quote& quote : table_.rows) {
+        if (quote.node != node) continue;
+        quote = {.worker = quote.worker,
+                 .outcome = BidOutcome::failed,
+                 .price = {.reason = "its node is gone"},
+                 .node = node};
+    }
+}
+
+void QuoteRound::adjust(Quote& quote, const PastAttempts& past) const {
+    const auto awarded = awarded_.find(quote.key());
+    if (STARLING_MUTANT(274, awarded != awarded_.end(), false)) {  // I3
+        quote.free -= std::min(quote.free, awarded->second);
+        if (quote.breaker == Breaker::half_open) quote.breaker = Breaker::open;
+    }
+    if (quote.outcome == BidOutcome::lost) {
+        quote.score = score_of(quote.price, quote.reliability, preference_);
+    }
+    const auto answer = answers_.find(quote.node);
+    if (answer != answers_.end() && answer->second.standing != Standing::able) {
+        quote.outcome = BidOutcome::lost;
+        quote.breaker = Breaker::closed;
+        return;
+    }
+    if (quote.outcome == BidOutcome::lost && quote.free == 0) quote.outcome = BidOutcome::busy;
+    const auto declined = past.declined.find(quote.key());
+    if (declined != past.declined.end() && could_take_it(quote)) {
+        quote.outcome = BidOutcome::declined;
+        quote.price.reason = declined->second;
+    }
+}
+
+void QuoteRound::sort(const PastAttempts& past) {
+    const auto key_of = [&](const Quote& quote) {
+        const auto answer = answers_.find(quote.node);
+        const Standing standing =
+            answer == answers_.end() ? Standing::able : answer->second.standing;
+        const std::int64_t used = quote.slots - std::min(quote.free, quote.slots);
+        return std::tuple(-static_cast<int>(standing), quote.outcome,
+                          past.failed.contains(quote.key()), !quote.score, quote.score.value_or(0),
+                          used * one_whole / std::max<std::int64_t>(quote.slots, 1),
+                          draw(tie_seed_, quote.node.prefix(), quote.worker.id.value));
+    };
+    std::vector<std::pair<decltype(key_of(Quote{})), std::size_t>> order;
+    order.reserve(table_.rows.size());
+    for (const Quote& quote : table_.rows) order.emplace_back(key_of(quote), order.size());
+    std::sort(order.begin(), order.end());
+    std::vector<Quote> sorted;
+    sorted.reserve(order.size());
+    for (const auto& [key, index] : order) sorted.push_back(std::move(table_.rows[index]));
+    table_.rows = std::move(sorted);
+}
+
+Ranking QuoteRound::rank(const PastAttempts& past) {
+    std::vector<Quote>& rows = table_.rows;
+    for (Quote& quote : rows) adjust(quote, past);
+    // A round ends early for a worker that has the task already, and then nobody is late.
+    const bool ended_early = std::ranges::any_of(
+        answers_, [](const auto& answer) { return answer.second.standing != Standing::able; });
+    for (const NodeId& node : silent_) {
+        if (ended_early) break;
+        rows.push_back({.worker = {},
+                        .outcome = BidOutcome::late,
+                        .price = {.reason = "the node did not answer"},
+                        .node = node});
+    }
+    const bool has_healthy = std::ranges::any_of(rows, [](const Quote& quote) {
+        return could_take_it(quote) && quote.breaker == Breaker::closed;
+    });
+    bool has_another = false;
+    for (Quote& quote : rows) {
+        if (!could_take_it(quote)) continue;
+        if (has_healthy && quote.breaker == Breaker::open) {  // I4
+            quote.outcome = BidOutcome::breaker_open;
+        } else if (!past.failed.contains(quote.key())) {
+            has_another = true;
+        }
+    }
+    sort(past);
+    Ranking ranking;
+    if (!rows.empty() && rows.front().outcome == BidOutcome::lost) {
+        Quote& best = rows.front();
+        const Answer& answer = answers_.at(best.node);
+        const bool waits = answer.standing == Standing::able && has_another &&
+                           past.waits_for_another > Duration{0} && past.failed.contains(best.key());
+        if (waits) {
+            ranking.waits = past.waits_for_another;
+        } else {
+            best.outcome = BidOutcome::won;
+            const auto price = best.bids ? std::optional(best.price) : std::nullopt;
+            ranking.winner = {best.node, answer.boot, answer.standing, best.worker,
+                              Chosen{best.worker.id, price, !has_healthy}};
+        }
+    }
+    for (Quote& quote : rows) {
+        if (quote.outcome != BidOutcome::lost || !past.failed.contains(quote.key())) continue;
+        quote.price.reason = "it has failed this task before";
+    }
+    ranking.table = std::move(table_);
+    return ranking;
+}
+
+}  // namespace starling::auction

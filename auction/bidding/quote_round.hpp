@@ -1,0 +1,82 @@
+// One round of quotes at the runner: it collects the answers of the nodes, then ranks the workers.
+//
+// Invariants:
+//   I1  A worker that runs the task already, or has its result, wins.
+//   I2  Otherwise the order is: a worker that has not failed this task, the lowest score, the
+//       lowest load, a hash of task and worker. A bid without a score ranks last.
+//   I3  Awards that this runner made since the round began are subtracted from the free slots.
+//   I4  An open breaker excludes its worker only while a matching worker has a closed one.
+//
+// Not thread safe.
+#pragma once
+
+#include "auction/messages/quote_messages.hpp"
+
+#include <map>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+
+namespace starling::auction {
+
+// The results of a task's earlier attempts that affect its next round.
+struct PastAttempts {
+    std::set<WorkerKey> failed;
+    std::map<WorkerKey, std::string> declined;  // within the last minute, with the reason
+    // For so long the last attempt waits for a worker that has not failed the task.
+    Duration waits_for_another{};
+
+    [[nodiscard]] static PastAttempts of(const Record& record, const Attempts& attempts,
+                                         Moment now);
+
+    [[nodiscard]] bool empty() const { return failed.empty() && declined.empty(); }
+};
+
+struct QuoteWinner {
+    NodeId node;
+    Boot boot;
+    Standing standing{};
+    WorkerName worker;
+    Chosen chosen;
+};
+
+struct Ranking {
+    QuoteTable table;
+    std::optional<QuoteWinner> winner;
+    std::optional<Duration> waits{};  // at most so long, for a worker that has not failed the task
+};
+
+class QuoteRound {
+public:
+    QuoteRound(std::span<const NodeId> asked, const Preference& preference, std::uint64_t tie_seed);
+
+    // Returns false if the node was not asked, or has answered before.
+    bool on_quotes(const NodeId& from, const Quotes& answer);
+    void on_gone(const NodeId& node);
+
+    void on_awarded(const WorkerKey& worker) { ++awarded_[worker]; }
+
+    [[nodiscard]] bool has_all_answers() const { return silent_.empty(); }
+
+    // The table is moved out, so call this once.
+    [[nodiscard]] Ranking rank(const PastAttempts& past);
+
+private:
+    struct Answer {
+        Boot boot;
+        Standing standing{};
+    };
+
+    void adjust(Quote& quote, const PastAttempts& past) const;
+    void sort(const PastAttempts& past);
+
+    Preference preference_;
+    std::uint64_t tie_seed_;
+    std::set<NodeId> silent_;
+    std::map<NodeId, Answer> answers_;
+    QuoteTable table_;
+    std::map<WorkerKey, std::uint32_t> awarded_;
+};
+
+}  // namespace starling::auction

@@ -1,0 +1,298 @@
+// Custodian: suspended tasks, and subtasks whose parent has ended (alarms.hpp, dormant_tasks.hpp).
+#include "auction/custodian/custodian.hpp"
+#include "base/limits.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::auction {
+namespace {
+
+constexpr Duration dormant_page_period = std::chrono::milliseconds{500};
+constexpr Duration dormant_round_period = std::chrono::minutes{1};
+constexpr std::size_t orphans_read_at_once = 256;
+constexpr std::size_t outlasting_max = 100'000;
+
+}  // namespace
+
+// ------------------------------------------------------------------------------------ the indexes
+
+void Custodian::reindex(Custody& entry, BootTime now) {
+    const TaskId& task = entry.record.id;
+    count_log(entry);
+    if (entry.deadline) last_deadline_ = std::max(last_deadline_, *entry.deadline);
+    for (const TaskId& ancestor : lineage_of(entry.record.spec)) {
+        if (entry.accepted) subtasks_.erase({ancestor, task});
+        if (!entry.accepted) subtasks_.emplace(ancestor, task);
+    }
+    const HeadPtr suspended = entry.is_suspended() ? entry.head : nullptr;
+    if (suspended == entry.indexed) return;
+    if (entry.indexed != nullptr) alarms_.remove(task, *entry.indexed);
+    entry.indexed = suspended;
+    if (suspended == nullptr) return;
+    alarms_.add(task, *suspended, now);
+    if (entry.deadline) alarms_.look_at(task, *entry.deadline);
+    look_for_parent(entry, now);
+}
+
+void Custodian::unindex(Custody& entry) {
+    const TaskId& task = entry.record.id;
+    if (entry.indexed != nullptr) alarms_.remove(task, *entry.indexed);
+    for (const TaskId& ancestor : lineage_of(entry.record.spec)) subtasks_.erase({ancestor, task});
+    if (const auto catch_up = catch_ups_.extract(task)) log_reads_.cancel(catch_up.mapped().read);
+    ended_log_bytes_ -= entry.counted_log_bytes;
+}
+
+std::optional<bool> Custodian::has_ended(const Parent& parent) const {
+    if (const Custody* entry = find(parent.task)) {
+        const std::uint32_t life = entry->record.home.life;
+        return life > parent.life || (life == parent.life && entry->accepted) ||
+               (life + 1 == parent.life && !may_resume(parent));
+    }
+    if (const auto* row = archive_.find(parent.task)) return row->life + 1 >= parent.life;
+    const auto dormant = dormant_.rows().find(parent.task);
+    if (dormant == dormant_.rows().end()) return std::nullopt;
+    return dormant_.epoch_of(dormant->second).life() > parent.life;
+}
+
+bool Custodian::may_resume(const Parent& parent) const {
+    const Custody* entry = find(parent.task);
+    if (entry == nullptr) return dormant_.contains(parent.task);
+    if (entry->record.first_life > parent.life) return false;
+    return !entry->accepted ||
+           (entry->held->outcome.ending == Ending::dead && !entry->held->outcome.dropped);
+}
+
+// The index may still have a subtask that was erased while it was dormant.
+bool Custodian::has_subtasks(const TaskId& task) const {
+    auto each = subtasks_.lower_bound({task, TaskId{}});
+    for (; each != subtasks_.end() && each->first == task; ++each) {
+        if (unfinished_.contains(each->second) || dormant_.contains(each->second)) return true;
+    }
+    return false;
+}
+
+// I13. A parent may have been dead-lettered before it recorded the result of a done subtask.
+bool Custodian::is_needed_by_parent(const TaskId& task) const {
+    const Custody* entry = find(task);
+    const auto parent = entry == nullptr ? std::nullopt : parent_of(entry->record.spec);
+    if (!parent || !entry->accepted || !may_resume(*parent)) return false;
+    const Outcome& outcome = entry->held->outcome;
+    return outcome.is_shelved ||
+           (outcome.ending == Ending::done && has_ended(*parent).value_or(false));
+}
+
+void Custodian::prune_outlasting(BootTime now, Effects& out) {
+    for (std::size_t tested = 0; !outlasting_.empty() && tested < tasks_per_page; ++tested) {
+        const bool has_room = outlasting_.size() <= outlasting_max;
+        if (has_room && now < outlasting_.front().at + timing_.finished_for) return;
+        const TaskId task = outlasting_.front().task;
+        outlasting_.pop_front();
+        if (has_room && is_needed_by_parent(task)) {
+            outlasting_.push_back({now, task});
+        } else {
+            retire(task, out);
+        }
+    }
+}
+
+void Custodian::look_for_parent(const Custody& entry, BootTime now) {
+    const auto parent = owner_of(entry.record.spec);
+    if (parent && has_ended(*parent).value_or(true)) alarms_.look_at(entry.record.id, now);
+}
+
+bool Custodian::is_awaited(const Custody& entry) const {
+    const TaskId& task = entry.record.id;
+    return has_subtasks(task) || (entry.head != nullptr && entry.head->wakeups > 0) ||
+           alarms_.is_awaited(topic_of_task(task));
+}
+
+void Custodian::look_at_subtasks(const TaskId& parent, BootTime now) {
+    auto subtask = subtasks_.lower_bound({parent, TaskId{}});
+    for (; subtask != subtasks_.end() && subtask->first == parent; ++subtask) {
+        alarms_.look_at(subtask->second, now);
+    }
+}
+
+void Custodian::announce_end(const Custody& entry, BootTime now) {
+    const TaskId& task = entry.record.id;
+    if (entry.record.spec.key.empty()) return;
+    alarms_.notify(topic_of_task(task), now);
+    look_at_subtasks(task, now);
+    if (entry.head == nullptr) return;
+    if (entry.head->has_questions) alarms_.look_at(task, now);
+    if (entry.head->wakeups > 0) resumed_ends_.push_back(task);
+}
+
+std::vector<Custody> Custodian::take_due(std::size_t room, Moment now, Effects& out) {
+    alarms_.on_tick(now);
+    while (due_.size() < room) {
+        const auto task = alarms_.take_due(now.boot_time);
+        if (!task) break;
+        due_.insert(*task);
+        if (is_on_disk(*task)) dormant_.await(*task, std::nullopt, out);
+    }
+    std::vector<Custody> due;
+    std::erase_if(due_, [&](const TaskId& task) {
+        const Custody* entry = find(task);
+        if (entry != nullptr) due.push_back(*entry);
+        return !is_on_disk(task);
+    });
+    for (const Custody& entry : due) {
+        if (entry.is_suspended() && entry.deadline && *entry.deadline > now.boot_time) {
+            alarms_.look_at(entry.record.id, *entry.deadline);
+        }
+    }
+    return due;
+}
+
+void Custodian::on_time_jump(const TimeJump& jump) {
+    for (auto& [task, entry] : entries_) {
+        if (!entry.deadline) continue;
+        entry.deadline = jump.moved(*entry.deadline, wall_deadline_ms(entry.record));
+        if (entry.is_suspended()) alarms_.look_at(task, *entry.deadline);
+    }
+    for (auto& [task, row] : dormant_.rows()) {
+        if (row.deadline == BootTime{}) continue;
+        row.deadline = jump.moved(row.deadline, row.deadline_ms);
+        if (row.is_suspended) alarms_.look_at(task, row.deadline);
+    }
+}
+
+std::optional<BootTime> Custodian::deadline_of(const TaskId& task) const {
+    if (const Custody* entry = find(task)) return entry->deadline;
+    const BootTime deadline = dormant_.rows().at(task).deadline;
+    return deadline == BootTime{} ? std::nullopt : std::optional(deadline);
+}
+
+bool Custodian::is_suspended_under(const TaskId& task, const Epoch& epoch) const {
+    if (const Custody* entry = find(task)) return entry->is_suspended() && entry->highest == epoch;
+    const TaskRows::Row* row = dormant_.find(task);
+    return row != nullptr && row->is_suspended && dormant_.epoch_of(*row) == epoch;
+}
+
+// ---------------------------------------------------------------------------------- dormant tasks
+
+bool Custodian::is_only_queued(const Custody& entry) {
+    const bool may_run =
+        !entry.attempts.empty() && entry.attempts.back().end == AttemptEnd::running;
+    return !entry.held && !entry.withdrawn && !may_run;
+}
+
+Verdict Custodian::on_dormant_duty(const NodeId& from, const Duty& duty, Effects& out) {
+    const TaskRows::Row* row = dormant_.find(duty.task);
+    if (row == nullptr || row->is_suspended) return Verdict::unknown_task;
+    if (from != duty.epoch.granter) return Verdict::not_invited;
+    if (duty.note == DutyNote::finished) {
+        out.send(from, Progress{{{duty.task, duty.epoch, DutyNote::asked}}});
+    } else if (duty.note == DutyNote::unknown && duty.epoch >= dormant_.epoch_of(*row)) {
+        unclaimed_.insert(duty.task);
+        dormant_.await(duty.task, std::nullopt, out);
+    }
+    return Verdict::done;
+}
+
+// I12
+void Custodian::make_dormant(const TaskId& task, BootTime now) {
+    const Custody& entry = entries_.at(task);
+    if (catch_ups_.contains(task) || due_.contains(task) || dormant_.is_read(task)) {
+        return watch(entry, now);
+    }
+    if (!compares_dormant()) compare_at_ = std::max(compare_at_, now + dormant_page_period);
+    TaskRows::Row& row = dormant_.put(*view(task, now), entry.is_suspended(), entry.deadline);
+    row.deadline_ms = wall_deadline_ms(entry.record);
+    const std::size_t head_bytes = entry.head == nullptr ? 0 : encoded(*entry.head).size();
+    row.bytes = static_cast<std::uint32_t>(entry.record.spec.payload.size() + head_bytes);
+    unfinished_.erase(task);
+    orphans_.erase(task);
+    timers_.clear(task);
+    entries_.erase(task);
+}
+
+bool Custodian::on_dormant_read(std::uint64_t tag, std::span<const ByteView> stored, BootTime now,
+                                Effects& out) {
+    auto read = dormant_.take(tag, out);
+    if (!read) return false;
+    const TaskId& task = read->task;
+    for (Waiting& asked : read->waiting) ready_.emplace_back(task, std::move(asked));
+    const bool is_unclaimed = unclaimed_.erase(task) > 0;
+    if (!is_on_disk(task)) return true;
+    auto entry = stored.size() == 2 ? custody_from(stored[0], stored[1]) : std::nullopt;
+    if (!entry || entry->accepted != archive_.contains(task)) {
+        ++counters_.malformed;
+        erase(task, out);
+        return true;
+    }
+    if (entry->accepted) {
+        restore_archived(std::move(*entry), now, out);
+        return true;
+    }
+    dormant_.erase(task);
+    entry->deadline = read->deadline;
+    if (entry->is_suspended()) entry->indexed = entry->head;
+    members_.update_custodians(entry->record);
+    unfinished_.insert(task);
+    Custody& restored = entries_[task] = std::move(*entry);
+    if (unskipped_.erase(task) > 0) skip_rounds_of(restored, now, out);
+    watch(restored, now);
+    const Epoch& epoch = restored.highest;
+    if (is_unclaimed || members_.is_gone(epoch.granter, epoch.boot, now)) adopt_soon(restored, now);
+    return true;
+}
+
+void Custodian::watch_queues(BootTime now, Effects& out) {
+    const bool has_room = unfinished_.size() < limits::tasks_in_custody / 4 &&
+                          orphans_.size() + dormant_.read_count() < 2 * orphans_read_at_once;
+    std::map<NodeId, Progress> questions;
+    for (const TaskId& task :
+         queues_.on_tick(now, has_room ? orphans_read_at_once : 0, questions)) {
+        dormant_.await(task, std::nullopt, out);
+    }
+    for (const auto& [runner, question] : questions) out.send(runner, question);
+}
+
+// Its alarms are not known here. They stay until a restart, and find nothing when they are due.
+void Custodian::erase_dormant(const TaskId& task, Effects& out) {
+    if (!dormant_.contains(task)) return;
+    const TaskView shown = dormant_.view(task, {});
+    if (const auto parent = parent_in(shown.key)) subtasks_.erase({parent->task, task});
+    erase_segments(task, shown.log.segments, out);
+    dormant_.erase(task);
+}
+
+// A dormant task has no coordinator to ask, so voters compare its epoch with each other. That is
+// how a voter learns of a cancellation that it has missed.
+void Custodian::compare_dormant(BootTime now, Effects& out) {
+    if (!compares_dormant() || now < compare_at_) return;
+    Progress page;
+    auto row = dormant_.rows().upper_bound(compared_);
+    for (; row != dormant_.rows().end() && page.duties.size() < limits::list_entries; ++row) {
+        if (!row->second.is_suspended) continue;
+        page.duties.push_back({row->first, dormant_.epoch_of(row->second), DutyNote::suspended});
+    }
+    const bool has_more = row != dormant_.rows().end();
+    compared_ = has_more ? page.duties.back().task : TaskId{};
+    compare_at_ = now + (has_more ? dormant_page_period : dormant_round_period);
+    for (const NodeId& voter : members_.seats().seated) {
+        const bool is_asked = voter != members_.self() && members_.is_alive(voter);
+        if (is_asked && !page.duties.empty()) out.send(voter, page);
+    }
+}
+
+bool Custodian::compares_dormant() const {
+    return dormant_.suspended_count() > 0 && members_.seats().size > 1;
+}
+
+bool Custodian::outdates(const Duty& duty) const {
+    const auto ended = tombstones_.last_life_of(duty.task);
+    if (ended && *ended >= duty.epoch.life()) return true;
+    if (archive_.has_life(duty.task, duty.epoch.life())) return true;
+    if (const Custody* entry = find(duty.task)) {
+        return entry->highest > duty.epoch ||
+               (entry->accepted && entry->record.home.life >= duty.epoch.life());
+    }
+    const auto dormant = dormant_.rows().find(duty.task);
+    return dormant != dormant_.rows().end() && dormant_.epoch_of(dormant->second) > duty.epoch;
+}
+
+}  // namespace starling::auction

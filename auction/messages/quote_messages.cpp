@@ -1,0 +1,49 @@
+#include "auction/messages/quote_messages.hpp"
+
+#include "auction/messages/encoding.hpp"
+#include "base/limits.hpp"
+
+namespace starling::auction {
+
+void QuoteWanted::encode(Writer& out) const {
+    out.list(5);
+    out.uint(request);
+    out.id(task);
+    epoch.encode(out);
+    spec.encode(out);
+    out.duration(within);
+}
+
+bool QuoteWanted::decode(Reader& in, QuoteWanted& message) {
+    message.request = in.uint();
+    message.task = in.id<TaskId>();
+    take(in, message.epoch);
+    take(in, message.spec);
+    message.within = in.duration();
+    const bool in_range = message.within >= Duration{0} && message.within <= limits::bid_within_max;
+    if (message.request == 0 || !in_range) in.fail();
+    return in.ok();
+}
+
+void Quotes::encode(Writer& out) const {
+    out.list(6);
+    out.uint(request);
+    out.text(skill);
+    out.ordinal(boot);
+    put_enum(out, standing);
+    put_list(out, quotes);
+    out.uint(omitted);
+}
+
+bool Quotes::decode(Reader& in, Quotes& message) {
+    message.request = in.uint();
+    message.skill = take_text(in, limits::name_bytes);
+    message.boot = in.ordinal<Boot>();
+    message.standing = take_enum<Standing>(in, 3);
+    take_list(in, message.quotes, limits::quotes_per_node);
+    message.omitted = static_cast<std::uint32_t>(in.uint(limits::workers));
+    if (message.standing != Standing::able && message.quotes.size() != 1) in.fail();
+    return in.ok();
+}
+
+}  // namespace starling::auction

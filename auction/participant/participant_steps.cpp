@@ -1,0 +1,241 @@
+// The step log of a run at its winner's node, and what the run waits for.
+#include "auction/participant/participant.hpp"
+#include "auction/task/retry.hpp"
+#include "base/blob_ref.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::auction {
+
+// --------------------------------------------------------------------------------------- starting
+
+// I7
+void Participant::start_run(Job& job, Assignment assignment, const HeadPtr& head) {
+    const TaskSpec& spec = assignment.record.spec;
+    job.run = assignment.attempt;
+    job.payload_bytes = whole_size(spec.payload);
+    if (!spec.check.empty()) job.checked_payload = spec.payload;
+    if (head != nullptr) {
+        job.writer.emplace(job.record.id, job.epoch, head);
+        assignment.head = head;
+        assignment.attempt -= std::min(head->suspensions, assignment.attempt - 1);
+    }
+    if (head == nullptr || head->segments == 0)
+        return assignments_.push_back(std::move(assignment));
+    job.read = log_reads_.begin(
+        {LogReader::worker, job.record.id, 1, head->segments, head->hash, head->bytes});
+    job.unstarted = std::make_unique<Assignment>(std::move(assignment));
+}
+
+void Participant::on_log_read(const LogReads::Ended& read, Moment now, Effects& out) {
+    const auto known = jobs_.find(read.wish.task);
+    if (known == jobs_.end() || !known->second.unstarted || known->second.read != read.read) return;
+    Job& job = known->second;
+    if (!read.segments) return hand_back(job, FailureReason::released, "steps not found", now, out);
+    job.log = std::make_shared<const LogEntries>(entries_in(*read.segments));
+    job.unstarted->log = job.log;
+    assignments_.push_back(std::move(*std::exchange(job.unstarted, nullptr)));
+}
+
+void Participant::hand_back(Job& job, FailureReason reason, std::string why, Moment now,
+                            Effects& out) {
+    stop_worker(job, StopReason::lost, now.boot_time);
+    report(TaskId{job.record.id}, {.result = {}, .reason = reason, .fault = {std::move(why)}}, now,
+           out);
+}
+
+// ---------------------------------------------------------------------------------------- writing
+
+std::optional<RunState> Participant::follow_run(const Award& award) {
+    Job* job = running(award);
+    if (job != nullptr && job->told) job->has_lost_steps = true;
+    if (job == nullptr || job->told) return std::nullopt;
+    job->is_followed = true;
+    return RunState{
+        &job->record, job->epoch,         job->writer ? job->writer->confirmed() : nullptr,
+        job->log,     job->payload_bytes, &job->checked_payload};
+}
+
+// Renewals prove too little: the failure detector replaces a node before its lease ends, and the
+// coordinator may be cut off together with it.
+RunStanding Participant::standing_of(const Award& award, BootTime now) {
+    const Job* job = running(award);
+    if (job == nullptr || job->told) return {};
+    const auto worker = workers_.find(job->worker);
+    const RosterEntry* entry = worker == workers_.end()
+                                   ? nullptr
+                                   : roster_.find(job->record.spec.skill, worker->second.owner);
+    constexpr Duration award_trusted_for = std::chrono::milliseconds{250};
+    const BootTime awarded = job->run_until - job->record.spec.run_limit;
+    return {!job->fenced && !job->stale_since && now < awarded + award_trusted_for,
+            entry != nullptr && entry->is_draining};
+}
+
+std::optional<std::shared_ptr<const LogEntries>> Participant::log_of(const Award& award) {
+    const Job* job = running(award);
+    return job == nullptr ? std::nullopt : std::optional(job->log);
+}
+
+void Participant::note_activity(const Award& award) {
+    if (Job* job = running(award)) job->is_active = true;
+}
+
+bool Participant::has_check(const Award& award) const {
+    const auto job = jobs_.find(award.task);
+    return job != jobs_.end() && !job->second.record.spec.check.empty();
+}
+
+std::uint64_t Participant::write_log(const Award& award, LogChange change, BootTime now) {
+    Job* job = running(award);
+    if (job == nullptr || job->told || job->record.spec.key.empty()) return 0;
+    if (!job->writer) job->writer.emplace(award.task, job->epoch, nullptr);
+    if (!job->writer->has_pending()) write_timers_.set(award.task, now);
+    job->is_active = true;
+    return job->writer->add(std::move(change));
+}
+
+ReportVerdict Participant::suspend(const Award& award, LogChange change, Afterwards afterwards,
+                                   Moment now, Effects& out) {
+    Job* job = running(award);
+    if (job == nullptr || job->told) {
+        fail(award, {.reason = "suspended too late", .kind = FailureReason::stopped}, afterwards,
+             now, out);
+        return ReportVerdict::unknown_task;
+    }
+    change.attempts = {{.epoch = job->epoch,
+                        .node = members_.self(),
+                        .started_ms = job->started_ms,
+                        .ended_ms = wall_ms(now.wall),
+                        .end = AttemptEnd::suspended,
+                        .executed = true,
+                        .reason = {},
+                        .run = job->run,
+                        .worker = job->name}};
+    write_log(award, std::move(change), now.boot_time);
+    free_worker(award, afterwards, now.boot_time);
+    job->is_suspending = true;
+    report(award.task, {.result = {}, .reason = FailureReason::suspended, .fault = {}}, now, out);
+    return ReportVerdict::taken;
+}
+
+void Participant::write_on(Job& job, Moment now, Effects& out) {
+    if (job.stale_since && now.boot_time >= *job.stale_since + timing_.lease_judged()) {
+        return give_up_log(job, now, out);
+    }
+    const std::size_t repetitions = job.writer->send(members_, now, out);
+    const Duration again =
+        std::min(resend_after(rng_, timing_, repetitions), timing_.renew_every());
+    write_timers_.set(job.record.id, now.boot_time + again);
+}
+
+Verdict Participant::on_log_written(const NodeId& from, const LogWritten& message, Moment now,
+                                    Effects& out) {
+    const auto known = jobs_.find(message.task);
+    if (known == jobs_.end() || !known->second.writer) return Verdict::unknown_task;
+    Job& job = known->second;
+    if (!job.writer->concerns(from, message, members_)) return Verdict::stale;
+    if (message.verdict == LogVerdict::over) {
+        give_up_log(job, now, out);
+    } else if (message.verdict != LogVerdict::stored) {
+        // A new coordinator may award the task to this run again, and has a lease's time for it.
+        if (!job.stale_since) job.stale_since = now.boot_time;
+    } else if (job.writer->on_stored(from, members_)) {
+        after_confirmation(job, now, out);
+    }
+    return Verdict::done;
+}
+
+// It may forget the job.
+void Participant::after_confirmation(Job& job, Moment now, Effects& out) {
+    job.stale_since.reset();
+    if (job.is_followed) {
+        log_news_.push_back({{job.record.id, job.given}, job.writer->confirmed_changes()});
+    }
+    if (job.writer->is_busy()) return write_on(job, now, out);
+    write_timers_.clear(job.record.id);
+    if (std::exchange(job.is_suspending, false))
+        settled_.push_back({job.record.id, job.given, true});
+    if (job.report && job.report->result) keep(job, out);  // I3
+    if (job.report) send_next(TaskId{job.record.id}, now, out);
+}
+
+// It may forget the job.
+void Participant::give_up_log(Job& job, Moment now, Effects& out) {
+    if (!job.report) return hand_back(job, FailureReason::stopped, "steps refused", now, out);
+    if (job.report->result) return settle(TaskId{job.record.id}, false, out);
+    close_log(job);
+    send_next(TaskId{job.record.id}, now, out);
+}
+
+// The run writes no more, and what is not confirmed may be lost.
+void Participant::close_log(Job& job) {
+    const TaskId& task = job.record.id;
+    job.has_lost_steps = job.has_lost_steps || (job.told && job.is_followed);
+    if (job.writer) job.writer->abandon();
+    write_timers_.clear(task);
+    if (job.unstarted) log_reads_.cancel(job.read);
+    if (std::exchange(job.is_followed, false)) log_news_.push_back({{task, job.given}, {}});
+    if (!std::exchange(job.is_suspending, false)) return;
+    settled_.push_back({task, job.given, false});
+    job.report->reason = FailureReason::stopped;
+}
+
+// A later epoch has no use for a run that is only finishing its writes.
+void Participant::make_way(const TaskId& task, const Epoch& epoch, Effects& out) {
+    const auto known = jobs_.find(task);
+    if (known == jobs_.end()) return;
+    const Job& job = known->second;
+    if (job.writer && epoch > job.epoch && job.report && !job.report->result) forget_job(task, out);
+}
+
+// I8. A result whose steps are all confirmed stays valid, whatever others have recorded since.
+bool Participant::continues_log(Job& job, const AcceptProposal& message, BootTime now) {
+    if (!job.writer) return message.head == nullptr || job.report;
+    if (!job.writer->continues(message.epoch, message.head)) return job.report && !job.is_writing();
+    job.stale_since.reset();
+    if (job.is_followed) {
+        log_news_.push_back({{job.record.id, job.given}, job.writer->confirmed_changes()});
+    }
+    write_timers_.clear(job.record.id);
+    if (job.writer->is_busy()) write_timers_.set(job.record.id, now);
+    return true;
+}
+
+// ---------------------------------------------------------------------------------- stuck handlers
+
+void Participant::expect_progress(const Award& award, Duration within, BootTime now) {
+    Job* job = running(award);
+    if (job == nullptr) return;
+    job->stuck_after = within;
+    job->active_at = now;
+}
+
+void Participant::set_waits(const TaskId& task, CallId call, std::vector<Wait> waits,
+                            BootTime now) {
+    const auto known = jobs_.find(task);
+    if (known == jobs_.end() || known->second.report) return;
+    Job& job = known->second;
+    job.is_active = true;
+    if (waits.empty()) job.waits.erase(call);
+    if (!waits.empty()) job.waits[call] = std::move(waits);
+    job.renew_at = std::min(job.renew_at, now + note_within);
+    arm(job);
+}
+
+// Called at each renewal, which is how often the coordinator can hear of it anyway.
+bool Participant::is_stuck(Job& job, BootTime now) {
+    if (std::exchange(job.is_active, false) || !job.waits.empty()) job.active_at = now;
+    const bool is_late = job.stuck_after > Duration{0} && now >= job.active_at + job.stuck_after;
+    if (!is_late || job.report || job.told) return false;
+    if (!std::exchange(job.was_stuck, true)) {
+        stuck_.push_back({{job.record.id, job.given},
+                          job.record.spec.skill,
+                          job.record.spec.key,
+                          job.name.agent,
+                          job.stuck_after});
+    }
+    return true;
+}
+
+}  // namespace starling::auction

@@ -1,0 +1,101 @@
+#include "auction/participant/roster.hpp"
+
+#include "auction/bidding/bid_values.hpp"
+#include "auction/task/task.hpp"
+#include "base/mutant.hpp"
+
+namespace starling::auction {
+
+Requirement::Requirement(const std::string& text, const NodeId& self) : text_(text) {
+    if (text.empty()) return;
+    if (auto parsed = Condition::parse(text)) condition_ = std::move(*parsed);
+    node_id_ = self.hex();
+}
+
+// A condition may name a node by its name or by its id.
+Value::Map Requirement::facts_of(const Profile& profile) const {
+    Value::Map facts = profile.labels;
+    const bool by_id = profile.node_name.empty() || text_.find(node_id_) != std::string::npos;
+    facts["agent"] = profile.agent;
+    facts["node"] = by_id ? node_id_ : profile.node_name;
+    return facts;
+}
+
+std::optional<std::string> Requirement::unmet_before_bid(const Profile& profile) const {
+    if (!profile.has_bid_function || !condition_) return unmet(profile, profile.fixed_bid);
+    const auto term = condition_->unmet_term(facts_of(profile), "bid");
+    return term ? std::optional(cut_text(*term)) : std::nullopt;
+}
+
+std::optional<std::string> Requirement::unmet(const Profile& profile,
+                                              const std::optional<Price>& price) const {
+    if (STARLING_MUTANT(272, text_.empty(), true)) return std::nullopt;
+    if (!condition_) return cut_text(text_);
+    Value::Map facts = facts_of(profile);
+    if (price) facts["bid"] = value_of(*price);
+    const auto term = condition_->unmet_term(std::move(facts));
+    return term ? std::optional(cut_text(*term)) : std::nullopt;
+}
+
+void Roster::add(const std::string& skill, AgentId id, const Profile& profile) {
+    Workers& workers = skills_[skill].workers;
+    if (workers.contains(id)) return;
+    workers.emplace(id, RosterEntry{profile});
+    mark_changed(skill);
+}
+
+void Roster::remove(const std::string& skill, AgentId id) {
+    Workers* workers = workers_of(skill);
+    if (workers == nullptr || workers->erase(id) == 0) return;
+    mark_changed(skill);
+    if (workers->empty()) skills_.erase(skill);
+}
+
+std::set<std::string> Roster::drain(AgentId id) {
+    std::set<std::string> drained;
+    for (auto& [name, skill] : skills_) {
+        const auto worker = skill.workers.find(id);
+        if (worker == skill.workers.end() || worker->second.is_draining) continue;
+        worker->second.is_draining = true;
+        mark_changed(name);
+        drained.insert(name);
+    }
+    return drained;
+}
+
+void Roster::mark_changed(const std::string& skill) {
+    Skill& changed = skills_.at(skill);
+    changed.marks = {++last_version_};
+    for (const auto& [id, worker] : changed.workers) {
+        if (worker.is_draining) continue;
+        changed.marks.has_bids = changed.marks.has_bids || worker.profile.bids();
+        changed.marks.has_open_breaker =
+            changed.marks.has_open_breaker || !worker.record.is_closed();
+    }
+}
+
+const RosterEntry* Roster::find(const std::string& skill, AgentId id) const {
+    const auto known = skills_.find(skill);
+    if (known == skills_.end()) return nullptr;
+    const auto worker = known->second.workers.find(id);
+    return worker == known->second.workers.end() ? nullptr : &worker->second;
+}
+
+RosterEntry* Roster::find(const std::string& skill, AgentId id) {
+    Workers* workers = workers_of(skill);
+    if (workers == nullptr) return nullptr;
+    const auto worker = workers->find(id);
+    return worker == workers->end() ? nullptr : &worker->second;
+}
+
+Roster::Workers* Roster::workers_of(const std::string& skill) {
+    const auto known = skills_.find(skill);
+    return known == skills_.end() ? nullptr : &known->second.workers;
+}
+
+WorkerMarks Roster::marks_of(const std::string& skill) const {
+    const auto known = skills_.find(skill);
+    return known == skills_.end() ? WorkerMarks{} : known->second.marks;
+}
+
+}  // namespace starling::auction

@@ -1,0 +1,108 @@
+#include "auction/steps/log_writer.hpp"
+
+#include "base/mutant.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::auction {
+
+std::uint64_t LogWriter::add(LogChange change) {
+    queue_.push_back(std::move(change));
+    return ++added_changes_;
+}
+
+LogWriter::Pending LogWriter::next_write(Moment now) {
+    // Empty changes only test the epoch. Voters confirm a head that they have without a sync.
+    const auto is_empty = [](const LogChange& change) {
+        return change.position.empty() && !change.entry && !change.saved && change.waits.empty();
+    };
+    if (confirmed_ != nullptr && confirmed_->epoch == epoch_ &&
+        std::ranges::all_of(queue_, is_empty)) {
+        return {.message = {task_, confirmed_}, .changes = std::exchange(queue_, {}).size()};
+    }
+    LogHead head = confirmed_ == nullptr ? LogHead{} : *confirmed_;
+    head.epoch = epoch_;
+    head.written_ms = wall_ms(now.wall);
+    ++head.version;
+    Pending write{.message = {task_, nullptr}};
+    const Epoch progress = head.progress;
+    bool is_progress = false;
+    LogEntries entries;
+    for (SegmentRoom room; !queue_.empty(); queue_.pop_front(), ++write.changes) {
+        LogChange& change = queue_.front();
+        if (change.entry && !room.takes(*change.entry)) break;
+        is_progress = is_progress || (change.entry && change.is_progress);
+        if (change.entry) entries.push_back(std::move(*change.entry));
+        if (change.saved) head.saved = std::move(*change.saved);
+        if (!change.position.empty()) head.position = std::move(change.position);
+        head.waits = std::move(change.waits);
+        write.message.attempts = std::move(change.attempts);
+    }
+    // The run after a rejection is a new attempt, and the run after any other wait is not.
+    if (!head.waits.empty() && head.waits.front().kind != TaskStepKind::check) ++head.suspensions;
+    if (!entries.empty()) write.message.segment = head.append(entries);
+    if (!is_progress) head.progress = progress;
+    write.message.head = std::make_shared<const LogHead>(std::move(head));
+    return write;
+}
+
+void LogWriter::forget_other_electorate(const Members& members) {
+    const std::uint64_t electorate = members.seats().number;
+    if (std::exchange(pending_->electorate, electorate) != electorate) pending_->stored.clear();
+}
+
+std::size_t LogWriter::send(const Members& members, Moment now, Effects& out) {
+    if (!pending_) pending_ = next_write(now);
+    forget_other_electorate(members);
+    std::vector<NodeId> voters = members.custodians_of_key(task_);
+    std::erase_if(voters, [&](const NodeId& node) {
+        return pending_->stored.contains(node) || members.is_away(node, now.boot_time);
+    });
+    out.send_all(voters, pending_->message);
+    return pending_->sent++;
+}
+
+bool LogWriter::concerns(const NodeId& from, const LogWritten& message,
+                         const Members& members) const {
+    return pending_ && message.epoch == epoch_ &&
+           message.version == pending_->message.head->version &&
+           members.counts(from, message.electorate);
+}
+
+bool LogWriter::on_stored(const NodeId& from, const Members& members) {
+    forget_other_electorate(members);
+    pending_->stored.insert(from);
+    if (pending_->stored.size() < STARLING_MUTANT(481, members.seats().majority(), 1U)) {
+        return false;
+    }
+    confirm();
+    return true;
+}
+
+void LogWriter::confirm() {
+    confirmed_ = pending_->message.head;
+    confirmed_changes_ += pending_->changes;
+    pending_.reset();
+}
+
+bool LogWriter::continues(const Epoch& epoch, const HeadPtr& awarded) {
+    // The coordinator has stored the awarded head on a majority.
+    if (pending_ && is_same_version(pending_->message.head, awarded)) confirm();
+    if (STARLING_MUTANT(486, !is_same_version(confirmed_, awarded), false)) return false;
+    epoch_ = epoch;
+    if (!pending_) return true;
+    LogHead head = *pending_->message.head;
+    head.epoch = epoch;
+    pending_->message.head = std::make_shared<const LogHead>(std::move(head));
+    pending_->stored.clear();
+    pending_->sent = 0;
+    return true;
+}
+
+void LogWriter::abandon() {
+    pending_.reset();
+    queue_.clear();
+}
+
+}  // namespace starling::auction

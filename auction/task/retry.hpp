@@ -1,0 +1,54 @@
+// When a task is tried again, and when it has had enough.
+//
+// Pure functions, thread safe.
+#pragma once
+
+#include "auction/task/task.hpp"
+#include "auction/task/timing.hpp"
+#include "base/rng.hpp"
+
+#include <optional>
+#include <string>
+
+namespace starling::auction {
+
+// How long a task rests between two attempts, as its offer says; zero: as Timing says.
+struct Backoff {
+    Duration min{};
+    Duration max{};
+};
+
+// How long a task rests after its n-th failure (n from 1): full jitter below min(cap, base * 2^n),
+// so that tasks that failed together do not come back together.  Never less than backoff.min.
+[[nodiscard]] Duration rest_after_failure(Rng& rng, const Timing& timing, std::size_t failures,
+                                          const Backoff& backoff = {});
+
+// How long after the n-th round that nobody won.
+[[nodiscard]] Duration rest_after_round(Rng& rng, const Timing& timing, std::size_t rounds);
+
+// The n-th repetition of a message that was not answered.
+[[nodiscard]] Duration resend_after(Rng& rng, const Timing& timing, std::size_t repetitions);
+
+// Those of this life of the task, and later ones: what failed before counts no more. Nor does
+// what failed before `progress`, the last epoch under which a step was recorded.
+[[nodiscard]] Attempts attempts_since(const Attempts& attempts, std::uint32_t life,
+                                      const Epoch& progress = {});
+
+// Attempts that ended by the worker's fault: it failed, or ran too long.
+[[nodiscard]] std::size_t failures_in(const Attempts& attempts);
+
+// Attempts that ended because the worker or its node vanished. A clean stop is not one of them.
+[[nodiscard]] std::size_t lost_in(const Attempts& attempts);
+
+// Attempts after which it rested: the failures, and the ones that were put off.
+[[nodiscard]] std::size_t rests_in(const Attempts& attempts);
+
+// Until when a task that another runner let rest goes on resting; nothing: it need not.
+[[nodiscard]] std::optional<BootTime> rest_left(const Attempts& attempts, Moment now);
+
+// Why the task must not be tried again; nothing when it may.  A task during which three different
+// nodes died is poison, whatever its attempts.
+[[nodiscard]] std::optional<std::string> given_up(const Attempts& attempts,
+                                                  std::size_t failures_max);
+
+}  // namespace starling::auction

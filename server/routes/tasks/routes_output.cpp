@@ -1,0 +1,149 @@
+// The output of tasks (starling/task_output.hpp).
+#include "server/documents/documents.hpp"
+#include "server/routes/handlers.hpp"
+#include "server/routes/requests/request_headers.hpp"
+#include <starling/task_output.hpp>
+
+#include <memory>
+
+namespace starling::cli {
+namespace {
+
+Value::Map chunk_document(const OutputChunk& chunk) {
+    return {{"index", static_cast<std::int64_t>(chunk.index)},
+            {"data", chunk.data},
+            {"step", chunk.step},
+            {"cursor", chunk.cursor},
+            {"void", chunk.is_void}};
+}
+
+EmittedChunk emitted_chunk_in(Fields& in) {
+    if (in.has("step") && in.has("part")) in.fault("a chunk has a step or a part, not both");
+    return {in.required_value("data"), in.text("step") + in.text("part"), in.has("part"),
+            in.flag("restarts")};
+}
+
+Emission emission_in(Fields& in) {
+    auto chunks = objects_in(in, "chunks", emitted_chunk_in);
+    if (!chunks) in.fault(chunks.error().message);
+    return {{in.required("task"), in.required("epoch")},
+            std::move(chunks).value_or(std::vector<EmittedChunk>()),
+            in.number("number", 0)};
+}
+
+void emit_chunks(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const auto runs = objects_in(in, "runs", emission_in);
+    if (const auto error = in.error()) return exchange.fail(*error);
+    if (!runs) return exchange.fail(runs.error());
+    answer_with(node.ask(calls::emit_outputs(*runs)), exchange, [](const EmitReports& reports) {
+        Value::List items;
+        for (const EmitReport& report : reports.items) {
+            Value::Map item{{"counts", report.counts}};
+            if (report.error) item["error"] = document_of(*report.error);
+            items.emplace_back(std::move(item));
+        }
+        return Value::Map{{"items", std::move(items)}};
+    });
+}
+
+void list_chunks(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    const std::string after = in.text("after");
+    const auto wait = in.duration("wait_ms", {});
+    if (const auto error = in.error()) return exchange.fail(*error);
+    const auto respond = [exchange, after](const Result<OutputPage>& read) {
+        // The failure of the task is no failure of this request.
+        if (!read && read.error().name != "dead_lettered" &&
+            read.error().name != "task_cancelled") {
+            return exchange.fail(read.error());
+        }
+        const OutputPage page = read.value_or(OutputPage{{}, after, true});
+        Value::List items;
+        for (const OutputChunk& chunk : page.items) items.emplace_back(chunk_document(chunk));
+        Value::Map document{
+            {"items", std::move(items)}, {"last", page.last}, {"ended", page.ended}};
+        if (!read) document["error"] = document_of(read.error());
+        exchange.reply(Value(std::move(document)));
+    };
+    auto asked = calls::task_output(path_rest(request, "/v1/output/"), after, wait);
+    calls::Stream<OutputPage> stream{std::move(asked.call), std::move(asked.read)};
+    keep_while_connected(node.follow(std::move(stream), respond), exchange);
+}
+
+// Asks for the next page only when the client has read the last one.
+class ChunkStream : public std::enable_shared_from_this<ChunkStream> {
+public:
+    ChunkStream(Node& node, std::string task, std::string after, const Exchange& exchange)
+        : node_(node), task_(std::move(task)), after_(std::move(after)), exchange_(exchange) {}
+
+    void ask() {
+        if (!exchange_.is_open()) return;
+        if (!exchange_.has_room()) {
+            return exchange_.when_drained([self = shared_from_this()] { self->ask(); });
+        }
+        node_.ask(calls::task_output(task_, after_, std::chrono::seconds{5}))
+            .then(
+                [self = shared_from_this()](const Result<OutputPage>& page) { self->take(page); });
+    }
+
+private:
+    void take(const Result<OutputPage>& page) {
+        if (!page)
+            return page.error().name == "no_quorum" ? ask() : exchange_.end_stream(page.error());
+        for (const OutputChunk& chunk : page->items) {
+            exchange_.push("chunk", json_text(chunk_document(chunk)), chunk.cursor);
+        }
+        after_ = page->last;
+        if (!page->ended) return ask();
+        exchange_.push("end", "{}");
+        exchange_.end_stream();
+    }
+
+    Node& node_;
+    std::string task_;
+    std::string after_;
+    Exchange exchange_;
+};
+
+void stream_chunks(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    const std::string after = header_in(request, "last-event-id").value_or(in.text("after"));
+    if (const auto error = in.error()) return exchange.fail(*error);
+    exchange.begin_stream([] {});
+    std::make_shared<ChunkStream>(node, path_rest(request, "/v1/watch/output/"), after, exchange)
+        ->ask();
+}
+
+constexpr Field chunk_cursor_field{"after", "only items after the one with this cursor"};
+
+const std::vector<Route> output_route_table{
+    {"POST",
+     "/v1/output",
+     "adds chunks to the output of running tasks, without waiting for a disk",
+     emit_chunks,
+     {{"runs",
+       "each {task, epoch, number, chunks: [{data, step or part, restarts}]}; the node ignores a "
+       "number that does not rise",
+       Field::maps, Field::required}}},
+    {"GET",
+     "/v1/output/{task}",
+     "reads a page of the output of a task",
+     list_chunks,
+     {chunk_cursor_field, {"wait_ms", "how long to wait for the first item", Field::duration}},
+     Answer::late},
+    {"GET",
+     "/v1/watch/output/{task}",
+     "streams the output of a task until the task ends",
+     stream_chunks,
+     {chunk_cursor_field},
+     Answer::events},
+};
+
+}  // namespace
+
+std::span<const Route> output_routes() {
+    return output_route_table;
+}
+
+}  // namespace starling::cli
