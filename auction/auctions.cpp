@@ -1,6 +1,7 @@
 #include "auction/auctions.hpp"
 
 #include "auction/auctions_step.hpp"
+#include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
 
 #include <algorithm>
@@ -259,16 +260,16 @@ bool Auctions::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, M
         use_log_reads(now, out);
         return true;
     }
-    if (LongResults::is_own(tag)) {
+    if (fetcher_of(tag) == Fetcher::long_results) {
         step(now, out, [&] { long_results_.on_fetched(tag, stored, out); });
         use_collected(now, out);
         return true;
     }
-    if (Pickups::is_own(tag)) {
+    if (fetcher_of(tag) == Fetcher::pickups) {
         pickups_.on_fetched(tag, stored, out);
         return true;
     }
-    if (!LateAnswers::is_own(tag)) return false;
+    if (fetcher_of(tag) != Fetcher::late_answers) return false;
     const auto ready = custodian_.on_fetched(tag, stored, out);
     if (!ready) return true;
     for (const Waiting& each : ready->waiting) ask_again(ready->task, each, now, out);

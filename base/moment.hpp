@@ -53,6 +53,15 @@ struct Moment {
     return std::clamp(duration, Duration::min() / 4, Duration::max() / 4);
 }
 
+// Exponential backoff: `first`, doubled so many times, and at most `longest`.
+[[nodiscard]] constexpr Duration doubled(Duration first, std::uint64_t times,
+                                         Duration longest = Duration::max()) {
+    for (; times > 0 && first > Duration{0} && first < longest; --times) {
+        first = first > longest / 2 ? longest : 2 * first;
+    }
+    return std::min(first, longest);
+}
+
 // The earlier of two deadlines, where nothing means never.
 [[nodiscard]] constexpr std::optional<BootTime> earlier(std::optional<BootTime> a,
                                                         std::optional<BootTime> b) {

@@ -48,9 +48,10 @@ Duration Rng::exponential(Duration mean) {
 }
 
 Duration full_jitter(Rng& rng, Duration base, Duration cap, unsigned attempt) {
-    Duration bound = std::min(base, cap);
-    for (unsigned i = 0; i < attempt && bound < cap; ++i) bound = std::min(cap, bound * 2);
-    return rng.between(Duration{0}, bound);
+    return rng.between(Duration{0}, doubled(base, attempt, cap));
 }
 
-}  // namespace starling
+ , bound);
+ }
+
+ }  // namespace starling

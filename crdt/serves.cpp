@@ -1,6 +1,7 @@
 #include "crdt/serves.hpp"
 
 #include "base/buggify.hpp"
+#include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
 #include "base/probes.hpp"
 #include "crdt/history.hpp"
@@ -13,8 +14,7 @@
 namespace starling::crdt {
 namespace {
 
-// The table in the top byte keeps tags of different cores apart.
-constexpr std::uint64_t tag_base = static_cast<std::uint64_t>(Table::batches) << 56U;
+constexpr std::uint64_t tag_base = first_tag(Fetcher::state_batches);
 
 // Room for the headers of the two lists around the batches.
 constexpr std::size_t frame_room = limits::body_bytes - 16;

@@ -248,8 +248,8 @@ void DecisionCalls::forget(const std::string& name, Effects& out) {
 }
 
 void DecisionCalls::on_tick(Moment now, Effects& out) {
-    while (const auto name = watch_timers_.due(now.boot_time)) look_at(*name, now, out);
-    while (const auto ticket = show_timers_.due(now.boot_time)) {
+    while (const auto name = watch_timers_.take_due(now.boot_time)) look_at(*name, now, out);
+    while (const auto ticket = show_timers_.take_due(now.boot_time)) {
         end(*ticket, Finished(flows_.at(*ticket).last));
     }
 }
@@ -352,7 +352,7 @@ void DecisionCalls::note_closed(const std::string& name, const Finished& finishe
 }
 
 std::optional<BootTime> DecisionCalls::next_deadline() const {
-    return earlier(watch_timers_.first(), show_timers_.first());
+    return earlier(watch_timers_.next(), show_timers_.next());
 }
 
 }  // namespace starling::quorum

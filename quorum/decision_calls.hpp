@@ -17,10 +17,10 @@
 
 #include "base/records.hpp"
 #include "base/time_jump.hpp"
+#include "base/timers.hpp"
 #include "quorum/asked.hpp"
 #include "quorum/messages.hpp"
 #include "quorum/registers.hpp"
-#include "quorum/timers.hpp"
 
 #include <map>
 #include <optional>

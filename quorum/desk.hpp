@@ -128,7 +128,7 @@ struct Desk {
     [[nodiscard]] static Duration patience(const Pace& pace, unsigned failures) {
         using namespace std::chrono_literals;
         const Duration first = std::clamp<Duration>(8 * pace.mean(), 100ms, 1s);
-        return std::min<Duration>(first * (1U << std::min(failures, 6U)), 10s);
+        return doubled(first, std::min(failures, 6U), 10s);
     }
 };
 

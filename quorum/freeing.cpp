@@ -68,12 +68,12 @@ void Freeing::note(const std::string& name, BootTime over) {
 
 std::vector<std::string> Freeing::take_due(BootTime now, bool all_reachable) {
     std::vector<std::string> due;
-    if (now < next_look_ || timers_.first().value_or(BootTime::max()) > now) return due;
+    if (now < next_look_ || timers_.next().value_or(BootTime::max()) > now) return due;
     next_look_ = now + (all_reachable ? look_every : look_without_all);
     if (!all_reachable) return due;                                                       // I2
     const std::size_t most = std::max(looked_at_least, timers_.size() / looked_at_part);  // I1
     while (due.size() < most) {
-        auto name = timers_.due(now);
+        auto name = timers_.take_due(now);
         if (!name) break;
         due.push_back(std::move(*name));
     }
@@ -81,7 +81,7 @@ std::vector<std::string> Freeing::take_due(BootTime now, bool all_reachable) {
 }
 
 std::optional<BootTime> Freeing::next_deadline() const {
-    const auto first = timers_.first();
+    const auto first = timers_.next();
     if (!first) return std::nullopt;
     return std::max(*first, next_look_);
 }

@@ -18,8 +18,8 @@
 #pragma once
 
 #include "base/moment.hpp"
+#include "base/timers.hpp"
 #include "quorum/state.hpp"
-#include "quorum/timers.hpp"
 
 #include <cstddef>
 #include <optional>

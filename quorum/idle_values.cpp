@@ -1,12 +1,13 @@
 #include "quorum/idle_values.hpp"
 
+#include "base/fetch_tags.hpp"
+
 #include <utility>
 
 namespace starling::quorum {
 namespace {
 
-// The table in the top byte keeps the tags of different readers apart.
-constexpr std::uint64_t idle_value_tags = static_cast<std::uint64_t>(Table::registers) << 56U;
+constexpr std::uint64_t idle_value_tags = first_tag(Fetcher::idle_values);
 constexpr std::uint64_t parked_bytes_max = 32ULL * 1024 * 1024;
 
 std::uint64_t parked_size_of(const IdleValues::Parked& parked) {
@@ -56,10 +57,6 @@ void IdleValues::park(const std::string& name, Parked parked, Effects& out) {
     reading.bytes += bytes;
     parked_bytes_ += bytes;
     reading.parked.push_back(std::move(parked));
-}
-
-bool IdleValues::is_own(std::uint64_t tag) {
-    return tag >> 56U == idle_value_tags >> 56U;
 }
 
 std::optional<IdleValues::Reading> IdleValues::take_read(std::uint64_t tag) {

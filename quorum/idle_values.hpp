@@ -57,7 +57,6 @@ public:
 
     [[nodiscard]] std::size_t read_count() const { return readings_.size(); }
 
-    [[nodiscard]] static bool is_own(std::uint64_t tag);
     [[nodiscard]] std::optional<Reading> take_read(std::uint64_t tag);
 
     // The voter has lost its records.

@@ -205,7 +205,7 @@ void LeaseCalls::on_freed(const std::string& name, Moment now, Effects& out) {
 }
 
 void LeaseCalls::on_tick(Moment now, Effects& out) {
-    while (const auto ticket = timers_.due(now.boot_time)) {
+    while (const auto ticket = timers_.take_due(now.boot_time)) {
         Flow& flow = flows_.at(*ticket);
         if (flow.step == Step::pause && now.boot_time >= flow.patience) {
             end(*ticket, Finished(flow.last), now, out);

@@ -14,11 +14,11 @@
 // Not thread safe.
 #pragma once
 
+#include "base/timers.hpp"
 #include "quorum/asked.hpp"
 #include "quorum/lease_lines.hpp"
 #include "quorum/lookers.hpp"
 #include "quorum/registers.hpp"
-#include "quorum/timers.hpp"
 
 #include <map>
 #include <optional>
@@ -58,7 +58,7 @@ public:
     void on_tick(Moment now, Effects& out);
 
     [[nodiscard]] std::optional<BootTime> next_deadline() const {
-        return earlier(timers_.first(), lines_.next_deadline());
+        return earlier(timers_.next(), lines_.next_deadline());
     }
 
 private:

@@ -61,7 +61,7 @@ void LeaseLines::on_queue(const NodeId& voter, const LeaseQueue& message, BootTi
 
 LeaseLines::Turns LeaseLines::on_tick(BootTime now, Effects& out) {
     Turns turns;
-    while (const auto name = timers_.due(now)) {
+    while (const auto name = timers_.take_due(now)) {
         const auto next = look_at(*name, lines_.at(*name), turns, now, out);
         timers_.set(*name, next);
         if (!next) lines_.erase(*name);

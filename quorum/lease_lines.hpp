@@ -11,8 +11,8 @@
 // Not thread safe.
 #pragma once
 
+#include "base/timers.hpp"
 #include "quorum/lease_queues.hpp"
-#include "quorum/timers.hpp"
 
 #include <cstdint>
 #include <deque>
@@ -45,7 +45,7 @@ public:
 
     [[nodiscard]] Turns on_tick(BootTime now, Effects& out);
 
-    [[nodiscard]] std::optional<BootTime> next_deadline() const { return timers_.first(); }
+    [[nodiscard]] std::optional<BootTime> next_deadline() const { return timers_.next(); }
 
 private:
     struct Waiter {

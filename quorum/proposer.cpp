@@ -420,7 +420,7 @@ void Proposer::on_lost(Moment now, Effects& out) {
     // Who never wins learns from losing how far the voters are; else far rivals never let up.
     desk_->writes.note(now.boot_time - started_);
     const Duration base = std::max<Duration>(desk_->writes.mean(), 1ms);
-    const Duration cap = base * (1U << rest_doublings_max);
+    const Duration cap = doubled(base, rest_doublings_max);
     STARLING_PROBE(proposer_rests);
     phase_ = Phase::resting;
     const Duration rest = base + full_jitter(desk_->rng, base, cap, lost_);

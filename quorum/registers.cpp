@@ -1,6 +1,7 @@
 #include "quorum/registers.hpp"
 
 #include "base/buggify.hpp"
+#include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
@@ -182,7 +183,7 @@ bool Registers::parks(const NodeId& from, const Message& message, Effects& out) 
 
 bool Registers::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Moment now,
                            Effects& out) {
-    if (!IdleValues::is_own(tag)) return false;
+    if (fetcher_of(tag) != Fetcher::idle_values) return false;
     const auto reading = idle_.take_read(tag);
     if (!reading) return true;
     acceptor_->read_back(reading->name, stored.empty() ? ByteView() : stored.front(), out);
@@ -401,15 +402,16 @@ void Registers::end_read(std::uint64_t sequence, Finished finished) {
 }
 
 void Registers::on_tick(Moment now, Effects& out) {
-    while (const auto name = proposer_timers_.due(now.boot_time)) {
+    while (const auto name = proposer_timers_.take_due(now.boot_time)) {
         Proposer& proposer = proposers_.at(*name).proposer;
         const std::size_t before = proposer.waiting();
         proposer.on_tick(now, out);
         waiting_ -= before - proposer.waiting();
         if (STARLING_MUTANT(24, true, false)) rearm(*name, proposer);
     }
-    while (const auto sequence = reading_timers_.due(now.boot_time)) look_at(*sequence, now, out);
-    while (const auto sequence = listing_timers_.due(now.boot_time)) {
+    while (const auto sequence = reading_timers_.take_due(now.boot_time))
+        look_at(*sequence, now, out);
+    while (const auto sequence = listing_timers_.take_due(now.boot_time)) {
         look_at_listing(*sequence, now, out);
     }
     purge_ended(now, out);
@@ -423,9 +425,9 @@ std::optional<BootTime> Registers::next_deadline() const {
     const auto names = freeing_ ? freeing_->next_deadline() : std::nullopt;
     const auto ended =
         desk_.ended.empty() ? std::nullopt : std::optional(desk_.ended.begin()->first.first);
-    const auto asked = earlier(reading_timers_.first(), listing_timers_.first());
+    const auto asked = earlier(reading_timers_.next(), listing_timers_.next());
     return earlier(earlier(earlier(names, ended), seating_.next_deadline()),
-                   earlier(proposer_timers_.first(), asked));
+                   earlier(proposer_timers_.next(), asked));
 }
 
 std::vector<Finished> Registers::take_finished() {

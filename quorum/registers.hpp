@@ -21,13 +21,13 @@
 
 #include "base/effects.hpp"
 #include "base/records.hpp"
+#include "base/timers.hpp"
 #include "quorum/acceptor.hpp"
 #include "quorum/freeing.hpp"
 #include "quorum/listing.hpp"
 #include "quorum/proposer.hpp"
 #include "quorum/reading.hpp"
 #include "quorum/seating.hpp"
-#include "quorum/timers.hpp"
 
 #include <cstdint>
 #include <map>

@@ -105,7 +105,7 @@ void Walk::open_page(BootTime now, Effects& out) {
     page.next.result = std::min(page.next.result + limits::list_entries, progress_.results_end);
     page.message.results = results.between(progress_.cursor.result, page.next.result);
     page.same.resize(page.message.names.size());
-    const Duration wait = registers_->patience() * (1U << std::min(timeouts_, page_doublings_max));
+    const Duration wait = doubled(registers_->patience(), std::min(timeouts_, page_doublings_max));
     page.until = now + std::min(wait, round_within);  // so that a walk resumes soon after an outage
     out.send_all(electorate.seated(), page.message);
     page_ = std::move(page);

@@ -38,9 +38,9 @@
 #include "auction/task/members.hpp"
 #include "auction/task/time_jump.hpp"
 #include "auction/task/timing.hpp"
-#include "auction/timers.hpp"
 #include "base/effects.hpp"
 #include "base/rng.hpp"
+#include "base/timers.hpp"
 
 #include <deque>
 #include <functional>

@@ -21,8 +21,8 @@
 #include "auction/task/task_rows.hpp"
 #include "auction/task/time_jump.hpp"
 #include "auction/task/timing.hpp"
-#include "auction/timers.hpp"
 #include "base/effects.hpp"
+#include "base/timers.hpp"
 
 #include <deque>
 #include <map>

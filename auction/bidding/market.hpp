@@ -22,9 +22,9 @@
 #include "auction/bidding/quote_round.hpp"
 #include "auction/messages/verdict.hpp"
 #include "auction/shared.hpp"
-#include "auction/timers.hpp"
 #include "base/effects.hpp"
 #include "base/rng.hpp"
+#include "base/timers.hpp"
 
 #include <map>
 #include <optional>

@@ -13,8 +13,7 @@ constexpr Duration longest_refusal_pause = std::chrono::minutes{1};
 constexpr std::size_t busy_workers_awaited = 16;  // by a parked task; its pause covers the others
 
 Duration pause_after(std::size_t refusals) {
-    const auto doublings = static_cast<unsigned>(std::min<std::size_t>(refusals - 1, 4));
-    return std::min<Duration>(first_refusal_pause * (1U << doublings), longest_refusal_pause);
+    return doubled(first_refusal_pause, refusals - 1, longest_refusal_pause);
 }
 
 std::uint32_t usable_slots(const Quote& quote) {

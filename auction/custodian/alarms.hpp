@@ -15,7 +15,7 @@
 #include "auction/steps/step_log.hpp"
 #include "auction/task/members.hpp"
 #include "auction/task/timing.hpp"
-#include "auction/timers.hpp"
+#include "base/timers.hpp"
 
 #include <array>
 #include <cstdint>

@@ -113,7 +113,7 @@ void Copying::on_tick(BootTime now, Effects& out) {
 
 void Copying::go_on(const NodeId& node, Source& source, BootTime now, Effects& out) {
     if (now < source.ask_at) return;
-    source.ask_at = now + timing_.answer_within * (1U << source.repetitions);
+    source.ask_at = now + doubled(timing_.answer_within, source.repetitions);
     source.repetitions = std::min(source.repetitions + 1, copy_doublings_max);
     if (!source.has_page) out.send(node, source.page);
     for (const TaskId& task : source.large) {

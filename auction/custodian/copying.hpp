@@ -19,9 +19,9 @@
 #include "auction/results/long_results.hpp"
 #include "auction/task/members.hpp"
 #include "auction/task/timing.hpp"
-#include "auction/timers.hpp"
 #include "base/effects.hpp"
 #include "base/records.hpp"
+#include "base/timers.hpp"
 
 #include <cstdint>
 #include <map>

@@ -55,10 +55,10 @@
 #include "auction/task/subtasks.hpp"
 #include "auction/task/time_jump.hpp"
 #include "auction/task/timing.hpp"
-#include "auction/timers.hpp"
 #include "base/effects.hpp"
 #include "base/records.hpp"
 #include "base/rng.hpp"
+#include "base/timers.hpp"
 
 #include <deque>
 #include <map>
@@ -277,7 +277,7 @@ public:
     // lost where too many do.
     std::optional<Verdict> await_contents(const NodeId& from, const Query& query, Effects& out);
     // The questions that waited, to be asked again now; on_answered() when that is done.
-    // REQUIRES: LateAnswers::is_own(tag).
+    // REQUIRES: the tag is of Fetcher::late_answers.
     std::optional<LateAnswers::Ready> on_fetched(std::uint64_t tag,
                                                  std::span<const ByteView> stored, Effects& out);
     void on_answered(const TaskId& task);

@@ -1,14 +1,14 @@
 #include "auction/custodian/dormant_tasks.hpp"
 
+#include "base/fetch_tags.hpp"
+
 #include <algorithm>
 #include <utility>
 
 namespace starling::auction {
 namespace {
 
-// The bid archive has the other tags of this table.
-constexpr std::uint64_t dormant_tags = static_cast<std::uint64_t>(Table::tasks) << 56U | 1ULL
-                                                                                             << 55U;
+constexpr std::uint64_t dormant_tags = first_tag(Fetcher::dormant_tasks);
 constexpr std::size_t dormant_tasks_read = 64;
 constexpr std::size_t dormant_questions = 4096;
 

@@ -228,12 +228,10 @@ void Ledger::end(std::uint64_t request, Moment now) {
             break;
         case Purpose::watch:
             if (!end_watch(inquiry, partial)) {
-                Duration rest = timing_.watch_base;
-                for (std::size_t i = 1; i < inquiry.rounds && rest < timing_.watch_cap; ++i) {
-                    rest *= 2;
-                }
+                const std::size_t repeats = std::max<std::size_t>(inquiry.rounds, 1) - 1;
                 inquiry.resting = true;
-                timers_.set(request, now.boot_time + std::min(rest, timing_.watch_cap));
+                timers_.set(request, now.boot_time +
+                                         doubled(timing_.watch_base, repeats, timing_.watch_cap));
                 return;
             }
             watches_.erase({inquiry.task, request});

@@ -16,8 +16,8 @@
 #include "auction/news.hpp"
 #include "auction/task/members.hpp"
 #include "auction/task/timing.hpp"
-#include "auction/timers.hpp"
 #include "base/effects.hpp"
+#include "base/timers.hpp"
 
 #include <map>
 #include <optional>

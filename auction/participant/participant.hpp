@@ -40,10 +40,10 @@
 #include "auction/task/members.hpp"
 #include "auction/task/subtasks.hpp"
 #include "auction/task/timing.hpp"
-#include "auction/timers.hpp"
 #include "base/effects.hpp"
 #include "base/records.hpp"
 #include "base/rng.hpp"
+#include "base/timers.hpp"
 
 #include <deque>
 #include <map>

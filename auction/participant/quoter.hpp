@@ -15,8 +15,8 @@
 #include "auction/messages/quote_messages.hpp"
 #include "auction/participant/roster.hpp"
 #include "auction/task/members.hpp"
-#include "auction/timers.hpp"
 #include "base/effects.hpp"
+#include "base/timers.hpp"
 
 #include <map>
 #include <memory>

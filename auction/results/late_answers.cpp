@@ -1,5 +1,6 @@
 #include "auction/results/late_answers.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "base/hash.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
@@ -11,9 +12,7 @@
 namespace starling::auction {
 namespace {
 
-// The table in the top byte keeps tags of different cores apart.
-constexpr std::uint64_t table_shift = 56;
-constexpr std::uint64_t tag_base = static_cast<std::uint64_t>(Table::contents) << table_shift;
+constexpr std::uint64_t tag_base = first_tag(Fetcher::late_answers);
 
 constexpr std::size_t bare_bytes = 512;  // about what a question takes without long parts
 
@@ -98,10 +97,6 @@ void LateAnswers::begin(Reading& reading, Effects& out) {
     under_way_.emplace(tag, reading.key.task);
     const auto key = reading.key.bytes();
     out.fetch(tag, Table::contents, key, key);
-}
-
-bool LateAnswers::is_own(std::uint64_t tag) {
-    return tag >> table_shift == tag_base >> table_shift;
 }
 
 std::optional<LateAnswers::Ready> LateAnswers::take(std::uint64_t tag,

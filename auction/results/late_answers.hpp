@@ -69,9 +69,7 @@ public:
     // These are written in this turn.
     void kept_anew(const ContentsKey& key);
 
-    [[nodiscard]] static bool is_own(std::uint64_t tag);
-
-    // REQUIRES: is_own(tag).  Nothing: it is read again.
+    // REQUIRES: the tag is of Fetcher::late_answers.  Nothing: it is read again.
     [[nodiscard]] std::optional<Ready> take(std::uint64_t tag, std::span<const ByteView> stored,
                                             Effects& out);
 

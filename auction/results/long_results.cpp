@@ -2,6 +2,7 @@
 
 #include "auction/messages/encoding.hpp"
 #include "base/buggify.hpp"
+#include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
@@ -13,8 +14,7 @@
 namespace starling::auction {
 namespace {
 
-// The table in the top byte keeps tags of different cores apart.
-constexpr std::uint64_t given_tags = static_cast<std::uint64_t>(Table::long_results) << 56U;
+constexpr std::uint64_t given_tags = first_tag(Fetcher::long_results);
 
 // On their way to this node: those of so many results, and of more where they are small.
 constexpr std::size_t under_way_bytes =
@@ -353,10 +353,6 @@ Verdict LongResults::on_wanted(const NodeId& from, const PieceWanted& message, E
     const PieceKey at = key_of(key, message.number);
     out.fetch(tag, Table::result_pieces, at, at);
     return Verdict::later;
-}
-
-bool LongResults::is_own(std::uint64_t tag) {
-    return tag >> 56U == given_tags >> 56U;
 }
 
 void LongResults::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Effects& out) {

@@ -27,9 +27,9 @@
 #include "auction/results/piece_list.hpp"
 #include "auction/task/members.hpp"
 #include "auction/task/timing.hpp"
-#include "auction/timers.hpp"
 #include "base/effects.hpp"
 #include "base/records.hpp"
+#include "base/timers.hpp"
 
 #include <array>
 #include <cstdint>
@@ -98,8 +98,7 @@ public:
 
     Verdict on_wanted(const NodeId& from, const PieceWanted& message, Effects& out);
     Verdict on_piece(const NodeId& from, const Piece& message, BootTime now, Effects& out);
-    [[nodiscard]] static bool is_own(std::uint64_t tag);
-    // REQUIRES: is_own(tag).
+    // REQUIRES: the tag is of Fetcher::long_results.
     void on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Effects& out);
 
     // There is no room on the disk: nothing more is collected until there is.

@@ -1,5 +1,6 @@
 #include "auction/results/pickups.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
 
 #include <algorithm>
@@ -7,7 +8,7 @@
 namespace starling::auction {
 namespace {
 
-constexpr std::uint64_t read_tags = static_cast<std::uint64_t>(Table::result_pieces) << 56U;
+constexpr std::uint64_t read_tags = first_tag(Fetcher::pickups);
 
 // Where the result of a task stands that ended; null: there is none.
 Bytes* result_in(Finished& news) {
@@ -103,10 +104,6 @@ void Pickups::read_on(const ContentsKey& key, Effects& out) {
     under_way_.emplace(tag, key);
     out.fetch(tag, Table::result_pieces, LongResults::key_of(key, pickup.pieces),
               LongResults::key_of(key, pickup.list.pieces.size() - 1));
-}
-
-bool Pickups::is_own(std::uint64_t tag) {
-    return tag >> 56U == read_tags >> 56U;
 }
 
 void Pickups::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Effects& out) {

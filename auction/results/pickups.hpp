@@ -34,8 +34,7 @@ public:
 
     void add(News news, BootTime now, Effects& out);
     void on_collected(const ContentsKey& key, bool whole, Effects& out);
-    [[nodiscard]] static bool is_own(std::uint64_t tag);
-    // REQUIRES: is_own(tag).
+    // REQUIRES: the tag is of Fetcher::pickups.
     void on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Effects& out);
     void forget(CallId call);
 

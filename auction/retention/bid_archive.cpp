@@ -1,5 +1,6 @@
 #include "auction/retention/bid_archive.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
 
 #include <algorithm>
@@ -8,7 +9,7 @@
 namespace starling::auction {
 namespace {
 
-constexpr std::uint64_t archive_tags = static_cast<std::uint64_t>(Table::tasks) << 56U;
+constexpr std::uint64_t archive_tags = first_tag(Fetcher::bid_archive);
 constexpr std::size_t archive_reads = 128;  // each holds an answer of up to one frame
 constexpr std::size_t marker_bytes = 1;     // every table is longer
 

@@ -1,5 +1,6 @@
 #include "auction/steps/log_reads.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
 #include "base/rng.hpp"
 
@@ -8,7 +9,7 @@
 namespace starling::auction {
 namespace {
 
-constexpr std::uint64_t log_read_tags = static_cast<std::uint64_t>(Table::task_steps) << 56U;
+constexpr std::uint64_t log_read_tags = first_tag(Fetcher::step_logs);
 constexpr std::size_t log_pages_given = 1024;
 constexpr std::size_t log_bytes_asked = limits::link_queue_bytes / 2;
 constexpr std::size_t log_page_bytes_min = 8 * 1024;  // bounds the number of frames

@@ -15,8 +15,8 @@
 #include "auction/messages/verdict.hpp"
 #include "auction/task/members.hpp"
 #include "auction/task/timing.hpp"
-#include "auction/timers.hpp"
 #include "base/effects.hpp"
+#include "base/timers.hpp"
 
 #include <cstdint>
 #include <deque>

@@ -51,9 +51,7 @@ Duration rest_after_round(Rng& rng, const Timing& timing, std::size_t rounds) {
 }
 
 Duration resend_after(Rng& rng, const Timing& timing, std::size_t repetitions) {
-    Duration wait = timing.resend_base;
-    for (std::size_t i = 0; i < repetitions && wait < timing.resend_cap; ++i) wait *= 2;
-    wait = std::min(wait, timing.resend_cap);
+    const Duration wait = doubled(timing.resend_base, repetitions, timing.resend_cap);
     const Duration later = wait + rng.between(Duration{0}, wait / 4);
     return STARLING_BUGGIFY(resend_early) ? wait / 8 : later;
 }

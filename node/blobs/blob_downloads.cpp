@@ -113,10 +113,10 @@ void BlobDownloads::request(Downloads::iterator found, const Turn& turn) {
         ++requested_;
         turn.out.send(*source, BlobWanted{ref, store_.next_piece(ref)});
     } else {
-        const Duration rest = blob_rest_min * (1U << std::min(download.rests++, 12U));
         const bool is_awaited = now < download.awaited_until;
         download.stage = Stage::resting;
-        download.due = now + std::min(rest, is_awaited ? awaited_blob_rest_max : blob_rest_max);
+        download.due = now + doubled(blob_rest_min, download.rests++,
+                                     is_awaited ? awaited_blob_rest_max : blob_rest_max);
         download.failed.clear();
         if (!download.failing_since) download.failing_since = now;
     }

@@ -1,5 +1,6 @@
 #include "node/blobs/blob_store.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "base/stored.hpp"
 
 #include <algorithm>
@@ -7,9 +8,8 @@
 namespace starling::node {
 namespace {
 
-// The table in the top byte keeps the tags of different readers apart.
-constexpr std::uint64_t blob_commit_tag = static_cast<std::uint64_t>(Table::blobs) << 56U;
-constexpr std::uint64_t blob_piece_tags = static_cast<std::uint64_t>(Table::blob_pieces) << 56U;
+constexpr std::uint64_t blob_commit_tag = first_tag(Fetcher::blob_commits);
+constexpr std::uint64_t blob_piece_tags = first_tag(Fetcher::blob_pieces);
 
 constexpr std::size_t blob_pieces_per_commit = 4;
 constexpr std::uint64_t blob_pieces_read_ahead = 4;

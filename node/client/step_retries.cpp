@@ -1,6 +1,7 @@
 // The rules for the tries of a step that C++ handlers and shell jobs share.
 #include "base/characters.hpp"
 #include "base/limits.hpp"
+#include "base/moment.hpp"
 #include <starling/task_retry.hpp>
 #include <starling/task_wait.hpp>
 
@@ -41,8 +42,8 @@ Result<void> StepOptions::check(const std::string& name) const {
 
 TaskWait StepOptions::backoff(const std::string& name, std::uint32_t tries,
                               std::uint32_t failures) const {
-    auto length = backoff_min;
-    for (; tries > 1 && length < backoff_max; --tries) length = std::min(2 * length, backoff_max);
+    const Duration length =
+        doubled(backoff_min, std::max(tries, 1U) - 1, std::max(backoff_min, backoff_max));
     return TaskWait::sleep(name + "/retry-" + std::to_string(failures), length);
 }
 

@@ -42,7 +42,7 @@ Duration StepTimers::delay_of(const std::string& name, StepRank rank) const {
 std::vector<std::string> StepTimers::take_due(BootTime now) {
     std::vector<std::string> names;
     while (now >= paused_until_) {
-        const auto name = order_.due(now);
+        const auto name = order_.take_due(now);
         if (!name) break;
         Timer& timer = timers_.at(*name);
         if (!timer.retry) {
@@ -51,7 +51,7 @@ std::vector<std::string> StepTimers::take_due(BootTime now) {
             continue;
         }
         order_.set(*name, now + *timer.retry);
-        timer.retry = std::min(*timer.retry * 2, last_step_retry);
+        timer.retry = doubled(*timer.retry, 1, last_step_retry);
         names.push_back(*name);
         if (names.size() == steps_per_burst) paused_until_ = now + step_burst_pause;
     }
@@ -59,7 +59,7 @@ std::vector<std::string> StepTimers::take_due(BootTime now) {
 }
 
 std::optional<BootTime> StepTimers::next_deadline() const {
-    const auto first = order_.first();
+    const auto first = order_.next();
     return first ? std::optional(std::max(*first, paused_until_)) : std::nullopt;
 }
 

@@ -13,8 +13,8 @@
 #pragma once
 
 #include "base/moment.hpp"
+#include "base/timers.hpp"
 #include "gossip/gossip.hpp"
-#include "quorum/timers.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -54,7 +54,7 @@ private:
 
     const gossip::Gossip& gossip_;
     std::map<std::string, Timer> timers_;
-    quorum::Timers<std::string> order_;
+    Timers<std::string> order_;
     BootTime paused_until_{};
 };
 

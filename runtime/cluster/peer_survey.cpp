@@ -31,7 +31,7 @@ PeerSurvey::PeerSurvey(SurveySetup setup, const MeshId& mesh, const SigningKey& 
 
 void PeerSurvey::on_tick(const std::optional<gossip::Authority>& authority, BootTime now) {
     due_ = now + pause_;
-    pause_ = std::min(2 * pause_, survey_longest_pause);
+    pause_ = doubled(pause_, 1, survey_longest_pause);
     if (!authority) return;
     if (root_ && authority->is_or_was(root_->id())) forget_secret();
     if (root_ && !download_) download_.emplace(*root_, Token{key_.id(), {}, {}});

@@ -17,7 +17,7 @@ Petition::Petition(PetitionSetup setup, const DatagramSocket& socket, BootTime n
     : setup_(std::move(setup)), socket_(socket), pause_(petition_first_pause), due_(now + pause_) {}
 
 void Petition::on_status(const std::optional<Status>& status, BootTime now) {
-    pause_ = std::min(2 * pause_, petition_longest_pause);
+    pause_ = doubled(pause_, 1, petition_longest_pause);
     due_ = now + pause_;
     if (!status) return;
     const bool has_quorum = status->voters_available >= status->voters_needed;

@@ -134,7 +134,7 @@ void Holds::drop(const Key& key, Effects& out) {
 }
 
 void Holds::on_tick(const Turn& turn) {
-    while (const auto key = timers_.due(turn.now.boot_time)) step(*key, turn);
+    while (const auto key = timers_.take_due(turn.now.boot_time)) step(*key, turn);
 }
 
 void Holds::step(const Key& key, const Turn& turn) {

@@ -17,11 +17,11 @@
 #pragma once
 
 #include "base/records.hpp"
+#include "base/timers.hpp"
 #include "node/calls/agreement.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/turn.hpp"
 #include "quorum/quorum.hpp"
-#include "quorum/timers.hpp"
 
 #include <cstdint>
 #include <map>
@@ -44,7 +44,7 @@ public:
 
     void on_tick(const Turn& turn);
 
-    [[nodiscard]] std::optional<BootTime> next_deadline() const { return timers_.first(); }
+    [[nodiscard]] std::optional<BootTime> next_deadline() const { return timers_.next(); }
 
 private:
     using Key = std::pair<std::string, quorum::SessionId>;  // the lease's name, and who holds it
@@ -77,7 +77,7 @@ private:
     Boot boot_;
     std::map<Key, Hold> holds_;
     std::map<CallId, Key> asked_;
-    quorum::Timers<Key> timers_;
+    Timers<Key> timers_;
 };
 
 }  // namespace starling::node

@@ -31,7 +31,7 @@ void Lookouts::on_call_ended(CallId program) {
 }
 
 void Lookouts::on_tick(const Turn& turn) {
-    while (const auto program = timers_.due(turn.now.boot_time)) {
+    while (const auto program = timers_.take_due(turn.now.boot_time)) {
         const auto& [name, subject] = lookouts_.at(*program).place;
         const CallId call = calls_.next_id();
         asked_[call] = *program;

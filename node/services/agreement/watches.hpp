@@ -9,11 +9,11 @@
 // Not thread safe.
 #pragma once
 
+#include "base/timers.hpp"
 #include "node/calls/agreement.hpp"
 #include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
 #include "quorum/quorum.hpp"
-#include "quorum/timers.hpp"
 
 #include <cstdint>
 #include <map>
@@ -40,7 +40,7 @@ public:
 
     void on_tick(const Turn& turn);
 
-    [[nodiscard]] std::optional<BootTime> next_deadline() const { return timers_.first(); }
+    [[nodiscard]] std::optional<BootTime> next_deadline() const { return timers_.next(); }
 
 private:
     // A register's version, and whether it holds something; a lease's fence, and whether somebody
@@ -59,7 +59,7 @@ private:
     NodeId self_;
     std::map<CallId, Lookout> lookouts_;  // by program
     std::map<CallId, CallId> asked_;      // the quorum, and for which program
-    quorum::Timers<CallId> timers_;
+    Timers<CallId> timers_;
 };
 
 }  // namespace starling::node

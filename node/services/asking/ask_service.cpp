@@ -199,7 +199,7 @@ void AskService::advance(Asking& asking, const Turn& turn) {
     const bool may_search = !asking.search && (takes_any || asking.width == 0);
     if ((may_search && asking.must_search) || (!asking.search && now >= asking.look_at)) {
         asking.look_at = now + asking.pause;
-        asking.pause = std::min(2 * asking.pause, longest_search_pause);
+        asking.pause = doubled(asking.pause, 1, longest_search_pause);
         if (may_search && (asking.width == 0 || shortage(asking, now) > 0)) search(asking, now);
     }
     timers_.set(asking.call, asking.search ? until : std::min(asking.look_at, until));

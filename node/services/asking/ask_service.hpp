@@ -19,7 +19,7 @@
 #pragma once
 
 #include "auction/task/view.hpp"
-#include "auction/timers.hpp"
+#include "base/timers.hpp"
 #include "node/calls/asking.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/service.hpp"
@@ -120,7 +120,7 @@ private:
     std::map<CallId, Asking> asks_;
     // Offers whose tasks are cancelled once they have an id.
     std::map<PartId, std::pair<CallId, Rights>> unneeded_;
-    auction::Timers<CallId> timers_;
+    Timers<CallId> timers_;
     AnswerCache cache_;
     AnswerCache receipts_;  // of answers to asks with an id, without their values
 };

@@ -1,6 +1,7 @@
 #include "node/services/causes/cause_service.hpp"
 
 #include "base/characters.hpp"
+#include "base/fetch_tags.hpp"
 #include "base/mutant.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/public_values.hpp"
@@ -14,7 +15,7 @@ namespace starling::node {
 namespace {
 
 // The tags of the searches follow that of the audit.
-constexpr std::uint64_t audit_fetch_tag = static_cast<std::uint64_t>(Table::cause_chunks) << 56U;
+constexpr std::uint64_t audit_fetch_tag = first_tag(Fetcher::causes);
 constexpr std::size_t silent_shown_max = 64;
 constexpr std::size_t flush_bytes = StepStore::chunk_bytes * 7 / 8;  // usually one chunk
 
@@ -298,7 +299,7 @@ void CauseService::advance_audit(std::span<const FetchedRecord> records, const T
 
 bool CauseService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
                               const Turn& turn) {
-    if (tag >> 56U != audit_fetch_tag >> 56U) return false;
+    if (fetcher_of(tag) != Fetcher::causes) return false;
     if (tag == audit_fetch_tag) {
         advance_audit(records, turn);
     } else {

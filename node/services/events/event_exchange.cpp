@@ -1,5 +1,6 @@
 #include "node/services/events/event_exchange.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "base/mutant.hpp"
 #include "node/kit/far_members.hpp"
 #include "node/kit/undecodable.hpp"
@@ -10,7 +11,7 @@
 namespace starling::node {
 namespace {
 
-constexpr std::uint64_t exchange_tag = static_cast<std::uint64_t>(Table::event_gaps) << 56U;
+constexpr std::uint64_t exchange_tag = first_tag(Fetcher::event_exchange);
 
 void write_place(Writer& out, const crdt::Dot& dot) {
     out.ordinal(dot.origin.boot);
@@ -121,7 +122,7 @@ void EventExchange::on(const NodeId& from, const EventsWanted& wanted, const Tur
 
 bool EventExchange::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
                                const Turn& turn) {
-    if (tag >> 56U != exchange_tag >> 56U) return false;
+    if (fetcher_of(tag) != Fetcher::event_exchange) return false;
     const auto found = giving_.find(tag - exchange_tag);
     if (found == giving_.end()) return true;
     const Giving giving = std::move(found->second);

@@ -1,6 +1,7 @@
 #include "node/services/events/event_service.hpp"
 
 #include "base/blob_ref.hpp"
+#include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/policy/event_patterns.hpp"
@@ -13,8 +14,8 @@
 namespace starling::node {
 namespace {
 
-// The table in the top byte keeps tags of different cores apart; then the reader's number.
-constexpr std::uint64_t events_tag = static_cast<std::uint64_t>(Table::events) << 56U;
+// The rest of a tag is the reader's number.
+constexpr std::uint64_t events_tag = first_tag(Fetcher::events);
 constexpr std::uint64_t feed_number = 0;
 constexpr std::uint64_t clocks_differ_ms = 60'000;  // at most about so much
 
@@ -146,7 +147,7 @@ void EventService::on_tick(const Turn& turn) {
 bool EventService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
                               const Turn& turn) {
     if (times_.on_fetched(tag, records, turn)) return true;
-    if (tag >> 56U != events_tag >> 56U) return false;
+    if (fetcher_of(tag) != Fetcher::events) return false;
     const std::uint64_t number = tag - events_tag;
     has_news_ = true;
     if (number == feed_number) {

@@ -1,6 +1,7 @@
 #include "node/services/events/event_times.hpp"
 
 #include "base/blob_ref.hpp"
+#include "base/fetch_tags.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/services/events/event_values.hpp"
 
@@ -9,8 +10,8 @@
 namespace starling::node {
 namespace {
 
-// The table in the top byte keeps tags of different cores apart; then a number, and a slot.
-constexpr std::uint64_t times_tag = static_cast<std::uint64_t>(Table::event_times) << 56U;
+// The rest of a tag is a number, and a slot.
+constexpr std::uint64_t times_tag = first_tag(Fetcher::event_times);
 constexpr unsigned times_slot_bits = 8;
 constexpr std::size_t event_slots = 1;  // from this slot on; the first one is for all volumes
 
@@ -83,7 +84,7 @@ void EventTimes::fetch_events(std::uint64_t number, Reading& reading, const Turn
 bool EventTimes::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
                             const Turn& turn) {
     const std::uint64_t number = (tag - times_tag) >> times_slot_bits;
-    if (tag >> 56U != times_tag >> 56U || number == 0) return false;
+    if (fetcher_of(tag) != Fetcher::event_times) return false;
     const auto found = reading_.find(number);
     if (found == reading_.end()) return true;
     Reading& reading = found->second;

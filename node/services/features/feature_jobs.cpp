@@ -329,12 +329,14 @@ void FeatureJobs::look_after(Job& job, const Turn& turn) {
 }
 
 void FeatureJobs::on_tick(const Turn& turn) {
-    while (const auto topic = elsewhere_ends_.due(turn.now.boot_time)) elsewhere_.erase(*topic);
-    while (const auto topic = timers_.due(turn.now.boot_time)) look_after(jobs_.at(*topic), turn);
+    while (const auto topic = elsewhere_ends_.take_due(turn.now.boot_time))
+        elsewhere_.erase(*topic);
+    while (const auto topic = timers_.take_due(turn.now.boot_time))
+        look_after(jobs_.at(*topic), turn);
 }
 
 std::optional<BootTime> FeatureJobs::next_deadline() const {
-    return earlier(timers_.first(), elsewhere_ends_.first());
+    return earlier(timers_.next(), elsewhere_ends_.next());
 }
 
 }  // namespace starling::node

@@ -14,11 +14,11 @@
 // Not thread safe.
 #pragma once
 
+#include "base/timers.hpp"
 #include "node/kit/position.hpp"
 #include "node/services/features/feature_frames.hpp"
 #include "node/services/features/feature_servers.hpp"
 #include "node/services/features/feature_store.hpp"
-#include "quorum/timers.hpp"
 
 #include <cstdint>
 #include <map>
@@ -112,9 +112,9 @@ private:
     FeatureServers& servers_;
     std::map<std::string, Job> jobs_;                                     // by topic
     std::map<std::pair<std::string, std::uint64_t>, std::string> queue_;  // feature, number: topic
-    quorum::Timers<std::string> timers_;
+    Timers<std::string> timers_;
     std::map<std::string, NodeId> elsewhere_;  // topics that other nodes are computing
-    quorum::Timers<std::string> elsewhere_ends_;
+    Timers<std::string> elsewhere_ends_;
     std::uint64_t last_number_ = 0;
     std::uint64_t started_ = 0;
     std::uint64_t failed_ = 0;

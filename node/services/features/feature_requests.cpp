@@ -64,7 +64,7 @@ void FeatureRequests::wake_all() {
 }
 
 void FeatureRequests::on_tick(const Turn& turn) {
-    while (const auto topic = timers_.due(turn.now.boot_time)) {
+    while (const auto topic = timers_.take_due(turn.now.boot_time)) {
         Demand& demand = demands_.at(*topic);
         const auto next = demand.waits.empty() ? std::nullopt : step(demand, turn);
         if (demand.waits.empty()) {

@@ -13,12 +13,12 @@
 // Not thread safe.
 #pragma once
 
+#include "base/timers.hpp"
 #include "node/kit/position.hpp"
 #include "node/services/features/feature_frames.hpp"
 #include "node/services/features/feature_jobs.hpp"
 #include "node/services/features/feature_servers.hpp"
 #include "node/services/features/feature_store.hpp"
-#include "quorum/timers.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -52,7 +52,7 @@ public:
 
     void on_tick(const Turn& turn);
 
-    [[nodiscard]] std::optional<BootTime> next_deadline() const { return timers_.first(); }
+    [[nodiscard]] std::optional<BootTime> next_deadline() const { return timers_.next(); }
 
 private:
     struct Wait {
@@ -115,7 +115,7 @@ private:
     const FeatureJobs& jobs_;
     std::map<std::string, Demand> demands_;  // by topic
     std::map<CallId, std::string> topics_;   // of the waits
-    quorum::Timers<std::string> timers_;
+    Timers<std::string> timers_;
     std::uint64_t requests_ = 0;
 };
 

@@ -168,13 +168,14 @@ void FeatureServers::correct_listing(const std::string& name, const Turn& turn) 
 }
 
 void FeatureServers::on_tick(const Turn& turn) {
-    while (const auto call = registrations_.due(turn.now.boot_time)) register_server(*call, turn);
-    while (const auto name = listings_.due(turn.now.boot_time)) correct_listing(*name, turn);
+    while (const auto call = registrations_.take_due(turn.now.boot_time))
+        register_server(*call, turn);
+    while (const auto name = listings_.take_due(turn.now.boot_time)) correct_listing(*name, turn);
 }
 
 std::optional<BootTime> FeatureServers::next_deadline() const {
     if (!changed_.empty() || !freed_.empty()) return BootTime{};
-    return earlier(registrations_.first(), listings_.first());
+    return earlier(registrations_.next(), listings_.next());
 }
 
 // ---- slots

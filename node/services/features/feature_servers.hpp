@@ -11,8 +11,8 @@
 // Not thread safe.
 #pragma once
 
+#include "base/timers.hpp"
 #include "node/services/features/feature_store.hpp"
-#include "quorum/timers.hpp"
 
 #include <cstdint>
 #include <map>
@@ -96,8 +96,8 @@ private:
     std::map<CallId, Server> servers_;
     std::set<std::pair<std::string, CallId>> by_name_;
     std::map<std::string, Computation> computations_;
-    quorum::Timers<CallId> registrations_;
-    quorum::Timers<std::string> listings_;
+    Timers<CallId> registrations_;
+    Timers<std::string> listings_;
     std::set<std::string> changed_;
     std::set<std::string> freed_;
 };

@@ -91,7 +91,7 @@ void HeldTasks::check(const TaskId& task, const Turn& turn) {
     if (ticket.running_since && now >= *ticket.running_since + permit_start_within) {
         return release(task);
     }
-    ticket.check_after = std::min(ticket.check_after * 2, permit_renewal);
+    ticket.check_after = doubled(ticket.check_after, 1, permit_renewal);
     checks_.set(task, now + ticket.check_after);
 }
 

@@ -52,7 +52,7 @@ private:
     const StandingRules& rules_;
     Permits& permits_;
     std::map<TaskId, Ticket> tickets_;
-    auction::Timers<TaskId> checks_;  // of granted reservations
+    Timers<TaskId> checks_;  // of granted reservations
 };
 
 }  // namespace starling::node

@@ -7,7 +7,7 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/timers.hpp"
+#include "base/timers.hpp"
 #include "node/calls/pauses.hpp"
 #include "node/kit/strict_records.hpp"
 
@@ -44,7 +44,7 @@ private:
     NodeId self_;
     StrictRecords records_;
     std::map<std::string, SkillPause> stored_;  // by the name of the record
-    auction::Timers<std::string> ends_;
+    Timers<std::string> ends_;
     std::set<std::string> changed_;
 };
 

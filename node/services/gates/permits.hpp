@@ -10,7 +10,7 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/timers.hpp"
+#include "base/timers.hpp"
 #include "node/services/gates/permit_frames.hpp"
 
 #include <cstdint>
@@ -113,8 +113,8 @@ private:
     std::map<TaskId, PermitId> running_;
     std::map<CallId, PermitId> loans_;
     std::set<PermitId> startable_;
-    auction::Timers<PermitId> sends_;
-    auction::Timers<PermitId> expiries_;
+    Timers<PermitId> sends_;
+    Timers<PermitId> expiries_;
     std::vector<ReservationNews> reservation_news_;
     std::set<std::string> paused_;
 };

@@ -17,8 +17,8 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/timers.hpp"
 #include "base/effects.hpp"
+#include "base/timers.hpp"
 #include "node/services/gates/start_budget.hpp"
 
 #include <cstdint>
@@ -128,7 +128,7 @@ private:
     std::set<std::uint64_t> unserved_;  // lanes that may have room for a waiting permit
     std::set<std::uint64_t> unbooked_;  // lanes that wait for the record
     std::map<Key, PermitReply> owed_;
-    auction::Timers<std::uint64_t> lane_timers_;
+    Timers<std::uint64_t> lane_timers_;
     std::optional<BootTime> sweep_at_;
     std::uint64_t arrivals_ = 0;
 };

@@ -1,5 +1,6 @@
 #include "node/services/groups/event_keeper.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "node/kit/mesh_level.hpp"
@@ -21,7 +22,7 @@ constexpr std::uint64_t unread_volumes = 2;
 constexpr std::uint64_t disk_part = 4;  // of the space that events have and could have
 constexpr std::uint64_t small_disk_bytes = limits::log_bytes / limits::event_bytes_part;
 
-constexpr std::uint64_t keeper_tag = static_cast<std::uint64_t>(Table::forks) << 56U;
+constexpr std::uint64_t keeper_tag = first_tag(Fetcher::event_keeper);
 
 bool has_live(const std::vector<EventClaim>& claims) {
     return std::ranges::any_of(claims, &EventClaim::is_live);

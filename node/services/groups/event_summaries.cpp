@@ -1,5 +1,6 @@
 #include "node/services/groups/event_summaries.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "crdt/twin_events.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/undecodable.hpp"
@@ -12,7 +13,7 @@
 namespace starling::node {
 namespace {
 
-constexpr std::uint64_t summary_tag = static_cast<std::uint64_t>(Table::dead_letters) << 56U | 1U;
+constexpr std::uint64_t summary_tag = first_tag(Fetcher::event_summaries);
 constexpr std::size_t summary_events = 4096;
 constexpr std::size_t summary_series_max = 512;
 

@@ -1,5 +1,6 @@
 #include "node/services/groups/event_sweeper.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "base/mutant.hpp"
 #include "crdt/twin_events.hpp"
 #include "node/kit/reserved.hpp"
@@ -13,7 +14,7 @@
 namespace starling::node {
 namespace {
 
-constexpr std::uint64_t sweeper_tag = static_cast<std::uint64_t>(Table::write_ids) << 56U;
+constexpr std::uint64_t sweeper_tag = first_tag(Fetcher::event_sweeper);
 constexpr std::uint64_t grace_part = 8;  // of an event's age: so long its next pass may wait
 
 std::uint64_t whole_ms(Duration time) {

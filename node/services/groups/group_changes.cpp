@@ -1,5 +1,6 @@
 #include "node/services/groups/group_changes.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "node/services/groups/agreed_records.hpp"
 #include "node/services/groups/group_writes.hpp"
 #include "node/services/groups/mail.hpp"
@@ -15,9 +16,7 @@ using GroupAction = GroupChange::Action;
 
 constexpr Duration leavers_awaited = std::chrono::seconds{1};
 
-// GroupService uses the lower half of this table's tags.
-constexpr std::uint64_t letter_times_tags =
-    static_cast<std::uint64_t>(Table::event_volumes) << 56U | 1ULL << 55U;
+constexpr std::uint64_t letter_times_tags = first_tag(Fetcher::letter_times);
 
 Error group_missing(const std::string& group) {
     return {ErrorCode::not_found, "group_missing", "there is no group " + group,

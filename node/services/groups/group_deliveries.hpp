@@ -20,6 +20,7 @@
 // Not thread safe.
 #pragma once
 
+#include "base/fetch_tags.hpp"
 #include "node/calls/groups.hpp"
 #include "node/kit/turn.hpp"
 #include "node/services/groups/group_context.hpp"
@@ -38,7 +39,7 @@ namespace starling::node {
 
 // For what a delivery reads from the log: its events, in order.
 [[nodiscard]] constexpr std::uint64_t work_tag(std::uint64_t work, std::size_t place) {
-    return static_cast<std::uint64_t>(Table::event_streams) << 56U | work << 8U | place;
+    return first_tag(Fetcher::group_deliveries) | work << 8U | place;
 }
 
 struct GroupConsumer {

@@ -1,5 +1,6 @@
 #include "node/services/groups/group_logs.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "crdt/store.hpp"
 #include "crdt/twin_events.hpp"
 #include "node/kit/mesh_level.hpp"
@@ -11,7 +12,7 @@
 namespace starling::node {
 namespace {
 
-constexpr std::uint64_t lender_tags = static_cast<std::uint64_t>(Table::event_losses) << 56U;
+constexpr std::uint64_t lender_tags = first_tag(Fetcher::group_logs);
 constexpr std::size_t lent_at_once = 8192;  // a peer that asks for more takes this node for silent
 constexpr Duration gaps_collected_every = std::chrono::milliseconds{100};
 constexpr Duration losses_awaited = std::chrono::seconds{1};  // since the last response

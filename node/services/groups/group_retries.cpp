@@ -25,12 +25,8 @@ std::optional<Duration> count_failure(EventTries& tries, std::size_t batch,
     // A message has no dead letter. Its receipt is made when it is to be delivered again.
     if (options.max_attempts > 0 && spent >= options.max_attempts && !is_mail(options.type))
         return std::nullopt;
-    Duration delay = options.backoff;
-    for (std::uint32_t i = 1; i < tries.failures && delay < group_backoff_max; ++i) {
-        if (delay == Duration{}) break;
-        delay = std::min(2 * delay, group_backoff_max);
-    }
-    return delay;
+    return doubled(options.backoff, std::max(tries.failures, 1U) - 1,
+                   std::max(options.backoff, group_backoff_max));
 }
 
 std::string stored_reason(std::string_view reason) {

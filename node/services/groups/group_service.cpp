@@ -1,5 +1,6 @@
 #include "node/services/groups/group_service.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
 #include "crdt/twin_events.hpp"
 #include "node/kit/latency.hpp"
@@ -20,7 +21,7 @@ namespace starling::node {
 namespace {
 
 constexpr std::uint64_t work_tags = work_tag(0, 0);
-constexpr std::uint64_t finish_tags = static_cast<std::uint64_t>(Table::event_volumes) << 56U;
+constexpr std::uint64_t finish_tags = first_tag(Fetcher::group_finishes);
 constexpr std::uint32_t batch_max = 256;
 
 std::uint64_t event_number_of(const FetchedRecord& record) {
@@ -404,9 +405,9 @@ bool GroupService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
     if (changes_.on_fetched(tag, records, turn)) return true;
     if (shares_.on_fetched(tag, records, turn)) return true;
     if (lender_.on_fetched(tag, records, turn)) return true;
-    if (tag >> 56U == finish_tags >> 56U) {
+    if (fetcher_of(tag) == Fetcher::group_finishes) {
         take_found(tag, records, turn);
-    } else if (tag >> 56U == work_tags >> 56U) {
+    } else if (fetcher_of(tag) == Fetcher::group_deliveries) {
         take_work(tag, records, turn);
     } else {
         return false;

@@ -1,5 +1,6 @@
 #include "node/services/groups/group_shares.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "node/kit/undecodable.hpp"
 
 #include <algorithm>
@@ -9,7 +10,7 @@
 namespace starling::node {
 namespace {
 
-constexpr std::uint64_t feed_tag = static_cast<std::uint64_t>(Table::event_times) << 56U;
+constexpr std::uint64_t feed_tag = first_tag(Fetcher::group_shares);
 // Tidying a checkpoint waits for no input. A tick of every share costs little this seldom.
 constexpr Duration all_woken_every = std::chrono::seconds{1};
 

@@ -1,6 +1,7 @@
 #include "node/services/groups/group_status.hpp"
 
 #include "base/blob_ref.hpp"
+#include "base/fetch_tags.hpp"
 #include "crdt/twin_events.hpp"
 #include "node/blobs/blobs.hpp"
 #include "node/kit/undecodable.hpp"
@@ -16,7 +17,7 @@
 namespace starling::node {
 namespace {
 
-constexpr std::uint64_t survey_tag = static_cast<std::uint64_t>(Table::dead_letters) << 56U;
+constexpr std::uint64_t survey_tag = first_tag(Fetcher::group_status);
 constexpr std::size_t letter_bytes = 512;  // about, beside its contents
 constexpr std::size_t arrivals_max = 1024;
 constexpr std::size_t series_per_turn = 2048;

@@ -1,5 +1,6 @@
 #include "node/services/groups/mail_index.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
 #include "node/kit/reserved.hpp"
@@ -13,9 +14,9 @@
 namespace starling::node {
 namespace {
 
-constexpr std::uint64_t mail_tag = 0xF0ULL << 56U;  // no table has this number
-constexpr unsigned mail_range_bits = 20;            // ranges of one read
-constexpr std::size_t mail_rows_max = 500;          // fewer than one fetch returns
+constexpr std::uint64_t mail_tag = first_tag(Fetcher::mail_index);
+constexpr unsigned mail_range_bits = 20;    // ranges of one read
+constexpr std::size_t mail_rows_max = 500;  // fewer than one fetch returns
 constexpr std::size_t mail_matches_max = 16;
 constexpr std::uint8_t receipt_ranks = 4;  // a key has this minus the state
 
@@ -129,7 +130,7 @@ void MailIndex::read(const std::vector<Range>& ranges, const Turn& turn, Then<Re
 
 bool MailIndex::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
                            const Turn& turn) {
-    if (tag >> 56U != mail_tag >> 56U) return false;
+    if (fetcher_of(tag) != Fetcher::mail_index) return false;
     const auto found = reads_.find((tag - mail_tag) >> mail_range_bits);
     if (found == reads_.end()) return true;
     found->second.records[tag % (1ULL << mail_range_bits)].assign(records.begin(), records.end());

@@ -1,5 +1,6 @@
 #include "node/services/groups/mail_keeper.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/services/events/event_values.hpp"
@@ -13,7 +14,7 @@
 namespace starling::node {
 namespace {
 
-constexpr std::uint64_t mail_keeper_tag = 0xF1ULL << 56U;  // no table has this number
+constexpr std::uint64_t mail_keeper_tag = first_tag(Fetcher::mail_keeper);
 constexpr Duration mail_round_rest = std::chrono::seconds{2};
 constexpr Duration unread_volume_rest = std::chrono::hours{1};
 constexpr std::size_t unread_mailboxes_noted = 64;

@@ -272,7 +272,7 @@ void ShareKeeper::drain() {
 
 void ShareKeeper::on_tick(const Turn& turn) {
     const BootTime now = ticked_at_ = turn.now.boot_time;
-    while (const auto limit = idle_.due(now)) look_after(*limit, turn);
+    while (const auto limit = idle_.take_due(now)) look_after(*limit, turn);
     for (auto& [limit, job] : jobs_) {
         std::erase_if(job.waiters, [&](const Waiter& waiter) {
             if (now >= waiter.deadline) refuse_unreached(waiter, turn);
@@ -290,7 +290,7 @@ void ShareKeeper::on_tick(const Turn& turn) {
 }
 
 std::optional<BootTime> ShareKeeper::next_deadline() const {
-    std::optional<BootTime> next = idle_.first();
+    std::optional<BootTime> next = idle_.next();
     for (const auto& [limit, job] : jobs_) {
         if (!job.is_working) next = earlier(next, ticked_at_ + job_pause);
         for (const Waiter& waiter : job.waiters) next = earlier(next, waiter.deadline);

@@ -15,10 +15,10 @@
 // Not thread safe.
 #pragma once
 
+#include "base/timers.hpp"
 #include "node/kit/strict_records.hpp"
 #include "node/services/limits/ledger.hpp"
 #include "node/services/limits/limit_inquiries.hpp"
-#include "quorum/timers.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -159,7 +159,7 @@ private:
     LimitLedger& ledger_;
     LimitInquiries& inquiries_;
     std::map<std::string, Job> jobs_;
-    quorum::Timers<std::string> idle_;
+    Timers<std::string> idle_;
     BootTime ticked_at_{};
     std::uint64_t granted_ = 0;
     std::uint64_t refused_ = 0;

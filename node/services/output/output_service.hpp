@@ -13,7 +13,7 @@
 // Errors: those of calls::task_output. Not thread safe.
 #pragma once
 
-#include "auction/timers.hpp"
+#include "base/timers.hpp"
 #include "node/calls/output.hpp"
 #include "node/kit/service.hpp"
 #include "node/services/output/output_copy.hpp"
@@ -97,7 +97,7 @@ private:
     std::map<CallId, std::uint64_t> callers_;
     std::map<std::uint64_t, std::uint64_t> reads_;  // of logs
     std::map<NodeId, OutputWanted> wishes_;         // of this turn
-    auction::Timers<std::uint64_t> timers_;
+    Timers<std::uint64_t> timers_;
     std::uint64_t last_number_ = 0;
 };
 

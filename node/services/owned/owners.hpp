@@ -82,7 +82,7 @@ private:
     ServiceCalls& calls_;
     Visit visit_;
     std::map<TaskId, std::set<Possession>> owned_;
-    auction::Timers<TaskId> looks_;
+    Timers<TaskId> looks_;
 };
 
 }  // namespace starling::node

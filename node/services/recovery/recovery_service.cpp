@@ -1,6 +1,7 @@
 #include "node/services/recovery/recovery_service.hpp"
 
 #include "auction/auctions.hpp"
+#include "base/fetch_tags.hpp"
 #include "base/stored.hpp"
 #include "crdt/store.hpp"
 #include "node/calls/agreement.hpp"
@@ -12,7 +13,7 @@
 namespace starling::node {
 namespace {
 
-constexpr std::uint64_t salvage_tag = static_cast<std::uint64_t>(Table::salvage) << 56U;
+constexpr std::uint64_t salvage_tag = first_tag(Fetcher::recovery);
 constexpr std::size_t salvage_pages_read = 16;  // at a time; other nodes ask again
 constexpr Duration quorum_look_pause = std::chrono::seconds{5};
 constexpr Duration loss_report_pause = std::chrono::seconds{1};

@@ -19,7 +19,7 @@ BootTime step_deadline(const Turn& turn) {
 
 void AbandonedIntents::on_tick(const Turn& turn) {
     for (const std::string& name : quorum_.take_transacted()) note(name, turn.now.boot_time);
-    while (const auto name = due_.due(turn.now.boot_time)) look_at(*name, turn);
+    while (const auto name = due_.take_due(turn.now.boot_time)) look_at(*name, turn);
 }
 
 void AbandonedIntents::note(const std::string& name, BootTime now) {

@@ -12,8 +12,8 @@
 // Not thread safe.
 #pragma once
 
+#include "base/timers.hpp"
 #include "node/services/state/commits.hpp"
-#include "quorum/timers.hpp"
 
 #include <optional>
 #include <set>
@@ -30,7 +30,7 @@ public:
 
     void on_tick(const Turn& turn);
 
-    [[nodiscard]] std::optional<BootTime> next_deadline() const { return due_.first(); }
+    [[nodiscard]] std::optional<BootTime> next_deadline() const { return due_.next(); }
 
 private:
     using Then = IntentCalls::Then;
@@ -49,7 +49,7 @@ private:
     NodeId self_;
     IntentCalls& calls_;
     Commits& commits_;
-    quorum::Timers<std::string> due_;             // keys and slots
+    Timers<std::string> due_;                     // keys and slots
     std::map<std::string, std::uint64_t> noted_;  // the round of an intent, or a slot's version
     std::set<std::string> busy_slots_;
 };

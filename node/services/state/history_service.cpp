@@ -1,6 +1,7 @@
 #include "node/services/state/history_service.hpp"
 
 #include "base/blob_ref.hpp"
+#include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/key_records.hpp"
@@ -14,8 +15,8 @@
 namespace starling::node {
 namespace {
 
-// The table in the top byte keeps tags of different cores apart; then a number, and a slot.
-constexpr std::uint64_t tag_base = static_cast<std::uint64_t>(Table::history) << 56U;
+// The rest of a tag is a number, and a slot.
+constexpr std::uint64_t tag_base = first_tag(Fetcher::history);
 constexpr unsigned slot_bits = 8;
 constexpr std::uint64_t slot_mask = (1U << slot_bits) - 1;
 constexpr std::uint64_t index_number = 0;                         // of whoever makes the index
@@ -115,7 +116,7 @@ void HistoryService::on_tick(const Turn& turn) {
 
 bool HistoryService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
                                 const Turn& turn) {
-    if (tag >> 56U != tag_base >> 56U) return false;
+    if (fetcher_of(tag) != Fetcher::history) return false;
     const std::uint64_t number = (tag - tag_base) >> slot_bits;
     const std::uint64_t slot = tag & slot_mask;
     if (number == index_number) {

@@ -120,7 +120,7 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
 }
 
 bool StrictKeys::can_reclaim(BootTime now) {
-    while (reclaims_.due(now)) continue;
+    while (reclaims_.take_due(now)) continue;
     return reclaims_.size() < reclaims_max;
 }
 
@@ -177,7 +177,7 @@ std::vector<AgreedCopy> StrictKeys::on_tick(const Turn& turn) {
 }
 
 std::optional<BootTime> StrictKeys::next_deadline() const {
-    std::optional<BootTime> next = earlier(accepted_.first(), removed_.first());
+    std::optional<BootTime> next = earlier(accepted_.next(), removed_.next());
     for (const Told& told : told_) next = earlier(next, told.until);
     return earlier(earlier(next, held_due_), early_due_);
 }
@@ -404,7 +404,7 @@ void StrictKeys::look_after_copies(const Turn& turn) {
         if (rules_.policy().is_strict(name)) on_copy(name, now);
     }
     for (std::size_t looks = 0; looks < looks_per_turn;) {
-        const auto name = accepted_.due(now);
+        const auto name = accepted_.take_due(now);
         if (!name) return;
         const std::uint64_t version = quorum_.accepted_version(*name);
         const std::uint64_t here = store_.agreed_version(*name, turn.out);
@@ -422,7 +422,7 @@ void StrictKeys::look_after_copies(const Turn& turn) {
 }
 
 void StrictKeys::end_removed(const Turn& turn) {
-    while (const auto name = removed_.due(turn.now.boot_time)) {
+    while (const auto name = removed_.take_due(turn.now.boot_time)) {
         const bool is_there = store_.agreed_version(*name, turn.out) != 0;
         if (!is_there || is_live(*name, turn.out)) continue;
         copies_.push_back({*name, 0, {}, true, std::nullopt, {}});

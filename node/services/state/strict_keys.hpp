@@ -24,6 +24,7 @@
 // Not thread safe.
 #pragma once
 
+#include "base/timers.hpp"
 #include "crdt/store.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/position.hpp"
@@ -32,7 +33,6 @@
 #include "node/policy/standing_rules.hpp"
 #include "node/services/state/state_steps.hpp"
 #include "quorum/quorum.hpp"
-#include "quorum/timers.hpp"
 
 #include <cstdint>
 #include <map>
@@ -159,9 +159,9 @@ private:
     std::map<CallId, Asked> asked_;
     std::vector<Told> told_;
     std::vector<AgreedCopy> copies_;
-    quorum::Timers<std::string> accepted_;  // names whose copies a voter looks at
-    quorum::Timers<std::string> removed_;   // empty copies that may go
-    quorum::Timers<std::string> reclaims_;  // until the copy changes, or the request is repeated
+    Timers<std::string> accepted_;  // names whose copies a voter looks at
+    Timers<std::string> removed_;   // empty copies that may go
+    Timers<std::string> reclaims_;  // until the copy changes, or the request is repeated
 };
 
 // Shows whoever expected something else the value that stands under a key.

@@ -394,7 +394,7 @@ void Transactions::give_up(const RunPtr& run, const std::optional<Slot>& slot, c
             return !unanswered_.contains(run->call) || ends_locally(*run, at);
         };
         const Duration rest =
-            registers_.patience() / 100 * (1U << std::min(run->tries++, try_doublings_max));
+            doubled(registers_.patience() / 100, std::min(run->tries++, try_doublings_max));
         calls_.when(is_over, std::min(run->deadline, later.now.boot_time + rest),
                     [this, run](bool /*is_over*/, const Turn& at) { line_up(run, at); });
     };

@@ -332,7 +332,7 @@ void VolatileKeys::follow_policy(BootTime now) {
 
 std::vector<crdt::Change> VolatileKeys::on_tick(const Turn& turn) {
     follow_policy(turn.now.boot_time);
-    while (const auto key = expiries_.due(turn.now.boot_time)) {
+    while (const auto key = expiries_.take_due(turn.now.boot_time)) {
         crdt::Change& change = changes_.emplace_back(change_of(table_.at(*key)));
         change.before = std::exchange(change.after, std::nullopt);
         change.expired = true;
@@ -346,7 +346,7 @@ std::vector<crdt::Change> VolatileKeys::on_tick(const Turn& turn) {
 
 std::optional<BootTime> VolatileKeys::next_deadline() const {
     if (!changes_.empty()) return BootTime{};
-    std::optional<BootTime> next = expiries_.first();
+    std::optional<BootTime> next = expiries_.next();
     for (const auto& [node, peer] : peers_) next = earlier(next, peer.probe_at());
     return next;
 }

@@ -11,12 +11,12 @@
 #pragma once
 
 #include "base/hlc.hpp"
+#include "base/timers.hpp"
 #include "crdt/values.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/service.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/state/volatile_rows.hpp"
-#include "quorum/timers.hpp"
 
 #include <cstdint>
 #include <deque>
@@ -93,7 +93,7 @@ private:
     std::deque<std::uint64_t> named_order_;
     std::uint64_t policy_version_ = 0;
     BootTime warn_at_{};
-    quorum::Timers<std::string> expiries_;
+    Timers<std::string> expiries_;
     std::vector<crdt::Change> changes_;
     std::map<NodeId, VolatilePeer> peers_;
     std::map<NodeId, Inflow> inflows_;

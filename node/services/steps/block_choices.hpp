@@ -48,7 +48,7 @@ private:
 
     OwnedWaits& owned_;
     std::map<TaskId, std::deque<Job>> queues_;
-    auction::Timers<TaskId> due_;
+    Timers<TaskId> due_;
 };
 
 }  // namespace starling::node

@@ -1,5 +1,6 @@
 #include "node/services/steps/event_topics.hpp"
 
+#include "base/fetch_tags.hpp"
 #include "base/hash.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/undecodable.hpp"
@@ -12,9 +13,7 @@
 namespace starling::node {
 namespace {
 
-// The auctions have the other tags of this table.
-constexpr std::uint64_t topic_index_tag =
-    static_cast<std::uint64_t>(Table::task_steps) << 56U | 1ULL << 55U;
+constexpr std::uint64_t topic_index_tag = first_tag(Fetcher::event_topics);
 constexpr std::size_t topic_searches_read = 64;
 constexpr std::size_t topic_tags_in_chunk = 4096;
 constexpr std::uint64_t topic_gap_max = 64;  // a longer gap in the numbers begins another chunk

@@ -160,10 +160,10 @@ private:
     BlockChoices blocks_{owned_};
     VoterDuties duties_;
     std::map<TaskId, RunSteps> runs_;
-    auction::Timers<StepKey> timers_;                        // of sleeps, timeouts and retries
+    Timers<StepKey> timers_;                                 // of sleeps, timeouts and retries
     std::set<std::pair<std::uint64_t, StepKey>> listeners_;  // waits that are tested, by topic
     std::map<CallId, Await> awaits_;
-    auction::Timers<CallId> timeouts_;
+    Timers<CallId> timeouts_;
     std::set<CallId> answerable_;  // some of these wait for their permit
     bool has_new_answers_ = false;
     BootTime ticked_{};

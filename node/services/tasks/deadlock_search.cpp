@@ -64,7 +64,7 @@ void DeadlockSearch::end_walk(CallId call, Search& search, BootTime now) {
     std::ranges::reverse(cycle);
     search.reached.clear();
     if (!cycle.empty() && cycle == search.last_cycle) return victims_.push_back({call, cycle});
-    search.rest = std::min(2 * search.rest, deadlock_rest_max);
+    search.rest = doubled(search.rest, 1, deadlock_rest_max);
     walks_.set(call, now + (cycle.empty() ? search.rest : deadlock_confirmed_after));
     search.last_cycle = std::move(cycle);
 }

@@ -66,7 +66,7 @@ private:
     auction::Auctions& auctions_;
     ServiceCalls& calls_;
     std::map<CallId, Search> searches_;
-    auction::Timers<CallId> walks_;
+    Timers<CallId> walks_;
     std::map<CallId, CallId> shows_;  // the search of each
     std::vector<Victim> victims_;
 };

@@ -230,7 +230,7 @@ private:
     std::set<std::pair<BootTime, CallId>> patience_;  // of offers that wait
     std::map<CallId, Lookup> lookups_;
     std::map<CallId, Watching> watches_;
-    auction::Timers<CallId> polls_;
+    Timers<CallId> polls_;
     std::vector<std::uint64_t> awards_ = std::vector<std::uint64_t>(16);
     std::vector<std::uint64_t> queue_times_ = awards_;
     std::vector<std::uint64_t> auction_times_ = awards_;

@@ -89,7 +89,7 @@ void VoteCoordinator::follow(const std::string& id, const VoteRecord& record, Bo
         forget(id);
     }
     const Duration grace =
-        coordinator_grace * (1 << std::min(record.takeovers, grace_doublings_max));
+        doubled(coordinator_grace, std::min(record.takeovers, grace_doublings_max));
     const OpenVote vote{record.epoch, record.coordinator, now, now + record.step_time() + grace,
                         was_replaced};
     open_.emplace(id, vote);
@@ -118,12 +118,12 @@ void VoteCoordinator::on_member(const NodeId& member) {
 }
 
 void VoteCoordinator::on_tick(const Turn& turn) {
-    while (const auto id = steps_.due(turn.now.boot_time)) step(*id, turn);
+    while (const auto id = steps_.take_due(turn.now.boot_time)) step(*id, turn);
     for (const std::string& id : takeovers_.take_due(turn.now.boot_time)) take_over(id, turn);
 }
 
 std::optional<BootTime> VoteCoordinator::next_deadline() const {
-    return earlier(steps_.first(), takeovers_.next_deadline());
+    return earlier(steps_.next(), takeovers_.next_deadline());
 }
 
 void VoteCoordinator::take_over(const std::string& id, const Turn& turn) {

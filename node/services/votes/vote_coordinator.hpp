@@ -20,12 +20,12 @@
 // Not thread safe.
 #pragma once
 
+#include "base/timers.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/step_timers.hpp"
 #include "node/kit/strict_records.hpp"
 #include "node/services/votes/vote_record.hpp"
 #include "node/services/votes/vote_steps.hpp"
-#include "quorum/timers.hpp"
 #include <starling/question.hpp>
 
 #include <cstddef>
@@ -105,8 +105,8 @@ private:
     BallotSteps& ballots_;
     Position position_;
     std::map<std::string, OpenVote> open_;
-    quorum::Timers<std::string> steps_;  // of the votes that this node coordinates
-    StepTimers takeovers_;               // of the others
+    Timers<std::string> steps_;  // of the votes that this node coordinates
+    StepTimers takeovers_;       // of the others
 };
 
 }  // namespace starling::node

@@ -262,14 +262,14 @@ void VoteService::on_call_ended(CallId call) {
 void VoteService::on_tick(const Turn& turn) {
     records_.on_tick(turn);
     coordinator_.on_tick(turn);
-    while (const auto call = deadlines_.due(turn.now.boot_time)) {
+    while (const auto call = deadlines_.take_due(turn.now.boot_time)) {
         wait(*call, turn.now.boot_time, turn);
     }
 }
 
 std::optional<BootTime> VoteService::next_deadline() const {
     return earlier(records_.next_deadline(),
-                   earlier(coordinator_.next_deadline(), deadlines_.first()));
+                   earlier(coordinator_.next_deadline(), deadlines_.next()));
 }
 
 }  // namespace starling::node

@@ -12,13 +12,13 @@
 // Not thread safe.
 #pragma once
 
+#include "base/timers.hpp"
 #include "node/calls/votes.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/strict_records.hpp"
 #include "node/services/votes/vote_coordinator.hpp"
 #include "node/services/votes/vote_index.hpp"
-#include "quorum/timers.hpp"
 
 #include <map>
 #include <optional>
@@ -81,7 +81,7 @@ private:
     VoteIndex index_;
     std::map<CallId, Caller> callers_;
     std::map<std::string, std::set<CallId>> waiting_;  // by vote
-    quorum::Timers<CallId> deadlines_;
+    Timers<CallId> deadlines_;
 };
 
 }  // namespace starling::node

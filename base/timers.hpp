@@ -1,7 +1,7 @@
-// The next time at which each of many things wants to be looked at.
+// A deadline for each of many keys.
 //
 //   I1  A key has at most one time.
-//   I2  due() gives keys in the order of their times, ties by key.
+//   I2  take_due() gives keys in the order of their times, ties by key.
 //
 // Not thread safe.
 #pragma once
@@ -14,12 +14,12 @@
 #include <set>
 #include <utility>
 
-namespace starling::quorum {
+namespace starling {
 
 template <class Key>
 class Timers {
 public:
-    // Nothing: it no longer wants to be looked at.
+    // An empty time clears the deadline.
     void set(const Key& key, std::optional<BootTime> time) {
         const auto found = times_.find(key);
         if (found != times_.end()) {
@@ -32,17 +32,24 @@ public:
         order_.emplace(*time, key);
     }
 
+    void bring_forward(const Key& key, BootTime time) {
+        const auto found = times_.find(key);
+        if (found == times_.end() || time < found->second) set(key, time);
+    }
+
+    void clear(const Key& key) { set(key, std::nullopt); }
+
     [[nodiscard]] bool has(const Key& key) const { return times_.contains(key); }
 
     [[nodiscard]] std::size_t size() const { return times_.size(); }
 
-    [[nodiscard]] std::optional<BootTime> first() const {
+    [[nodiscard]] std::optional<BootTime> next() const {
         if (order_.empty()) return std::nullopt;
         return order_.begin()->first;
     }
 
     // Takes one key whose time has come.
-    std::optional<Key> due(BootTime now) {
+    std::optional<Key> take_due(BootTime now) {
         if (order_.empty() || order_.begin()->first > now) return std::nullopt;
         const Key key = order_.begin()->second;
         set(key, std::nullopt);
@@ -54,4 +61,4 @@ private:
     std::set<std::pair<BootTime, Key>> order_;
 };
 
-}  // namespace starling::quorum
+}  // namespace starling
