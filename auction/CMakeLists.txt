@@ -2,15 +2,15 @@ target_sources(starling_auction PRIVATE
   announcer/announcer.cpp
   announcer/announcer_awards.cpp
   announcer/announcer_ends.cpp
-  announcer/announcer_gates.cpp
   announcer/announcer_ledger.cpp
   announcer/announcer_lines.cpp
-  announcer/announcer_moves.cpp
-  announcer/announcer_quotes.cpp
   announcer/announcer_rounds.cpp
   announcer/announcer_seats.cpp
   announcer/announcer_steps.cpp
   announcer/backlog.cpp
+  announcer/concluded_tasks.cpp
+  announcer/custodian_requests.cpp
+  announcer/replies.cpp
   announcer/round.cpp
   announcer/waiting_lines.cpp
   auctions.cpp
@@ -36,9 +36,11 @@ target_sources(starling_auction PRIVATE
   custodian/custodian_steps.cpp
   custodian/custodian_upkeep.cpp
   custodian/custodian_waits.cpp
+  custodian/dormant_comparison.cpp
   custodian/dormant_tasks.cpp
   custodian/queue_watch.cpp
   custodian/recovery.cpp
+  custodian/subtask_index.cpp
   custodian/tombstones.cpp
   listing/ledger.cpp
   listing/search.cpp

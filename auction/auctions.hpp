@@ -339,11 +339,11 @@ public:
 
     // Nothing: this node does not have the parent.
     [[nodiscard]] std::optional<bool> has_ended(const Parent& parent) const {
-        return custodian_.has_ended(parent);
+        return custodian_.subtasks().has_ended(parent);
     }
 
     [[nodiscard]] bool may_resume(const Parent& parent) const {
-        return custodian_.may_resume(parent);
+        return custodian_.subtasks().may_resume(parent);
     }
 
     // Whether handlers may still work on an ended task, or below it. `shown` has sought them.

@@ -90,7 +90,7 @@ ReportVerdict Auctions::suspend(const Award& award, LogChange change, Afterwards
 // A member that does not respond may have a handler until its lease ends. The clock that dated the
 // task's end may be ahead of this one.
 bool Auctions::may_have_handlers(const Shown& shown, Moment now) const {
-    if (shown.has_handlers || custodian_.has_subtasks(shown.task)) return true;
+    if (shown.has_handlers || custodian_.subtasks().has_subtasks(shown.task)) return true;
     const std::uint64_t now_ms = wall_ms(now.wall);
     const auto [first, last] = std::minmax(now_ms, shown.view->finished_ms);
     const auto lease_ms = static_cast<std::uint64_t>(count_ms(timing_.lease_judged()));

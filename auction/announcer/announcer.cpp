@@ -101,19 +101,20 @@ Offered Announcer::offer(const TaskSpec& spec, CallId call, Moment now, Effects&
                                               : std::max(known->life_max, life_max);
         if (add_sources(known->record.spec, spec.sources)) {
             for (const NodeId& node : known->record.custodians) {
-                if (shared_.members.is_alive(node)) send_record(*known, node, now.boot_time, out);
+                if (shared_.members.is_alive(node))
+                    requests_.send_record(*known, node, now.boot_time, out);
             }
         }
         join_calls(*known, call, now.boot_time);
         return {OfferVerdict::taken, SpecFault::none, task};
     }
-    if (life_after(task) > life_max) {
-        acknowledged_.push_back({call, task, AckVerdict::dead_letter});
+    if (concluded_.life_after(task) > life_max) {
+        replies_.acknowledged.push_back({call, task, AckVerdict::dead_letter});
         return {OfferVerdict::taken, SpecFault::none, task};
     }
     if (!has_room_for(spec) && !stored().contains(task)) return {OfferVerdict::overloaded, {}, {}};
     ++offered_;
-    const HomeTag home{1, self, boot, terms_ + 1, life_after(task)};
+    const HomeTag home{1, self, boot, terms_ + 1, concluded_.life_after(task)};
     Record record{task, spec, self, wall_ms(now.wall), home, {}, {}, home.life};
     if (spec.key.empty())
         record.custodians = spec.local_key ? std::vector{self} : custodians_for(task);
@@ -153,7 +154,7 @@ Work& Announcer::claim(const Record& record, Moment now) {
 
 void Announcer::join_calls(Work& work, CallId call, BootTime now) {
     if (work.acknowledged && work.is_held) {
-        acknowledged_.push_back(
+        replies_.acknowledged.push_back(
             {call, work.record.id, AckVerdict::recorded, work.has_seen_outcome});
     } else {
         work.offers.push_back(call);
@@ -288,7 +289,8 @@ void Announcer::act(Work& work, Moment now, Effects& out) {
     const bool homeless =
         work.homeless_since && time >= *work.homeless_since + shared_.timing.rehome_after;
     if (homeless && may_move(work)) return rehome(work, now, out);
-    if (has_callers_to_expire(work)) expire_calls(work, time);
+    if (has_callers_to_expire(work) && time >= work.since + shared_.timing.offer_within)
+        replies_.expire_calls(work);
     if (work.confirm_at && time >= *work.confirm_at) confirm_epoch(work, time, out);
     if (time < work.act_at) {
         arm(work);
@@ -319,18 +321,7 @@ void Announcer::act(Work& work, Moment now, Effects& out) {
     }
 }
 
-// Callers do not wait for a majority for ever; the task does.
-void Announcer::expire_calls(Work& work, BootTime now) {
-    if (now < work.since + shared_.timing.offer_within) return;
-    for (const CallId call : std::exchange(work.offers, {})) {
-        acknowledged_.push_back({call, work.record.id, AckVerdict::unknown});
-    }
-    for (const CallId call : std::exchange(work.cancels, {})) {
-        cancelled_.push_back({call, work.record.id, CancelVerdict::no_quorum, {}});
-    }
-}
-
-void Announcer::show_concluded(Work& work, const Outcome& outcome, Moment now) {
+TaskView Announcer::last_view(Work& work, const Outcome& outcome, Moment now) {
     if (outcome.ending == Ending::done) {
         note_run(work.attempts, outcome.origin, outcome.executor);
         Attempt& attempt = attempt_of(work.attempts, outcome.origin, outcome.executor);
@@ -341,15 +332,7 @@ void Announcer::show_concluded(Work& work, const Outcome& outcome, Moment now) {
     show_outcome(view, outcome);
     view.result = Bytes();
     view.finished_ms = wall_ms(now.wall);
-    const StoreResult news{view.id, work.record.home, {work.epoch, outcome}, true, work.attempts};
-    if (concluded_.contains(view.id)) {
-        std::erase_if(concluded_order_, [&](const auto& each) { return each.second == view.id; });
-        erase_concluded(view.id);
-    }
-    concluded_.insert_or_assign(view.id, Concluded{view, news});
-    concluded_bytes_ += outcome.result.size();
-    concluded_order_.emplace_back(now.boot_time, work.record.id);
-    forget_concluded(now.boot_time);
+    return view;
 }
 
 // -------------------------------------------------------------------------------- members and time
@@ -397,7 +380,7 @@ void Announcer::on_member_alive(const NodeId& node, Boot boot, Moment now, Effec
             ask(work, work.intent, now, out);  // the others may have finished it meanwhile
         } else if (talks_to_ledger(work.stage) && work.record.rank_of(node) &&
                    !work.acks.contains(node)) {
-            send_one(work, node, now.boot_time, out);
+            requests_.send_one(work, node, now.boot_time, out);
         }
         arm(work);
         // It restarted faster than anybody noticed: what it ran is lost.
@@ -423,15 +406,14 @@ void Announcer::on_tick(Moment now, Effects& out) {
     award_sales(now, out);
     market_.start_rounds(now, out);
     send_demand(now.boot_time, out);
-    if (notes_at_ && now.boot_time >= *notes_at_) flush_notes(out);
-    forget_concluded(now.boot_time);
+    concluded_.on_tick(now.boot_time, out);
 }
 
 std::optional<BootTime> Announcer::next_deadline() const {
     if (!surplus_.empty() || !promoted_.empty() || lines_.needs_refill()) return BootTime{};
     auto next = earlier(timers_.next(), market_.next_deadline());
     next = earlier(next, earlier(backlog_.next_deadline(), demand_.next_deadline()));
-    return earlier(next, earlier(look_at_, notes_at_));
+    return earlier(next, earlier(look_at_, concluded_.next_deadline()));
 }
 
 std::size_t Announcer::waiting_count() const {
@@ -443,26 +425,23 @@ std::size_t Announcer::waiting_count() const {
 std::optional<TaskView> Announcer::view(const TaskId& task, BootTime now) const {
     if (stored().contains(task)) return stored_view(task, now);
     const auto found = works_.find(task);
-    const auto ended = concluded_.find(task);
+    const auto* ended = concluded_.find(task);
     // A repeated offer of a task that has just ended does not open it again.
     if (found != works_.end() && found->second.stage != Stage::joining &&
-        (ended == concluded_.end() ||
-         found->second.epoch.life() > ended->second.view.epoch.life())) {
+        (ended == nullptr || found->second.epoch.life() > ended->view.epoch.life())) {
         TaskView view = show(found->second);
         market_.describe(view);
         view.deadline_left = left_until(found->second.deadline, now);
         return view;
     }
-    if (ended == concluded_.end()) return std::nullopt;
-    TaskView view = ended->second.view;
-    view.result = ended->second.news.held.outcome.result;
-    return view;
+    if (ended == nullptr) return std::nullopt;
+    return ended->with_result();
 }
 
 std::vector<TaskView> Announcer::views_after(const TaskId& after, ListFilter filter,
                                              std::size_t limit) const {
     std::vector<TaskView> views;
-    for (auto each = concluded_.upper_bound(after); each != concluded_.end(); ++each) {
+    for (auto each = concluded_.all().upper_bound(after); each != concluded_.all().end(); ++each) {
         if (views.size() >= limit) break;
         const TaskView& view = each->second.view;
         if (passes(view, filter)) views.push_back(view);

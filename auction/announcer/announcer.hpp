@@ -26,6 +26,9 @@
 #pragma once
 
 #include "auction/announcer/backlog.hpp"
+#include "auction/announcer/concluded_tasks.hpp"
+#include "auction/announcer/custodian_requests.hpp"
+#include "auction/announcer/replies.hpp"
 #include "auction/announcer/work.hpp"
 #include "auction/bidding/demand.hpp"
 #include "auction/bidding/digests.hpp"
@@ -42,7 +45,6 @@
 #include "base/rng.hpp"
 #include "base/timers.hpp"
 
-#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -77,7 +79,7 @@ public:
 
     // Whether this node, as a custodian, is asked but once at each stage: what it answers waits for
     // its disk, and so would every further answer.
-    void ask_self_once(bool once) { asks_self_once_ = once; }
+    void ask_self_once(bool once) { requests_.ask_self_once(once); }
 
     // The unfinished tasks that this node accepts offers for. A thousandth of them is the window.
     void set_room(std::size_t tasks);
@@ -143,17 +145,19 @@ public:
     void on_tick(Moment now, Effects& out);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
-    [[nodiscard]] std::vector<Acknowledged> take_acknowledged() { return take(acknowledged_); }
+    [[nodiscard]] std::vector<Acknowledged> take_acknowledged() {
+        return take(replies_.acknowledged);
+    }
 
-    [[nodiscard]] std::vector<Finished> take_finished() { return take(finished_); }
+    [[nodiscard]] std::vector<Finished> take_finished() { return take(replies_.finished); }
 
     [[nodiscard]] std::vector<Awarded> take_awarded() { return take(awarded_); }
 
     [[nodiscard]] std::vector<Ranked> take_ranked() { return take(ranked_); }
 
-    [[nodiscard]] std::vector<Setback> take_setbacks() { return take(setbacks_); }
+    [[nodiscard]] std::vector<Setback> take_setbacks() { return take(replies_.setbacks); }
 
-    [[nodiscard]] std::vector<CancelAnswer> take_cancelled() { return take(cancelled_); }
+    [[nodiscard]] std::vector<CancelAnswer> take_cancelled() { return take(replies_.cancelled); }
 
     // Calls that wait for a task which another node runs now.
     [[nodiscard]] std::vector<std::pair<CallId, TaskId>> take_handed_over();
@@ -180,11 +184,6 @@ public:
                                                     std::size_t limit) const;
 
 private:
-    struct Concluded {
-        TaskView view;     // without the result
-        StoreResult news;  // for custodians
-    };
-
     template <class T>
     static std::vector<T> take(std::vector<T>& items) {
         return std::exchange(items, {});
@@ -200,27 +199,17 @@ private:
     Work& take_over(const Custody& custody, Moment now);
     void end_barred_offers(const DeadLetter& letter, Effects& out);
     Work& begin_again(const DeadLetter& letter, Moment now);
-    [[nodiscard]] std::uint32_t life_after(const TaskId& ended) const;
     void join_calls(Work& work, CallId call, BootTime now);
     void enter(Work& work, Stage stage, BootTime now);
     static void forget_answers(Work& work);
     void arm(const Work& work);
     void act(Work& work, Moment now, Effects& out);
-    void expire_calls(Work& work, BootTime now);
     void conclude(Work& work, const Outcome& outcome, Moment now, Effects& out);
     void tell_participants(const Work& work, const Outcome& outcome, Effects& out) const;
-    void answer_calls(const Work& work, const Outcome& outcome);
-    void report_lost(const Work& work, const Attempt& attempt);
-    void report_end(const Work& work, const Outcome& outcome);
-    void answer_watchers(const Work& work, Effects& out) const;
     void hand_over(Work& work);
     void erase(const TaskId& task);
     void judge_majority(Work& work, BootTime now) const;
-    void note_finished(const Work& work, BootTime now);
-    void show_concluded(Work& work, const Outcome& outcome, Moment now);
-    void forget_concluded(BootTime now);
-    void erase_concluded(const TaskId& task);
-    void flush_notes(Effects& out);
+    [[nodiscard]] static TaskView last_view(Work& work, const Outcome& outcome, Moment now);
 
     // announcer_ledger.cpp
     [[nodiscard]] bool is_own(const Epoch& epoch) const;
@@ -229,30 +218,24 @@ private:
     void confirm_epoch(Work& work, BootTime now, Effects& out);
     void take_next_epoch(Work& work, Intent intent, BootTime now, Effects& out);
     void send_ledger(Work& work, Moment now, Effects& out);
-    [[nodiscard]] std::vector<NodeId> audience(const Work& work, BootTime now) const;
     void widen(Work& work, Moment now, Effects& out);
-    void send_one(const Work& work, const NodeId& to, BootTime now, Effects& out) const;
-    void send_record(const Work& work, const NodeId& to, BootTime now, Effects& out) const;
     Verdict on_grant_verdict(Work& work, const NodeId& from, const GrantAnswer& message, Moment now,
                              Effects& out);
     void on_ended(Work& work, const GrantAnswer& message, Moment now, Effects& out);
     void on_majority(Work& work, Moment now, Effects& out);
     void follow_intent(Work& work, Moment now, Effects& out);
     void acknowledge(Work& work, BootTime now, Effects& out);
-    void answer_offers(Work& work, AckVerdict verdict = AckVerdict::recorded);
     void outbid(Work& work, const Epoch& highest, Moment now, Effects& out);
     void meet_rival(Work& work, const NodeId& from, const Record& record, Moment now, Effects& out);
     void judge_rivals(Work& work, Moment now, Effects& out);
     void join(Work& work, const Record& record, Moment now, Effects& out);
     void move(Work& work, const Record& record, Moment now, Effects& out);
     void count_refusal(Work& work, const NodeId& from, Effects& out);
-    void withdraw(const Work& work, Effects& out) const;
     void store(Work& work, const Outcome& outcome, Moment now, Effects& out);
     void lose_result(Work& work, const NodeId& from, Moment now, Effects& out);
     [[nodiscard]] Outcome given_up_outcome(const Work& work) const;
     void bury(Work& work, std::string reason, Moment now, Effects& out);
     void rehome(Work& work, Moment now, Effects& out);
-    void spread_accepted(const Work& work, const Held& held, Effects& out) const;
 
     // announcer_seats.cpp
     void take_record(Work& work, const Record& record, BootTime now) const;
@@ -270,6 +253,9 @@ private:
     void leave_suspended(Work& work, Effects& out);
 
     // announcer_rounds.cpp
+    [[nodiscard]] bool needs_quotes(const Work& work, Moment now) const;
+    void enter_market(Work& work, Moment now, Effects& out);
+    void award_sales(Moment now, Effects& out);
     void open(Work& work, Moment now, Effects& out);
     void look(const std::string& skill, Moment now, Effects& out);
     void try_round(Work& work, Busy busy, Moment now, Effects& out);
@@ -289,6 +275,8 @@ private:
     [[nodiscard]] static bool rests_unsold(const Work& work, const Bid& bid);
 
     // announcer_lines.cpp
+    [[nodiscard]] bool lacks_permit(const Work& work) const;
+    void await_permit(Work& work, BootTime now);
     [[nodiscard]] bool may_store(const Work& work) const;
     [[nodiscard]] bool may_load(const std::string& skill) const;
     [[nodiscard]] LineKey line_key_of(const Work& work) const;
@@ -297,15 +285,6 @@ private:
     void count_award(const Work& work);
     void tend_lines(Moment now, Effects& out);
     void send_demand(BootTime now, Effects& out);
-
-    // announcer_quotes.cpp
-    [[nodiscard]] bool needs_quotes(const Work& work, Moment now) const;
-    void enter_market(Work& work, Moment now, Effects& out);
-    void award_sales(Moment now, Effects& out);
-
-    // announcer_gates.cpp
-    [[nodiscard]] bool lacks_permit(const Work& work) const;
-    void await_permit(Work& work, BootTime now);
 
     // announcer_awards.cpp
     void award(Work& work, const Bid& bid, Moment now, Effects& out);
@@ -324,7 +303,6 @@ private:
     Shared shared_;
     Rng rng_;
     Market market_;
-    bool asks_self_once_ = false;
     std::uint64_t offered_ = 0;
     BootTime last_deadline_{};
     BootTime own_run_told_from_{};  // the next local run is reported at once from then on
@@ -348,18 +326,12 @@ private:
     std::vector<TaskId> gate_news_;
     bool look_everywhere_ = false;
     std::optional<BootTime> look_at_;
-    std::map<TaskId, Concluded> concluded_;  // I7
-    std::deque<std::pair<BootTime, TaskId>> concluded_order_;
-    std::size_t concluded_bytes_ = 0;  // of their results
-    std::map<NodeId, Progress> notes_;
-    std::optional<BootTime> notes_at_;
+    ConcludedTasks concluded_{shared_.timing};  // I7
+    CustodianRequests requests_{shared_.members};
+    Replies replies_;
 
-    std::vector<Acknowledged> acknowledged_;
-    std::vector<Finished> finished_;
     std::vector<Awarded> awarded_;
     std::vector<Ranked> ranked_;
-    std::vector<Setback> setbacks_;
-    std::vector<CancelAnswer> cancelled_;
     std::vector<std::pair<CallId, TaskId>> handed_over_;
     std::vector<Record> moved_;
 };

@@ -194,7 +194,7 @@ void Announcer::lose(Work& work, AttemptEnd end, Moment now, Effects& out) {
     }
     const NodeId node = work.winner->node;
     end_attempt(work, end, std::string(name_of(end)), now);
-    report_lost(work, attempt_of(work.attempts, work.epoch, node));
+    replies_.report_lost(work, attempt_of(work.attempts, work.epoch, node));
     try_again(work, now, out);
 }
 
@@ -350,12 +350,12 @@ Duty Announcer::duty_of(const Duty& asked) const {
 }
 
 bool Announcer::tell_outcome(const NodeId& custodian, const TaskId& task, Effects& out) const {
-    const auto ended = concluded_.find(task);
-    if (ended == concluded_.end()) return false;
+    const auto* ended = concluded_.find(task);
+    if (ended == nullptr) return false;
     const Work* work = work_of(task);
     if (stored().contains(task)) return false;
-    if (work != nullptr && work->record.home.revives(ended->second.news.home)) return false;
-    out.send(custodian, ended->second.news);
+    if (work != nullptr && work->record.home.revives(ended->news.home)) return false;
+    out.send(custodian, ended->news);
     return true;
 }
 

@@ -11,15 +11,6 @@
 #include <iterator>
 
 namespace starling::auction {
-namespace {
-
-// A record that nobody has yet, and an outcome, are put to few at first.
-bool is_thrifty(const Work& work) {
-    const bool fresh = work.stage == Stage::recording && !work.acknowledged;
-    return work.repetitions == 0 && (fresh || work.stage == Stage::storing);
-}
-
-}  // namespace
 
 bool Announcer::is_own(const Epoch& epoch) const {
     return epoch.granter == shared_.members.self() && epoch.boot == shared_.members.boot();
@@ -62,37 +53,15 @@ void Announcer::take_next_epoch(Work& work, Intent intent, BootTime now, Effects
 
 // Everything still unanswered in this stage, and again after a while.
 void Announcer::send_ledger(Work& work, Moment now, Effects& out) {
-    for (const NodeId& node : audience(work, now.boot_time)) {
-        send_one(work, node, now.boot_time, out);
+    for (const NodeId& node : requests_.audience(work, now.boot_time)) {
+        requests_.send_one(work, node, now.boot_time, out);
     }
-    const Duration wait = is_thrifty(work) ? shared_.timing.widen_after
-                                           : resend_after(rng_, shared_.timing, work.repetitions);
+    const Duration wait = CustodianRequests::is_thrifty(work)
+                              ? shared_.timing.widen_after
+                              : resend_after(rng_, shared_.timing, work.repetitions);
     ++work.repetitions;
     work.act_at = now.boot_time + wait;
     arm(work);
-}
-
-// Which custodians are asked now.  At first as many as must answer, three at least, this node
-// before all others; everybody as soon as one of them objects, goes, or keeps silent for
-// widen_after.  So the long list of a key costs no more copies than the short one of a task
-// without.
-std::vector<NodeId> Announcer::audience(const Work& work, BootTime now) const {
-    const NodeId& self = shared_.members.self();
-    std::vector<NodeId> nodes;
-    for (const NodeId& node : work.record.custodians) {
-        const bool reachable = !shared_.members.is_away(node, now);
-        const bool waits = node == self && asks_self_once_ && work.repetitions > 0;
-        if (reachable && !waits && !work.acks.contains(node)) nodes.push_back(node);
-    }
-    const std::size_t enough =
-        std::max(shared_.members.majority_of(work.record), limits::custodians);
-    if (STARLING_BUGGIFY(custodians_in_reverse)) std::ranges::reverse(nodes);
-    const bool all = !is_thrifty(work) || STARLING_BUGGIFY(custodians_all_at_once);
-    if (all || nodes.size() <= enough) return nodes;
-    std::stable_partition(nodes.begin(), nodes.end(),
-                          [&](const NodeId& node) { return node == self; });
-    nodes.resize(enough);
-    return nodes;
 }
 
 // What the first ones could not settle is put to all.
@@ -102,32 +71,6 @@ void Announcer::widen(Work& work, Moment now, Effects& out) {
         STARLING_PROBE(audience_widened);
         send_ledger(work, now, out);
     }
-}
-
-void Announcer::send_one(const Work& work, const NodeId& to, BootTime now, Effects& out) const {
-    const TaskId task = work.record.id;
-    if (work.stage == Stage::granting) {
-        out.send(to, Grant{task, work.record.home, work.epoch, work.attempts});
-    } else if (work.stage == Stage::writing) {
-        out.send(to, LogWrite{task, work.head, work.segment});
-    } else if (work.stage == Stage::storing) {
-        STARLING_ASSERT(work.outcome.has_value());
-        const Held held{work.epoch, *work.outcome};
-        out.send(to, StoreResult{task, work.record.home, held, false, work.attempts});
-    } else {
-        send_record(work, to, now, out);
-    }
-}
-
-void Announcer::send_record(const Work& work, const NodeId& to, BootTime now, Effects& out) const {
-    const bool first = work.record.home.generation == 1 && !work.acknowledged;
-    // Who forgot what it granted may have granted a task without a key when it was asked before.
-    const bool asked = work.repetitions > 0 || work.stage == Stage::joining;
-    const bool again = !work.record.spec.is_named() && asked;
-    const bool offers = work.stage == Stage::recording || work.stage == Stage::joining;
-    const bool fresh = first && offers && !again;
-    out.send(to, RecordTask{work.record, work.epoch, fresh, left_until(work.deadline, now),
-                            work.found, work.attempts});
 }
 
 // ------------------------------------------------------------------------------- custodians answer
@@ -168,21 +111,21 @@ void Announcer::on_ended(Work& work, const GrantAnswer& message, Moment now, Eff
     const bool fresh = work.stage == Stage::recording && !work.acknowledged;
     if (!fresh) {
         STARLING_PROBE(acceptance_spread);
-        spread_accepted(work, *message.held, out);
-        answer_calls(work, outcome);
+        requests_.spread_accepted(work, *message.held, out);
+        replies_.answer_calls(work, outcome);
         return erase(message.task);
     }
-    withdraw(work, out);
+    requests_.withdraw(work, out);
     if (message.record && is_other_work(work.record.spec, message.record->spec)) {
-        answer_offers(work, AckVerdict::other_work);
+        replies_.answer_offers(work, AckVerdict::other_work);
     } else if (outcome.ending == Ending::dead && !work.offers.empty() &&
                outcome.origin.life() < Epoch::last_life && !parent_in(work.record.spec.key)) {
         if (outcome.origin.life() < work.life_max) {
             return begin_next_life(work, outcome.origin, now, out);
         }
-        answer_offers(work, AckVerdict::dead_letter);
+        replies_.answer_offers(work, AckVerdict::dead_letter);
     }
-    answer_calls(work, outcome);
+    replies_.answer_calls(work, outcome);
     erase(message.task);
 }
 
@@ -191,7 +134,7 @@ Verdict Announcer::on_grant_verdict(Work& work, const NodeId& from, const GrantA
     switch (message.verdict) {
         case GrantVerdict::granted:
             if (work.stage == Stage::storing) {
-                send_one(work, from, now.boot_time, out);
+                requests_.send_one(work, from, now.boot_time, out);
                 break;
             }
             work.acks.insert(from);
@@ -213,8 +156,8 @@ Verdict Announcer::on_grant_verdict(Work& work, const NodeId& from, const GrantA
         case GrantVerdict::exists:
             if (message.record && message.record->home.life < work.record.home.life) {
                 // The dead letter of this key is of other work.
-                answer_offers(work, AckVerdict::other_work);
-                withdraw(work, out);
+                replies_.answer_offers(work, AckVerdict::other_work);
+                requests_.withdraw(work, out);
                 hand_over(work);
                 break;
             }
@@ -242,7 +185,7 @@ void Announcer::on_majority(Work& work, Moment now, Effects& out) {
     if (work.acks.size() + STARLING_MUTANT(54, 0U, 1U) < shared_.members.majority_of(work.record))
         return;
     work.is_held = true;
-    if (work.acknowledged) answer_offers(work);  // of a task that was adopted
+    if (work.acknowledged) replies_.answer_offers(work);  // of a task that was adopted
     if (work.stage == Stage::storing) {
         conclude(work, *work.outcome, now, out);
         return;
@@ -301,13 +244,7 @@ void Announcer::acknowledge(Work& work, BootTime now, Effects& out) {
     work.rival_at.reset();
     if (work.stage == Stage::recording) ++shared_.counters.offered;
     out.trace(Event::task_recorded, work.record.id.prefix(), work.acks.size());
-    answer_offers(work);
-}
-
-void Announcer::answer_offers(Work& work, AckVerdict verdict) {
-    for (const CallId call : std::exchange(work.offers, {})) {
-        acknowledged_.push_back({call, work.record.id, verdict, work.has_seen_outcome});
-    }
+    replies_.answer_offers(work);
 }
 
 // Somebody was granted a higher epoch.  A runner that is there keeps the task; from one that is
@@ -395,8 +332,9 @@ void Announcer::judge_rivals(Work& work, Moment now, Effects& out) {
 // The task is on record already: this node only makes sure that a majority has it.
 void Announcer::join(Work& work, const Record& record, Moment now, Effects& out) {
     STARLING_PROBE(key_joined);
-    withdraw(work, out);
-    if (is_other_work(work.record.spec, record.spec)) answer_offers(work, AckVerdict::other_work);
+    requests_.withdraw(work, out);
+    if (is_other_work(work.record.spec, record.spec))
+        replies_.answer_offers(work, AckVerdict::other_work);
     take_record(work, record, now.boot_time);  // one of the rivals, which go away, or its own
     // What storing a record grants: anybody may pass it on.
     work.epoch = work.record.first_epoch();
@@ -410,14 +348,9 @@ void Announcer::count_refusal(Work& work, const NodeId& from, Effects& out) {
     if (left >= shared_.members.majority_of(work.record) || work.acknowledged ||
         !work.rivals.empty())
         return;
-    answer_offers(work, AckVerdict::overloaded);
-    withdraw(work, out);
+    replies_.answer_offers(work, AckVerdict::overloaded);
+    requests_.withdraw(work, out);
     hand_over(work);
-}
-
-void Announcer::withdraw(const Work& work, Effects& out) const {
-    const Cancel cancel{work.record.id, work.epoch, CancelPurpose::withdraw};
-    for (const NodeId& node : work.record.custodians) out.send(node, cancel);
 }
 
 void Announcer::store(Work& work, const Outcome& outcome, Moment now, Effects& out) {
@@ -445,7 +378,7 @@ Verdict Announcer::on_stored(const NodeId& from, const StoredResult& message, Mo
             break;
         case StoreVerdict::stale:
             if (message.accepted) {
-                answer_calls(*work, message.accepted->outcome);
+                replies_.answer_calls(*work, message.accepted->outcome);
                 erase(message.task);
             } else {
                 outbid(*work, message.highest, now, out);
@@ -474,9 +407,42 @@ void Announcer::lose_result(Work& work, const NodeId& from, Moment now, Effects&
     attempt.end = AttemptEnd::left;
     attempt.ended_ms = wall_ms(now.wall);
     attempt.reason = "its result was lost";
-    report_lost(work, attempt);
+    replies_.report_lost(work, attempt);
     work.outcome.reset();
     try_again(work, now, out);
+}
+
+// The task lives with other custodians now.
+void Announcer::move(Work& work, const Record& record, Moment now, Effects& out) {
+    if (record.id != work.record.id || !record.home.replaces(work.record.home)) return;
+    moved_.push_back(record);
+    if (work.intent != Intent::cancel) {
+        ++shared_.counters.superseded;
+        hand_over(work);
+        return;
+    }
+    take_record(work, record, now.boot_time);
+    ask(work, work.intent, now, out);
+}
+
+// Too few of the custodians have been there for long: the task moves to others.  From now on, and
+// only now, a second acceptance is possible: by the old majority, should it come back unheard.
+void Announcer::rehome(Work& work, Moment now, Effects& out) {
+    leave_round(work, out);
+    Record& record = work.record;
+    record.before = record.custodians;
+    record.custodians = custodians_for(record.id);
+    record.home = {record.home.generation + 1, shared_.members.self(), shared_.members.boot(),
+                   work.term, record.home.life};
+    work.epoch = next_epoch(work);
+    work.homeless_since.reset();
+    STARLING_PROBE(task_rehomed);
+    ++shared_.counters.rehomed;
+    out.trace(Event::task_rehomed, record.id.prefix(), record.home.generation,
+              record.custodians.size());
+    enter(work, Stage::recording, now.boot_time);
+    judge_majority(work, now.boot_time);
+    send_ledger(work, now, out);
 }
 
 }  // namespace starling::auction

@@ -216,8 +216,8 @@ bool Announcer::rests_unsold(const Work& work, const Bid& bid) {
 const std::string* Announcer::skill_of(const TaskId& task) const {
     const auto work = works_.find(task);
     if (work != works_.end()) return &work->second.record.spec.skill;
-    const auto ended = concluded_.find(task);
-    return ended == concluded_.end() ? nullptr : &ended->second.view.skill;
+    const auto* ended = concluded_.find(task);
+    return ended == nullptr ? nullptr : &ended->view.skill;
 }
 
 // In order of the queue; one that this bidder has just lost, or cannot end in time, is passed over.
@@ -296,6 +296,57 @@ void Announcer::close_round(Work& work) {
     work.round.reset();
     --collecting_[work.record.spec.skill];
     look_everywhere_ = true;
+}
+
+// Any other task takes the shorter way of cfp and propose, in which a node picks the worker.
+bool Announcer::needs_quotes(const Work& work, Moment now) const {
+    const TaskSpec& spec = work.record.spec;
+    if (STARLING_MUTANT(270, spec.has_terms(), true)) return true;
+    return shared_.digests.asks_for_quotes(spec.skill) ||
+           !PastAttempts::of(work.record, work.attempts, now).empty();
+}
+
+void Announcer::enter_market(Work& work, Moment now, Effects& out) {
+    leave_queue(work);
+    work.reason = WaitReason::no_worker;
+    work.act_at = now.boot_time + limits::task_duration_max;  // the market has its own timers
+    arm(work);
+    market_.add(work, now, out);
+}
+
+void Announcer::award_sales(Moment now, Effects& out) {
+    for (Sale& sale : market_.take_sales()) {
+        Work& work = works_.at(sale.task);
+        const QuoteWinner& winner = sale.winner;
+        const bool starts = winner.standing == Standing::able;
+        if (starts && work.deadline && *work.deadline - now.boot_time < work.record.spec.estimate) {
+            work.reason = WaitReason::all_declined;  // it cannot end in time
+            continue;
+        }
+        if (starts && lacks_permit(work)) {
+            await_permit(work, now.boot_time);
+            continue;
+        }
+        Bid bid{winner.node, winner.boot, 0, winner.standing, sale.task};
+        if (starts) bid.chosen = winner.chosen;
+        work.excluded.reset();
+        work.runners_up.clear();
+        award(work, bid, now, out);
+        attempt_of(work.attempts, work.epoch, winner.node).worker = winner.worker;
+        // A round that only looked for a healthy worker has no bids to show.
+        const TaskSpec& spec = work.record.spec;
+        if (spec.has_terms() || shared_.digests.asks_for_quotes(spec.skill)) {
+            ranked_.push_back({work.record.id, work.epoch.round, spec.skill, spec.trace,
+                               spec.prefer, winner.worker.agent, sale.table});
+            set_table(work.attempts, work.epoch, std::move(sale.table));
+        }
+    }
+}
+
+Verdict Announcer::on_quotes(const NodeId& from, const Quotes& message, Moment now, Effects& out) {
+    const Verdict verdict = market_.on_quotes(from, message, now, out);
+    award_sales(now, out);
+    return verdict;
 }
 
 }  // namespace starling::auction

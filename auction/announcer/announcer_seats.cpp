@@ -39,7 +39,7 @@ void Announcer::on_unknown(Work& work, const NodeId& from, BootTime now, Effects
     if (work.strangers.size() == work.record.custodians.size() && work.acks.empty()) {
         return hand_over(work);
     }
-    send_record(work, from, now, out);
+    requests_.send_record(work, from, now, out);
 }
 
 void Announcer::on_forgotten(Work& work, const Epoch& ended, Moment now, Effects& out) {
@@ -48,7 +48,7 @@ void Announcer::on_forgotten(Work& work, const Epoch& ended, Moment now, Effects
     if (!is_offered || ended.life() < work.record.home.life || ended.life() == Epoch::last_life) {
         return hand_over(work);
     }
-    withdraw(work, out);
+    requests_.withdraw(work, out);
     begin_next_life(work, ended, now, out);
 }
 

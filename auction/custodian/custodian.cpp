@@ -196,7 +196,7 @@ void Custodian::begin_life(Custody& entry, Effects& out) {
     release(entry);
     std::erase_if(outlasting_, [&](const Finished& each) { return each.task == task; });
     rehomed_.erase(task);
-    look_at_subtasks(task, {});  // this custodian may have missed the end of their life
+    subtasks_.look_at_subtasks(task, {});  // this custodian may have missed the end of their life
     unfinished_.insert(task);
     entry.held.reset();
     entry.accepted = false;

@@ -38,8 +38,11 @@
 
 #include "auction/counters.hpp"
 #include "auction/custodian/alarms.hpp"
+#include "auction/custodian/custody.hpp"
+#include "auction/custodian/dormant_comparison.hpp"
 #include "auction/custodian/dormant_tasks.hpp"
 #include "auction/custodian/queue_watch.hpp"
+#include "auction/custodian/subtask_index.hpp"
 #include "auction/custodian/tombstones.hpp"
 #include "auction/messages/messages.hpp"
 #include "auction/messages/seat_messages.hpp"
@@ -69,52 +72,6 @@
 #include <vector>
 
 namespace starling::auction {
-
-// The result of a done task, or the payload of a dead letter, that lies on the disk alone.
-struct Contents {
-    std::uint64_t hash = 0;
-    std::uint64_t bytes = 0;
-    bool is_result = false;
-
-    friend bool operator==(const Contents&, const Contents&) = default;
-
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Contents& contents);
-};
-
-// A done task keeps a payload up to this size, so that people can see it beside the result. The
-// encoding of a string takes 4 bytes more than the string.
-inline constexpr std::size_t done_payload_bytes = 512 + 4;
-
-// Everything a custodian knows of a task.
-struct Custody {
-    Record record;
-    Epoch highest;
-    std::optional<Held> held;
-    bool accepted = false;  // `held` is accepted: final
-    Attempts attempts;
-    std::uint64_t finished_ms = 0;
-    std::optional<Contents> contents;  // of an ended task; not here then but while it is shown
-    std::optional<BootTime> deadline;
-    std::optional<BootTime> taken;  // when this list of custodians got the record, in this life
-    bool shared = true;      // others than the runner may count on the record, as far as is known
-    bool withdrawn = false;  // by its runner, which never used it: a rival's may take its place
-    std::optional<std::uint32_t> row{};  // in FinishedTasks
-    HeadPtr head{};
-    HeadPtr indexed{};                    // the head whose waits are in Alarms
-    std::uint64_t counted_log_bytes = 0;  // in the budget for the logs of ended tasks
-    std::optional<Retention::Ticket> retained{};
-
-    [[nodiscard]] bool is_suspended() const {
-        return head != nullptr && !head->waits.empty() && head->epoch == highest && !held;
-    }
-};
-
-// Whether a peer names a round that no task can have reached from here.
-[[nodiscard]] inline bool is_jump(const Epoch& from, const Epoch& to) {
-    constexpr std::uint32_t round_jump = 1U << 20U;
-    return to.round > from.round && to.round - from.round > round_jump;
-}
 
 // From its two records in Table::tasks, without its deadline. Nothing: they are malformed.
 [[nodiscard]] std::optional<Custody> custody_from(ByteView record, ByteView state);
@@ -227,12 +184,8 @@ public:
     [[nodiscard]] bool is_suspended_under(const TaskId& task, const Epoch& epoch) const;
     // Whether this voter knows a later state than another one, at which the task is suspended.
     [[nodiscard]] bool outdates(const Duty& duty) const;
-    // Nothing: this voter does not have the parent.
-    [[nodiscard]] std::optional<bool> has_ended(const Parent& parent) const;
-    // Whether the parent can still run with the steps of that life.
-    [[nodiscard]] bool may_resume(const Parent& parent) const;
-    // Whether an unfinished task is below this one, at any depth.
-    [[nodiscard]] bool has_subtasks(const TaskId& task) const;
+
+    [[nodiscard]] const SubtaskIndex& subtasks() const { return subtasks_; }
 
     // Tasks that have ended after a suspension. Their callers no longer wait at their runner.
     [[nodiscard]] std::vector<TaskId> take_resumed_ends() {
@@ -369,19 +322,14 @@ private:
     // custodian_waits.cpp
     void reindex(Custody& entry, BootTime now);
     void unindex(Custody& entry);
-    void look_for_parent(const Custody& entry, BootTime now);
     [[nodiscard]] bool is_awaited(const Custody& entry) const;
-    [[nodiscard]] bool is_needed_by_parent(const TaskId& task) const;
     void prune_outlasting(BootTime now, Effects& out);
-    void look_at_subtasks(const TaskId& parent, BootTime now);
     void announce_end(const Custody& entry, BootTime now);
     [[nodiscard]] static bool is_only_queued(const Custody& entry);
     Verdict on_dormant_duty(const NodeId& from, const Duty& duty, Effects& out);
     void make_dormant(const TaskId& task, BootTime now);
     void watch_queues(BootTime now, Effects& out);
     void erase_dormant(const TaskId& task, Effects& out);
-    void compare_dormant(BootTime now, Effects& out);
-    [[nodiscard]] bool compares_dormant() const;
 
     // custodian_retention.cpp
     void retain(Custody& entry, Moment now, bool is_old);
@@ -467,9 +415,8 @@ private:
     std::size_t in_memory_max_ = 4 * limits::tasks_waiting / 1000;
     std::set<TaskId> unclaimed_;  // dormant, and being read because their runner lacks them
     std::set<TaskId> due_;        // taken from the alarms, and being read
-    std::set<std::pair<TaskId, TaskId>> subtasks_;  // ancestor, unfinished subtask
-    TaskId compared_;                               // the last dormant task of the previous page
-    BootTime compare_at_{};
+    SubtaskIndex subtasks_{{entries_, unfinished_, dormant_, archive_}, alarms_};
+    DormantComparison comparison_{members_, dormant_};
     std::set<TaskId> unskipped_;  // dormant during a forced recovery, and not read back yet
     std::map<TaskId, CatchUp> catch_ups_;
     std::deque<TaskId> ended_logs_;  // of done and cancelled tasks, oldest first

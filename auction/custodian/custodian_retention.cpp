@@ -65,7 +65,7 @@ void Custodian::prune_dead_letters(Effects& out) {
     const auto resuming_parent = [this](const TaskId& task) -> std::optional<TaskId> {
         const Custody* entry = find(task);
         const auto parent = entry == nullptr ? std::nullopt : parent_of(entry->record.spec);
-        return parent && may_resume(*parent) ? std::optional(parent->task) : std::nullopt;
+        return parent && subtasks_.may_resume(*parent) ? std::optional(parent->task) : std::nullopt;
     };
     const auto dead_root = [&](TaskId task) {
         while (const auto parent = resuming_parent(task)) {
@@ -88,7 +88,7 @@ void Custodian::prune_dead_letters(Effects& out) {
 }
 
 void Custodian::end_retention(const TaskId& task, BootTime now, Effects& out) {
-    if (is_needed_by_parent(task)) return outlasting_.push_back({now, task});
+    if (subtasks_.is_needed_by_parent(task)) return outlasting_.push_back({now, task});
     retire(task, out);
 }
 

@@ -218,7 +218,8 @@ void Custodian::prune_logs(BootTime now, Effects& out) {
             dormant_.await(task, std::nullopt, out);
         } else {
             Custody& entry = known->second;
-            if (entry.held->outcome.is_shelved ? is_needed_by_parent(task) : is_dead_letter(entry))
+            if (entry.held->outcome.is_shelved ? subtasks_.is_needed_by_parent(task)
+                                               : is_dead_letter(entry))
                 continue;
             drop_log(entry, out);
             keep_state(entry, now, out);

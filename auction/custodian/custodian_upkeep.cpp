@@ -334,7 +334,7 @@ void Custodian::look_after(Custody& entry, Moment now) {
     const Epoch& highest = entry.highest;
     const TaskId task = entry.record.id;
     if (entry.is_suspended()) return make_dormant(task, now.boot_time);
-    look_for_parent(entry, now.boot_time);
+    subtasks_.look_for_parent(entry, now.boot_time);
     if (orphans_.contains(task)) {
         watch(entry, now.boot_time);  // I5: should the adoption come to nothing
         STARLING_PROBE(orphan_adopted);
@@ -354,7 +354,7 @@ void Custodian::look_after(Custody& entry, Moment now) {
 }
 
 void Custodian::on_members_changed(BootTime now) {
-    compare_at_ = std::min(compare_at_, now + timing_.answer_within);
+    comparison_.bring_forward(now + timing_.answer_within);
     queues_.on_members_changed();
     for (const TaskId& task : unfinished_) {
         const Custody& entry = entries_.at(task);
@@ -413,7 +413,7 @@ void Custodian::on_tick(Moment now, Effects& out) {
     prune(now.boot_time, out);
     archive_idle(now.boot_time);
     tombstones_.on_tick(now.boot_time, out);
-    compare_dormant(now.boot_time, out);
+    comparison_.on_tick(now.boot_time, out);
     put_away_loaded(now.boot_time, out);
     collect_loaded(now.boot_time, out);
 }
@@ -431,7 +431,7 @@ std::optional<BootTime> Custodian::next_deadline() const {
     if (!loaded_.empty() || !incomplete_.empty()) return BootTime{};
     auto next = earlier(timers_.next(), tombstones_.next_deadline());
     next = earlier(next, queues_.next_deadline());
-    if (compares_dormant()) next = earlier(next, compare_at_);
+    next = earlier(next, comparison_.next_deadline());
     if (!outlasting_.empty()) next = earlier(next, outlasting_.front().at + timing_.finished_for);
     if (may_read_archive()) next = earlier(next, retention_.next_deadline());
     return earlier(next, archive_.next_deadline());

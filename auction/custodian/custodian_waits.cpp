@@ -8,8 +8,6 @@
 namespace starling::auction {
 namespace {
 
-constexpr Duration dormant_page_period = std::chrono::milliseconds{500};
-constexpr Duration dormant_round_period = std::chrono::minutes{1};
 constexpr std::size_t orphans_read_at_once = 256;
 constexpr std::size_t outlasting_max = 100'000;
 
@@ -21,10 +19,7 @@ void Custodian::reindex(Custody& entry, BootTime now) {
     const TaskId& task = entry.record.id;
     count_log(entry);
     if (entry.deadline) last_deadline_ = std::max(last_deadline_, *entry.deadline);
-    for (const TaskId& ancestor : lineage_of(entry.record.spec)) {
-        if (entry.accepted) subtasks_.erase({ancestor, task});
-        if (!entry.accepted) subtasks_.emplace(ancestor, task);
-    }
+    subtasks_.set(entry.record, !entry.accepted);
     const HeadPtr suspended = entry.is_suspended() ? entry.head : nullptr;
     if (suspended == entry.indexed) return;
     if (entry.indexed != nullptr) alarms_.remove(task, *entry.indexed);
@@ -32,54 +27,15 @@ void Custodian::reindex(Custody& entry, BootTime now) {
     if (suspended == nullptr) return;
     alarms_.add(task, *suspended, now);
     if (entry.deadline) alarms_.look_at(task, *entry.deadline);
-    look_for_parent(entry, now);
+    subtasks_.look_for_parent(entry, now);
 }
 
 void Custodian::unindex(Custody& entry) {
     const TaskId& task = entry.record.id;
     if (entry.indexed != nullptr) alarms_.remove(task, *entry.indexed);
-    for (const TaskId& ancestor : lineage_of(entry.record.spec)) subtasks_.erase({ancestor, task});
+    subtasks_.set(entry.record, false);
     if (const auto catch_up = catch_ups_.extract(task)) log_reads_.cancel(catch_up.mapped().read);
     ended_log_bytes_ -= entry.counted_log_bytes;
-}
-
-std::optional<bool> Custodian::has_ended(const Parent& parent) const {
-    if (const Custody* entry = find(parent.task)) {
-        const std::uint32_t life = entry->record.home.life;
-        return life > parent.life || (life == parent.life && entry->accepted) ||
-               (life + 1 == parent.life && !may_resume(parent));
-    }
-    if (const auto* row = archive_.find(parent.task)) return row->life + 1 >= parent.life;
-    const auto dormant = dormant_.rows().find(parent.task);
-    if (dormant == dormant_.rows().end()) return std::nullopt;
-    return dormant_.epoch_of(dormant->second).life() > parent.life;
-}
-
-bool Custodian::may_resume(const Parent& parent) const {
-    const Custody* entry = find(parent.task);
-    if (entry == nullptr) return dormant_.contains(parent.task);
-    if (entry->record.first_life > parent.life) return false;
-    return !entry->accepted ||
-           (entry->held->outcome.ending == Ending::dead && !entry->held->outcome.dropped);
-}
-
-// The index may still have a subtask that was erased while it was dormant.
-bool Custodian::has_subtasks(const TaskId& task) const {
-    auto each = subtasks_.lower_bound({task, TaskId{}});
-    for (; each != subtasks_.end() && each->first == task; ++each) {
-        if (unfinished_.contains(each->second) || dormant_.contains(each->second)) return true;
-    }
-    return false;
-}
-
-// I13. A parent may have been dead-lettered before it recorded the result of a done subtask.
-bool Custodian::is_needed_by_parent(const TaskId& task) const {
-    const Custody* entry = find(task);
-    const auto parent = entry == nullptr ? std::nullopt : parent_of(entry->record.spec);
-    if (!parent || !entry->accepted || !may_resume(*parent)) return false;
-    const Outcome& outcome = entry->held->outcome;
-    return outcome.is_shelved ||
-           (outcome.ending == Ending::done && has_ended(*parent).value_or(false));
 }
 
 void Custodian::prune_outlasting(BootTime now, Effects& out) {
@@ -88,7 +44,7 @@ void Custodian::prune_outlasting(BootTime now, Effects& out) {
         if (has_room && now < outlasting_.front().at + timing_.finished_for) return;
         const TaskId task = outlasting_.front().task;
         outlasting_.pop_front();
-        if (has_room && is_needed_by_parent(task)) {
+        if (has_room && subtasks_.is_needed_by_parent(task)) {
             outlasting_.push_back({now, task});
         } else {
             retire(task, out);
@@ -96,29 +52,17 @@ void Custodian::prune_outlasting(BootTime now, Effects& out) {
     }
 }
 
-void Custodian::look_for_parent(const Custody& entry, BootTime now) {
-    const auto parent = owner_of(entry.record.spec);
-    if (parent && has_ended(*parent).value_or(true)) alarms_.look_at(entry.record.id, now);
-}
-
 bool Custodian::is_awaited(const Custody& entry) const {
     const TaskId& task = entry.record.id;
-    return has_subtasks(task) || (entry.head != nullptr && entry.head->wakeups > 0) ||
+    return subtasks_.has_subtasks(task) || (entry.head != nullptr && entry.head->wakeups > 0) ||
            alarms_.is_awaited(topic_of_task(task));
-}
-
-void Custodian::look_at_subtasks(const TaskId& parent, BootTime now) {
-    auto subtask = subtasks_.lower_bound({parent, TaskId{}});
-    for (; subtask != subtasks_.end() && subtask->first == parent; ++subtask) {
-        alarms_.look_at(subtask->second, now);
-    }
 }
 
 void Custodian::announce_end(const Custody& entry, BootTime now) {
     const TaskId& task = entry.record.id;
     if (entry.record.spec.key.empty()) return;
     alarms_.notify(topic_of_task(task), now);
-    look_at_subtasks(task, now);
+    subtasks_.look_at_subtasks(task, now);
     if (entry.head == nullptr) return;
     if (entry.head->has_questions) alarms_.look_at(task, now);
     if (entry.head->wakeups > 0) resumed_ends_.push_back(task);
@@ -198,7 +142,7 @@ void Custodian::make_dormant(const TaskId& task, BootTime now) {
     if (catch_ups_.contains(task) || due_.contains(task) || dormant_.is_read(task)) {
         return watch(entry, now);
     }
-    if (!compares_dormant()) compare_at_ = std::max(compare_at_, now + dormant_page_period);
+    comparison_.before_put(now);
     TaskRows::Row& row = dormant_.put(*view(task, now), entry.is_suspended(), entry.deadline);
     row.deadline_ms = wall_deadline_ms(entry.record);
     const std::size_t head_bytes = entry.head == nullptr ? 0 : encoded(*entry.head).size();
@@ -255,32 +199,9 @@ void Custodian::watch_queues(BootTime now, Effects& out) {
 void Custodian::erase_dormant(const TaskId& task, Effects& out) {
     if (!dormant_.contains(task)) return;
     const TaskView shown = dormant_.view(task, {});
-    if (const auto parent = parent_in(shown.key)) subtasks_.erase({parent->task, task});
+    if (const auto parent = parent_in(shown.key)) subtasks_.erase(parent->task, task);
     erase_segments(task, shown.log.segments, out);
     dormant_.erase(task);
-}
-
-// A dormant task has no coordinator to ask, so voters compare its epoch with each other. That is
-// how a voter learns of a cancellation that it has missed.
-void Custodian::compare_dormant(BootTime now, Effects& out) {
-    if (!compares_dormant() || now < compare_at_) return;
-    Progress page;
-    auto row = dormant_.rows().upper_bound(compared_);
-    for (; row != dormant_.rows().end() && page.duties.size() < limits::list_entries; ++row) {
-        if (!row->second.is_suspended) continue;
-        page.duties.push_back({row->first, dormant_.epoch_of(row->second), DutyNote::suspended});
-    }
-    const bool has_more = row != dormant_.rows().end();
-    compared_ = has_more ? page.duties.back().task : TaskId{};
-    compare_at_ = now + (has_more ? dormant_page_period : dormant_round_period);
-    for (const NodeId& voter : members_.seats().seated) {
-        const bool is_asked = voter != members_.self() && members_.is_alive(voter);
-        if (is_asked && !page.duties.empty()) out.send(voter, page);
-    }
-}
-
-bool Custodian::compares_dormant() const {
-    return dormant_.suspended_count() > 0 && members_.seats().size > 1;
 }
 
 bool Custodian::outdates(const Duty& duty) const {

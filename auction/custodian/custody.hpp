@@ -1,0 +1,61 @@
+// The state of one task at a custodian.
+//
+// Values: thread safe to read.
+#pragma once
+
+#include "auction/retention/retention.hpp"
+#include "auction/steps/step_log.hpp"
+#include "auction/task/task.hpp"
+
+#include <cstdint>
+#include <optional>
+
+namespace starling::auction {
+
+// The result of a done task, or the payload of a dead letter, that lies on the disk alone.
+struct Contents {
+    std::uint64_t hash = 0;
+    std::uint64_t bytes = 0;
+    bool is_result = false;
+
+    friend bool operator==(const Contents&, const Contents&) = default;
+
+    void encode(Writer& out) const;
+    static bool decode(Reader& in, Contents& contents);
+};
+
+// A done task keeps a payload up to this size, so that people can see it beside the result. The
+// encoding of a string takes 4 bytes more than the string.
+inline constexpr std::size_t done_payload_bytes = 512 + 4;
+
+// Everything a custodian knows of a task.
+struct Custody {
+    Record record;
+    Epoch highest;
+    std::optional<Held> held;
+    bool accepted = false;  // `held` is accepted: final
+    Attempts attempts;
+    std::uint64_t finished_ms = 0;
+    std::optional<Contents> contents;  // of an ended task; not here then but while it is shown
+    std::optional<BootTime> deadline;
+    std::optional<BootTime> taken;  // when this list of custodians got the record, in this life
+    bool shared = true;      // others than the runner may count on the record, as far as is known
+    bool withdrawn = false;  // by its runner, which never used it: a rival's may take its place
+    std::optional<std::uint32_t> row{};  // in FinishedTasks
+    HeadPtr head{};
+    HeadPtr indexed{};                    // the head whose waits are in Alarms
+    std::uint64_t counted_log_bytes = 0;  // in the budget for the logs of ended tasks
+    std::optional<Retention::Ticket> retained{};
+
+    [[nodiscard]] bool is_suspended() const {
+        return head != nullptr && !head->waits.empty() && head->epoch == highest && !held;
+    }
+};
+
+// Whether a peer names a round that no task can have reached from here.
+[[nodiscard]] inline bool is_jump(const Epoch& from, const Epoch& to) {
+    constexpr std::uint32_t round_jump = 1U << 20U;
+    return to.round > from.round && to.round - from.round > round_jump;
+}
+
+}  // namespace starling::auction
