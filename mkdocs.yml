@@ -28,15 +28,12 @@ nav:
       - guides/tasks.md
       - guides/events.md
       - guides/durable-work.md
-      - guides/votes.md
+      - guides/deciding.md
       - guides/testing.md
   - Durable tasks in depth:
-      - guides/task-resources.md
-      - guides/calls-in-steps.md
+      - guides/replay.md
       - guides/refund-pipeline.md
-      - guides/python-simulation.md
   - Routing and running work:
-      - guides/bids.md
       - guides/asking.md
       - guides/output.md
       - guides/schedules.md
@@ -72,19 +69,15 @@ nav:
       - guides/simulation.md
   - Models and frameworks:
       - guides/mcp.md
-      - guides/pydantic-ai.md
-      - guides/openai-agents.md
+      - guides/frameworks.md
       - guides/langgraph.md
       - guides/a2a.md
   - Operations:
       - operations/install.md
       - operations/cluster.md
-      - operations/deploy.md
-      - operations/ssh.md
       - operations/services.md
       - operations/nodes.md
       - operations/security.md
-      - operations/tokens.md
       - operations/remote.md
       - operations/monitoring.md
       - operations/sizing.md

@@ -13,7 +13,7 @@ INTRODUCTION = """This page lists every route and its request fields. The
 [HTTP responses](http-responses.md) describes the documents that the routes return. Fields whose
 names end in `_ms` are durations in milliseconds, except the times `at_ms` and `since_ms`. Each
 route names the scopes with which an
-[access token](../operations/tokens.md) may use it; `admin` includes all others."""
+[access token](../operations/security.md#access-tokens) may use it; `admin` includes all others."""
 
 ALL_SCOPES = 6
 
