@@ -79,6 +79,29 @@ TEST_CASE("a node that does not answer makes the list partial", "[node][agents]"
     CHECK(mesh.now().boot_time - asked <= AgentService::answer_within + 10ms);
 }
 
+TEST_CASE("agents are listed across a round trip of more than a second", "[node][agents]") {
+    Three mesh;
+    mesh.call(1, AgentAttachAsk{"bob", "s"});
+    for (Duration delay = 50ms; delay <= 550ms; delay += 50ms) {
+        mesh.delays = [delay](std::size_t from, std::size_t to, Kind) {
+            return from == to ? 0ms : delay;
+        };
+        mesh.run(3s);
+    }
+    CHECK(mesh.agents(0) == Lines{"bob@1:"});
+    CHECK_FALSE(mesh.partial);
+}
+
+TEST_CASE("a lost request for a node's agents is repeated", "[node][agents]") {
+    Three mesh;
+    mesh.call(1, AgentAttachAsk{"bob", "s"});
+    mesh.drops = [lost = 0](std::size_t, std::size_t, Kind kind) mutable {
+        return kind == Kind::agents_asked && ++lost <= 2;
+    };
+    CHECK(mesh.agents(0) == Lines{"bob@1:"});
+    CHECK_FALSE(mesh.partial);
+}
+
 TEST_CASE("agents come page after page, and a wrong page is refused by name", "[node][agents]") {
     Three mesh;
     for (std::size_t i = 0; i < 3; ++i) mesh.call(i, AgentAttachAsk{std::string(256, 'a'), ""});

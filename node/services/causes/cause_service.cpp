@@ -203,13 +203,11 @@ void CauseService::begin_query(CallId call, Inquiry&& inquiry, const Turn& turn)
 // Returns true when it has answered the call.
 bool CauseService::advance(CallId call, Query& query, const Turn& turn) {
     const BootTime now = turn.now.boot_time;
-    if (now >= query.ends) {
-        for (const NodeId& member : std::exchange(query.awaited, {})) {
+    while (query.survey.is_over(now)) {
+        for (const NodeId& member : query.survey.silent()) {
             query.members.erase(member);
             query.silent.insert(member);
         }
-    }
-    while (query.awaited.empty()) {
         query.round = {
             ++last_round_,
             std::visit([&](auto& inquiry) { return inquiry.next(query.gathered); }, query.inquiry)};
@@ -217,16 +215,12 @@ bool CauseService::advance(CallId call, Query& query, const Turn& turn) {
             answer(call, query, turn);
             return true;
         }
-        query.awaited = query.members;
-        query.ends = now + patience;
-        query.resend_at = now;
+        query.survey = {gossip_, query.members, {patience, resend_after}, now};
     }
-    if (now < query.resend_at) return false;
-    query.resend_at = now + resend_after;
-    for (const NodeId& member : query.awaited) {
-        if (member != gossip_.id()) turn.out.send(member, query.round);
-    }
-    if (query.awaited.contains(gossip_.id())) on(gossip_.id(), query.round, turn);
+    std::vector<NodeId> due = query.survey.take_due(now);
+    const bool asks_self = std::erase(due, gossip_.id()) > 0;
+    for (const NodeId& member : due) turn.out.send(member, query.round);
+    if (asks_self) on(gossip_.id(), query.round, turn);
     return false;
 }
 
@@ -250,7 +244,7 @@ void CauseService::answer(CallId call, const Query& query, const Turn& turn) con
 
 void CauseService::on(const NodeId& from, const StepsGiven& given, const Turn& /*turn*/) {
     for (auto& [call, query] : queries_) {
-        if (query.round.round == given.round && query.awaited.erase(from) != 0) {
+        if (query.round.round == given.round && query.survey.accepts(from)) {
             query.gathered.take(from, given);
         }
     }
@@ -336,11 +330,7 @@ void CauseService::on_tick(const Turn& turn) {
 std::optional<BootTime> CauseService::next_deadline() const {
     std::optional<BootTime> next;
     if (!log_.buffered().empty()) next = log_.buffered_since() + flush_after;
-    for (const auto& [call, query] : queries_) {
-        // When all have answered, the next round is overdue.
-        const BootTime began = query.ends - patience;
-        next = earlier(next, query.awaited.empty() ? began : std::min(query.ends, query.resend_at));
-    }
+    for (const auto& [call, query] : queries_) next = earlier(next, query.survey.next_deadline());
     return next;
 }
 

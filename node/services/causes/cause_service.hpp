@@ -6,7 +6,7 @@
 // Invariants:
 //   I1  No call or frame of another service waits for a step to be stored or copied.
 //   I2  A search sees every step that this node recorded before it, unless the disk is low.
-//   I3  A query is answered once. A member that is silent for `patience` is named in the answer,
+//   I3  A query is answered once. A member that misses the deadline is named in the answer,
 //       and is left out of the later rounds.
 //   I4  Without new steps and queries the service sends nothing, and only deletes expired steps.
 //
@@ -14,6 +14,7 @@
 #pragma once
 
 #include "node/calls/causes.hpp"
+#include "node/kit/member_survey.hpp"
 #include "node/kit/service.hpp"
 #include "node/services/causes/audit.hpp"
 #include "node/services/causes/map_inquiry.hpp"
@@ -75,9 +76,7 @@ private:
         std::set<NodeId> members{};  // that are asked, this node among them
         std::set<NodeId> silent{};
         StepsWanted round{};
-        std::set<NodeId> awaited{};
-        BootTime ends{};
-        BootTime resend_at{};
+        MemberSurvey survey{};
     };
 
     struct Search {

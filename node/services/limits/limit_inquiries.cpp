@@ -4,15 +4,13 @@
 #include "quorum/quorum.hpp"
 
 #include <chrono>
-#include <iterator>
 #include <utility>
 
 namespace starling::node {
 namespace {
 
-constexpr Duration inquiry_patience = std::chrono::milliseconds{1200};
-constexpr Duration inquiry_repeat = std::chrono::milliseconds{200};
-constexpr int inquiry_round_trips = 3;  // a link may have to be dialled first
+constexpr MemberSurvey::Pace inquiry_pace{std::chrono::milliseconds{1200},
+                                          std::chrono::milliseconds{200}};
 constexpr std::size_t holders_shown = 100;
 constexpr std::size_t silent_nodes_named = 5;
 constexpr std::int64_t reported_clock_max_ms = INT64_MAX / 4;
@@ -72,21 +70,16 @@ void LimitInquiries::start(LimitInquiry inquiry, std::set<NodeId> nodes, Then th
                            const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     inquiry.serial = ++serial_;
-    for (const NodeId& node : nodes) {
-        if (node == gossip_.id() || gossip_.is_present(node)) turn.out.send(node, inquiry);
-    }
-    const BootTime deadline = now + inquiry_patience + inquiry_round_trips * gossip_.farthest();
-    LimitRound round{std::move(inquiry), now, std::move(nodes)};
-    open_.emplace(serial_, Open{std::move(round), std::move(then), now + inquiry_repeat, deadline});
-    has_new_ = true;
+    MemberSurvey survey(gossip_, std::move(nodes), inquiry_pace, now);
+    survey.send_due(inquiry, turn);
+    open_.emplace(serial_, Open{{std::move(inquiry), now}, std::move(then), std::move(survey)});
 }
 
 void LimitInquiries::on_report(const NodeId& from, const LimitReport& report) {
     const auto found = open_.find(report.serial);
     if (found == open_.end()) return;
     if (report.share && (report.share->node != from || !report.share->is_valid())) return;
-    LimitRound& round = found->second.round;
-    if (round.silent.erase(from) > 0) round.reports.emplace(from, report);
+    if (found->second.survey.accepts(from)) found->second.round.reports.emplace(from, report);
 }
 
 std::set<NodeId> LimitInquiries::nodes_of(const LimitRecord& record) const {
@@ -124,33 +117,25 @@ void LimitInquiries::compare_clocks(LimitRound& round) const {
 }
 
 void LimitInquiries::on_tick(const Turn& turn) {
-    const BootTime now = turn.now.boot_time;
-    const auto may_answer = [this](const NodeId& node) { return gossip_.may_answer(node); };
-    has_new_ = false;
     std::vector<std::uint64_t> ended;
     for (auto& [serial, open] : open_) {
-        if (now >= open.deadline || std::ranges::none_of(open.round.silent, may_answer)) {
+        if (open.survey.is_over(turn.now.boot_time)) {
             ended.push_back(serial);
-        } else if (now >= open.repeat_at) {
-            open.repeat_at = now + inquiry_repeat;
-            std::vector<NodeId> nodes;
-            std::ranges::copy_if(open.round.silent, std::back_inserter(nodes), may_answer);
-            turn.out.send_all(nodes, open.round.inquiry);
+        } else {
+            open.survey.send_due(open.round.inquiry, turn);
         }
     }
     for (const std::uint64_t serial : ended) {
         Open open = std::move(open_.extract(serial).mapped());
+        open.round.silent = open.survey.silent();
         compare_clocks(open.round);
         open.then(open.round, turn);
     }
 }
 
 std::optional<BootTime> LimitInquiries::next_deadline() const {
-    if (has_new_) return BootTime{};
     std::optional<BootTime> next;
-    for (const auto& [serial, open] : open_) {
-        next = earlier(next, std::min(open.repeat_at, open.deadline));
-    }
+    for (const auto& [serial, open] : open_) next = earlier(next, open.survey.next_deadline());
     return next;
 }
 

@@ -8,6 +8,7 @@
 // Not thread safe.
 #pragma once
 
+#include "node/kit/member_survey.hpp"
 #include "node/kit/service.hpp"
 #include "node/services/limits/limit_frames.hpp"
 
@@ -58,8 +59,7 @@ private:
     struct Open {
         LimitRound round;
         Then then;
-        BootTime repeat_at{};
-        BootTime deadline{};
+        MemberSurvey survey;
     };
 
     void compare_clocks(LimitRound& round) const;
@@ -68,7 +68,6 @@ private:
     const quorum::Quorum& quorum_;
     std::uint64_t serial_;  // starts at random, so that a report to an earlier boot does not match
     std::map<std::uint64_t, Open> open_;
-    bool has_new_ = false;
 };
 
 }  // namespace starling::node

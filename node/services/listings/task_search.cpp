@@ -117,24 +117,27 @@ void TaskSearchService::on_call_ended(CallId call) {
 void TaskSearchService::begin_round(Search search, const Turn& turn) {
     const auction::Members& members = auctions_.members();
     const std::vector<NodeId> nearest = members.nearest({}, limits::nodes_asked);
-    search.awaited = {nearest.begin(), nearest.end()};
+    std::set<NodeId> nodes(nearest.begin(), nearest.end());
     for (const NodeId& voter : members.custodians_of_key({})) {
-        if (members.is_alive(voter)) search.awaited.insert(voter);
+        if (members.is_alive(voter)) nodes.insert(voter);
     }
-    search.partial = search.partial || members.count() > search.awaited.size();
-    search.until = turn.now.boot_time + answer_within;
-    const TasksSought sought{++last_round_, search.request};
-    for (const NodeId& node : search.awaited) turn.out.send(node, sought);
-    searches_.emplace(sought.round, std::move(search));
+    search.partial = search.partial || members.count() > nodes.size();
+    search.survey = {
+        gossip_, std::move(nodes), {answer_within, answer_within / 3}, turn.now.boot_time};
+    search.survey.send_due(TasksSought{++last_round_, search.request}, turn);
+    searches_.emplace(last_round_, std::move(search));
 }
 
 void TaskSearchService::on(const NodeId& from, const TasksSought& sought, const Turn& /*turn*/) {
-    if (scans_.size() < searches_max) scans_.emplace_back(from, sought);
+    const bool is_queued = std::ranges::any_of(scans_, [&](const auto& each) {
+        return each.first == from && each.second.round == sought.round;
+    });
+    if (!is_queued && scans_.size() < searches_max) scans_.emplace_back(from, sought);
 }
 
 void TaskSearchService::on(const NodeId& from, const TasksFound& found, const Turn& turn) {
     const auto known = searches_.find(found.round);
-    if (known == searches_.end() || known->second.awaited.erase(from) == 0) return;
+    if (known == searches_.end() || !known->second.survey.accepts(from)) return;
     Search& search = known->second;
     const auction::SearchResult& result = found.result;
     for (const auction::FoundTask& task : result.tasks) {
@@ -147,7 +150,7 @@ void TaskSearchService::on(const NodeId& from, const TasksFound& found, const Tu
     for (std::size_t i = 0; i < std::min(result.tallies.size(), search.sums.size()); ++i) {
         search.sums[i].add(result.tallies[i]);
     }
-    if (search.awaited.empty()) end_round(found.round, turn);
+    if (search.survey.silent().empty()) end_round(found.round, turn);
 }
 
 TaskPage TaskSearchService::page_of(const Search& search) {
@@ -191,7 +194,7 @@ TaskCounts TaskSearchService::counts_of(Search& search) {
 void TaskSearchService::end_round(std::uint64_t round, const Turn& turn) {
     Search search = std::move(searches_.at(round));
     searches_.erase(round);
-    search.partial = search.partial || !search.awaited.empty();
+    search.partial = search.partial || !search.survey.silent().empty();
     TaskPage page = page_of(search);
     if (page.tasks.empty() && search.through) {  // I2
         search.request.after = *search.through;
@@ -212,15 +215,19 @@ void TaskSearchService::on_tick(const Turn& turn) {
             from, TasksFound{sought.round, auctions_.search(sought.request, turn.now.boot_time)});
         scans_.pop_front();
     }
-    while (!searches_.empty() && searches_.begin()->second.until <= turn.now.boot_time) {
-        end_round(searches_.begin()->first, turn);
+    for (auto each = searches_.begin(); each != searches_.end();) {
+        auto& [round, search] = *each++;
+        search.survey.send_due(TasksSought{round, search.request}, turn);
+        if (search.survey.is_over(turn.now.boot_time)) end_round(round, turn);
     }
 }
 
 std::optional<BootTime> TaskSearchService::next_deadline() const {
     if (!scans_.empty()) return BootTime{};  // at once
-    if (searches_.empty()) return std::nullopt;
-    return searches_.begin()->second.until;
+    std::optional<BootTime> next;
+    for (const auto& [round, search] : searches_)
+        next = earlier(next, search.survey.next_deadline());
+    return next;
 }
 
 }  // namespace starling::node

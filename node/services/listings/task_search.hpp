@@ -14,6 +14,7 @@
 #include "auction/listing/search.hpp"
 #include "base/kinds.hpp"
 #include "node/calls/listings.hpp"
+#include "node/kit/member_survey.hpp"
 #include "node/kit/service.hpp"
 
 #include <array>
@@ -74,8 +75,7 @@ private:
         CallId call{};
         auction::SearchRequest request{};
         std::size_t max = 0;
-        BootTime until{};
-        std::set<NodeId> awaited{};
+        MemberSurvey survey{};
         std::map<TaskId, auction::TaskView> views{};
         std::optional<auction::ListPlace> through{};
         std::array<auction::TallySum, auction::tally_count> sums{};
@@ -92,7 +92,7 @@ private:
     const gossip::Gossip& gossip_;
     const auction::Auctions& auctions_;
     std::uint64_t last_round_;
-    std::map<std::uint64_t, Search> searches_;  // by round, and so by deadline
+    std::map<std::uint64_t, Search> searches_;  // by round
     std::deque<std::pair<NodeId, TasksSought>> scans_;
 };
 

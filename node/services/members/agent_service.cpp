@@ -166,21 +166,21 @@ void AgentService::on(CallId call, const AgentsAsk& ask, const Turn& turn) {
     }
     Survey survey;
     survey.call = call;
-    survey.until = turn.now.boot_time + answer_within;
-    const std::uint64_t number = ++last_survey_;
+    std::set<NodeId> others;
     for (const gossip::MemberView& member : gossip_.members()) {
         if (member.id <= *after || !gossip_.is_present(member.id)) continue;
-        survey.more = survey.awaited.size() + survey.told.size() == asked_at_once;
+        survey.more = others.size() + survey.told.size() == asked_at_once;
         if (survey.more) break;
         survey.last = member.id;
         if (member.id == gossip_.id()) {
             survey.told[member.id] = told_here(turn.now.boot_time);
         } else {
-            survey.awaited.insert(member.id);
-            turn.out.send(member.id, AgentsAsked{number});
+            others.insert(member.id);
         }
     }
-    surveys_[number] = std::move(survey);
+    survey.members = {
+        gossip_, std::move(others), {answer_within, answer_within / 3}, turn.now.boot_time};
+    surveys_[++last_survey_] = std::move(survey);
 }
 
 void AgentService::on(const NodeId& from, const AgentsAsked& asked, const Turn& turn) const {
@@ -191,7 +191,7 @@ void AgentService::on(const NodeId& from, const AgentsAsked& asked, const Turn& 
 
 void AgentService::on(const NodeId& from, const AgentsTold& told, const Turn& /*turn*/) {
     const auto survey = surveys_.find(told.survey);
-    if (survey == surveys_.end() || survey->second.awaited.erase(from) == 0) return;
+    if (survey == surveys_.end() || !survey->second.members.accepts(from)) return;
     AgentsTold& kept = survey->second.told[from] = told;
     for (AttachedAgent& agent : kept.agents) agent.node = from.hex();
 }
@@ -199,7 +199,7 @@ void AgentService::on(const NodeId& from, const AgentsTold& told, const Turn& /*
 // Nodes that do not fit any more are left to the next page.
 AgentPage AgentService::page_of(const Survey& survey) {
     AgentPage page;
-    page.partial = !survey.awaited.empty();
+    page.partial = !survey.members.silent().empty();
     page.last = survey.last.is_zero() ? "" : survey.last.hex();
     page.more = survey.more;
     std::size_t size = 0;
@@ -221,15 +221,17 @@ AgentPage AgentService::page_of(const Survey& survey) {
 void AgentService::on_tick(const Turn& turn) {
     std::erase_if(surveys_, [&](const auto& each) {
         const Survey& survey = each.second;
-        const bool ends = survey.awaited.empty() || turn.now.boot_time >= survey.until;
+        const bool ends = survey.members.is_over(turn.now.boot_time);
         if (ends) turn.out.answer(survey.call, Ok{page_of(survey)});
         return ends;
     });
+    for (auto& [number, survey] : surveys_) survey.members.send_due(AgentsAsked{number}, turn);
 }
 
 std::optional<BootTime> AgentService::next_deadline() const {
     std::optional<BootTime> next;
-    for (const auto& [number, survey] : surveys_) next = earlier(next, survey.until);
+    for (const auto& [number, survey] : surveys_)
+        next = earlier(next, survey.members.next_deadline());
     return next;
 }
 

@@ -6,7 +6,7 @@
 //
 // Invariants:
 //   I1  An agent is listed from its first call that says who it is until the last of them ends.
-//   I2  A survey is answered once: when all asked nodes answered, or answer_within later.
+//   I2  A survey is answered once: when all asked nodes have responded, or at its deadline.
 //   I3  A page has all agents of the nodes up to its last, or says that it is partial.
 //
 // Not thread safe.
@@ -17,6 +17,7 @@
 #include "gossip/gossip.hpp"
 #include "node/calls/members.hpp"
 #include "node/calls/work.hpp"
+#include "node/kit/member_survey.hpp"
 #include "node/kit/service.hpp"
 
 #include <cstdint>
@@ -96,8 +97,7 @@ private:
 
     struct Survey {
         CallId call;
-        BootTime until{};
-        std::set<NodeId> awaited;
+        MemberSurvey members;
         std::map<NodeId, AgentsTold> told;
         NodeId last;  // whom it asked last
         bool more = false;

@@ -45,12 +45,14 @@ std::vector<gossip::MemberView> DoctorService::members_by_priority() const {
 void DoctorService::diagnose(CallId call, const ProtocolRefusals& refusals,
                              std::vector<Finding> ahead, const Turn& turn) {
     const BootTime now = turn.now.boot_time;
-    Round round{call, now, now, std::move(ahead)};
+    Round round{call, {}, std::move(ahead)};
+    std::set<NodeId> probed;
     for (const gossip::MemberView& member : members_by_priority()) {
         if (round.peers.size() == probed_max) {
             ++round.unprobed;
             continue;
         }
+        probed.insert(member.id);
         ProbedPeer& peer = round.peers[member.id];
         peer.id = member.id.hex();
         if (member.claim) peer.name = member.claim->name;
@@ -60,6 +62,7 @@ void DoctorService::diagnose(CallId call, const ProtocolRefusals& refusals,
         peer.has_other_protocol =
             refusal != refusals.end() && now - refusal->second < refusal_remembered;
     }
+    round.survey = {gossip_, std::move(probed), {patience, probe_pause, true}, now};
     rounds_[++last_round_] = std::move(round);
 }
 
@@ -103,7 +106,7 @@ void DoctorService::on(const NodeId& from, const Checkup& checkup, const Turn& t
     if (round == rounds_.end()) return;
     const auto peer = round->second.peers.find(from);
     const std::uint64_t now_ms = boot_ms_of(turn.now);
-    if (peer == round->second.peers.end() || checkup.sent_ms > now_ms) return;
+    if (checkup.sent_ms > now_ms || !round->second.survey.accepts(from)) return;
     const std::chrono::milliseconds round_trip(static_cast<std::int64_t>(now_ms - checkup.sent_ms));
     peer->second.vitals = checkup.vitals;
     peer->second.ahead_ms = clock_lead_ms(checkup.vitals->wall_ms, turn.now.wall, round_trip);
@@ -122,23 +125,17 @@ std::vector<PoolUse> DoctorService::pools(BootTime now) const {
 void DoctorService::on_tick(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     if (trends_.wants_sample(now) && store_.has_caught_up()) trends_.sample(pools(now), now);
-    const auto has_responded = [](const auto& each) { return each.second.vitals.has_value(); };
     for (auto& entry : rounds_) {
         const std::uint64_t number = entry.first;
         Round& round = entry.second;
         if (round.is_over) continue;
-        round.is_over =
-            now >= round.began + patience || std::ranges::all_of(round.peers, has_responded);
+        round.is_over = round.survey.is_over(now);
         if (round.is_over) {
             calls_.ask(StatusAsk{}, [this, number](const auto& status, const Turn& later) {
                 conclude(number, status.value_or(Status{}), later);
             });
         }
-        if (round.is_over || now < round.probe_at) continue;
-        round.probe_at = now + probe_pause;
-        for (const auto& [id, peer] : round.peers) {
-            if (!peer.vitals) turn.out.send(id, Checkup{number, boot_ms_of(turn.now)});
-        }
+        if (!round.is_over) round.survey.send_due(Checkup{number, boot_ms_of(turn.now)}, turn);
     }
 }
 
@@ -151,7 +148,7 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
     for (auto& [id, peer] : round.peers) {
         const auto member = gossip_.member(id);
         const auto heard = member ? member->heard : std::nullopt;
-        peer.is_heard = heard && *heard >= round.began - heard_recently;
+        peer.is_heard = heard && *heard >= round.survey.began() - heard_recently;
         peer.is_dialled = std::ranges::binary_search(turn.links, id);
         const bool has_vanished = !peer.vitals && !peer.is_heard && !peer.is_dialled;
         if (has_vanished && member && member->is_ephemeral()) continue;
@@ -168,7 +165,7 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
 std::optional<BootTime> DoctorService::next_deadline() const {
     std::optional<BootTime> next;
     for (const auto& [number, round] : rounds_) {
-        if (!round.is_over) next = earlier(next, std::min(round.probe_at, round.began + patience));
+        if (!round.is_over) next = earlier(next, round.survey.next_deadline());
     }
     return next;
 }

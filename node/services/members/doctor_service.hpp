@@ -5,7 +5,7 @@
 // Each node sends over the connection that it dialled itself, so a response proves both directions.
 //
 // Invariants:
-//   I1  A call is answered once: when every probed member has responded, or after `patience`.
+//   I1  A call is answered once: when every probed member has responded, or at its deadline.
 //   I2  The service sends and writes nothing while no call is open.
 //
 // Not thread safe.
@@ -13,6 +13,7 @@
 
 #include "base/kinds.hpp"
 #include "node/calls/diagnosis.hpp"
+#include "node/kit/member_survey.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/write_hook.hpp"
@@ -73,8 +74,7 @@ public:
 private:
     struct Round {
         CallId call;
-        BootTime began{};
-        BootTime probe_at{};
+        MemberSurvey survey{};
         std::vector<Finding> ahead{};
         std::map<NodeId, ProbedPeer> peers{};
         std::size_t unprobed = 0;

@@ -80,9 +80,10 @@ void OverviewService::begin(CallId call, const ActivityWindow& window, const Tur
     const std::uint64_t number = ++last_round_;
     std::vector<NodeId> members = surveyed_members(gossip_);
     members.push_back(gossip_.id());
-    turn.out.send_all(members, ActivityWanted{number, window});
     const BootTime now = turn.now.boot_time;
-    rounds_[number] = {{call}, now, {members.begin(), members.end()}, {window}, now + patience};
+    MemberSurvey asked(gossip_, {members.begin(), members.end()}, {patience, patience / 2}, now);
+    asked.send_due(ActivityWanted{number, window}, turn);
+    rounds_[number] = {{call}, std::move(asked), {window}, now + patience};
     read_into(number, StatusAsk{}, &MeshSurvey::status);
     read_into(number, QuestionListAsk{{.max = overview_questions}}, &MeshSurvey::questions);
     read_into(number, ContestsAsk{}, &MeshSurvey::conflicts);
@@ -105,8 +106,8 @@ void OverviewService::on(const NodeId& from, const ActivityReport& report, const
     if (found == rounds_.end()) return;
     Round& round = found->second;
     if (report.history.size() != round.survey.window.points) return;
-    if (round.awaited.erase(from) == 0) return;
-    round.survey.reports[from] = {report, turn.now.boot_time - round.began};
+    if (!round.members.accepts(from)) return;
+    round.survey.reports[from] = {report, turn.now.boot_time - round.members.began()};
 }
 
 void OverviewService::on_call_ended(CallId call) {
@@ -165,7 +166,9 @@ bool OverviewService::is_complete(Round& round, const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     MeshSurvey& survey = round.survey;
     if (round.awaits_groups) return !is_measuring_groups_ || now >= round.ends;
-    if (now < round.ends && (!round.awaited.empty() || survey.local_reads > 0)) return false;
+    if (round.awaits_members && !round.members.is_over(now)) return false;
+    round.awaits_members = false;
+    if (now < round.ends && survey.local_reads > 0) return false;
     survey.now_ms = wall_ms(turn.now.wall);
     survey.groups =
         with_reported_lags(groups_without_lags(store_, gossip_, turn.out), survey, rules_.policy());
@@ -182,15 +185,19 @@ bool OverviewService::is_complete(Round& round, const Turn& turn) {
 
 void OverviewService::on_tick(const Turn& turn) {
     for (auto each = rounds_.begin(); each != rounds_.end();) {
-        const bool ends = is_complete(each->second, turn);
-        if (ends) conclude(each->second, turn);
+        auto& [number, round] = *each;
+        const bool ends = is_complete(round, turn);
+        if (round.awaits_members)
+            round.members.send_due(ActivityWanted{number, round.survey.window}, turn);
+        if (ends) conclude(round, turn);
         each = ends ? rounds_.erase(each) : std::next(each);
     }
 }
 
 std::optional<BootTime> OverviewService::next_deadline() const {
     std::optional<BootTime> next;
-    for (const auto& [number, round] : rounds_) next = earlier(next, round.ends);
+    for (const auto& [number, round] : rounds_)
+        next = earlier(next, round.awaits_members ? round.members.next_deadline() : round.ends);
     return next;
 }
 

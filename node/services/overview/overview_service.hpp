@@ -3,8 +3,8 @@
 //   overview ──activity_wanted──> each member, and this node ──activity_report──> summary ──> cache
 //
 // Invariants:
-//   I1  A call is answered once: from the cache, when all have reported, or after `patience`.
-//       It waits as long again if it has to measure the lag of groups in the event log.
+//   I1  A call is answered once: from the cache, when all have reported, or at its deadline.
+//       It waits longer if it has to measure the lag of groups in the event log.
 //   I2  All callers of one window share one round, and its result for `fresh_for`.
 //   I3  The service sends nothing and has no timer while no round runs.
 //   I4  The log is read only if the reports do not give the lags (event_lag.hpp), and less often
@@ -14,6 +14,7 @@
 #pragma once
 
 #include "node/calls/overview.hpp"
+#include "node/kit/member_survey.hpp"
 #include "node/kit/service.hpp"
 #include "node/services/overview/overview_frames.hpp"
 #include "node/services/overview/summary.hpp"
@@ -54,10 +55,10 @@ public:
 private:
     struct Round {
         std::set<CallId> callers{};
-        BootTime began{};
-        std::set<NodeId> awaited{};
+        MemberSurvey members{};
         MeshSurvey survey{};
-        BootTime ends{};
+        BootTime ends{};  // of the wait for local reads
+        bool awaits_members = true;
         bool awaits_groups = false;
     };
 
