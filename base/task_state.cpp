@@ -10,7 +10,21 @@ constexpr std::array states{TaskState::waiting,  TaskState::open, TaskState::awa
                             TaskState::running,  TaskState::done, TaskState::dead,
                             TaskState::cancelled};
 
+constexpr std::array<std::string_view, 9> task_cause_names{
+    "none", "attempts", "failed", "deadline", "dependency", "check", "rejected", "lost", "poison"};
+
 }  // namespace
+
+TaskCause task_cause(std::string_view why) {
+    const std::size_t end = why.find(": ");
+    const auto* name = std::ranges::find(task_cause_names, why.substr(0, end));
+    if (end == std::string_view::npos || name == task_cause_names.end()) return TaskCause::none;
+    return static_cast<TaskCause>(name - task_cause_names.begin());
+}
+
+std::string_view name_of(TaskCause cause) {
+    return task_cause_names.at(static_cast<std::size_t>(cause));
+}
 
 std::string_view name_of(TaskState state) {
     switch (state) {

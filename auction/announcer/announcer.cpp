@@ -283,7 +283,7 @@ void Announcer::arm(const Work& work) {
 void Announcer::act(Work& work, Moment now, Effects& out) {
     const BootTime time = now.boot_time;
     if (work.deadline && time >= *work.deadline && !is_settled(work)) {
-        bury(work, "deadline: no result in time", now, out);
+        bury(work, reason_for(TaskCause::deadline, "no result in time"), now, out);
         return;
     }
     const bool homeless =

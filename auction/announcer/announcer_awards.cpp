@@ -251,7 +251,7 @@ Verdict Announcer::on_failure(const NodeId& from, const Failure& message, Moment
     }
     note_run(work->attempts, work->epoch, from);
     if (!message.retryable && !message.retry_after) {
-        bury(*work, "failed: " + message.text, now, out);
+        bury(*work, reason_for(TaskCause::failed, message.text), now, out);
         return Verdict::done;
     }
     ++shared_.counters.retried;

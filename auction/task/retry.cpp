@@ -98,9 +98,12 @@ std::optional<std::string> given_up(const Attempts& attempts, std::size_t failur
     for (const Attempt& attempt : attempts) {
         if (attempt.end == AttemptEnd::crashed) crashed.insert(attempt.node);
     }
-    if (crashed.size() > limits::crashes_tolerated) return "poison: nodes died while they ran it";
-    if (failures_in(attempts) >= failures_max) return "attempts: " + last_reason(attempts);
-    if (lost_in(attempts) >= limits::attempts_lost) return "lost: too many workers went away";
+    if (crashed.size() > limits::crashes_tolerated)
+        return reason_for(TaskCause::poison, "nodes died while they ran it");
+    if (failures_in(attempts) >= failures_max)
+        return reason_for(TaskCause::attempts, last_reason(attempts));
+    if (lost_in(attempts) >= limits::attempts_lost)
+        return reason_for(TaskCause::lost, "too many workers went away");
     return std::nullopt;
 }
 

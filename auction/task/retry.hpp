@@ -6,6 +6,7 @@
 #include "auction/task/task.hpp"
 #include "auction/task/timing.hpp"
 #include "base/rng.hpp"
+#include <starling/task_state.hpp>
 
 #include <optional>
 #include <string>
@@ -50,5 +51,10 @@ struct Backoff {
 // nodes died is poison, whatever its attempts.
 [[nodiscard]] std::optional<std::string> given_up(const Attempts& attempts,
                                                   std::size_t failures_max);
+
+// The stored reason of a task that is given up, which task_cause() reads.
+[[nodiscard]] inline std::string reason_for(TaskCause cause, const std::string& text) {
+    return std::string(name_of(cause)) + ": " + text;
+}
 
 }  // namespace starling::auction

@@ -30,6 +30,22 @@ enum class TaskStop : std::uint8_t {
     leaving,    // the worker's node leaves; the task was handed back
 };
 
+// The cause for which the mesh has given a task up. TaskInfo::why is stored as its name, a colon, a
+// space and a text for people.
+enum class TaskCause : std::uint8_t {
+    none,
+    attempts,  // its last attempt failed
+    failed,    // a worker asked for no retry
+    deadline,
+    dependency,  // a task in `after` did not end as required
+    check,       // its check did not finish
+    rejected,    // its check rejected the last result
+    lost,        // too many workers went away
+    poison,      // nodes died while they ran it
+};
+
+[[nodiscard]] STARLING_EXPORT TaskCause task_cause(std::string_view why);
+[[nodiscard]] STARLING_EXPORT std::string_view name_of(TaskCause cause);
 [[nodiscard]] STARLING_EXPORT std::string_view name_of(TaskState state);
 [[nodiscard]] STARLING_EXPORT std::string_view name_of(TaskStop stop);
 [[nodiscard]] STARLING_EXPORT std::optional<TaskState> task_state(std::string_view name);

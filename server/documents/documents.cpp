@@ -98,6 +98,8 @@ Value::Map document_of(const TaskInfo& task) {
     Value::Map document = all_fields(task);
     if (!task.result) document.erase("result");
     if (!task.offer) document.erase("offer");
+    const TaskCause cause = task.state == TaskState::dead ? task_cause(task.why) : TaskCause::none;
+    if (cause != TaskCause::none) document["cause"] = std::string(name_of(cause));
     document["scheduled_at"] = time_value(scheduled_ms(task.key));
     return document;
 }

@@ -85,11 +85,11 @@ std::string unanswered_reason(const std::optional<auction::TaskView>& task, bool
 }
 
 std::string ended_reason(const TaskInfo& task) {
-    for (const std::string_view prefix : {"attempts: ", "failed: "}) {
-        if (task.why.starts_with(prefix))
-            return "the handler failed: " + task.why.substr(prefix.size());
+    const TaskCause cause = task_cause(task.why);
+    if (cause == TaskCause::attempts || cause == TaskCause::failed) {
+        return "the handler failed" + task.why.substr(name_of(cause).size());
     }
-    if (task.why.starts_with("deadline")) return "no answer within the budget";
+    if (cause == TaskCause::deadline) return "no answer within the budget";
     return "the task was cancelled: " + task.why;
 }
 

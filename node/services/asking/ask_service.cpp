@@ -87,7 +87,7 @@ std::string part_key(const AllAnswersAsk& ask, const std::optional<std::string>&
 // Whether the task ended because an ask stopped waiting for it, and not by its handler.
 bool was_given_up(const TaskInfo& task) {
     return task.state == TaskState::cancelled &&
-           (task.why.starts_with("deadline") || task.why == ask_declined);
+           (task_cause(task.why) == TaskCause::deadline || task.why == ask_declined);
 }
 
 // A handler sees who asks, so two agents may get different answers to one question.

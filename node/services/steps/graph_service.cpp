@@ -83,7 +83,7 @@ void GraphService::search(CallId call, const std::string& after) {
         Requeuing& requeuing = requeues_.at(call);
         for (const TaskInfo& task : page->tasks) {
             const bool is_dependent =
-                task.why.starts_with("dependency: ") && task.id != requeuing.root &&
+                task_cause(task.why) == TaskCause::dependency && task.id != requeuing.root &&
                 std::ranges::count(task.after, requeuing.unsearched.front()) > 0;
             if (!is_dependent || requeuing.dependents.contains(task.id)) continue;
             requeuing.dependents[task.id].insert(task.after.begin(), task.after.end());

@@ -1,5 +1,6 @@
 #include "node/services/steps/wakeup_rules.hpp"
 
+#include "auction/task/retry.hpp"
 #include "base/blob_ref.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/public_values.hpp"
@@ -88,8 +89,8 @@ std::optional<Wakeup> wakeup_of_graph(const auction::Custody& task, std::vector<
             const bool is_done = !is_unknown && detail_of(probed[i], "state") == "done";
             if (is_done && spec.when != TaskWhen::done) continue;
             wait.has_failed = true;
-            const std::string why =
-                "dependency: task " + entry.name + " " + failure_in_words(probed[i]);
+            const std::string why = auction::reason_for(
+                TaskCause::dependency, "task " + entry.name + " " + failure_in_words(probed[i]));
             if (spec.when == TaskWhen::done || (is_unknown && spec.when == TaskWhen::failed))
                 wakeup.ending = ending_for(Ending::dead, why);
         }
@@ -110,7 +111,8 @@ std::optional<Wakeup> wakeup_of_graph(const auction::Custody& task, std::vector<
 std::optional<Wakeup> wakeup_of_check(const auction::Custody& task, Probed probed) {
     if (probed.state == Probed::State::pending) return std::nullopt;
     Wakeup wakeup{task.head};
-    const std::string check = "check: task " + task.head->waits.front().task.hex();
+    const std::string check =
+        auction::reason_for(TaskCause::check, "task " + task.head->waits.front().task.hex());
     if (probed.state != Probed::State::succeeded) {
         wakeup.ending = ending_for(Ending::dead, check + " " + failure_in_words(probed));
         return wakeup;
@@ -130,7 +132,7 @@ std::optional<Wakeup> wakeup_of_check(const auction::Custody& task, Probed probe
         Decoder decoder;
         wakeup.ending = decoded<auction::Outcome>(decoder, task.head->waits.front().outcome);
     } else if (task.head->rejections + 1 >= task.record.spec.attempts_max) {
-        wakeup.ending = ending_for(Ending::dead, "rejected: " + reason);
+        wakeup.ending = ending_for(Ending::dead, auction::reason_for(TaskCause::rejected, reason));
     }
     return wakeup;
 }
