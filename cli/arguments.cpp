@@ -24,7 +24,9 @@ std::vector<Option> options_of(const Command& command) {
 }
 
 const Option* option_named(std::span<const Option> options, std::string_view name) {
-    const auto found = std::ranges::find(options, name, &Option::name);
+    const auto found = std::ranges::find_if(options, [&](const Option& each) {
+        return each.name == name || (!name.empty() && each.older == name);
+    });
     return found == options.end() ? nullptr : &*found;
 }
 
@@ -76,7 +78,8 @@ po::options_description described(std::span<const Option> options) {
     po::options_description description;
     for (const Option& option : options) {
         const std::string letter = option.letter == 0 ? "" : fmt::format(",{}", option.letter);
-        const std::string name = std::string(option.name) + letter;
+        const std::string older = option.older.empty() ? "" : fmt::format(",{}", option.older);
+        const std::string name = fmt::format("{}{}{}", option.name, older, letter);
         if (option.value.empty()) {
             description.add_options()(name.c_str(), po::bool_switch());
         } else {
@@ -194,7 +197,8 @@ std::vector<std::string> given_to(const Option& option, const po::variables_map&
         return flags[std::string(option.name)].as<std::vector<std::string>>();
     }
     if (option.only_flag) return {};
-    if (const auto variable = environment(variable_of(option.name));
+    if (const auto variable =
+            environment(variable_of(option.older.empty() ? option.name : option.older));
         variable && !variable->empty()) {
         return {*variable};
     }

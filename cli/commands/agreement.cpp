@@ -91,7 +91,7 @@ Result<Exit> register_cas(const Invocation& call, Terminal& terminal) {
     const auto expected = expected_version(call);
     if (!expected) return tl::unexpected(expected.error());
     if (*expected) body["expected"] = **expected;
-    if (call.has("op")) body["operation"] = call.text("op");
+    if (call.has("id")) body["operation"] = call.text("id");
     return post(call, terminal, register_path(call), std::move(body), register_text);
 }
 
@@ -164,11 +164,14 @@ const std::vector<Command> agreement_table{
      .group = "agreement",
      .summary = "compare and set a register",
      .usage = "NAME [VALUE]",
-     .options = options_and(
-         {{"if-version", "N",
-           "the expected version; 0 means absent, and any matches every version"},
-          {"op", "NAME", "idempotency key: repeating the operation applies it only once"},
-          {"remove", "", "remove the value instead of writing one"}}),
+     .options =
+         options_and({{"if-version", "N",
+                       "the expected version; 0 means absent, and any matches every version"},
+                      {.name = "id",
+                       .value = "ID",
+                       .help = "idempotency key: repeating the operation applies it only once",
+                       .older = "op"},
+                      {"remove", "", "remove the value instead of writing one"}}),
      .examples = {"starling register cas leader '\"ann\"' --if-version 0",
                   "starling register cas leader --remove --if-version 3"},
      .notes = "Exit code 5: the version does not match; 6: no quorum; 4: the outcome is unknown, "

@@ -106,7 +106,7 @@ Result<Value::Map> offer_of(const Invocation& call, const HttpClient& client) {
     if (!auction) return auction;
     Value::Map body = std::move(*auction);
     for (const auto& [option, field] :
-         {std::pair{"deadline", "deadline_ms"}, std::pair{"run-limit", "run_limit_ms"},
+         {std::pair{"within", "deadline_ms"}, std::pair{"run-limit", "run_limit_ms"},
           std::pair{"estimate", "estimate_ms"}}) {
         auto duration = duration_of(call, option);
         if (!duration) return tl::unexpected(duration.error());
@@ -197,7 +197,7 @@ Result<Exit> offer_subtask(const Invocation& call, Terminal& terminal) {
 
 // A handler repeats its offers when its event, message or task is delivered again.
 std::string offer_source_of(const Invocation& call) {
-    if (call.has("source") || !call.has("key")) return call.text("source");
+    if (call.has("source") || !call.has("id")) return call.text("source");
     const auto variable = [](const char* name) { return environment_value(name).value_or(""); };
     const std::string step = variable("STARLING_STEP_CONTEXT");  // EPOCH;FAILURES;KEY
     if (!step.empty()) return step.substr(step.find(';', step.find(';') + 1) + 1);
@@ -226,8 +226,8 @@ Result<Exit> offer(const Invocation& call, Terminal& terminal) {
     auto body = offer_of(call, *client);
     if (!body) return tl::unexpected(body.error());
     // Inside a step, the node derives a missing key.
-    const bool makes_key = !call.has("key") && process_step().empty();
-    const std::string key = makes_key ? fresh_key("cli") : call.text("key");
+    const bool makes_key = !call.has("id") && process_step().empty();
+    const std::string key = makes_key ? fresh_key("cli") : call.text("id");
     body->insert({{"key", key}, {"wait", call.has("wait")}});
     if (call.has("wait")) (*body)["within"] = environment_value("STARLING_TASK_ID").value_or("");
     if (call.has("wait") && call.timeout_given) (*body)["timeout_ms"] = timeout_value(call);
@@ -249,7 +249,7 @@ Result<Exit> offer(const Invocation& call, Terminal& terminal) {
     if (!answer && !key.empty() &&
         (answer.error().changed == Changed::unknown || answer.error().name == "timed_out")) {
         answer.error().hint = fmt::format(
-            "the task may still run; repeat the command with --key {0} to get its "
+            "the task may still run; repeat the command with --id {0} to get its "
             "result, or see starling task show {0}",
             shell_word(printable(key)));
     }
@@ -369,20 +369,30 @@ const std::vector<Command> offer_table{
      .summary = "submit a task to the workers that have a skill",
      .usage = "SKILL PAYLOAD",
      .options = options_and(
-         {{"key", "KEY", "idempotency key: the same key refers to the same task for 24 h"},
+         {{.name = "id",
+           .value = "ID",
+           .help = "idempotency key: the same ID refers to the same task for 24 h",
+           .older = "key"},
+          {"wait", "", "wait for the result and print it; only --timeout limits the wait"},
+          {.name = "within",
+           .value = "TIME",
+           .help = "dead-letter the task if it is unfinished after TIME",
+           .older = "deadline"},
+          {"run-limit", "TIME", "timeout for each attempt"},
+          {"attempts", "N", "dead-letter the task after N failures, 1 to 32", "5"},
+          {"priority", "0..9", "9 is the highest (default 0, or with --name the parent's)"},
           offer_flag("if-dead", "restart|resume|keep",
-                     "if KEY names a dead letter (default restart)"),
+                     "if ID names a dead letter (default restart)"),
           offer_flag("source", "TEXT", "an offer that repeats TEXT removes no steps"),
           offer_flag("no-quorum", "",
                      "store the task only at this node, so that it runs alone too"),
-          {"wait", "", "wait for the result and print it; only --timeout limits the wait"},
           raw_result_option,
           offer_flag("name", "NAME",
                      "in a task: offer a subtask as the step NAME, and wait for it"),
           offer_flag("at", "TIME", "start no earlier than TIME, such as 10:00, or 5m for in 5m"),
           {.name = "after",
            .value = "ID",
-           .help = "start only after this task has ended; may be repeated",
+           .help = "start only after this task has ended",
            .repeats = true,
            .only_flag = true},
           offer_flag("when", "done|failed|ended", "with --after: how they must end (default done)"),
@@ -390,19 +400,15 @@ const std::vector<Command> offer_table{
           require_option,
           prefer_option,
           bid_within_option,
-          {"deadline", "TIME", "dead-letter the task if it is unfinished after TIME"},
-          {"run-limit", "TIME", "timeout for each attempt"},
-          {"attempts", "N", "dead-letter the task after N failures, 1 to 32", "5"},
           {"backoff", "TIME..TIME", "delay between attempts, which grows with each failure"},
-          {"priority", "0..9", "9 is the highest (default 0, or with --name the parent's)"},
           {"estimate", "TIME", "expected run time, used for bidding"},
           {"as", "AGENT", "the agent name to act as"}},
          payload_options),
      .examples = {"starling task offer upper '{\"text\":\"hello\"}' --wait",
-                  "starling task offer render - --key job-17 --deadline 10m < job.json",
+                  "starling task offer render - --id job-17 --within 10m < job.json",
                   "starling task offer sync 7 --attempts 9 --backoff 1s..5m --run-limit 1h",
                   "starling task offer ocr scan.png --require '.gpu >= 16' --prefer fastest",
-                  "starling task offer link null --key link --after compile-a --after compile-b",
+                  "starling task offer link null --id link --after compile-a --after compile-b",
                   "starling task offer write owls --at 2027-03-27T12:00:00Z --check review",
                   "starling task offer pack item-1 --name pack-1"},
      .notes =

@@ -92,7 +92,7 @@ Result<Value::Map> schedule_fields(const Invocation& call) {
         {"prefer", preference_of(call)},
         {"every_ms", duration_of(call, "every")},
         {"catch_up_ms", duration_of(call, "catch-up")},
-        {"deadline_ms", duration_of(call, "deadline")},
+        {"deadline_ms", duration_of(call, "within")},
         {"run_limit_ms", duration_of(call, "run-limit")}};
     for (const auto& [field, value] : parsed) {
         if (!value) return tl::unexpected(value.error());
@@ -195,14 +195,17 @@ const std::vector<Command> schedule_table{
           {"catch-up", "TIME", "after an outage, run the latest due time up to this age", "1h"},
           {"require", "CONDITION", "only workers whose labels and bid satisfy CONDITION"},
           {"prefer", "RULE", "cheapest, fastest, confident, reliable, or weights: cost=1"},
-          {"deadline", "TIME", "dead-letter a task that is unfinished after TIME"},
+          {.name = "within",
+           .value = "TIME",
+           .help = "dead-letter a task that is unfinished after TIME",
+           .older = "deadline"},
           {"run-limit", "TIME", "timeout for each attempt"},
           {"attempts", "N", "dead-letter a task after N failures, 1 to 32 (default 5)"},
           {"priority", "0..9", "task priority; 9 is the highest (default 0)"},
           {"as", "AGENT", "the agent in whose name the tasks are offered"}},
          payload_options),
      .examples = {"starling schedule set nightly report --cron '30 2 * * *' --tz Europe/Berlin",
-                  "starling schedule set poll sync '{\"shop\":7}' --every 5m --deadline 4m"},
+                  "starling schedule set poll sync '{\"shop\":7}' --every 5m --within 4m"},
      .notes = "PAYLOAD is parsed like the VALUE of starling set. Setting the same schedule again "
               "changes nothing. Another definition replaces the whole previous one, and keeps the "
               "counts and a pause. An interval is due at its multiples since 1970, so 1d is due "

@@ -153,7 +153,7 @@ const std::vector<Command> token_table{
          "Prints a connection string for STARLING_URL, or only the token if no node has --api. "
          "Every node accepts the token at once. By default the node signs it, and it works "
          "until that node is removed. The scope admin needs one of the three other signers, "
-         "whose key stays on this machine. docs/operations/tokens.md explains the scopes.",
+         "whose key stays on this machine. docs/operations/security.md explains the scopes.",
      .run = create_access_token},
     {.name = "token ls",
      .group = "set up",

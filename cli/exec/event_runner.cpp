@@ -18,7 +18,7 @@ namespace starling::cli {
 namespace {
 
 constexpr int again_later = 75;
-constexpr const char* stopped_by_limit = "it exceeded --limit";
+constexpr const char* stopped_by_limit = "it exceeded --run-limit";
 constexpr std::size_t printed_max = 64 * 1024;
 constexpr std::size_t reason_max = 256;
 constexpr std::int64_t busy_ms = 250;  // delay of a delivery that an earlier program blocks
@@ -58,7 +58,7 @@ Value::Map report_of_end(ProgramEnd end, const EventRunner::Setup& setup) {
                                 fmt::format("the program printed more than {} bytes{}", printed_max,
                                             setup.is_mail ? "; a reply has at most 32 KiB" : ""));
         case ProgramEnd::How::over_limit:
-            return unsuccessful("failed", "the program exceeded --limit");
+            return unsuccessful("failed", "the program exceeded --run-limit");
         case ProgramEnd::How::halted:
             return unsuccessful("failed", "the program exited without printing a line");
         case ProgramEnd::How::not_started:  // this is not the event's fault
@@ -293,7 +293,8 @@ void EventRunner::handle(Slot& slot, KeptProgram& kept) {
         });
     }
     if (stopped != nullptr && std::string_view(stopped) == stopped_by_limit) {
-        report = unsuccessful("failed", "the program exceeded --limit");  // as the node counts it
+        report =
+            unsuccessful("failed", "the program exceeded --run-limit");  // as the node counts it
     }
     terminal_.item({{"id", id}, {"end", report["end"]}, {"counts", counts}}, [&] {
         const std::string why = text_at(Value(report), "reason");

@@ -29,7 +29,7 @@ std::string answer_failure(const ProgramEnd& end) {
         case ProgramEnd::How::not_started:
             return "the program could not be started";
         case ProgramEnd::How::over_limit:
-            return "the program exceeded --limit";
+            return "the program exceeded --run-limit";
         case ProgramEnd::How::halted:
             break;
     }

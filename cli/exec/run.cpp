@@ -142,7 +142,7 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
                        "--skill, --on, --on-mail, --vote or --on-conflict is missing",
                        "starling help run");
     }
-    const auto limit = duration_option(call, "limit");
+    const auto limit = duration_option(call, "run-limit");
     if (!limit) return tl::unexpected(limit.error());
     const auto grace = duration_option(call, "grace", true);
     if (!grace) return tl::unexpected(grace.error());
@@ -216,10 +216,11 @@ const std::vector<Command> run_table{
           {"on-conflict", "", "choose a value for each conflict that --as wrote or arbitrates"},
           {"keep", "",
            "with --on or --on-mail: keep the program running; one line in, one line out"},
-          {.name = "limit",
+          {.name = "run-limit",
            .value = "TIME",
            .help = "timeout: stop the program after TIME, as a failed attempt (default none)",
-           .only_flag = true},
+           .only_flag = true,
+           .older = "limit"},
           {.name = "attempts",
            .value = "N",
            .help =

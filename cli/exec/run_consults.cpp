@@ -118,7 +118,7 @@ Result<ConsultRunner::Setup> consult_setup(const Invocation& call) {
     }
     const auto slots = call.number("slots", 1, 256);
     if (!slots) return tl::unexpected(slots.error());
-    const auto limit = duration_option(call, "limit");
+    const auto limit = duration_option(call, "run-limit");
     if (!limit) return tl::unexpected(limit.error());
     auto words = Programs::check(call.words);
     if (!words) return tl::unexpected(words.error());

@@ -40,7 +40,7 @@ Result<std::string> stream_target(const Invocation& call, const EventRunner::Set
                                       {"max_attempts", call.text("attempts")},
                                       {"backoff_ms", *backoff}});
     }
-    const auto limit = milliseconds_of(call, "limit", false);
+    const auto limit = milliseconds_of(call, "run-limit", false);
     if (!limit) return tl::unexpected(limit.error());
     return setup.path + "/serve" +
            query_of({{"type", call.text("on")},
@@ -64,7 +64,7 @@ Result<EventRunner::Setup> runner_setup(const Invocation& call) {
     }
     const auto slots = call.number("slots", 1, 256);
     if (!slots) return tl::unexpected(slots.error());
-    const auto limit = duration_option(call, "limit");
+    const auto limit = duration_option(call, "run-limit");
     if (!limit) return tl::unexpected(limit.error());
     auto words = Programs::check(call.words);
     if (!words) return tl::unexpected(words.error());

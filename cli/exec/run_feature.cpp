@@ -125,7 +125,7 @@ Result<Exit> serve_feature_program(const Invocation& call, Terminal& terminal) {
     if (!version) return tl::unexpected(version.error());
     const auto slots = call.number("slots", 1, 256);
     if (!slots) return tl::unexpected(slots.error());
-    const auto limit = duration_option(call, "limit");
+    const auto limit = duration_option(call, "run-limit");
     if (!limit) return tl::unexpected(limit.error());
     const auto grace = duration_option(call, "grace", true);
     if (!grace) return tl::unexpected(grace.error());

@@ -3,7 +3,7 @@
 //   auto created = node.ask(calls::create_token({"pricing", {"read", "write:price/"}})).wait();
 //
 // A token carries its own signed grant, so every member accepts it at once and without a quorum.
-// The mesh stores only the grant, which is public. The manual is docs/operations/tokens.md.
+// The mesh stores only the grant, which is public. The manual is docs/operations/security.md.
 //
 // Values, thread safe.
 #pragma once

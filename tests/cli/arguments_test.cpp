@@ -400,5 +400,19 @@ TEST_CASE("a configuration file that is not there is an error by name", "[cli][c
     CHECK(call.error().name == "file_missing");
 }
 
+TEST_CASE("the older name of an option gives its value, and both names are refused", "[cli]") {
+    const auto offer = [](std::vector<std::string> words, const std::string& variable = {}) {
+        words.insert(words.begin(), {"task", "offer", "sum", "1"});
+        return parse(words, [&](const std::string& name) {
+            return name == variable ? std::optional<std::string>("set") : std::nullopt;
+        });
+    };
+    CHECK(offer({"--key", "a"}).value().text("id") == "a");
+    CHECK(offer({"--deadline=1s"}).value().text("within") == "1s");
+    CHECK(offer({}, "STARLING_KEY").value().text("id") == "set");
+    CHECK_FALSE(offer({}, "STARLING_ID").value().has("id"));
+    CHECK_FALSE(offer({"--key", "a", "--id", "b"}).has_value());
+}
+
 }  // namespace
 }  // namespace starling::cli::arguments_test
