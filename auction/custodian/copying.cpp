@@ -202,7 +202,9 @@ void Copying::on_page(Source& source, const TasksGiven& message) const {
         const Custody* known = custodian_.find(task);
         const bool has_result =
             known != nullptr && known->accepted && known->contents && known->contents->is_result;
-        if (!has_result || known->record.home.life < life) source.large.insert(task);
+        // Another voter may have a later part of the output.
+        if (!has_result || known->record.home.life < life || head_to_copy(*known) != nullptr)
+            source.large.insert(task);
     }
 }
 

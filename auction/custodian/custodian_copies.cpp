@@ -25,8 +25,7 @@ TaskCopy copy_from(const Custody& entry, const Retention& retention, const Membe
                   entry.attempts,
                   entry.finished_ms,
                   entry.accepted ? Duration{} : left_until(entry.deadline, now)};
-    const bool may_run = !entry.accepted || entry.held->outcome.ending == Ending::dead;
-    if (may_run) copy.head = entry.head;
+    copy.head = head_to_copy(entry);
     // Beside a long result, a frame has no room for these, and the result makes them useless.
     if (copy.head != nullptr && entry.held &&
         entry.held->outcome.result.size() > limits::value_bytes) {
@@ -48,8 +47,7 @@ std::size_t large_size_of(const Custody& entry) {
     const ByteView result = entry.held ? ByteView(entry.held->outcome.result) : ByteView();
     if (entry.contents) return std::min<std::size_t>(entry.contents->bytes, limits::result_bytes);
     const std::size_t bytes = entry.record.spec.payload.size() + result.size();
-    const bool may_run = !entry.accepted || entry.held->outcome.ending == Ending::dead;
-    if (entry.head != nullptr && may_run) return bytes + encoded(*entry.head).size();
+    if (head_to_copy(entry) != nullptr) return bytes + encoded(*entry.head).size();
     return bytes > copy_small_bytes || is_piece_list(result) ? bytes : 0;
 }
 

@@ -120,7 +120,8 @@ void Custodian::store_log(Custody& entry, const HeadPtr& head, std::span<const B
 // A head that some holder of an epoch has written may be copied at any time: that is no vote.
 bool Custodian::wants_head(const Custody& entry, const HeadPtr& head) {
     return head != nullptr && head->outranks(entry.head.get()) &&
-           (!entry.accepted || is_dead_letter(entry)) &&
+           (!entry.accepted || is_dead_letter(entry) ||
+            (head->has_output && !entry.held->outcome.dropped)) &&
            head->epoch.life() >= entry.record.first_life &&
            head->epoch.life() <= entry.record.home.life;
 }

@@ -90,7 +90,7 @@ std::optional<SalvagedTask> SalvagedTask::of(ByteView record, ByteView state) {
     if (!task || task->spec.key.empty()) return std::nullopt;
     auto rest = decoded<CustodyState>(decoder, state);
     if (!rest || (rest->accepted && !rest->held)) return std::nullopt;
-    if (rest->accepted && rest->held->outcome.ending != Ending::dead) rest->head.reset();
+    rest->head = head_to_copy(*rest);
     return SalvagedTask{
         {std::move(*task), rest->highest, std::move(rest->held), rest->accepted,
          std::move(rest->attempts), rest->finished_ms, rest->deadline_left, rest->head},

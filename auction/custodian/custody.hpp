@@ -52,6 +52,14 @@ struct Custody {
     }
 };
 
+// Voters copy the step log of a task that may run again, and one that holds output.
+template <class Replica>
+[[nodiscard]] HeadPtr head_to_copy(const Replica& replica) {
+    const bool may_run = !replica.accepted || replica.held->outcome.ending == Ending::dead;
+    return may_run || (replica.head != nullptr && replica.head->has_output) ? replica.head
+                                                                            : nullptr;
+}
+
 // Whether a peer names a round that no task can have reached from here.
 [[nodiscard]] inline bool is_jump(const Epoch& from, const Epoch& to) {
     constexpr std::uint32_t round_jump = 1U << 20U;

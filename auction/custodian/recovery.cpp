@@ -10,12 +10,11 @@
 namespace starling::auction {
 namespace {
 
-// All replicas of a finished task are equally far, except for the steps of a dead letter.
+// All replicas of a finished task are equally far, except for their step logs.
 template <class Replica>
 auto progress_of(const Replica& replica) {
     const bool is_open = !replica.accepted;
-    const bool may_run = is_open || replica.held->outcome.ending == Ending::dead;
-    const LogHead* head = may_run ? replica.head.get() : nullptr;
+    const HeadPtr head = head_to_copy(replica);
     return std::tuple(replica.record.home.life, replica.accepted,
                       is_open && replica.held ? replica.held->epoch : Epoch{},
                       head != nullptr ? head->epoch : Epoch{}, head != nullptr ? head->version : 0,

@@ -117,6 +117,7 @@ Bytes LogHead::append(const LogEntries& entries) {
     for (const LogEntry& entry : entries) {
         bytes += entry.whole_bytes();
         has_questions = has_questions || entry.kind == TaskStepKind::human;
+        has_output = has_output || entry.is_output();
         if (entry.is_opening || entry.is_choices()) continue;
         ++steps;
         progress = epoch;
@@ -125,9 +126,10 @@ Bytes LogHead::append(const LogEntries& entries) {
 }
 
 void LogHead::encode(Writer& out) const {
-    write_all_but(has_only_choices ? 0U : 1U, out, epoch, version, segments, hash, previous, steps,
+    const unsigned unset = has_only_choices ? 1U : 2U;
+    write_all_but(has_output ? 0U : unset, out, epoch, version, segments, hash, previous, steps,
                   bytes, saved, waits, position, written_ms, progress, suspensions, wakeups,
-                  rejections, has_started, has_questions, has_only_choices);
+                  rejections, has_started, has_questions, has_only_choices, has_output);
 }
 
 bool LogHead::decode(Reader& in, LogHead& head) {
@@ -142,6 +144,7 @@ bool LogHead::decode(Reader& in, LogHead& head) {
     read_fields(in, head.suspensions, head.wakeups, head.rejections, head.has_started,
                 head.has_questions);
     if (in.remaining() > 0) read_field(in, head.has_only_choices);
+    if (in.remaining() > 0) read_field(in, head.has_output);
     // A head is sent on in other frames, which must have room for it.
     const bool may_be_long = !head.waits.empty() || head.saved.size() > limits::saved_in_head;
     if (may_be_long && encoded(head).size() > log_head_bytes_max) in.fail();

@@ -49,6 +49,8 @@ struct LogEntry {
     // or holds output (node/services/output/output.hpp).
     [[nodiscard]] bool is_choices() const { return name.empty() && kind == TaskStepKind::step; }
 
+    [[nodiscard]] bool is_output() const { return is_choices() && !value.empty(); }
+
     // With its blobs, and an allowance for its other fields.
     [[nodiscard]] std::size_t whole_bytes() const;
     [[nodiscard]] std::size_t inline_bytes() const;
@@ -151,6 +153,7 @@ struct LogHead {
     bool has_started = true;       // false: `waits` are the task's `at` and `after`
     bool has_questions = false;
     bool has_only_choices = false;  // it has segments, but no step or wait
+    bool has_output = false;        // so voters copy the log even after the task has ended
 
     // Custodians keep the greatest head, and a coordinator continues from it.
     [[nodiscard]] bool outranks(const LogHead* other) const;

@@ -1,4 +1,5 @@
 #include "node/calls/output.hpp"
+#include "node/calls/recovery.hpp"
 #include "tests/node/step_mesh.hpp"
 
 namespace starling::node::step_mesh {
@@ -15,7 +16,7 @@ struct Stage : Mesh {
         return error ? error->name : "";
     }
 
-    // What the reader gets until it has to wait. A marker is its index, and the end is a full stop.
+    // Reads until it would wait. It shows a marker as its index, and the end as a full stop.
     std::string read(std::size_t index = 1) {
         for (std::string text;;) {
             const auto page = reply(index, OutputAsk{"job", cursor, 1500ms});
@@ -119,6 +120,33 @@ TEST_CASE("an output that no voter has is an error, and not an empty stream", "[
     for (std::size_t node = 0; node < mesh.size; ++node) mesh.start(node);
     mesh.run(1s);
     CHECK(error_of(mesh.reply(1, OutputAsk{"job", {}, 19s})) == "output_gone");
+}
+
+TEST_CASE("the output of a finished task outlives all of its voters' disks", "[output]") {
+    Stage mesh;
+    mesh.emit("ab");
+    mesh.finish(mesh.task, std::string(GENERATE(1U, 20'000U), 'r'));
+    mesh.run(2s);
+    for (std::size_t voter = 0; voter < 3; ++voter) {
+        mesh.kill(voter);
+        mesh.put_shelf_back(voter);  // an empty one
+        mesh.start(voter);
+        mesh.await_ready(voter);
+        mesh.run(30s);
+    }
+    CHECK(mesh.read() == "ab.");
+}
+
+TEST_CASE("a forced recovery keeps the output of a finished task", "[output]") {
+    Stage mesh;
+    mesh.emit("ab");
+    mesh.finish(mesh.task);
+    mesh.run(2s);
+    mesh.kill(0);
+    mesh.kill(2);
+    REQUIRE(must(mesh.reply(3, RecoverAsk{true})).recovered);
+    mesh.kill(1);
+    CHECK(mesh.read(3) == "ab.");
 }
 
 TEST_CASE("output waits for level 14", "[output]") {

@@ -27,7 +27,7 @@ Output Output::of(const auction::LogEntries& log, const std::optional<OutputMark
     Decoder decoder;
     for (const auction::LogEntry& entry : log) {
         if (output.mark() == until) break;
-        if (!OutputEdits::are_in(entry)) continue;
+        if (!entry.is_output()) continue;
         const auto logged = decoded<OutputEdits>(decoder, entry.value).value_or(OutputEdits{});
         for (const OutputEdit& edit : logged.edits) output.apply(edit);
     }

@@ -70,10 +70,6 @@ struct OutputEdit {
 struct OutputEdits {
     std::vector<OutputEdit> edits{};
 
-    [[nodiscard]] static bool are_in(const auction::LogEntry& entry) {
-        return entry.is_choices() && !entry.value.empty();
-    }
-
     STARLING_FIELDS(edits)
 };
 
