@@ -33,7 +33,7 @@ bool is_over(const Contents& contents) {
 }
 
 // Clients may name an operation again for a minute, and what was settled must not happen later.
-// Whoever creates a key again must learn of the transaction that removed it.
+// A node that creates a key again must learn of the transaction that removed it.
 bool must_remember(const State& state) {
     if (!state.snapshot.batch.empty()) return true;
     return has_named_results(state) || std::ranges::any_of(state.window, &Entry::cancelled);

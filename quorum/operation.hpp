@@ -159,7 +159,7 @@ struct Snapshot {
 // Null unless the change is a part of a transaction.
 [[nodiscard]] const IntentEdit* intent_edit_of(const Change& change);
 
-// What a decision slot holds; empty unless that is a commit.
+// Returns the commit in a decision slot, or an empty one if the slot has none.
 [[nodiscard]] Commit commit_in(const Snapshot& slot);
 
 // Ends the intent, and applies it if it was placed in `round`. REQUIRES: there is one.

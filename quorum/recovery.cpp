@@ -16,26 +16,6 @@ namespace {
 constexpr std::uint64_t floors_begin_ms = 1'735'689'600'000;  // 2025-01-01
 constexpr std::uint64_t floor_step = limits::register_window;
 
-// Completes the transactions whose commits have survived, and aborts the others. Their batches may
-// be lost, so nobody must wait for those.
-void settle_intents(StoredRegisters& registers) {
-    const auto is_slot = [](const auto& each) {
-        return called_name(each.first).starts_with(slot_prefix);
-    };
-    for (auto& [name, stored] : registers) {
-        Snapshot& snapshot = stored.state.snapshot;
-        snapshot.batch.clear();
-        if (!snapshot.intent) continue;
-        const auto slot = registers.find(plain_name(snapshot.intent->attempt.slot));
-        const Commit commit =
-            slot == registers.end() ? Commit{} : commit_in(slot->second.state.snapshot);
-        const auto key = std::ranges::find(commit.keys, called_name(name), &CommittedKey::key);
-        const bool commits = commit.attempt == snapshot.intent->attempt && key != commit.keys.end();
-        release_intent(snapshot, commits ? key->round : 0);
-    }
-    std::erase_if(registers, is_slot);
-}
-
 }  // namespace
 
 bool StoredRegister::decode(Reader& in, StoredRegister& stored) {
@@ -59,6 +39,8 @@ std::optional<State> recovered_state(State state, std::uint64_t floor) {
     const bool is_removed = std::holds_alternative<std::monostate>(snapshot.contents);
     const std::uint64_t next = is_removed ? floor + floor_step : version_after(floor);
     snapshot.version = STARLING_MUTANT(357, next, snapshot.version);
+    snapshot.intent.reset();  // I4
+    snapshot.batch.clear();
     if (auto* lease = std::get_if<Lease>(&snapshot.contents)) {
         lease->holder.node = {};
         lease->holder.session = {};
@@ -82,7 +64,9 @@ void Registers::recover(const Electorate& electorate, std::uint64_t floor,
     const Ballot ballot{floor + floor_step, desk_.self, desk_.boot};
     take_seat({false, {floor, floor}, ballot.round + floor_step, ballot.round}, out);
     registers.erase(std::string(electorate_name));
-    settle_intents(registers);
+    std::erase_if(registers, [](const auto& each) {
+        return called_name(each.first).starts_with(slot_prefix);
+    });
     for (auto& [name, stored] : registers) {
         auto state = recovered_state(std::move(stored.state), floor);
         if (!state) continue;

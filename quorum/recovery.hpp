@@ -6,6 +6,7 @@
 //   I2  The floor is above everything known. It is also above what lost voters handed out, provided
 //       that rounds rose by less than floor_per_ms on average, and the wall clock is right.
 //   I3  No lease outlives a recovery. One that was held stays unavailable for its term.
+//   I4  No transaction outlives a recovery. The node takes committed ones from its store.
 //
 // Values and pure functions: thread safe.
 #pragma once

@@ -1,4 +1,5 @@
 #include "node/calls/events.hpp"
+#include "node/calls/recovery.hpp"
 #include "tests/node/step_mesh.hpp"
 
 namespace starling::node::step_mesh {
@@ -88,6 +89,32 @@ TEST_CASE("a transaction survives the restart of all nodes at any moment", "[tra
         CHECK((balance == 1 || !is_acknowledged));
         CHECK(mesh.events(1) == static_cast<std::size_t>(balance));
     }
+}
+
+TEST_CASE("a forced recovery keeps all of a transaction or nothing", "[transactions]") {
+    // The surviving voter gets a random half of the frames.
+    std::set<std::int64_t> outcomes;
+    for (std::uint64_t seed = 0; seed < 40; ++seed) {
+        CAPTURE(seed);
+        Bank mesh;
+        must(mesh.reply(0, transfer(1)));
+        mesh.run(50ms);
+        mesh.kill(3);
+        Rng rng(seed, 0);
+        mesh.drops = [&](std::size_t, std::size_t to, Kind) {
+            return to == 2 && rng.below(2) == 0;
+        };
+        mesh.call(0, transfer(2));
+        mesh.run(4ms * (1 + static_cast<int>(seed % 5)));
+        mesh.kill(0);
+        mesh.kill(1);
+        mesh.drops = {};
+        REQUIRE(must(mesh.reply(2, RecoverAsk{true})).recovered);
+        mesh.run(2s);
+        const std::int64_t balance = *outcomes.insert(mesh.balance(2, true)).first;
+        CHECK(mesh.events(2) == static_cast<std::size_t>(balance));
+    }
+    CHECK(outcomes == std::set<std::int64_t>{1, 2});
 }
 
 TEST_CASE("keys stay writable when the boot of their transaction is retired", "[transactions]") {

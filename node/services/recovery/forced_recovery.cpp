@@ -4,6 +4,7 @@
 #include "crdt/store.hpp"
 #include "node/kit/far_members.hpp"
 #include "node/kit/key_records.hpp"
+#include "node/kit/position.hpp"
 #include "node/services/recovery/recovery_service.hpp"
 #include "quorum/names.hpp"
 #include "quorum/quorum.hpp"
@@ -37,6 +38,12 @@ std::vector<NodeId> members_to_poll(const gossip::Gossip& gossip, const Turn& tu
 // A replica of a strict key shows a version that a quorum agreed on. Every node has these, so they
 // may be newer than the surviving votes.
 void merge_strict_replicas(quorum::StoredRegisters& registers, crdt::Store& store, Effects& out) {
+    // The votes may hold only some keys of a transaction, but the store has all of them or none.
+    Position position(store);
+    for (auto& [name, stored] : registers) {
+        const Bytes& batch = stored.state.snapshot.batch;
+        if (!batch.empty() && !position.is_reached(batch)) stored.state.snapshot = {};
+    }
     std::string after;
     for (auto views = store.list("", after, limits::page_items, out); !views.empty();
          views = store.list("", after, limits::page_items, out)) {
