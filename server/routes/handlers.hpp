@@ -81,7 +81,11 @@ template <class T>
         const auto* map = each.as<Value::Map>();
         Fields object(map == nullptr ? Value::Map{} : *map);
         all.push_back(read(object));
-        if (const auto error = object.error()) return tl::unexpected(*error);
+        if (auto error = object.error()) {
+            error->message +=
+                " (item " + std::to_string(all.size()) + " of " + std::string(key) + ")";
+            return tl::unexpected(*error);
+        }
     }
     return all;
 }

@@ -434,7 +434,7 @@ const std::vector<Tool> transaction_tool_table{
      {{"keys", "the keys", Field::texts, Field::required}}},
     {"state_transact",
      "Changes several strict keys, all or nothing. After a conflict, read them again and decide "
-     "anew.",
+     "again.",
      Tool::changes,
      commit_steps,
      "committed:bool",

@@ -150,8 +150,9 @@ Sheet sheet_of(const ToldRun& run, const std::string& again, const std::vector<S
     sheet.verdict = sheet.ok ? "every invariant held" : "an invariant was violated";
     sheet.scenario = text_of(plan);
     sheet.summary = fmt::format(
-        "{} checks of {} invariants, {} violated; {} had nothing to check. Scenario {}, trace {}.",
-        with_commas(report.checks()), sheet.invariants.size(), report.violations(), idle.size(),
+        "{} checks of {} invariant{}, {} violated; {} had nothing to check. Scenario {}, trace {}.",
+        with_commas(report.checks()), sheet.invariants.size(),
+        sheet.invariants.size() == 1 ? "" : "s", report.violations(), idle.size(),
         to_hex(Hasher("starling/sim/plan").add(view_of(sheet.scenario)).finish().view().first(8)),
         report.trace_hash);
     sheet.command = again;

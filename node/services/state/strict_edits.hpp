@@ -16,7 +16,7 @@ namespace starling::node {
 
 [[nodiscard]] quorum::ActStep act_step_of(WriteAction action);
 
-// What is wrong with the step, whatever its key holds.
+// Validates the parts of a step that do not depend on its key's value.
 [[nodiscard]] std::optional<Error> fault_in_strict_step(const WriteStep& step);
 [[nodiscard]] Error strict_key_in_batch(const std::string& key);
 

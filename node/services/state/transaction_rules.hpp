@@ -1,5 +1,4 @@
-// What a node checks of a transaction before it asks the voters, and the id under which it is
-// known.
+// Validates a transaction before the node asks the voters, and derives its idempotency key.
 //
 // Errors: key_not_strict, key_repeated, too_large, no_operations, invalid.
 // Pure functions, thread safe.
