@@ -6,6 +6,7 @@
 // A field that the request leaves out keeps its value.  Not thread safe, as fields.hpp.
 #pragma once
 
+#include "base/assert.hpp"
 #include "base/fields.hpp"
 #include "server/documents/documents.hpp"
 #include "server/routes/requests/fields.hpp"
@@ -81,6 +82,8 @@ void read_shown(Fields& in, const std::string& name, const Special& how, T& fiel
     } else if constexpr (std::same_as<T, std::chrono::nanoseconds>) {
         using std::chrono::milliseconds;
         field = in.duration(name, std::chrono::duration_cast<milliseconds>(field));
+    } else if constexpr (Described<T>) {
+        STARLING_ASSERT(how.is_elsewhere);
     } else {
         static_assert(std::unsigned_integral<T>, "such a field is read by its handler");
         constexpr auto held = static_cast<std::uint64_t>(std::numeric_limits<T>::max());

@@ -2,7 +2,7 @@
 #include "node/calls/marks.hpp"
 #include "server/documents/documents.hpp"
 #include "server/routes/handlers.hpp"
-#include "server/routes/requests/fields.hpp"
+#include "server/routes/requests/read_into.hpp"
 
 namespace starling::cli {
 namespace {
@@ -21,8 +21,8 @@ double mark_amount_in(Fields& in) {
 void add_to_mark(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     const double amount = mark_amount_in(in);
-    MarkOptions options{.id = in.text("id")};
-    if (in.has("half_life_ms")) options.half_life = in.duration("half_life_ms", {});
+    MarkOptions options;
+    read_into(in, options);
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.ask(calls::mark(path_rest(request, mark_path), amount, options)), exchange,
                 shown_document);

@@ -50,24 +50,13 @@ void get_schedule(Node& node, const HttpRequest& request, const Exchange& exchan
 
 void post_schedule(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
-    const ScheduleSpec defaults;
-    ScheduleSpec spec{
-        .name = path_rest(request, schedules_path),
-        .skill = in.required("skill"),
-        .payload = in.value("payload"),
-        .cron = in.text("cron"),
-        .every = in.duration("every_ms", {}),
-        .overlap = named_in<ScheduleOverlap>(in, "overlap").value_or(defaults.overlap),
-        .catch_up =
-            in.duration("catch_up_ms", std::chrono::milliseconds(count_ms(defaults.catch_up))),
-        .agent = in.text("agent"),
-        .priority = static_cast<std::uint8_t>(in.number("priority", 0, {0, 9})),
-        .attempts =
-            static_cast<std::uint32_t>(in.number("attempts", 0, {0, limits::task_failures})),
-        .deadline = in.duration("deadline_ms", {}),
-        .run_limit = in.duration("run_limit_ms", {}),
-        .require = in.text("require"),
-        .prefer = in.value("prefer")};
+    ScheduleSpec spec{.name = path_rest(request, schedules_path), .skill = {}};
+    read_into(in, spec,
+              {{.field = "name", .is_elsewhere = true},
+               {.field = "zone", .is_elsewhere = true},
+               {.field = "skill", .is_required = true},
+               {.field = "priority", .max = 9},
+               {.field = "attempts", .max = limits::task_failures}});
     const std::string zone_name = in.text("tz");
     if (const auto error = in.error()) return exchange.fail(*error);
     auto zone = find_time_zone(zone_name);
