@@ -75,7 +75,8 @@ class AgentLife:
             if not isinstance(error, SystemExit) or error.code not in (None, 0):
                 print(sources.own_traceback(error), end="", file=sys.stderr)
                 self._report_imports()
-                self._link.ask("exit", f"raises {stable_repr(error)}", sources.raised_at(error))
+                how = f"raises {stable_repr(error)}"
+                self._link.ask("exit", how, sources.raised_at(error), True)
         self._report_imports()
         self._link.ask("exit", "", "")
 

@@ -47,6 +47,7 @@ class Ending(NamedTuple):
 class Outcome:
     ending: Ending
     events: list[Event] = field(default_factory=list)
+    crashes: list[Event] = field(default_factory=list)  # the exceptions that ended an agent
     names: dict[str, str] = field(default_factory=dict)  # of the agents, by actor
     nodes: dict[str, int] = field(default_factory=dict)  # that they connect to
     hash: str = ""

@@ -236,8 +236,7 @@ def _crashes_in(calm: Outcome) -> str:
     """A restart hides an exception, although no fault explains it in this run."""
     lines = (
         f"\nWithout faults, {calm.names[each.actor]} {each.text} at {each.place}"
-        for each in calm.events
-        if each.kind == "note" and each.text.startswith("raises ")
+        for each in calm.crashes
     )
     return "".join(dict.fromkeys(lines))
 

@@ -202,9 +202,11 @@ class Stage(ABC):
         message = message or f"an assertion failed at {place}"
         self.finish(Ending("failed", message, f"AssertionError at {place}", details))
 
-    def on_exit(self, agent: StartedAgent, how: str, place: str) -> int:
+    def on_exit(self, agent: StartedAgent, how: str, place: str, raised: bool = False) -> int:
         """Returns after how long the agent restarts."""
         self._note(agent.actor, "note", how or "returns", place)
+        if raised:
+            self._outcome.crashes.append(self._outcome.events[-1])
         self._end_process(agent)
         return RESTART_AFTER if how else NEVER
 
