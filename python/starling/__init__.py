@@ -36,6 +36,7 @@ from .conflicts import ConflictRequest as ConflictRequest
 from .conflicts import Escalation as Escalation
 from .dead_letters import RequeuedTasks as RequeuedTasks
 from .decoding import decode as decode
+from .durations import Duration as Duration
 from .errors import Conflict as Conflict
 from .errors import Decline as Decline
 from .errors import Error as Error

@@ -17,6 +17,7 @@ from .bids import Bid
 from .blocking import SyncMesh
 from .conflicts import ConflictHandler
 from .consults import SLOTS, check_consulted
+from .durations import Duration, in_seconds
 from .errors import Failed, Invalid
 from .events import Since
 from .features import FEATURE_SLOTS, FeatureHandler, check_feature_handler
@@ -33,6 +34,7 @@ from .signatures import (
     SkillHandler,
     SkillOptions,
 )
+from .spellings import released
 from .supervisor import stop_signals
 from .votes import Elector, check_elector
 
@@ -62,13 +64,13 @@ class Agent(metaclass=AlsoNamesRecords):
         name: str,
         *,
         node: str | int | None = None,
-        timeout: float = 5.0,
-        grace: float = GRACE,
+        timeout: Duration = 5.0,
+        grace: Duration = GRACE,
     ) -> None:
         if not isinstance(name, str) or not name:
             raise Invalid(f"invalid agent name: {name!r}", 'write starling.Agent("pricing")')
         self.name: str = name
-        self.grace: float = grace  # seconds
+        self.grace: float = in_seconds(grace)  # seconds
         self._where = node
         self._timeout = timeout
         self._checker = Mesh(name, node, timeout, grace)  # never connected: it checks options
@@ -96,7 +98,7 @@ class Agent(metaclass=AlsoNamesRecords):
         labels: Mapping[str, Any] | None = None,
         bid: Bid | BidFunction | None = None,
         validate: bool = False,
-        suspend_after: float = SUSPEND_AFTER,
+        suspend_after: Duration = SUSPEND_AFTER,
     ) -> Any:
         """Declares a function as the worker of a skill: `@agent.skill` or `@agent.skill("name")`.
 
@@ -146,6 +148,7 @@ class Agent(metaclass=AlsoNamesRecords):
         self, type: str, *, batch: int, **options: Unpack[EventOptions]
     ) -> Callable[[BatchHandler], BatchHandler]: ...
 
+    @released(limit="run_limit")
     def on(
         self,
         type: str,
@@ -154,13 +157,14 @@ class Agent(metaclass=AlsoNamesRecords):
         out: str = "",
         batch: int | None = None,
         since: Since = None,
-        limit: float | None = None,
+        run_limit: Duration | None = None,
         attempts: int | None = None,
-        backoff: float | None = None,
+        backoff: Duration | None = None,
         slots: int | None = None,
         ordered: bool = True,
         validate: bool = False,
         replace: bool = False,
+        limit: Duration | None = None,
     ) -> Any:
         """Declares a function as a handler of events: `@agent.on("order.paid", group="billing")`.
 
@@ -173,7 +177,7 @@ class Agent(metaclass=AlsoNamesRecords):
             out: The type under which the return value is published, exactly once.
             batch: The handler receives lists of up to this many events.
             since: Where to start. The default is the moment at which the agent starts.
-            limit: How many seconds one call may take.
+            run_limit: How many seconds one call may take.
             attempts: After how many failures an event is dead-lettered.
             backoff: How many seconds pass before the first redelivery.
             slots: How many calls run at a time.
@@ -187,9 +191,9 @@ class Agent(metaclass=AlsoNamesRecords):
         Raises:
             Invalid: An option is out of range or needs a group, or the function is a generator.
         """
-        options = EventOptions(group=group, out=out, since=since, limit=limit, attempts=attempts)
-        options.update({"backoff": backoff, "slots": slots, "ordered": ordered})
-        options.update({"validate": validate, "replace": replace})
+        options = EventOptions(group=group, out=out, since=since, run_limit=run_limit)
+        options.update({"attempts": attempts, "backoff": backoff, "slots": slots})
+        options.update({"ordered": ordered, "validate": validate, "replace": replace})
 
         def decorator_of(mesh: Mesh) -> Callable[[Any], object]:
             return mesh.on(type, batch=batch, **options)
@@ -222,7 +226,7 @@ class Agent(metaclass=AlsoNamesRecords):
         handler: Any = None,
         *,
         attempts: int | None = None,
-        backoff: float | None = None,
+        backoff: Duration | None = None,
         validate: bool = False,
         replace: bool = False,
     ) -> Any:
@@ -274,6 +278,7 @@ class Agent(metaclass=AlsoNamesRecords):
 
         return declare if handler is None else declare(handler)
 
+    @released(limit="run_limit")
     def feature(
         self,
         name: str,
@@ -281,13 +286,14 @@ class Agent(metaclass=AlsoNamesRecords):
         version: int = 1,
         fingerprint: str | None = None,
         slots: int = FEATURE_SLOTS,
-        limit: float | None = None,
+        run_limit: Duration | None = None,
+        limit: Duration | None = None,
     ) -> Callable[[FeatureHandler], FeatureHandler]:
         """Declares a function as the definition of a feature. See Mesh.feature."""
 
         def decorator_of(mesh: Mesh) -> Callable[[Any], object]:
             return mesh.feature(
-                name, version=version, fingerprint=fingerprint, slots=slots, limit=limit
+                name, version=version, fingerprint=fingerprint, slots=slots, run_limit=run_limit
             )
 
         decorator_of(self._checker)

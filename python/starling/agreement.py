@@ -7,9 +7,11 @@ from typing import Any, overload
 
 from . import step_ids
 from .decoding import decoded, shape_of
+from .durations import Duration, in_seconds
 from .generics import T, TypeOf
 from .records import Decision, Register
 from .session import Session
+from .spellings import released
 from .tracing import fresh_id
 from .wire import given, milliseconds, path_of, query_of
 
@@ -45,6 +47,7 @@ class Agreement(Session):
             register.value = decoded(shape, register.value, "value", f"register {name}")
         return register
 
+    @released({"expected": "if_version", "operation": "id"}, timeout_ms="timeout")
     async def register_cas(
         self,
         /,
@@ -53,10 +56,11 @@ class Agreement(Session):
         *,
         if_version: int | None,
         id: str | None = None,
+        timeout: Duration | None = None,
+        remove: bool | None = None,
         timeout_ms: int | None = None,
         expected: int | None = None,
         operation: str | None = None,
-        remove: bool | None = None,
     ) -> Register:
         """Sets a register if it has the expected version.
 
@@ -65,8 +69,7 @@ class Agreement(Session):
             value: The new value.
             if_version: The expected version: 0 means absent, and None matches any.
             id: An idempotency key.
-            timeout_ms: How long the node keeps trying.
-            expected, operation: The HTTP names of `if_version` and `id`.
+            timeout: How long the node keeps trying.
             remove: Remove the value instead, as register_delete() does.
 
         Returns:
@@ -123,6 +126,7 @@ class Agreement(Session):
         path = path_of("registers", name, "settle")
         return Register.of(name, await self._agree(path, {"operation": id}))
 
+    @released(timeout_ms="timeout", within_ms="within")
     async def propose(
         self,
         /,
@@ -132,7 +136,8 @@ class Agreement(Session):
         *,
         status_quo: str,
         electors: Iterable[str] = (),
-        within: float = 3600.0,
+        within: Duration = 3600.0,
+        timeout: Duration | None = None,
         timeout_ms: int | None = None,
         within_ms: int | None = None,
     ) -> Decision:
@@ -145,8 +150,7 @@ class Agreement(Session):
             status_quo: The option that applies if none gets a majority of the electors.
             electors: Agent names or node ids. The default is the voters of the mesh.
             within: How many seconds voting stays open.
-            timeout_ms: How long the node keeps trying.
-            within_ms: The HTTP name of `within`.
+            timeout: How long the node keeps trying.
 
         Returns:
             The open decision.
@@ -164,7 +168,7 @@ class Agreement(Session):
         }
         return Decision.of(await self._agree(path_of("decisions", name), fields, safe=False))
 
-    async def decision(self, name: str, *, wait: float = 0.0) -> Decision:
+    async def decision(self, name: str, *, wait: Duration = 0.0) -> Decision:
         """Reads a decision, or the vote that decide() opened under this id.
 
         Args:
@@ -177,6 +181,7 @@ class Agreement(Session):
         Raises:
             NoQuorum: Too few voters are reachable.
         """
+        wait = in_seconds(wait)
         timeout = milliseconds("wait", wait) or self._timeout_ms
         query = query_of({"timeout_ms": timeout, "wait": "true" if wait else ""})
         answer = await self._node.call("GET", path_of("decisions", name) + query, waits=wait)

@@ -11,6 +11,7 @@ from typing import Any, Generic, Literal, TypeAlias
 
 from . import step_ids
 from .decoding import decoded, shape_of
+from .durations import Duration, in_seconds
 from .errors import Invalid, error_of
 from .generics import UNTYPED, T, TypeOf
 from .named_errors import AskMalformed, ConnectionLost, NodeUnreachable, NotMergeable, TimedOut
@@ -97,8 +98,8 @@ class Asking(Session):
         skill: str,
         data: Any = None,
         *,
-        within: float = 60.0,
-        max_age: float | None = None,
+        within: Duration = 60.0,
+        max_age: Duration | None = None,
         fallback: Any = ABSENT,
         returns: TypeOf[T] | None = UNTYPED,
         require: str | None = None,
@@ -127,6 +128,7 @@ class Asking(Session):
             AskMalformed: An option is out of range.
             ValueMismatch: The answer does not fit `returns`.
         """
+        within, max_age = in_seconds(within), in_seconds(max_age)
         shape = None if returns is None else shape_of(returns)
         fields = given(skill=skill, payload=data, require=require, prefer=_plain(prefer), id=id)
         if max_age is not None:
@@ -154,7 +156,7 @@ class Asking(Session):
         *,
         n: int | None = None,
         agents: Iterable[str] | None = None,
-        within: float = 60.0,
+        within: Duration = 60.0,
         merge: Merge | Callable[[dict[str, Any]], Any] | None = None,
         field: str | None = None,
         weights: Mapping[str, float] | None = None,
@@ -184,6 +186,7 @@ class Asking(Session):
             AskMalformed: An option is out of range, or does not fit the others.
             ValueMismatch: An answer does not fit `returns`.
         """
+        within = in_seconds(within)
         if isinstance(agents, str):
             raise Invalid(f"agents={agents!r} is a string", "pass a list of names")
         shape = None if returns is None else shape_of(returns)

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Any, ClassVar, Generic
+from typing import TYPE_CHECKING, Any, ClassVar, Generic
 
+from .durations import Duration, in_seconds
 from .errors import Invalid
 from .generics import T
 
@@ -23,11 +24,23 @@ class Bid:
     confidence: float | None = None  # 0 to 1
     reason: str = ""  # shown in the table of bids
 
+    if TYPE_CHECKING:  # the argument may be a timedelta, but the attribute is a number
+
+        def __init__(
+            self,
+            *,
+            cost: float | None = None,
+            seconds: Duration | None = None,
+            confidence: float | None = None,
+            reason: str = "",
+        ) -> None: ...
+
     def __post_init__(self) -> None:
         for name in NUMBERS:
             value = getattr(self, name)
             if value is None or type(value) in (int, float):
                 continue
+            value = in_seconds(value) if name == "seconds" else value
             if isinstance(value, bool) or not hasattr(value, "__float__"):
                 raise Invalid(f"invalid Bid({name}={value!r})", "use a number")
             object.__setattr__(self, name, float(value))  # such as a Decimal or a NumPy scalar

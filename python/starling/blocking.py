@@ -22,6 +22,7 @@ from .blocking_parts import SyncAct, SyncClaim, SyncLease, SyncMessage
 from .conflicts import ConflictHandler
 from .connection_string import selected_node
 from .consults import SLOTS
+from .durations import Duration
 from .errors import Failed
 from .features import FeatureDecorator
 from .generics import UNTYPED, T, TypeOf
@@ -302,10 +303,16 @@ class SyncMesh:
     trace = _wrapping(Mesh.trace, lambda _, trace: trace)
 
     def result(
-        self, id: str, *, within: float | None = None, returns: TypeOf[T] | None = UNTYPED
+        self,
+        id: str,
+        *,
+        timeout: Duration | None = None,
+        returns: TypeOf[T] | None = UNTYPED,
+        within: Duration | None = None,
     ) -> T:
         """Waits for a task to end, and returns its result. See Mesh.result."""
-        return self._loop.run(self._mesh.result(id, within=within, returns=returns))
+        waiting = self._mesh.result(id, timeout=timeout, within=within, returns=returns)
+        return self._loop.run(waiting)
 
     @overload
     def get(
@@ -315,12 +322,20 @@ class SyncMesh:
         *,
         type: str | None = None,
         latest: bool = False,
+        timeout: Duration | None = None,
         timeout_ms: int | None = None,
     ) -> Record[Any]: ...
 
     @overload
     def get(
-        self, /, key: str, *, type: TypeOf[T], latest: bool = False, timeout_ms: int | None = None
+        self,
+        /,
+        key: str,
+        *,
+        type: TypeOf[T],
+        latest: bool = False,
+        timeout: Duration | None = None,
+        timeout_ms: int | None = None,
     ) -> Record[T | None]: ...
 
     def get(self, /, *args: Any, **options: Any) -> Any:
@@ -459,8 +474,8 @@ def connect_sync(
     *,
     node: str | int | None = None,
     url: str | None = None,
-    timeout: float = 5.0,
-    grace: float = GRACE,
+    timeout: Duration = 5.0,
+    grace: Duration = GRACE,
 ) -> SyncMesh:
     """Connects an agent with the blocking client: `with starling.connect_sync() as mesh:`.
 

@@ -11,6 +11,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Generic, ParamSpec, TypeVar, Unpack
 
 from .bids import Bid
+from .durations import Duration
 from .failures import raise_unchanged
 from .generics import UNTYPED, R, T, TypeOf
 from .limits import Amount
@@ -85,8 +86,8 @@ class BlockingTask(Generic[T]):
         *,
         returns: TypeOf[R] | None = UNTYPED,
         attempts: int | None = None,
-        backoff: float | None = None,
-        run_limit: float | None = None,
+        backoff: Duration | None = None,
+        run_limit: Duration | None = None,
     ) -> R:
         """Runs a function in the calling thread and records its result. See Task.step.
 
@@ -108,11 +109,11 @@ class BlockingTask(Generic[T]):
         """Returns the idempotency key of a step. See Task.step_key."""
         return self._task.step_key(name)
 
-    def lock(self, name: str, key: str, *, within: float | None = None) -> SyncBlock[None]:
+    def lock(self, name: str, key: str, *, timeout: Duration | None = None) -> SyncBlock[None]:
         """Holds a lock for a `with` block. See Task.lock."""
         thread = threading.current_thread()
         branch = None if thread is self._loop_thread else thread
-        return SyncBlock(LockBlock(self._task, name, key, within, branch), self._call)
+        return SyncBlock(LockBlock(self._task, name, key, timeout, branch), self._call)
 
     def reserve(
         self, name: str, limit: str, amount: Amount, *, unit: str | None = None

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import datetime
 
+from .durations import Duration
 from .errors import Invalid
 from .records import Document, time_of
 from .session import Session
@@ -119,7 +120,7 @@ class Causes(Session):
         document = await self._node.call("GET", path, waits=self._node.timeout + MEMBERS_WITHIN)
         return Story(map(Step.of, document["items"]), document)
 
-    async def cause_map(self, *, since: float = 3600) -> Document:
+    async def cause_map(self, *, since: Duration = 3600) -> Document:
         """Counts which agents affect which, and finds those that share keys without a rule.
 
         Args:

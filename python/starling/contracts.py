@@ -5,15 +5,18 @@ from __future__ import annotations
 from typing import Any, get_origin
 
 from .decoding import schema_of
+from .durations import Duration
 from .generics import TypeOf
 from .records import Document
 from .session import Session
+from .spellings import released
 from .wire import given, path_of
 
 
 class Contracts(Session):
     """Versions of contracts. The policy says which keys, events, skills and results keep one."""
 
+    @released(timeout_ms="timeout")
     async def push_contract(
         self,
         /,
@@ -23,6 +26,7 @@ class Contracts(Session):
         level: str | None = None,
         reason: str | None = None,
         agent: str | None = None,
+        timeout: Duration | None = None,
         timeout_ms: int | None = None,
     ) -> str:
         """Creates the next version of a contract.
@@ -38,7 +42,7 @@ class Contracts(Session):
                 "NONE". The default is the previous level, or "FULL" for the first version.
             reason: Why the change is made. It is stored with the change.
             agent: The agent to record, instead of the caller.
-            timeout_ms: How long to wait until all nodes have the contract.
+            timeout: How long to wait until all nodes have the contract.
 
         Returns:
             The name of the version, such as "discount/2".

@@ -10,6 +10,8 @@ import functools
 import re
 from typing import Any, ClassVar, TypeVar, cast
 
+from .durations import Duration, in_seconds
+
 
 class Error(Exception):
     """A request was rejected by the node or this package, or it failed.
@@ -149,10 +151,10 @@ class Retry(Exception):
     task then waits with the others until the pause ends.
     """
 
-    def __init__(self, why: str = "", *, after: float = 0.0, pause: bool = False) -> None:
+    def __init__(self, why: str = "", *, after: Duration = 0.0, pause: bool = False) -> None:
         super().__init__(why)
         self.why = why
-        self.after = after
+        self.after = in_seconds(after)
         self.pause = pause
 
 

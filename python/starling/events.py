@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, ClassVar, Generic, TypeAlias
 
+from .durations import Duration
 from .errors import Invalid, error_of
 from .generics import T
 from .inputs import Undecodable
@@ -20,6 +21,7 @@ from .runs import Run
 from .scalars import datetime_of
 from .serving import Serving
 from .session import Session
+from .spellings import released
 from .tracing import follow
 from .values import snapshot
 from .wire import given, milliseconds, query_of
@@ -135,6 +137,7 @@ def moment(since: Since) -> str:
 class Events(Session):
     """Publishing and reading of events."""
 
+    @released({"within": "timeout", "within_ms": "timeout", "timeout_ms": "timeout"})
     async def publish(
         self,
         /,
@@ -145,11 +148,12 @@ class Events(Session):
         id: str = "",
         reason: str | None = None,
         seen_by: str | Iterable[str] = (),
-        within: float | None = None,
+        timeout: Duration | None = None,
         attributes: dict[str, Any] | None = None,
         copies: int | None = None,
         agent: str | None = None,
         trace: str | None = None,
+        within: Duration | None = None,
         timeout_ms: int | None = None,
         within_ms: int | None = None,
     ) -> str:
@@ -162,12 +166,11 @@ class Events(Session):
             id: An idempotency key, which is remembered for an hour together with the type.
             reason: Why the event is published.
             seen_by: Return once each of these consumer groups has handled the event.
-            within: How many seconds to wait for `seen_by`, 1 by default.
+            timeout: How long to wait for the replicas, and then for `seen_by`. The default for
+                `seen_by` is 1 second.
             attributes: Further CloudEvents attributes.
             copies: Wait until this many nodes have the event on disk.
             agent, trace: The agent and trace id to record, instead of those of the caller.
-            timeout_ms: How long to wait for the replicas.
-            within_ms: The HTTP name of `within`.
 
         Returns:
             The event's id.
@@ -175,9 +178,11 @@ class Events(Session):
         Raises:
             CopiesMissing: No other node is reachable. The event is stored, and replicates later.
             IdDiffers: The id was used with other data.
-            NotSeen: `within` has passed. The error names the groups that lack the event.
+            NotSeen: `timeout` has passed. The error names the groups that lack the event.
         """
         fields = {"type": type, "data": data, "subject": subject, "id": id}
+        if timeout is not None:
+            timeout_ms = milliseconds("timeout", timeout) or 1
         if (attributes, copies, agent, trace, timeout_ms, within_ms) != (None,) * 6:
             fields |= given(attributes=attributes, copies=copies, agent=agent, trace=trace)
             fields |= given(timeout_ms=timeout_ms, within_ms=within_ms)
@@ -187,7 +192,8 @@ class Events(Session):
         if groups:
             fields["seen_by"] = groups
             default = 1000 if within is None else milliseconds("within", within)
-            waits = fields.setdefault("within_ms", default) / 1000
+            fields.setdefault("within_ms", default if timeout is None else timeout_ms)
+            waits = (fields["within_ms"] + (timeout_ms or 0)) / 1000
         elif within is not None and seen_by == ():  # a computed list may be empty
             raise Invalid(
                 f"publish({type!r}): within= has no effect without seen_by=",

@@ -11,12 +11,14 @@ from dataclasses import dataclass, field
 from typing import Any, Generic, Protocol, TypeVar
 
 from .decoding import decoded, shape_of
+from .durations import Duration, in_seconds
 from .feature_errors import FeatureMalformed
 from .feature_server import FeatureServer, current_computation
 from .fingerprints import fingerprint_of
 from .generics import UNTYPED, T, TypeOf
 from .handlers import SLOTS_MAX, check_handler, name_of, parameters_of
 from .records import Document
+from .spellings import released
 from .supervisor import Registration, Supervisor
 from .tracing import current_trace
 from .wire import milliseconds, not_a_string, path_of, query_of
@@ -115,8 +117,9 @@ def _whole_number(keyword: str, number: object, most: int) -> int:
     return number
 
 
-def _duration(keyword: str, seconds: float) -> str:
+def _duration(keyword: str, seconds: Duration) -> str:
     """In milliseconds, as a string, because a query leaves out the number 0."""
+    seconds = in_seconds(seconds)
     count = milliseconds(keyword, DURATION_MAX if seconds == math.inf else seconds)
     if seconds < 0:
         raise FeatureMalformed(f"invalid {keyword}={seconds!r}", "use 0 seconds or more")
@@ -138,6 +141,7 @@ class Features(Supervisor):
         super()._after_fork()
         self._feature_requests = asyncio.Semaphore(REQUESTS_MAX)
 
+    @released(limit="run_limit")
     def feature(
         self,
         name: str,
@@ -145,7 +149,8 @@ class Features(Supervisor):
         version: int = 1,
         fingerprint: str | None = None,
         slots: int = FEATURE_SLOTS,
-        limit: float | None = None,
+        run_limit: Duration | None = None,
+        limit: Duration | None = None,
     ) -> Callable[[FeatureHandler], FeatureHandler]:
         """Defines a feature and serves it: `@mesh.feature("customer.clv", version=3)`.
 
@@ -163,7 +168,7 @@ class Features(Supervisor):
                 code and of the arguments of a functools.partial, without what it calls and without
                 the values of outer variables.
             slots: How many computations run at a time.
-            limit: How many seconds a computation may take. The default is no limit.
+            run_limit: How many seconds a computation may take. The default is no limit.
 
         Returns:
             A decorator, which returns the function unchanged.
@@ -177,10 +182,12 @@ class Features(Supervisor):
             "version": _whole_number("version", version, 2**32 - 1),
             "slots": _whole_number("slots", slots, SLOTS_MAX),
             "fingerprint": "" if fingerprint is None else _checked("fingerprint", fingerprint),
-            "limit_ms": "" if limit is None else _duration("limit", limit),
+            "limit_ms": "" if run_limit is None else _duration("run_limit", run_limit),
         }
         if terms["limit_ms"] == "0":
-            raise FeatureMalformed(f"invalid limit={limit!r}", "use 0.001 seconds or more, or None")
+            raise FeatureMalformed(
+                f"invalid run_limit={run_limit!r}", "use 0.001 seconds or more, or None"
+            )
 
         def serve(handler: FeatureHandler) -> FeatureHandler:
             check_feature_handler(handler)
@@ -194,15 +201,17 @@ class Features(Supervisor):
 
         return serve
 
+    @released(within="timeout")
     async def get_feature(
         self,
         name: str,
         subject: str,
         *,
-        max_age: float | None = None,
-        within: float = WITHIN,
+        max_age: Duration | None = None,
+        timeout: Duration = WITHIN,
         or_stale: bool = False,
         type: TypeOf[T] | None = UNTYPED,
+        within: Duration | None = None,
     ) -> FeatureValue[T]:
         """Returns the value of a feature, and has it computed if none is young enough.
 
@@ -212,7 +221,7 @@ class Features(Supervisor):
             name: The feature.
             subject: What the value is about, such as a customer's id.
             max_age: How many seconds old the value may be. The default is any age.
-            within: How many seconds to wait while no server is available.
+            timeout: How many seconds to wait while no server is available.
             or_stale: Without a server, return the last value, whatever its age.
             type: A class such as a dataclass, into which the value is decoded.
 
@@ -230,7 +239,7 @@ class Features(Supervisor):
         query = {
             "subject": _checked("subject", subject),
             "max_age_ms": "" if max_age is None else _duration("max_age", max_age),
-            "within_ms": _duration("within", within),
+            "within_ms": _duration("timeout", timeout),
             "or_stale": bool(or_stale),
             "parent": parent and parent.id,
             "trace": trace and trace.id,

@@ -15,6 +15,7 @@ from contextlib import aclosing
 from dataclasses import dataclass, field
 from typing import Any, Unpack, overload
 
+from .durations import Duration, in_seconds
 from .errors import Error, Invalid, error_of
 from .events import Event, Since, Subscriber, moment
 from .handlers import SLOTS_MAX, Handler, check_handler
@@ -26,6 +27,7 @@ from .runs import CLOSED, Outcome, Run, reason_of
 from .serving import PASSING, Serving
 from .session import Session
 from .signatures import BatchHandler, EventHandler, EventOptions
+from .spellings import released
 from .supervisor import Registration, Supervisor
 from .tracing import follow
 from .wire import path_of, query_of
@@ -201,7 +203,7 @@ def _check_options(type: str, group: str, options: Document) -> None:
         "batch": (int, 1, BATCH_MAX, f"use 1 to {BATCH_MAX}"),
         "slots": (int, 1, SLOTS_MAX, f"use 1 to {SLOTS_MAX}"),
         "attempts": (int, 0, math.inf, "use a whole number; 0 never dead-letters"),
-        "limit": (int | float, 0.001, 1e9, "use at least 0.001 seconds, or None"),
+        "run_limit": (int | float, 0.001, 1e9, "use at least 0.001 seconds, or None"),
         "backoff": (int | float, 0, 1e9, "use a number of seconds, 0 or more"),
         "ordered": (bool, False, True, "use True or False"),
     }
@@ -243,6 +245,7 @@ class Groups(Supervisor):
         self, type: str, *, batch: int, **options: Unpack[EventOptions]
     ) -> Callable[[BatchHandler], BatchHandler]: ...
 
+    @released(limit="run_limit")
     def on(
         self,
         type: str,
@@ -251,13 +254,14 @@ class Groups(Supervisor):
         out: str = "",
         batch: int | None = None,
         since: Since = None,
-        limit: float | None = None,
+        run_limit: Duration | None = None,
         attempts: int | None = None,
-        backoff: float | None = None,
+        backoff: Duration | None = None,
         slots: int | None = None,
         ordered: bool = True,
         validate: bool = False,
         replace: bool = False,
+        limit: Duration | None = None,
     ) -> Callable[[Any], Any]:
         """Registers a function as the handler of an event type: `@mesh.on("order.paid")`.
 
@@ -272,13 +276,13 @@ class Groups(Supervisor):
 
         Args:
             type: An event type, or a prefix followed by `*`.
-            group: The consumer group. The options `out`, `batch`, `limit`, `attempts`, `backoff`,
-                `slots` and `ordered` need one.
+            group: The consumer group. The options `out`, `batch`, `run_limit`, `attempts`,
+                `backoff`, `slots` and `ordered` need one.
             out: The type under which the return value is published, exactly once.
             batch: The handler receives a list of up to this many events.
             since: Where to start: "start", a time such as "10:00", a datetime or a Unix time. The
                 default is now.
-            limit: The handler's timeout in seconds. The default is none.
+            run_limit: The handler's timeout in seconds. The default is none.
             attempts: Dead-letter an event after this many failures. The default is 8; 0 is never.
             backoff: The seconds before the first redelivery, which then double. The default is 0.2.
             slots: How many handlers this consumer runs at a time. The default is 4.
@@ -294,7 +298,8 @@ class Groups(Supervisor):
         Raises:
             Invalid: An option or an annotation cannot be used.
         """
-        given = {"out": out or None, "batch": batch, "limit": limit, "attempts": attempts}
+        run_limit, backoff = in_seconds(run_limit), in_seconds(backoff)
+        given = {"out": out or None, "batch": batch, "run_limit": run_limit, "attempts": attempts}
         given |= {
             "backoff": backoff,
             "slots": slots,
@@ -307,7 +312,7 @@ class Groups(Supervisor):
             "batch": batch,
             "slots": slots,
             "from": moment(since),
-            "limit_ms": _milliseconds(limit),
+            "limit_ms": _milliseconds(run_limit),
             "max_attempts": attempts,
             "backoff_ms": _milliseconds(backoff),
             "ordered": None if ordered else "false",

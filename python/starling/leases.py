@@ -53,7 +53,7 @@ class Lease:
         self.why: LeaseLost | None = None  # once it is lost
         self._session = session
         self._within = within
-        self._does_wait = milliseconds("within", within) > 0
+        self._does_wait = milliseconds("timeout", within) > 0
         self._fields = {"holder": session.agent, "term_ms": milliseconds("term", term), **more}
         self._until = 0.0  # when the lease, or the wait for it, expires; 0 once it has ended
         self._granted: asyncio.Future[Document] | None = None
@@ -253,8 +253,8 @@ class Lease:
         elif not lease.get("held", lease.get("holder")) or lease.get("fence") in (0, self.fence):
             text = "it was released, or it expired before a quorum renewed it"
         if self._does_wait and not self.fence:
-            return timeout_of(NotApplied, text, "raise within=", code="E403", current=lease)
-        return NotApplied(text, "wait for it with within=", code="E403", current=lease)
+            return timeout_of(NotApplied, text, "raise timeout=", code="E403", current=lease)
+        return NotApplied(text, "wait for it with timeout=", code="E403", current=lease)
 
     async def _open(self, session: str, wait_ms: int) -> EventStream:
         query = {**self._fields, "session": session, "wait_ms": wait_ms, "fence": self.fence}

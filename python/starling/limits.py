@@ -9,6 +9,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from . import step_ids
+from .durations import Duration, in_seconds
 from .errors import Error, Invalid
 from .hold_replay import HoldReplay
 from .limit_records import AmountInvalid, LimitInfo, Reservation
@@ -265,7 +266,7 @@ class Limits(Session):
         amount: Amount,
         *,
         id: str | None = None,
-        term: float = 600.0,
+        term: Duration = 600.0,
         unit: str | None = None,
     ) -> Hold:
         """Reserves an amount for a block: `async with mesh.reserve("credit/acme", 600) as held:`.
@@ -290,6 +291,7 @@ class Limits(Session):
             IdDiffers: The id has reserved another amount, or its reservation was cancelled.
             AmountInvalid: The amount is 0, negative, not finite or too large.
         """
+        term = in_seconds(term)
         fields = {"agent": self.agent, "term_ms": milliseconds("term", term), **given(unit=unit)}
         return Hold(self, limit, amount, id, fields | self._quorum_wait())
 
@@ -329,7 +331,7 @@ class Limits(Session):
         return Reservation.of(await self._post(path, fields))
 
     async def set_limit(
-        self, name: str, amount: Amount, *, unit: str | None = None, per: float | None = None
+        self, name: str, amount: Amount, *, unit: str | None = None, per: Duration | None = None
     ) -> LimitInfo:
         """Creates a limit, or raises or lowers it. What was spent still counts.
 

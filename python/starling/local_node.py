@@ -144,6 +144,8 @@ class LocalNode:
         request = request_bytes(method, path, fields, _headers_of(trace))
         if trace is not None and not trace._is_recorded:
             await self._record(trace)
+        if isinstance(fields, dict) and "timeout_ms" in fields:
+            waits = max(waits, self.longer_wait(fields["timeout_ms"]))
         losses: list[ConnectionLost] = []
         try:
             return await self._repeat(request, safe or method == "GET", waits, losses)
@@ -154,6 +156,12 @@ class LocalNode:
                 raise losses[-1] from error  # these classes mean that nothing happened
             error.may_have_changed()
             raise
+
+    def longer_wait(self, timeout_ms: object) -> float:
+        """The `waits` of a request whose own timeout exceeds the client's, and 0 for others."""
+        if isinstance(timeout_ms, int) and timeout_ms > 1000 * self.timeout + 1:
+            return timeout_ms / 1000
+        return 0.0
 
     def record_soon(self, step: Trace) -> None:
         """Records the step in the background. Any thread may call this."""

@@ -16,12 +16,14 @@ from typing import Any, ClassVar, Generic
 from urllib.parse import unquote
 
 from . import step_ids
+from .durations import Duration, in_seconds
 from .errors import Error, Invalid, error_of
 from .generics import T
 from .local_node import LAST_PAUSE, log
 from .named_errors import ConnectionLost, MessageMissing, NodeUnreachable, NotReady
 from .records import Document
 from .session import Session
+from .spellings import released
 from .tracing import following
 from .wire import given, milliseconds, path_of, query_of
 
@@ -209,6 +211,7 @@ class Mail(Session):
         super().__init__(agent)
         self._receipts: _Receipts | None = None
 
+    @released(timeout_ms="timeout", keep_ms="keep")
     async def send(
         self,
         /,
@@ -217,11 +220,12 @@ class Mail(Session):
         *,
         id: str | None = None,
         reply_to: str | None = None,
-        keep: float | None = None,
+        keep: Duration | None = None,
         reason: str | None = None,
         copies: int | None = None,
         agent: str | None = None,
         trace: str | None = None,
+        timeout: Duration | None = None,
         timeout_ms: int | None = None,
         keep_ms: int | None = None,
     ) -> Note:
@@ -236,8 +240,7 @@ class Mail(Session):
             reason: Why the message is sent.
             copies: Wait until this many nodes have the message on disk.
             agent, trace: The agent and trace id to record, instead of those of the caller.
-            timeout_ms: How long to wait for the replicas.
-            keep_ms: The HTTP name of `keep`.
+            timeout: How long to wait for the replicas.
 
         Returns:
             A note whose `.state` updates automatically.
@@ -247,8 +250,6 @@ class Mail(Session):
             Invalid: The client has no agent name.
         """
         self._needs_name()
-        if keep is not None:
-            keep_ms = milliseconds("keep", keep)
         keep = KEEP if keep_ms is None else keep_ms / 1000
         provisional = None if id else step_ids.provisional()
         note = Note(id or provisional or secrets.token_hex(5), to, "kept", keep)
@@ -303,7 +304,7 @@ class Mail(Session):
         finally:
             await inbox.close()
 
-    async def messages(self, *, unread: bool = False, wait: float = 0) -> list[Document]:
+    async def messages(self, *, unread: bool = False, wait: Duration = 0) -> list[Document]:
         """Lists this agent's messages without acknowledging any.
 
         Args:
@@ -313,6 +314,7 @@ class Mail(Session):
         Returns:
             The messages and their states, oldest first.
         """
+        wait = in_seconds(wait)
         self._needs_name()
         query = {"agent": self.agent, "unread": unread, "wait_ms": milliseconds("wait", wait)}
         answer = await self._node.call("GET", "/v1/mail" + query_of(query), waits=wait)

@@ -10,6 +10,7 @@ from collections.abc import Callable, Generator
 from contextlib import aclosing, suppress
 from typing import Any, Unpack, overload
 
+from .durations import Duration, in_seconds
 from .errors import Error, Invalid, error_of
 from .handlers import Handler, check_handler, name_of
 from .inputs import decoding, message_shape
@@ -35,7 +36,8 @@ def _report_of(outcome: Outcome) -> Document:
     return {} if outcome.value is None else {"reply": outcome.value}
 
 
-def _options_of(attempts: int | None, backoff: float | None) -> Document:
+def _options_of(attempts: int | None, backoff: Duration | None) -> Document:
+    backoff = in_seconds(backoff)
     if attempts is not None and not (isinstance(attempts, int) and 0 <= attempts < 2**32):
         raise Invalid(
             f"mesh.on_mail(): invalid attempts={attempts!r}", "use a whole number; 0 sets no limit"
@@ -161,7 +163,7 @@ class MailHandlers(Supervisor):
         handler: Any = None,
         *,
         attempts: int | None = None,
-        backoff: float | None = None,
+        backoff: Duration | None = None,
         validate: bool = False,
         replace: bool = False,
     ) -> Any:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from .durations import Duration
 from .errors import Invalid
 from .session import Session
 from .wire import given, milliseconds, not_a_string, path_of, query_of
@@ -21,7 +22,7 @@ class Marks(Session):
     """Adding and reading marks. Both work during a partition."""
 
     async def mark(
-        self, key: str, amount: float = 1.0, *, half_life: float = 60, id: str | None = None
+        self, key: str, amount: float = 1.0, *, half_life: Duration = 60, id: str | None = None
     ) -> float:
         """Adds an amount that fades to the mark under a key. The marks of all nodes add up.
 

@@ -19,6 +19,7 @@ from .conflicts import Conflicts
 from .connection_string import selected_node, wanted_url
 from .contracts import Contracts
 from .dead_letters import DeadLetters
+from .durations import Duration, in_seconds
 from .errors import Invalid
 from .events import Events
 from .features import Features
@@ -45,6 +46,7 @@ from .search import Search
 from .session import GRACE
 from .signatures import SkillHandler, SkillOptions
 from .skills import Skill, description_of
+from .spellings import released
 from .sql import Sql
 from .supervisor import Registration
 from .task_locks import TaskLocks
@@ -93,8 +95,9 @@ class Mesh(
     """
 
     def __init__(
-        self, agent: str, node: str | int | None, timeout: float, grace: float = GRACE
+        self, agent: str, node: str | int | None, timeout: Duration, grace: Duration = GRACE
     ) -> None:
+        timeout, grace = in_seconds(timeout), in_seconds(grace)
         if agent and not isinstance(agent, str):
             raise not_a_string("agent's name", agent)
         super().__init__(agent)
@@ -191,7 +194,7 @@ class Mesh(
         labels: Mapping[str, Any] | None = None,
         bid: Bid | BidFunction | None = None,
         validate: bool = False,
-        suspend_after: float = SUSPEND_AFTER,
+        suspend_after: Duration = SUSPEND_AFTER,
     ) -> Any:
         """Registers a function as a worker for a skill: `@mesh.skill("price")`.
 
@@ -226,6 +229,7 @@ class Mesh(
             Invalid: An option or an annotation cannot be used.
             TypeError: The function needs other arguments.
         """
+        suspend_after = in_seconds(suspend_after)
         bare, name = (name, None) if callable(name) else (None, name)
         if name is not None and not (isinstance(name, str) and name):
             raise Invalid(f"invalid skill name: {name!r}", 'write @mesh.skill("NAME")')
@@ -255,13 +259,16 @@ class Mesh(
 
     # ---- leases
 
+    @released(within="timeout", timeout_ms="quorum_timeout", term_ms="term")
     def lease(
         self,
         name: str,
         *,
-        term: float = 10.0,
-        within: float = 0.0,
+        term: Duration = 10.0,
+        timeout: Duration = 0.0,
         holder: str | None = None,
+        quorum_timeout: Duration | None = None,
+        within: Duration | None = None,
         timeout_ms: int | None = None,
         term_ms: int | None = None,
     ) -> Lease:
@@ -270,10 +277,9 @@ class Mesh(
         Args:
             name: The name of the lease.
             term: The lease duration (TTL) in seconds. The lease is renewed automatically.
-            within: How many seconds to wait if another client holds the lease.
+            timeout: How many seconds to wait if another client holds the lease.
             holder: The name to display, instead of this agent's.
-            timeout_ms: How long the node keeps trying to reach a quorum.
-            term_ms: The HTTP name of `term`.
+            quorum_timeout: How long the node keeps trying to reach a quorum.
 
         Returns:
             A context manager, which raises the errors below.
@@ -284,9 +290,12 @@ class Mesh(
             LeaseLost: Renewal failed for a whole `term`.
         """
         more = given(holder=holder, timeout_ms=timeout_ms, term_ms=term_ms)
-        return Lease(self, name, term, within, more)
+        return Lease(self, name, in_seconds(term), in_seconds(timeout), more)
 
-    def act(self, key: str, what: str, *, within: float = 30.0) -> Act:
+    @released(within="timeout")
+    def act(
+        self, key: str, what: str, *, timeout: Duration = 30.0, within: Duration | None = None
+    ) -> Act:
         """Opens an exclusive section on a strict key.
 
         Use it as `async with mesh.act("customer/a", "call") as act:`. The policy is checked when
@@ -295,7 +304,7 @@ class Mesh(
         Args:
             key: A strict key.
             what: A description of the act, for people.
-            within: How many seconds to wait for other acts on the key.
+            timeout: How many seconds to wait for other acts on the key.
 
         Returns:
             A context manager, which raises the errors below.
@@ -305,7 +314,7 @@ class Mesh(
             Conflict: Another client changed a field that the act sets.
             LeaseLost: The act was lost, and nothing was written.
         """
-        return Act(self, key, what, within)
+        return Act(self, key, what, in_seconds(timeout))
 
     def claim(
         self,
@@ -404,8 +413,8 @@ def connect(
     *,
     node: str | int | None = None,
     url: str | None = None,
-    timeout: float = 5.0,
-    grace: float = GRACE,
+    timeout: Duration = 5.0,
+    grace: Duration = GRACE,
 ) -> Mesh:
     """Connects an agent to the mesh: `async with starling.connect("sales") as mesh:`.
 

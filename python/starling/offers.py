@@ -9,6 +9,7 @@ from datetime import datetime
 from typing import Any, Literal, TypeAlias, TypedDict
 
 from .decoding import decoded
+from .durations import Duration, in_seconds
 from .errors import Invalid, timeout_of
 from .named_errors import DeadLettered, TaskCancelled
 from .records import TaskInfo
@@ -20,20 +21,34 @@ After: TypeAlias = str | TaskInfo | Iterable[str | TaskInfo] | None
 When: TypeAlias = Literal["done", "failed", "ended"] | None
 IfDead: TypeAlias = Literal["restart", "resume", "keep"] | None
 
+# Released keywords, with their conventional spellings.
+TASK_DURATIONS = {f"{x}_ms": x for x in ("run_limit", "backoff_min", "backoff_max", "estimate")}
+HTTP_NAMES = {
+    "key": "id",
+    "payload": "data",
+    "deadline_ms": "within",
+    "bid_within_ms": "bid_within",
+    "at_ms": "at",
+}
+
 
 class SubtaskOptions(TypedDict, total=False):
     """The keywords that Task.offer shares with Mesh.offer."""
 
-    within: float | None
+    within: Duration | None
     at: datetime | None
     after: After
     when: When
     check: str | None
     require: str | None
     prefer: Prefer
-    bid_within: float | None
+    bid_within: Duration | None
     priority: int | None
     attempts: int | None
+    run_limit: Duration | None
+    backoff_min: Duration | None
+    backoff_max: Duration | None
+    estimate: Duration | None
     run_limit_ms: int | None
     backoff_min_ms: int | None
     backoff_max_ms: int | None
@@ -48,6 +63,7 @@ class OfferOptions(SubtaskOptions, total=False):
     quorum: bool
     agent: str | None
     trace: str | None
+    timeout: Duration | None
     timeout_ms: int | None
     key: str | None
     payload: Any
@@ -88,8 +104,11 @@ def start_fields(
     )
 
 
-def auction_fields(require: str | None, prefer: Prefer, bid_within: float | None) -> dict[str, Any]:
+def auction_fields(
+    require: str | None, prefer: Prefer, bid_within: Duration | None
+) -> dict[str, Any]:
     """Only the fields that were given, so that other offers still work with an older node."""
+    bid_within = in_seconds(bid_within)
     if bid_within is not None and not 0 < bid_within < math.inf:
         raise Invalid(f"invalid bid_within={bid_within}", "use more than 0 and at most 30 seconds")
     fields = {

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from .durations import Duration
 from .extras import needs
 from .skill_tools import WITHIN, Connection, SkillTools
 from .tools import ToolDefinition
@@ -20,7 +21,7 @@ def tools(
     *,
     skills: Iterable[str] = (),
     tools: Iterable[str] = (),
-    within: float | None = WITHIN,
+    within: Duration | None = WITHIN,
 ) -> list[Tool]:
     """Returns one tool for each skill and built-in tool. It blocks while it asks the node.
 

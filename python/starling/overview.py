@@ -7,6 +7,7 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from dataclasses import dataclass, field
 
+from .durations import Duration, in_seconds
 from .errors import Invalid, error_of
 from .records import Document
 from .session import Session
@@ -115,7 +116,7 @@ class FeedItem:
 class Overviews(Session):
     """The figures of the whole mesh, and what changes in it."""
 
-    async def overview(self, window: float = 1800.0) -> Overview:
+    async def overview(self, window: Duration = 1800.0) -> Overview:
         """Returns the gauges and agents of the whole mesh, and what needs attention.
 
         The node gives the same overview to every caller for 2 seconds.
@@ -129,6 +130,7 @@ class Overviews(Session):
         Raises:
             Invalid: The window is out of range.
         """
+        window = in_seconds(window)
         if not isinstance(window, int | float) or not 0 <= window < math.inf:
             raise Invalid(f"invalid window={window!r}", "pass 60 to 86400 seconds")
         query = query_of({"window": f"{round(window * 1000)}ms"})

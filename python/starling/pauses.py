@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime
 
+from .durations import Duration, in_seconds
 from .named_errors import SkillEmpty
 from .records import Document, time_of
 from .session import Session
@@ -30,7 +31,9 @@ class Pause:
 class Pauses(Session):
     """Pausing and resuming skills."""
 
-    async def pause(self, skill: str, seconds: float | None = None, *, reason: str = "") -> Pause:
+    async def pause(
+        self, skill: str, seconds: Duration | None = None, *, reason: str = ""
+    ) -> Pause:
         """Stops new starts of a skill's tasks, at every node. It replaces an earlier pause.
 
         Running tasks continue. The others wait with the reason "paused", and use no attempt.
@@ -46,6 +49,7 @@ class Pauses(Session):
         Raises:
             NoQuorum: The pause could not be stored.
         """
+        seconds = in_seconds(seconds)
         fields: Document = {"reason": reason, "agent": self.agent}
         if seconds is not None:
             length = milliseconds("seconds", seconds)

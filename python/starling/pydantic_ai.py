@@ -22,6 +22,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
+from .durations import Duration
 from .encoding import with_sorted_sets
 from .extras import needs
 from .runs import in_loop
@@ -282,7 +283,7 @@ def toolset(
     *,
     skills: Iterable[str] = (),
     tools: Iterable[str] = (),
-    within: float | None = WITHIN,
+    within: Duration | None = WITHIN,
 ) -> AbstractToolset[Any]:
     """Returns one tool for each skill and built-in tool. Each run reads their definitions again.
 

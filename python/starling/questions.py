@@ -12,6 +12,7 @@ from typing import Any, Generic, Literal
 
 from . import step_ids
 from .decoding import decoded, shape_of
+from .durations import Duration
 from .errors import Error, Invalid, error_of
 from .generics import UNTYPED, T, TypeOf
 from .records import Document, Record, Vote, shown, time_of
@@ -123,7 +124,7 @@ class Questions(Session):
         options: Iterable[str] = (),
         *,
         default: Any = None,
-        within: float = DAY,
+        within: Duration = DAY,
         to: str | None = None,
         id: str | None = None,
         keys: Iterable[str | Record[Any]] = (),

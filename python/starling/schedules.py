@@ -7,9 +7,11 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Literal
 
+from .durations import Duration
 from .offers import Prefer
 from .records import Document, TaskInfo, seconds, time_of
 from .session import Session
+from .spellings import released
 from .wire import given, milliseconds, not_a_string, path_of
 
 
@@ -62,6 +64,7 @@ class ScheduleInfo:
 class Schedules(Session):
     """Repeated tasks. The mesh stores a schedule, so it outlives the agent that set it."""
 
+    @released(run_limit_ms="run_limit")
     async def schedule(
         self,
         name: str,
@@ -70,14 +73,15 @@ class Schedules(Session):
         *,
         cron: str | None = None,
         tz: str | None = None,
-        every: float | None = None,
+        every: Duration | None = None,
         overlap: Literal["skip", "allow"] = "skip",
-        catch_up: float | None = None,
-        within: float | None = None,
+        catch_up: Duration | None = None,
+        within: Duration | None = None,
         require: str | None = None,
         prefer: Prefer = None,
         priority: int | None = None,
         attempts: int | None = None,
+        run_limit: Duration | None = None,
         run_limit_ms: int | None = None,
     ) -> ScheduleInfo:
         """Creates a schedule, or replaces its definition. The same definition changes nothing.
@@ -92,7 +96,7 @@ class Schedules(Session):
             overlap: With "skip", a due time makes no task while the previous one is unfinished.
             catch_up: After an outage, the latest due time still runs if it is younger than this
                 many seconds. The default is an hour.
-            within, require, prefer, priority, attempts, run_limit_ms: For each task, as in offer().
+            within, require, prefer, priority, attempts, run_limit: For each task, as in offer().
 
         Raises:
             ScheduleMalformed: The name, the times or the payload are invalid.

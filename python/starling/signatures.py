@@ -13,6 +13,7 @@ from .bidding import BidFunction
 from .bids import Bid
 from .blocking_parts import SyncMessage
 from .blocking_task import BlockingTask
+from .durations import Duration
 from .events import Event, Since
 from .mail import Message
 from .task import Task
@@ -39,16 +40,17 @@ class SkillOptions(TypedDict, total=False):
     labels: Mapping[str, Any] | None
     bid: Bid | BidFunction | None
     validate: bool
-    suspend_after: float
+    suspend_after: Duration
 
 
 class EventOptions(TypedDict, total=False):
     group: str
     out: str
     since: Since
-    limit: float | None
+    run_limit: Duration | None
+    limit: Duration | None
     attempts: int | None
-    backoff: float | None
+    backoff: Duration | None
     slots: int | None
     ordered: bool
     validate: bool
@@ -57,6 +59,6 @@ class EventOptions(TypedDict, total=False):
 
 class MailOptions(TypedDict, total=False):
     attempts: int | None
-    backoff: float | None
+    backoff: Duration | None
     validate: bool
     replace: bool

@@ -16,6 +16,7 @@ from urllib.parse import unquote
 
 from .agent import Agent
 from .blocking import SyncMesh
+from .durations import Duration, in_seconds
 from .errors import Error, Invalid
 from .local_node import log
 from .mesh import Mesh
@@ -44,12 +45,12 @@ class SkillTools:
     """A selection of skills and built-in tools."""
 
     def __init__(
-        self, mesh: Connection, skills: Iterable[str], tools: Iterable[str], within: float | None
+        self, mesh: Connection, skills: Iterable[str], tools: Iterable[str], within: Duration | None
     ) -> None:
         self._connection = mesh
         self._skills = [skills] if isinstance(skills, str) else list(skills)
         self._tools = [tools] if isinstance(tools, str) else list(tools)
-        self._within = within
+        self._within = within = in_seconds(within)
         if not self._skills and not self._tools:
             raise Invalid("no tool is selected", 'pass skills=["NAME"] or tools=["state_get"]')
         is_number = isinstance(within, int | float) and not isinstance(within, bool)

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
 
+from .durations import Duration, in_seconds
 from .records import Document
 from .session import Session
 from .wire import milliseconds
@@ -103,7 +104,7 @@ class Sql(Session):
         query: str,
         *parameters: Any,
         named: Mapping[str, Any] | None = None,
-        timeout: float = 5,
+        timeout: Duration = 5,
         max_rows: int = 10_000,
     ) -> Rows:
         """Runs one SELECT, in the dialect of SQLite, at this client's node.
@@ -122,6 +123,7 @@ class Sql(Session):
             SqlInvalid: The query is not a valid SELECT, or its parameters do not fit.
             SqlLimit: The query exceeded its time, rows, bytes or memory.
         """
+        timeout = in_seconds(timeout)
         if named is not None and parameters:
             raise TypeError("pass either positional parameters or named=, not both")
         given = list(parameters) if named is None else dict(named)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import secrets
 import time
 from collections.abc import Callable, Iterable
@@ -12,12 +11,14 @@ from typing import Any, TypedDict, Unpack
 
 from . import step_ids
 from .call_names import digest_of_change
+from .durations import Duration
 from .errors import Conflict, Error, Invalid
 from .named_errors import KeyMissing
 from .records import Document, Record
-from .state_fields import check_type, steps_of, ttl_field, write_options
+from .spellings import released
+from .state_fields import changed_value, check_type, steps_of, ttl_field, write_options
 from .state_reads import StateReads
-from .stored import as_stored, is_identical
+from .stored import is_identical
 from .wire import given, path_of
 
 DELETED_AT_ONCE = 200  # steps of one write
@@ -29,27 +30,17 @@ _INCIDENTAL = {"agent", "trace", "timeout_ms", "waited_ms"}  # options that need
 _Condition = TypedDict("_Condition", {"if": str}, total=False)  # `when` under its HTTP name
 
 
-def _changed(value: Any, change: Callable[[Any], Any]) -> Any:
-    argument = copy.deepcopy(value)
-    result = change(argument)
-    if result is None and not is_identical(as_stored(argument), value):
-        raise Invalid(
-            "the function given to update() modified its argument but returned None",
-            "return the modified value; returning None would store null",
-        )
-    return as_stored(result)
-
-
 class State(StateReads):
     """Writes of keys. A write returns once it is durable on this node."""
 
+    @released(timeout_ms="timeout", waited_ms="waited")
     async def set(
         self,
         /,
         key: str,
         value: Any,
         *,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
         reason: str | None = None,
         if_version: str | None = None,
         type: str | None = None,
@@ -57,9 +48,11 @@ class State(StateReads):
         copies: int | None = None,
         agent: str | None = None,
         trace: str | None = None,
+        timeout: Duration | None = None,
+        waited: Duration | None = None,
+        derived: bool | None = None,
         timeout_ms: int | None = None,
         waited_ms: int | None = None,
-        derived: bool | None = None,
     ) -> str:
         """Sets a key to a value of at most 16 MiB, or 64 KiB if the key is strict.
 
@@ -74,8 +67,8 @@ class State(StateReads):
             id: An idempotency key, which is remembered for an hour.
             copies: Wait until this many nodes have the write on disk.
             agent, trace: The agent and trace id to record, instead of those of the caller.
-            timeout_ms: How long to wait for the replicas.
-            waited_ms: How long this strict write has been retried. Above 0, it takes turns.
+            timeout: How long to wait for the replicas.
+            waited: How long this strict write has been retried. Above 0, it takes turns.
             derived: A retry with the same `id` may carry another value.
 
         Returns:
@@ -97,6 +90,7 @@ class State(StateReads):
             fields |= given(if_version=if_version, type=type, derived=derived)
         return await self._write("PUT", path_of("state", key), self._signed(reason, fields))
 
+    @released(timeout_ms="timeout", waited_ms="waited")
     async def patch(
         self,
         /,
@@ -104,13 +98,15 @@ class State(StateReads):
         changes: dict[str, Any],
         *,
         when: str | None = None,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
         reason: str | None = None,
         if_version: str | None = None,
         id: str | None = None,
         copies: int | None = None,
         agent: str | None = None,
         trace: str | None = None,
+        timeout: Duration | None = None,
+        waited: Duration | None = None,
         timeout_ms: int | None = None,
         waited_ms: int | None = None,
         **condition: Unpack[_Condition],
@@ -122,7 +118,7 @@ class State(StateReads):
             changes: A JSON merge patch.
             when: A condition that the current value must meet, such as ".left > 3".
             ttl: As for set(), but by default the value keeps its expiry time.
-            if_version, reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
+            if_version, reason, id, copies, agent, trace, timeout, waited: As for set().
 
         Returns:
             The version of the write.
@@ -140,23 +136,26 @@ class State(StateReads):
             fields["if_version"] = if_version
         return await self._write("PATCH", path_of("state", key), self._signed(reason, fields))
 
+    @released(timeout_ms="timeout", waited_ms="waited")
     async def update(
         self,
         /,
         key: str,
         change: Callable[[Any], Any],
         *,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
         reason: str | None = None,
         type: str | None = None,
         id: str | None = None,
         copies: int | None = None,
         agent: str | None = None,
         trace: str | None = None,
-        timeout_ms: int | None = None,
-        waited_ms: int | None = None,
+        timeout: Duration | None = None,
+        waited: Duration | None = None,
         derived: bool | None = None,
         if_version: None = None,
+        timeout_ms: int | None = None,
+        waited_ms: int | None = None,
     ) -> Record:
         """Applies `change` to the current value (None if absent) and returns the written record.
 
@@ -176,7 +175,7 @@ class State(StateReads):
             key: The key.
             change: A function from the current plain value to the new value.
             ttl: As for set(), but by default the value keeps its expiry time.
-            type, derived, reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
+            type, derived, reason, id, copies, agent, trace, timeout, waited: As for set().
             if_version: Not supported, because `change` gets the current version.
 
         Returns:
@@ -221,7 +220,7 @@ class State(StateReads):
         record = await self.get(key)
         if id and (version := await self._version_under(id, record, reason, more)):
             return await self._record_at(key, version) or await self.get(key)
-        value = _changed(record.value, change)
+        value = changed_value(record.value, change)
         if record and is_identical(value, record.value) and may_skip:
             if record.document.get("type") != "strict":
                 return record
@@ -277,6 +276,7 @@ class State(StateReads):
                     return None if item.get("value_gone") else Record.of({**item, "key": key})
         return None
 
+    @released(timeout_ms="timeout", waited_ms="waited")
     async def delete(
         self,
         /,
@@ -289,6 +289,8 @@ class State(StateReads):
         copies: int | None = None,
         agent: str | None = None,
         trace: str | None = None,
+        timeout: Duration | None = None,
+        waited: Duration | None = None,
         timeout_ms: int | None = None,
         waited_ms: int | None = None,
     ) -> str:
@@ -300,7 +302,7 @@ class State(StateReads):
         Args:
             key: The key.
             prefix: The beginning of the keys to delete, instead of `key`. It cannot be empty.
-            if_version, reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
+            if_version, reason, id, copies, agent, trace, timeout, waited: As for set().
 
         Returns:
             The version of the last write, or "" if there was no key under the prefix.
@@ -340,6 +342,7 @@ class State(StateReads):
                 batches += [[key] for key in keys if len(keys) > 1]
         return version
 
+    @released(timeout_ms="timeout", waited_ms="waited")
     async def add(
         self,
         /,
@@ -351,16 +354,18 @@ class State(StateReads):
         copies: int | None = None,
         agent: str | None = None,
         trace: str | None = None,
+        timeout: Duration | None = None,
+        waited: Duration | None = None,
+        root_signature: str | None = None,
         timeout_ms: int | None = None,
         waited_ms: int | None = None,
-        root_signature: str | None = None,
     ) -> str:
         """Adds to a counter. Concurrent additions from all nodes are included in the sum.
 
         Args:
             key: The key of the counter.
             amount: A whole number, which may be negative.
-            reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
+            reason, id, copies, agent, trace, timeout, waited: As for set().
             root_signature: As for write().
 
         Returns:
@@ -369,6 +374,7 @@ class State(StateReads):
         fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
         return await self._apply([("add", key, amount)], reason, fields, root_signature)
 
+    @released(timeout_ms="timeout", waited_ms="waited")
     async def insert(
         self,
         /,
@@ -380,16 +386,18 @@ class State(StateReads):
         copies: int | None = None,
         agent: str | None = None,
         trace: str | None = None,
+        timeout: Duration | None = None,
+        waited: Duration | None = None,
+        root_signature: str | None = None,
         timeout_ms: int | None = None,
         waited_ms: int | None = None,
-        root_signature: str | None = None,
     ) -> str:
         """Adds an element to a set.
 
         Args:
             key: The key of the set.
             element: Any value.
-            reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
+            reason, id, copies, agent, trace, timeout, waited: As for set().
             root_signature: As for write().
 
         Returns:
@@ -398,6 +406,7 @@ class State(StateReads):
         fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
         return await self._apply([("insert", key, element)], reason, fields, root_signature)
 
+    @released(timeout_ms="timeout", waited_ms="waited")
     async def remove(
         self,
         /,
@@ -409,16 +418,18 @@ class State(StateReads):
         copies: int | None = None,
         agent: str | None = None,
         trace: str | None = None,
+        timeout: Duration | None = None,
+        waited: Duration | None = None,
+        root_signature: str | None = None,
         timeout_ms: int | None = None,
         waited_ms: int | None = None,
-        root_signature: str | None = None,
     ) -> str:
         """Removes an element from a set.
 
         Args:
             key: The key of the set.
             element: The value to remove.
-            reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
+            reason, id, copies, agent, trace, timeout, waited: As for set().
             root_signature: As for write().
 
         Returns:
@@ -430,20 +441,23 @@ class State(StateReads):
         fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
         return await self._apply([("remove", key, element)], reason, fields, root_signature)
 
+    @released(timeout_ms="timeout", waited_ms="waited")
     async def write(
         self,
         /,
         steps: Iterable[tuple[Any, ...]],
         *,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
         reason: str | None = None,
         id: str | None = None,
         copies: int | None = None,
         agent: str | None = None,
         trace: str | None = None,
+        timeout: Duration | None = None,
+        waited: Duration | None = None,
+        root_signature: str | None = None,
         timeout_ms: int | None = None,
         waited_ms: int | None = None,
-        root_signature: str | None = None,
     ) -> str:
         """Applies a batch of steps atomically.
 
@@ -451,7 +465,7 @@ class State(StateReads):
             steps: Each is ("set", key, value), ("delete", key), ("add", key, 5), ("insert", key,
                 element) or ("remove", key, element).
             ttl: The seconds after which the values of all "set" steps expire.
-            reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
+            reason, id, copies, agent, trace, timeout, waited: As for set().
             root_signature: The signature of a policy, if the write changes the policy.
 
         Returns:
@@ -469,7 +483,7 @@ class State(StateReads):
         reason: str | None,
         fields: Document,
         signature: str | None,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
     ) -> str:
         fields["steps"] = steps_of(steps, ttl)
         if signature is not None:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import copy
+from collections.abc import Callable, Iterable
 from typing import Any
 
+from .durations import Duration, in_seconds
 from .errors import Invalid
+from .stored import as_stored, is_identical
 from .wire import given, milliseconds
 
 _STEPS = {"set": "value", "add": "amount", "insert": "value", "remove": "value"}
@@ -23,7 +26,7 @@ def _step(step: Any) -> dict[str, Any]:
     return {"action": action, "key": key, _STEPS[action]: values[0]}
 
 
-def steps_of(steps: Iterable[Any], ttl: float | None) -> list[dict[str, Any]]:
+def steps_of(steps: Iterable[Any], ttl: Duration | None) -> list[dict[str, Any]]:
     fields = [_step(step) for step in steps]
     if ttl is None:
         return fields
@@ -56,10 +59,21 @@ def write_options(
     )
 
 
-def ttl_field(ttl: float | None) -> dict[str, Any]:
+def ttl_field(ttl: Duration | None) -> dict[str, Any]:
     if ttl is None:
         return {}
     length = milliseconds("ttl", ttl)
-    if ttl <= 0:
+    if in_seconds(ttl) <= 0:
         raise Invalid(f"invalid ttl={ttl!r}", "use more than 0 seconds, or None")
     return {"ttl_ms": max(1, length)}
+
+
+def changed_value(value: Any, change: Callable[[Any], Any]) -> Any:
+    argument = copy.deepcopy(value)
+    result = change(argument)
+    if result is None and not is_identical(as_stored(argument), value):
+        raise Invalid(
+            "the function given to update() modified its argument but returned None",
+            "return the modified value; returning None would store null",
+        )
+    return as_stored(result)

@@ -8,12 +8,14 @@ from numbers import Integral
 from typing import Any, overload
 
 from .decoding import decoded, shape_of
+from .durations import Duration
 from .errors import Invalid
 from .generics import UNTYPED, T, TypeOf
 from .named_errors import KeyMissing
 from .records import Record
 from .session import Session
 from .shapes import Shape
+from .spellings import released
 from .values import to_json
 from .wire import path_of, query_of
 
@@ -44,16 +46,32 @@ class StateReads(Session):
         *,
         type: str | None = None,
         latest: bool = False,
+        timeout: Duration | None = None,
         timeout_ms: int | None = None,
     ) -> Record[Any]: ...
 
     @overload
     async def get(
-        self, /, key: str, *, type: TypeOf[T], latest: bool = False, timeout_ms: int | None = None
+        self,
+        /,
+        key: str,
+        *,
+        type: TypeOf[T],
+        latest: bool = False,
+        timeout: Duration | None = None,
+        timeout_ms: int | None = None,
     ) -> Record[T | None]: ...
 
+    @released(timeout_ms="timeout")
     async def get(
-        self, /, key: str, *, type: Any = None, latest: bool = False, timeout_ms: int | None = None
+        self,
+        /,
+        key: str,
+        *,
+        type: Any = None,
+        latest: bool = False,
+        timeout: Duration | None = None,
+        timeout_ms: int | None = None,
     ) -> Record[Any]:
         """Reads a key from this node's replica.
 
@@ -62,7 +80,7 @@ class StateReads(Session):
             type: A class such as a dataclass, into which the value is decoded. A string selects the
                 kind of entry instead: "lww", "mv", "counter", "set" or "strict".
             latest: For a strict key, include every write that was committed before this call.
-            timeout_ms: How long `latest` waits for a quorum.
+            timeout: How long `latest` waits for a quorum.
 
         Returns:
             The record. If the key has no value, the record is falsy and its `value` is None.
@@ -77,7 +95,7 @@ class StateReads(Session):
         if type or latest or timeout_ms:
             path += query_of({"type": type, "latest": latest, "timeout_ms": timeout_ms})
         try:
-            page = await self._node.call("GET", path)
+            page = await self._node.call("GET", path, waits=self._node.longer_wait(timeout_ms))
         except KeyMissing:
             return Record(key)
         record = Record.of(page["items"][0], page.get("as_of_ms"))

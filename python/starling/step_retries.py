@@ -15,6 +15,7 @@ from typing import Any
 
 from .backoff import Backoff
 from .delivery import STEPS_LOOK
+from .durations import Duration, in_seconds
 from .errors import Invalid
 from .failures import Failure, StepFailed
 from .runs import reason_of
@@ -44,11 +45,12 @@ def run_step(
     function: Callable[[], Any],
     returns: Any,
     attempts: int | None,
-    backoff: float | None,
-    run_limit: float | None,
+    backoff: Duration | None,
+    run_limit: Duration | None,
     in_thread: bool = False,
 ) -> Coroutine[Any, Any, Any]:
     """Checks the options of Task.step, and returns the coroutine of the step."""
+    backoff, run_limit = in_seconds(backoff), in_seconds(run_limit)
     shape = log.shape_of(name, returns)
     if run_limit is not None:
         _check_seconds("run_limit", run_limit, 0.001)

@@ -10,6 +10,7 @@ from urllib.parse import quote
 
 from .bids import Bid
 from .decoding import decoded
+from .durations import Duration
 from .emitting import CHUNK_BYTES, chunk_size
 from .encoding import sorting_sets
 from .errors import Invalid
@@ -17,11 +18,12 @@ from .events import Event, moment
 from .generics import UNTYPED, R, T, TypeOf
 from .limits import Amount
 from .named_errors import NeedsKey
-from .offers import SubtaskOptions, result_of, subtask_fields
+from .offers import TASK_DURATIONS, SubtaskOptions, result_of, subtask_fields
 from .questions import DAY, question_fields
 from .records import Decision, Document, Record, TaskInfo, Vote, time_of
 from .runs import current_run
 from .shapes import Shape
+from .spellings import released
 from .step_log import StepLog, _enclosing
 from .step_retries import check_function, run_step
 from .step_values import as_replayed
@@ -35,7 +37,7 @@ class QuestionOptions(TypedDict, total=False):
     """The keywords that Task.ask_human shares with Mesh.ask_human."""
 
     default: Any
-    within: float
+    within: Duration
     to: str | None
     keys: Iterable[str | Record[Any]]
     votes: Iterable[Vote | Mapping[str, Any]]
@@ -175,8 +177,8 @@ class Task(Generic[T]):
         *,
         returns: TypeOf[R] | None = UNTYPED,
         attempts: int | None = None,
-        backoff: float | None = None,
-        run_limit: float | None = None,
+        backoff: Duration | None = None,
+        run_limit: Duration | None = None,
     ) -> R:
         """Runs a function and records its result, or returns the result of an earlier run.
 
@@ -231,7 +233,7 @@ class Task(Generic[T]):
         """
         await self._log.save(state)
 
-    async def sleep(self, name: str, seconds: float) -> None:
+    async def sleep(self, name: str, seconds: Duration) -> None:
         """Waits for some time. The first run that gets here fixes the time to wake up.
 
         Args:
@@ -242,15 +244,17 @@ class Task(Generic[T]):
             name, "sleep", {"duration_ms": max(0, milliseconds("seconds", seconds))}
         )
 
+    @released(within="timeout")
     async def wait_event(
         self,
         name: str,
         type: str | Iterable[str],
         *,
         subject: str | None = None,
-        within: float | None = None,
+        timeout: Duration | None = None,
         since: datetime | float | None = None,
         returns: TypeOf[R] | None = UNTYPED,
+        within: Duration | None = None,
     ) -> Event[R] | None:
         """Returns the oldest stored event that this task has not taken yet, or waits for one.
 
@@ -260,13 +264,13 @@ class Task(Generic[T]):
             name: The name of the wait, as for step().
             type: An event type, or up to 16 of them, without wildcards.
             subject: Only events with this subject. None means any subject.
-            within: How many seconds to wait, at most 366 days. The default is no limit.
+            timeout: How many seconds to wait, at most 366 days. The default is no limit.
             since: Ignore the events before this datetime, or these seconds since 1970. The first
                 run that gets here fixes the value.
             returns: A class such as a dataclass, into which the event's data is decoded.
 
         Returns:
-            The event, or None if `within` has passed.
+            The event, or None if `timeout` has passed.
 
         Raises:
             Invalid: The subject is empty.
@@ -281,7 +285,7 @@ class Task(Generic[T]):
         fields = given(
             types=[type] if isinstance(type, str) else list(type),
             subject=subject,
-            duration_ms=None if within is None else max(0, milliseconds("within", within)),
+            duration_ms=None if timeout is None else max(0, milliseconds("timeout", timeout)),
             since_ms=None if since is None else moment(since),
         )
         event: Event[R] | None
@@ -321,7 +325,7 @@ class Task(Generic[T]):
         answer = await self._log.wait(name, "human", asked, lambda x: _answer_of(x, shape), shape)
         return answer
 
-    def lock(self, name: str, key: str, *, within: float | None = None) -> Block[None]:
+    def lock(self, name: str, key: str, *, timeout: Duration | None = None) -> Block[None]:
         """Holds a lock for a block: `async with task.lock("customer", f"customers/{id}"):`.
 
         The task keeps the lock while it is suspended, and when an attempt fails inside the block.
@@ -330,15 +334,15 @@ class Task(Generic[T]):
         Args:
             name: The name of the wait, as for step().
             key: What to lock, in 1 to 200 bytes. It is independent of keys and leases.
-            within: How many seconds to wait, at least 1. The default is no limit.
+            timeout: How many seconds to wait, at least 1. The default is no limit.
 
         Raises:
-            TimeoutError: `within` has passed. Later runs get the same error.
+            TimeoutError: `timeout` has passed. Later runs get the same error.
             Deadlock: This is a subtask, and a task above it holds the lock.
             LockQueueFull: 1,000 tasks already hold or wait for the lock.
             Invalid: The block is inside a step, or inside another block with this key.
         """
-        return LockBlock(self, name, key, within)
+        return LockBlock(self, name, key, timeout)
 
     def reserve(
         self, name: str, limit: str, amount: Amount, *, unit: str | None = None
@@ -383,6 +387,7 @@ class Task(Generic[T]):
         vote = motion_fields(question, options, electors, **more) | {"agent": self._log.agent}
         return Decision.of((await self._log.wait(name, "vote", {"vote": vote}))["value"])
 
+    @released(**TASK_DURATIONS)
     async def offer(
         self,
         skill: str,
@@ -396,7 +401,7 @@ class Task(Generic[T]):
 
         The subtask is cancelled when this call is, or when this task ends. For work that should
         outlive this task, use Mesh.offer. The other keywords are those of Mesh.offer, from `within`
-        to `estimate_ms`, without `id`.
+        to `estimate`, without `id`, `timeout`, `if_dead` and `quorum`.
 
         Args:
             skill: The skill that a worker needs.

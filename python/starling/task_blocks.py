@@ -13,6 +13,7 @@ from contextlib import AbstractAsyncContextManager, ExitStack
 from decimal import Decimal
 from typing import Any, Generic, NoReturn, Protocol, TypeAlias, TypeVar
 
+from .durations import Duration, in_seconds
 from .errors import Invalid
 from .failures import Failure
 from .hold_replay import note_spent_in_step, spent_in_step
@@ -81,16 +82,16 @@ class LockBlock(_Block):
     """`branch` identifies the thread of a blocking handler."""
 
     def __init__(
-        self, task: _Task, name: str, key: str, within: float | None, branch: object = None
+        self, task: _Task, name: str, key: str, timeout: Duration | None, branch: object = None
     ) -> None:
         if not isinstance(key, str):
             raise not_a_string("key of a lock", key)
         super().__init__(task, name)
         self._key = key
         self._branch = branch
-        self._within_ms = None if within is None else milliseconds("within", within)
-        if within is not None and within < 1:  # even a free lock takes a round trip
-            raise Invalid(f"invalid within={within!r}", "wait for a lock for at least 1 second")
+        self._within_ms = None if timeout is None else milliseconds("timeout", timeout)
+        if timeout is not None and in_seconds(timeout) < 1:  # even a free lock takes a round trip
+            raise Invalid(f"invalid timeout={timeout!r}", "wait for a lock for at least 1 second")
 
     async def _wait(self, kind: str, fields: Document) -> Any:
         if self._within_ms is None:

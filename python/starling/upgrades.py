@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from .durations import Duration, in_seconds
 from .records import Document
 from .session import Session
+from .spellings import released
 from .wire import milliseconds
 
 
@@ -60,15 +62,20 @@ class Upgrades(Session):
         """Returns the level of the mesh, and the levels that each member supports."""
         return UpgradeStatus.of(await self._node.call("GET", "/v1/upgrade"))
 
+    @released(within="timeout")
     async def finish_upgrade(
-        self, *, without: Iterable[str] = (), within: float = 10.0
+        self,
+        *,
+        without: Iterable[str] = (),
+        timeout: Duration = 10.0,
+        within: Duration | None = None,
     ) -> UpgradeStatus:
         """Raises the level to the highest one that all members support. It cannot be undone.
 
         Args:
             without: The names or ids of members that need not confirm. They cannot be voters, and
                 must be upgraded before they return.
-            within: How long to wait for the members, at most a minute.
+            timeout: How long to wait for the members, at most a minute.
 
         Returns:
             The new status. The level is unchanged if no member supports a higher one.
@@ -78,10 +85,11 @@ class Upgrades(Session):
             TimedOut: A member did not confirm. Finish again, or call cancel_upgrade().
             NoQuorum: The level could not be stored.
         """
+        timeout = in_seconds(timeout)
         names = [without] if isinstance(without, str) else list(without)
-        fields = {"without": names, "timeout_ms": milliseconds("within", within)}
+        fields = {"without": names, "timeout_ms": milliseconds("timeout", timeout)}
         path = "/v1/upgrade/finish"
-        document = await self._node.call("POST", path, fields, safe=True, waits=within)
+        document = await self._node.call("POST", path, fields, safe=True, waits=timeout)
         return UpgradeStatus.of(document)
 
     async def cancel_upgrade(self) -> UpgradeStatus:

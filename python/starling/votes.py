@@ -13,6 +13,7 @@ from . import step_ids
 from .agreement import Agreement
 from .consults import SLOTS, Consultation, Consulted, check_consulted
 from .decoding import decoded
+from .durations import Duration
 from .errors import Invalid, NoQuorum
 from .generics import T
 from .inputs import vote_shape
@@ -50,7 +51,7 @@ class HumanOptions(TypedDict, total=False):
     """The `human` argument of Mesh.decide."""
 
     default: str | None
-    within: float
+    within: Duration
     to: str
 
 
@@ -64,7 +65,7 @@ class VoteOptions(TypedDict, total=False):
     min_confidence: float
     sealed: bool
     rounds: int
-    within: float
+    within: Duration
     human: bool | HumanOptions | None
     data: Any
 
@@ -139,7 +140,7 @@ class Votes(Agreement, Consulted):
         min_confidence: float = 0.0,
         sealed: bool = False,
         rounds: int = 1,
-        within: float = 300.0,
+        within: Duration = 300.0,
         human: bool | HumanOptions | None = None,
         data: Any = None,
         id: str | None = None,

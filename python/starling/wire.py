@@ -15,10 +15,10 @@ import re
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from datetime import timedelta
 from typing import Any, Protocol, TypeAlias, cast
 from urllib.parse import quote
 
+from .durations import Duration, in_seconds
 from .errors import Error, Invalid, error_of
 from .named_errors import NodeUnreachable, TimedOut
 from .proxies import Chunks, is_proxy_failure
@@ -82,14 +82,13 @@ def not_a_string(noun: str, value: object) -> TypeError:
     )
 
 
-def milliseconds(keyword: str, seconds: float) -> int:
+def milliseconds(keyword: str, seconds: Duration) -> int:
     """Converts a duration that the caller passed as `keyword`."""
     try:
-        return round(seconds * 1000)
+        return round(in_seconds(seconds) * 1000)
     except TypeError:
-        hint = "; use its total_seconds()" if isinstance(seconds, timedelta) else ""
         raise TypeError(
-            f"{keyword} must be a number of seconds, but it is {seconds!r:.60}{hint}"
+            f"{keyword} must be a number of seconds or a timedelta, but it is {seconds!r:.60}"
         ) from None
     except (OverflowError, ValueError):
         raise Invalid(f"invalid {keyword}={seconds!r}", "use a finite number of seconds") from None

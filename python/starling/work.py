@@ -13,12 +13,15 @@ from . import step_ids
 from .backoff import Backoff
 from .bids import BidEntry
 from .decoding import shape_of
+from .durations import Duration, in_seconds
 from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown, error_of
 from .generics import UNTYPED, T, TypeOf
 from .local_node import log
 from .named_errors import TimedOut, TooManyConnections
 from .offer_sources import source_in_handler
 from .offers import (
+    HTTP_NAMES,
+    TASK_DURATIONS,
     After,
     IfDead,
     OfferOptions,
@@ -32,6 +35,7 @@ from .records import TaskInfo
 from .runs import current_run
 from .session import Session
 from .shapes import Shape
+from .spellings import released
 from .tracing import fresh_id, parent_task
 from .wire import given, milliseconds, not_a_string, path_of, query_of
 
@@ -76,6 +80,7 @@ class Work(Session):
         self, skill: str, data: Any = None, *, wait: bool, **options: Unpack[OfferOptions]
     ) -> Any: ...
 
+    @released(HTTP_NAMES, **TASK_DURATIONS, timeout_ms="timeout")
     async def offer(
         self,
         skill: str,
@@ -83,8 +88,12 @@ class Work(Session):
         *,
         returns: Any = None,
         wait: bool = True,
-        within: float | None = None,
+        within: Duration | None = None,
         id: str | None = None,
+        attempts: int | None = None,
+        run_limit: Duration | None = None,
+        timeout: Duration | None = None,
+        priority: int | None = None,
         if_dead: IfDead = None,
         quorum: bool = True,
         at: datetime | None = None,
@@ -93,22 +102,23 @@ class Work(Session):
         check: str | None = None,
         require: str | None = None,
         prefer: Prefer = None,
-        bid_within: float | None = None,
-        priority: int | None = None,
-        attempts: int | None = None,
+        bid_within: Duration | None = None,
+        backoff_min: Duration | None = None,
+        backoff_max: Duration | None = None,
+        estimate: Duration | None = None,
+        agent: str | None = None,
+        trace: str | None = None,
+        reason: None = None,
         run_limit_ms: int | None = None,
         backoff_min_ms: int | None = None,
         backoff_max_ms: int | None = None,
         estimate_ms: int | None = None,
-        agent: str | None = None,
-        trace: str | None = None,
         timeout_ms: int | None = None,
         key: str | None = None,
         payload: Any = None,
         deadline_ms: int | None = None,
         bid_within_ms: int | None = None,
         at_ms: int | None = None,
-        reason: None = None,
     ) -> Any:
         """Submits a task and returns its result.
 
@@ -121,6 +131,10 @@ class Work(Session):
                 a handler waits for gets less time than the handler's own task has left.
             id: An idempotency key. For a day, it refers to the same task for every client, and that
                 task retains the deadline and the other options of its first offer.
+            attempts: Dead-letter the task after this many failures.
+            run_limit: The timeout of each attempt.
+            timeout: Raise TimedOut after this time. The task continues.
+            priority: 0 to 9, where 9 is the highest.
             if_dead: What happens if `id` names a dead letter. With "restart", the default, the task
                 starts over without its steps. With "resume", it is requeued with them. With "keep",
                 the offer gets the dead letter.
@@ -140,15 +154,9 @@ class Work(Session):
             prefer: "cheapest", "fastest", "confident", "reliable", or weights such as {"cost": 1,
                 "seconds": 0.1}.
             bid_within: The seconds that bid functions have to answer, 1 by default.
-            priority: 0 to 9, where 9 is the highest.
-            attempts: Dead-letter the task after this many failures.
-            run_limit_ms: The timeout of each attempt.
-            backoff_min_ms, backoff_max_ms: The first and the longest delay after a failure.
-            estimate_ms: The expected run time, for bidding.
+            backoff_min, backoff_max: The first and the longest delay after a failure.
+            estimate: The expected run time, for bidding.
             agent, trace: The agent and trace id to record, instead of those of the caller.
-            timeout_ms: Raise TimedOut after this time. The task continues.
-            key, payload, deadline_ms, bid_within_ms, at_ms: The HTTP names of `id`, `data`,
-                `within`, `bid_within` and `at`.
             reason: Not supported, because a task stores no reason.
 
         Returns:
@@ -164,7 +172,7 @@ class Work(Session):
             TimedOut: The task has not ended after `within` plus the timeout of connect().
         """
         if reason or key is not None or payload is not None:
-            _check_offer(skill, reason, bool(id and key), data is not None and payload is not None)
+            _check_offer(skill, reason, data is not None and payload is not None)
             id, data = id or key, payload if data is None else data
         if id and not isinstance(id, str):
             raise not_a_string("id", id)
@@ -194,7 +202,7 @@ class Work(Session):
         fields.setdefault("trace", fresh)
         if not wait:
             return TaskInfo.of(await self._submit(fields))
-        return result_of(await self._await_offer(fields, within), shape)
+        return result_of(await self._await_offer(fields, in_seconds(within)), shape)
 
     def _may_repeat(self, fields: dict[str, Any]) -> bool:
         """Without a quorum, the same key at another node would be another task."""
@@ -233,7 +241,7 @@ class Work(Session):
         """A misspelt skill looks like a program that hangs: says so, once a skill."""
         await asyncio.sleep(HINT_AFTER)
         with suppress(Error):
-            offered = await self._submit(fields)
+            offered = await self._submit(_without_timeout(fields))
             while (task := await self.task(offered["id"])).state == "open":
                 await asyncio.sleep(HINT_AFTER)
             if task.state == "waiting" and task.why not in INTENDED_WAITS:
@@ -244,12 +252,13 @@ class Work(Session):
 
     async def _ended(self, fields: dict[str, Any], within: float | None) -> TaskInfo:
         """Offers the task and waits for its end."""
-        node = self._node
+        node, clock = self._node, asyncio.get_running_loop().time
         # The slot of a handler that waits here can do the task that it offers.
         if parent := parent_task(node.path):
             fields = {**fields, "within": parent}
         waits = math.inf if within is None else within + node.timeout
-        until = asyncio.get_running_loop().time() + waits
+        timeout_ms = fields.get("timeout_ms")
+        until = clock() + min(waits, (timeout_ms or math.inf) / 1000)
         is_queued = self._waiting >= WAITING_MAX
         if not is_queued:
             self._waiting += 1
@@ -263,15 +272,15 @@ class Work(Session):
             except TooManyConnections:
                 pass
             except TimedOut as error:
-                if error.changed == "yes" and asyncio.get_running_loop().time() >= until:
+                if error.changed == "yes" and not timeout_ms and clock() >= until:
                     error.hint += f"; {FIRST_OFFER_COUNTS}"
                 raise
             finally:
                 self._waiting -= 1
-        task = TaskInfo.of(await self._submit(fields))
+        task = TaskInfo.of(await self._submit(_without_timeout(fields)))
         backoff = Backoff(LOOK_FIRST, LOOK_LAST)
         while task.state not in ENDED:
-            if asyncio.get_running_loop().time() >= until:
+            if clock() >= until:
                 raise TimedOut(
                     f"task {task.id} has not ended: it is {task.state} {task.why}".rstrip(),
                     f"the task continues; {FIRST_OFFER_COUNTS}",
@@ -280,8 +289,11 @@ class Work(Session):
                 )
             # Only a waiting call lends the parent's slot and permit, which the task may need.
             if parent and is_queued and self._waiting < WAITING_MAX and self._may_repeat(fields):
-                left = until - asyncio.get_running_loop().time() - node.timeout
-                return await self._ended(fields, None if within is None else max(left, 0))
+                left = until - clock()
+                if timeout_ms:
+                    fields = {**fields, "timeout_ms": max(1, round(1000 * left))}
+                within = None if within is None else max(left - node.timeout, 0)
+                return await self._ended(fields, within)
             await asyncio.sleep(backoff.take())
             try:
                 with suppress(NoQuorum, Overloaded, Unknown):  # the mesh keeps the task meanwhile
@@ -298,7 +310,7 @@ class Work(Session):
         *,
         require: str | None = None,
         prefer: Prefer = None,
-        bid_within: float | None = None,
+        bid_within: Duration | None = None,
     ) -> list[BidEntry]:
         """Collects the bids for a task without creating it.
 
@@ -310,7 +322,7 @@ class Work(Session):
         """
         fields = {"skill": skill, "payload": data, **auction_fields(require, prefer, bid_within)}
         self._signed(None, fields).pop("reason", None)
-        waits = bid_within + self._node.timeout if bid_within else 0.0
+        waits = in_seconds(bid_within) + self._node.timeout if bid_within else 0.0
         table = await self._node.call("POST", "/v1/bids", fields, safe=True, waits=waits)
         if table["omitted"]:
             log.warning("the bids for %r omit %d workers that rank last", skill, table["omitted"])
@@ -330,14 +342,20 @@ class Work(Session):
         """
         return TaskInfo.of(await self._node.call("GET", path_of("tasks", id)))
 
+    @released(within="timeout")
     async def result(
-        self, id: str, *, within: float | None = None, returns: TypeOf[T] | None = UNTYPED
+        self,
+        id: str,
+        *,
+        timeout: Duration | None = None,
+        returns: TypeOf[T] | None = UNTYPED,
+        within: Duration | None = None,
     ) -> T:
         """Waits for a task to end.
 
         Args:
             id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
-            within: How many seconds to wait. The default is no limit.
+            timeout: How many seconds to wait. The default is no limit.
             returns: A class such as a dataclass, into which the result is decoded.
 
         Returns:
@@ -348,12 +366,12 @@ class Work(Session):
                 TimeoutError.
             TaskCancelled: The task was cancelled.
             ValueMismatch: The task is done, but its result does not fit `returns`.
-            TimedOut: `within` has passed. The task continues.
+            TimedOut: `timeout` has passed. The task continues.
         """
         shape = None if returns is None else shape_of(returns)
-        timeout_ms = None if within is None else max(1, milliseconds("within", within))
+        timeout_ms = None if timeout is None else max(1, milliseconds("timeout", timeout))
         path = path_of("tasks", id, "result") + query_of({"timeout_ms": timeout_ms})
-        waits = math.inf if within is None else within + self._node.timeout
+        waits = math.inf if timeout is None else in_seconds(timeout) + self._node.timeout
         task = TaskInfo.of(await self._node.call("GET", path, waits=waits))
         result: T = result_of(task, shape)
         return result
@@ -395,17 +413,19 @@ class Work(Session):
         return TaskInfo.of(await self._node.call("DELETE", path, safe=True))
 
 
-def _check_offer(skill: str, reason: object, has_two_ids: bool, has_two_payloads: bool) -> None:
+def _without_timeout(fields: dict[str, Any]) -> dict[str, Any]:
+    """The node refuses a timeout in an offer that does not wait."""
+    return {name: value for name, value in fields.items() if name != "timeout_ms"}
+
+
+def _check_offer(skill: str, reason: object, has_two_payloads: bool) -> None:
     if reason:
         raise Invalid(
             f"offer({skill!r}): reason= is not supported, because a task stores no reason",
             "put it in the task's data",
         )
-    if has_two_ids or has_two_payloads:
-        raise Invalid(
-            f"offer({skill!r}): key= is the same as id=, and payload= the same as data",
-            "pass only one of each",
-        )
+    if has_two_payloads:
+        raise Invalid(f"offer({skill!r}): payload= is the same as data", "pass only data")
 
 
 def _result_shape(skill: str, returns: Any, wait: bool) -> Shape:

@@ -242,7 +242,7 @@ async def test_a_suspended_wait_for_a_lock_times_out_in_every_run(name):
         @mesh.skill(name, suspend_after=0)
         async def work(within, task):
             with suppress(TimeoutError):
-                async with task.lock("lock", name, within=within):
+                async with task.lock("lock", name, timeout=within):
                     await task.wait_event("never", "owned.never")
             await task.step("free", lambda: mesh.cancel(name))
             await task.sleep("after", 0.05)
@@ -253,7 +253,7 @@ async def test_a_suspended_wait_for_a_lock_times_out_in_every_run(name):
 
 
 def refund(name, task):
-    with task.lock("lock", name, within=600):
+    with task.lock("lock", name, timeout=600):
         with pytest.raises(starling.Invalid, match="would wait for ever"), task.lock("twice", name):
             pass
         with pytest.raises(starling.Invalid, match="around the step"):
@@ -299,7 +299,7 @@ async def test_a_requeue_waits_again_for_a_lock_that_timed_out(name, alerts):
         @mesh.skill(name, suspend_after=0)
         async def work(holds, task):
             try:
-                async with task.lock("lock", name, within=None if holds else within):
+                async with task.lock("lock", name, timeout=None if holds else within):
                     if holds:
                         await task.wait_event("never", "owned.never")
             except TimeoutError:

@@ -6,7 +6,7 @@ import asyncio
 import functools
 import pickle
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, TypedDict
 
@@ -263,7 +263,7 @@ def test_wrong_argument_is_named_as_the_caller_wrote_it() -> None:
             ("the name must be a string", lambda: mesh.register_get(5)),
             ("the name must be a string", mesh.lease(5).__enter__),
             ("agent's name must be a string", lambda: starling.connect(5)),
-            ("within must be .* total_seconds", lambda: mesh.offer("a", within=timedelta(1))),
+            ("within must be .* or a timedelta", lambda: mesh.offer("a", within="1s")),
             ("update.. needs a function", lambda: mesh.update("k", 5)),
             ("not a valid step", lambda: mesh.write([("set",)])),
             ("'wehn'", lambda: mesh.patch("k", {}, wehn=".a")),

@@ -331,7 +331,7 @@ class SkillHandler(RequestHandler):
                     backoff.reset()
                     yield task
                 with suppress(TimedOut, DeadLettered, TaskCancelled):
-                    await self._mesh.result(id, within=backoff.take())  # or until the task ends
+                    await self._mesh.result(id, timeout=backoff.take())  # or until the task ends
             except TRANSIENT:  # the mesh keeps the task meanwhile
                 if time.monotonic() > give_up:
                     raise

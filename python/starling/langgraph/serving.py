@@ -17,6 +17,7 @@ from langgraph.types import Command
 
 from ..blocking import SyncMesh
 from ..call_names import position
+from ..durations import Duration, in_seconds
 from ..errors import Invalid, Reject
 from ..local_node import log
 from ..mesh import Mesh
@@ -34,7 +35,7 @@ def serve(
     skill: str,
     graph: Pregel[Any, Any, Any, Any],
     *,
-    answer_within: float = DAY,
+    answer_within: Duration = DAY,
     keep_threads: bool = False,
     context: Any = None,
     stream: bool = False,
@@ -84,7 +85,7 @@ def serve(
         if not done or done["thread"] != thread_id:
             position.set(_position)
             graph = durable.with_config(callbacks=[Streamer(task)]) if stream else durable
-            result = await _run(graph, saver, thread_id, task, answer_within, context)
+            result = await _run(graph, saver, thread_id, task, in_seconds(answer_within), context)
             if keep_threads:
                 return result
             done = {"thread": thread_id, "result": result}

@@ -13,6 +13,7 @@ from typing import Any, TypeAlias, TypeVar, overload
 from ..bids import Bid, BidRequest
 from ..blocking_task import BlockingTask
 from ..delivery import Call
+from ..durations import Duration, in_seconds
 from ..errors import Invalid, Reject
 from ..events import Event
 from ..generics import T
@@ -65,7 +66,7 @@ class FakeTask(Task[T]):
         key: str = "",
         agent: str = "test",
         attempt: int = 1,
-        run_limit: float | None = None,
+        run_limit: Duration | None = None,
         behind: bool = False,
         bid: Bid | None = None,
         scheduled_at: datetime | None = None,
@@ -79,6 +80,7 @@ class FakeTask(Task[T]):
         limits: Mapping[str, Amount] | None = None,
         skills: Mapping[str, Callable[..., Any]] | None = None,
     ) -> None:
+        run_limit = in_seconds(run_limit)
         id = id or secrets.token_hex(16)
         document: Document = {"id": id, "skill": skill, "bid": bid and asdict(bid)}
         document["scheduled_at"] = scheduled_at and scheduled_at.isoformat()
@@ -219,9 +221,9 @@ class FakeBidRequest(BidRequest[T]):
         id: str = "",
         key: str = "",
         agent: str = "test",
-        within: float = 1.0,
+        within: Duration = 1.0,
     ) -> None:
-        super().__init__(skill, data, id, key, agent, within)
+        super().__init__(skill, data, id, key, agent, in_seconds(within))
 
 
 class FakeEvent(Event[T]):

@@ -25,6 +25,7 @@ from .. import program
 from ..agent import Agent
 from ..backoff import Backoff
 from ..blocking import SyncMesh, connect_sync
+from ..durations import Duration, in_seconds
 from ..errors import Failed, Invalid, error_of
 from ..mesh import Mesh, connect
 from ..named_errors import NodeNotFound
@@ -132,7 +133,7 @@ class PrivateMesh:
             )
         return "unix:" + self._sockets[node - 1]
 
-    def connect(self, agent: str = "test", *, node: int = 1, timeout: float = 5.0) -> Mesh:
+    def connect(self, agent: str = "test", *, node: int = 1, timeout: Duration = 5.0) -> Mesh:
         """Returns an asyncio client: `async with mesh.connect() as client:`.
 
         Args:
@@ -142,7 +143,9 @@ class PrivateMesh:
         """
         return connect(agent, node=self.address(node), timeout=timeout)
 
-    def connect_sync(self, agent: str = "test", *, node: int = 1, timeout: float = 5.0) -> SyncMesh:
+    def connect_sync(
+        self, agent: str = "test", *, node: int = 1, timeout: Duration = 5.0
+    ) -> SyncMesh:
         """Returns a connected blocking client, which is closed with the mesh.
 
         Args:
@@ -210,7 +213,7 @@ class PrivateMesh:
         """
         self._inject("cut", *self._names(node, other))
 
-    def slow(self, node: int, other: int, seconds: float) -> None:
+    def slow(self, node: int, other: int, seconds: Duration) -> None:
         """Adds latency between two nodes until heal(). It replaces a cut between them.
 
         Args:
@@ -224,7 +227,7 @@ class PrivateMesh:
         """
         self._inject("slow", *self._names(node, other), _duration("seconds", seconds))
 
-    def kill(self, node: int, *, restart_after: float | None = None) -> None:
+    def kill(self, node: int, *, restart_after: Duration | None = None) -> None:
         """Kills a node with SIGKILL, and returns when it has exited. It keeps its data.
 
         Args:
@@ -359,7 +362,8 @@ def _make_directory() -> Path:
     return directory
 
 
-def _duration(name: str, seconds: float) -> str:
+def _duration(name: str, seconds: Duration) -> str:
+    seconds = in_seconds(seconds)
     if not isinstance(seconds, int | float) or not 0 <= seconds < math.inf:
         raise Invalid(f"invalid {name}={seconds!r}", "pass a number of seconds, 0 or more")
     return f"{round(seconds * 1000)}ms"

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Protocol
 
+from ...durations import Duration, in_seconds
 from ...errors import Invalid
 
 ALL_FAULTS = ("kill", "pause-agent", "crash", "pause", "partition", "delay")
@@ -54,7 +55,7 @@ def simulate(
     seeds: int = 100,
     nodes: int = 3,
     faults: Iterable[str] = ALL_FAULTS,
-    within: float = 600.0,
+    within: Duration = 600.0,
     policy: Mapping[str, Any] | None = None,
 ) -> Callable[[Callable[..., Any]], Callable[..., None]]:
     """Makes a pytest test run on a simulated mesh: once without faults, then once for each seed.
@@ -84,7 +85,7 @@ def simulate(
         raise Invalid(f"invalid seeds={seeds!r}", "use a whole number, 0 or more")
     if type(nodes) is not int or not NODES_MIN <= nodes <= NODES_MAX:
         raise Invalid(f"invalid nodes={nodes!r}", f"use {NODES_MIN} to {NODES_MAX}")
-    _check_seconds("within", within)
+    within = _check_seconds("within", within)
     ordered = tuple(kind for kind in known if kind in kinds)
     return functools.partial(_decorate, Settings(seeds, nodes, ordered, within, policy))
 
@@ -147,7 +148,7 @@ class Simulation:
             raise Invalid(f"the mesh has no node {node!r}", f"use a number from 1 to {nodes}")
         self._stage.start(target, node)
 
-    def fake(self, target: str, function: Callable[..., Any], *, takes: float = 0.1) -> None:
+    def fake(self, target: str, function: Callable[..., Any], *, takes: Duration = 0.1) -> None:
         """Replaces a function in the agents that are started later.
 
         Args:
@@ -162,7 +163,7 @@ class Simulation:
             Invalid: The target has another form, or `function` is not a plain function.
         """
         _check_target(target)
-        _check_seconds("takes", takes)
+        takes = _check_seconds("takes", takes)
         if not callable(function) or inspect.iscoroutinefunction(function):
             raise Invalid(
                 f"the fake of {target} is not a plain function",
@@ -187,9 +188,9 @@ class Simulation:
         _check_target(target)
         self._stage.recorded(target, os.path.abspath(path))
 
-    async def settle(self, seconds: float = 30.0) -> None:
+    async def settle(self, seconds: Duration = 30.0) -> None:
         """Waits until the last fault of the run has ended, and then for `seconds` more."""
-        _check_seconds("seconds", seconds)
+        seconds = _check_seconds("seconds", seconds)
         await self._stage.settle(seconds)
 
 
@@ -199,6 +200,8 @@ def _check_target(target: str) -> None:
         raise Invalid(f"invalid target {target!r}", 'write "module:name", such as "shop:agent"')
 
 
-def _check_seconds(name: str, seconds: float) -> None:
+def _check_seconds(name: str, seconds: Duration) -> float:
+    seconds = in_seconds(seconds)
     if not isinstance(seconds, int | float) or not 0 <= seconds < math.inf:
         raise Invalid(f"invalid {name}={seconds!r}", "pass a number of seconds, 0 or more")
+    return seconds
