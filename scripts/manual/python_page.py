@@ -15,16 +15,23 @@ Function = ast.FunctionDef | ast.AsyncFunctionDef
 # Methods that only the package itself calls, although their names have no underscore.
 INTERNAL = {"of", "begin", "end", "conclude"}
 
+# These classes, and these methods of Mesh, come first and in this order.
+COMMON_CLASSES = ["Mesh", "Agent", "Task", "Record", "Event", "TaskInfo"]
+COMMON_CALLS = [
+    *("get", "set", "update", "patch", "delete", "ls", "watch", "skill", "offer", "result"),
+    *("publish", "on", "send", "on_mail", "ask", "decide", "vote", "ask_human", "lease", "run"),
+]
+
 SECTION = re.compile(r"(Args|Returns|Raises):\n")
 
-INTRODUCTION = """This page lists the public names of the `starling` package. Durations are in
-seconds. `SyncMesh` has the methods of `Mesh` without `await`. For examples, start with the
+INTRODUCTION = """This page lists the public names of the `starling` package. The common calls
+come first. A `Duration` is a number of seconds or a `timedelta`. `SyncMesh` and `BlockingTask` have
+the methods of `Mesh` and `Task` without `await`. For examples, start with the
 [tutorial](../start.md) and the [guides](../README.md#guides)."""
 
 TESTING = """This module has the functions and the classes that follow, up to the exceptions.
 Its pytest fixture `starling_mesh` is a `PrivateMesh`. See
-[testing an agent](../guides/testing.md) and
-[simulating Python agents](../guides/python-simulation.md)."""
+[testing an agent](../guides/testing.md)."""
 
 
 def definition(thing: Any) -> tuple[Any, list[str]]:
@@ -102,6 +109,34 @@ def attribute_rows(tree: ast.ClassDef, lines: list[str]) -> Iterator[tuple[str, 
             yield f"`{function.name}`", kind, md.escape(ast.get_docstring(function) or "")
 
 
+def rank(name: str, common: list[str]) -> int:
+    return common.index(name) if name in common else len(common)
+
+
+def released_of(cls: type, method: str) -> dict[str, str]:
+    if cls.__name__ == "SyncMesh":
+        cls = python_package().Mesh
+    return getattr(getattr(cls, method, None), "released_spellings", {})
+
+
+def drop_keywords(arguments: ast.arguments, names: dict[str, str]) -> None:
+    for index in reversed(range(len(arguments.kwonlyargs))):
+        if arguments.kwonlyargs[index].arg in names:
+            del arguments.kwonlyargs[index], arguments.kw_defaults[index]
+
+
+def released_blocks() -> Iterator[str]:
+    calls: dict[tuple[str, str], list[str]] = {}
+    for cls in (getattr(python_package(), name) for name in COMMON_CLASSES):
+        for method in dir(cls):
+            for old, new in released_of(cls, method).items():
+                calls.setdefault((f"`{old}`", f"`{new}`"), []).append(f"`{cls.__name__}.{method}`")
+    yield "## Released spellings"
+    yield "These [earlier keywords](conventions.md#released-spellings) keep working."
+    rows = [(*pair, ", ".join(names)) for pair, names in sorted(calls.items())]
+    yield md.table(("Released", "Conventional", "Calls"), rows)
+
+
 def class_blocks(cls: type) -> Iterator[str]:
     owners = [definition(each) for each in cls.__mro__ if each.__module__.startswith("starling")]
     if cls.__module__.startswith("starling.testing"):
@@ -110,12 +145,14 @@ def class_blocks(cls: type) -> Iterator[str]:
     yield md.prose(ast.get_docstring(owners[0][0]) or "")
     rows = [row for tree, lines in owners for row in attribute_rows(tree, lines)]
     yield md.table(("Attribute", "Type", "Description"), rows)
-    for tree, _ in owners:
-        for function in public_functions(tree):
-            # A method without a docstring in a blocking class only repeats the asynchronous one.
-            repeats = cls.__name__.startswith("Sync") and not ast.get_docstring(function)
-            if "property" not in decorators(function) and not repeats:
-                yield from function_blocks(function, f"### {cls.__name__}.{function.name}")
+    functions = [function for tree, _ in owners for function in public_functions(tree)]
+    common = COMMON_CALLS if cls.__name__ == "Mesh" else []
+    for function in sorted(functions, key=lambda each: rank(each.name, common)):
+        # A method without a docstring in a blocking class only repeats the asynchronous one.
+        repeats = cls.__name__.startswith("Sync") and not ast.get_docstring(function)
+        if "property" not in decorators(function) and not repeats:
+            drop_keywords(function.args, released_of(cls, function.name))
+            yield from function_blocks(function, f"### {cls.__name__}.{function.name}")
 
 
 def exception_blocks(exceptions: list[type]) -> Iterator[str]:
@@ -149,8 +186,8 @@ def render(_: Program) -> str:
     blocks = [md.wrap(INTRODUCTION), "## Functions"]
     for function in filter(inspect.isfunction, public):
         blocks += function_blocks(definition(function)[0], f"### starling.{function.__name__}")
-    for cls in sorted(classes, key=lambda each: each.__name__ != "Mesh"):
+    for cls in sorted(classes, key=lambda each: rank(each.__name__, COMMON_CLASSES)):
         if cls not in exceptions:
             blocks += class_blocks(cls)
-    blocks += testing_blocks()
-    return md.page("Python API", "the Python package", [*blocks, *exception_blocks(exceptions)])
+    blocks += [*testing_blocks(), *exception_blocks(exceptions), *released_blocks()]
+    return md.page("Python API", "the Python package", blocks)
