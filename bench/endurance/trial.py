@@ -13,13 +13,11 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.dont_write_bytecode = True
-sys.path[:0] = [str(ROOT / "python")]
-os.environ.setdefault("STARLING_PROGRAM", str(ROOT / "build" / "release" / "starling"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-import starling as starling  # noqa: E402 - the path above
-from starling.testing import PrivateMesh as PrivateMesh  # noqa: E402
+import common
+import starling as starling
+from starling.testing import PrivateMesh as PrivateMesh
 
 NODES = 5
 
@@ -33,7 +31,8 @@ class Agents:
     """Agents that are killed one after the other, each in its turn, and started again."""
 
     def __init__(self, mesh: PrivateMesh, commands: list[list[str]], seed: int) -> None:
-        self._environment = {**os.environ, **mesh.environment, "PYTHONPATH": str(ROOT / "python")}
+        package = str(common.ROOT / "python")
+        self._environment = {**os.environ, **mesh.environment, "PYTHONPATH": package}
         self._mesh = mesh
         self._random = random.Random(seed)
         self._commands = commands
