@@ -51,7 +51,4 @@ Duration full_jitter(Rng& rng, Duration base, Duration cap, unsigned attempt) {
     return rng.between(Duration{0}, doubled(base, attempt, cap));
 }
 
- , bound);
- }
-
- }  // namespace starling
+}  // namespace starling
