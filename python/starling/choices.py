@@ -1,4 +1,4 @@
-"""The choices of a task: what its handler did with each call (docs/internals/design/steps.md).
+"""The choices of a task: what its handler did with each call (docs/internals/design/choices.md).
 
 A run replays the choices of earlier runs, and sends its own with its next request.
 

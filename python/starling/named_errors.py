@@ -114,7 +114,7 @@ class ValueUnavailable(Failed):
 
 
 class LargeValuesFull(Overloaded):
-    """The node stores 16 GiB of large values."""
+    """The node's pool of large values is full."""
 
 
 class TextTooLong(Invalid):

@@ -121,7 +121,7 @@ def auction_fields(
 
 def result_of(task: TaskInfo, shape: Shape | None) -> Any:
     if task.state == "dead":
-        is_late = task.why.startswith("deadline: no result")
+        is_late = task.cause == "deadline"
         raise (functools.partial(timeout_of, DeadLettered) if is_late else DeadLettered)(
             f"task {task.id} ({task.skill}) was dead-lettered: {task.why}",
             f"await mesh.dead_letter({task.id!r}) has its history",

@@ -249,6 +249,9 @@ class TaskWaitInfo:
         return cls(document["name"], document["kind"], until, task or "", subject or "")
 
 
+_CAUSES = {"attempts", "failed", "deadline", "dependency", "check", "rejected", "lost", "poison"}
+
+
 @dataclass(slots=True, repr=False)
 class TaskInfo:
     """The stored state of a task."""
@@ -285,6 +288,16 @@ class TaskInfo:
     def worker(self) -> str:
         """The agent that runs the task, or that finished it."""
         return str(self.document.get("worker") or "")
+
+    @property
+    def cause(self) -> str:
+        """The cause of a dead letter, and empty for other tasks.
+
+        It is attempts, failed, deadline, dependency, check, rejected, lost or poison.
+        """
+        # Recorded steps and older nodes have only `why`, which is stored as "CAUSE: TEXT".
+        name = self.why.partition(": ")[0]
+        return name if self.state == "dead" and name in _CAUSES else ""
 
     @property
     def note(self) -> str:

@@ -13,6 +13,18 @@ from .wire import milliseconds
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 
+# Released versions accept both keywords of these pairs in one call, and ignore the one named here.
+OVERRIDDEN = {
+    ("deadline_ms", "within"): "deadline_ms",
+    ("bid_within_ms", "bid_within"): "bid_within_ms",
+    ("at_ms", "at"): "at_ms",
+    ("expected", "if_version"): "expected",
+    ("operation", "id"): "operation",
+    ("keep_ms", "keep"): "keep_ms",
+    ("term_ms", "term"): "term",
+    ("within_ms", "within"): "within",
+}
+
 
 def released(
     unconverted: Mapping[str, str] | None = None, /, **converted: str
@@ -29,10 +41,12 @@ def released(
         def respell(options: dict[str, Any]) -> dict[str, Any]:
             for old, new in pairs.items():
                 if _is_given(options.get(old)) and _is_given(options.get(new)):
-                    raise Invalid(
-                        f"{function.__name__}() got both {new}= and its earlier spelling {old}=",
-                        f"pass only {new}=",
-                    )
+                    if (old, new) not in OVERRIDDEN:
+                        raise Invalid(
+                            f"{function.__name__}() got both {new}= and its older name {old}=",
+                            f"pass only {new}=",
+                        )
+                    del options[OVERRIDDEN[old, new]]
                 if old in converted:
                     _convert(options, old, new)
             return options

@@ -8,12 +8,12 @@ import secrets
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack
-from datetime import timedelta
 from typing import Any, TypeAlias
 
 from . import step_ids
 from .call_names import digest_of_change
 from .decoding import shape_of
+from .durations import Duration, in_seconds
 from .errors import Conflict, Invalid
 from .records import Document, Record
 from .session import Session
@@ -35,7 +35,7 @@ class Transactions(Session):
         *,
         latest: bool = False,
         type: Any = None,
-        timeout: float | timedelta | None = None,
+        timeout: Duration | None = None,
     ) -> list[Record[Any]]:
         """Reads up to 32 keys at one moment, and so never half of a transaction.
 
@@ -61,10 +61,10 @@ class Transactions(Session):
         change: Callable[..., Sequence[Any]],
         *,
         events: Publications | Callable[..., Publications] = (),
-        ttl: float | timedelta | None = None,
+        ttl: Duration | None = None,
         reason: str | None = None,
         id: str | None = None,
-        timeout: float | timedelta | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """Applies a function to up to 32 strict keys, all or nothing.
 
@@ -97,7 +97,7 @@ class Transactions(Session):
             id = provisional + digest_of_change(change)
         fields = self._signed(reason, {"id": id or secrets.token_hex(16), "derived": True})
         fixed = [] if callable(events) else _event_steps(events)
-        expiry = ttl_field(_seconds(ttl))
+        expiry = ttl_field(in_seconds(ttl))
 
         def steps_for(records: list[Record[Any]]) -> list[Document]:
             values = _new_values(records, change)
@@ -118,10 +118,10 @@ class Transactions(Session):
         *,
         if_versions: Mapping[str, str | None] | None = None,
         events: Publications = (),
-        ttl: float | timedelta | None = None,
+        ttl: Duration | None = None,
         reason: str | None = None,
         id: str | None = None,
-        timeout: float | timedelta | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """Applies steps to strict keys, all or nothing, if other agents have not changed them.
 
@@ -137,7 +137,7 @@ class Transactions(Session):
         Raises:
             Conflict: A version differs. See transact() for other errors.
         """
-        expiry = ttl_field(_seconds(ttl))
+        expiry = ttl_field(in_seconds(ttl))
         parts = [_given_step(step, expiry) for step in steps]
         versions = dict(if_versions or {})
         unwritten = versions.keys() - {part["key"] for part in parts}
@@ -163,7 +163,7 @@ class Transactions(Session):
         keys: list[str],
         steps_for: Callable[[list[Record[Any]]], list[Document]],
         fields: Document,
-        timeout: float | timedelta | None,
+        timeout: Duration | None,
     ) -> None:
         began, records, is_latest = time.monotonic(), await self.get_many(keys), False
         while True:
@@ -189,7 +189,7 @@ class Transactions(Session):
                 records = await self.get_many(keys, latest=True, timeout=timeout)
 
     async def _try_commit(
-        self, fields: Document, timeout: float | timedelta | None
+        self, fields: Document, timeout: Duration | None
     ) -> Document | None:
         """Returns None after a commit, and otherwise the snapshot that came with the conflict."""
         try:
@@ -201,9 +201,9 @@ class Transactions(Session):
         return None
 
     async def _post_within(
-        self, path: str, fields: Document, timeout: float | timedelta | None
+        self, path: str, fields: Document, timeout: Duration | None
     ) -> Any:
-        if (seconds := _seconds(timeout)) is not None:
+        if (seconds := in_seconds(timeout)) is not None:
             fields["timeout_ms"] = milliseconds("timeout", seconds)
         return await self._node.call("POST", path, fields, safe=True, waits=seconds or 0.0)
 
@@ -211,10 +211,6 @@ class Transactions(Session):
 def _records_in(page: Document, keys: list[str]) -> list[Record[Any]]:
     found = {x["key"]: Record.of(x, page.get("as_of_ms")) for x in reversed(page["items"])}
     return [found[key] if key in found else Record(key) for key in keys]
-
-
-def _seconds(duration: float | timedelta | None) -> float | None:
-    return duration.total_seconds() if isinstance(duration, timedelta) else duration
 
 
 def _key_list(keys: Iterable[str]) -> list[str]:

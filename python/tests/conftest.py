@@ -46,7 +46,8 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     if item.get_closest_marker("nightly") and not NIGHTLY:
         pytest.skip("it runs with STARLING_NIGHTLY=1")
     for name in MISSING:
-        if f"docs/guides/{name.replace('_', '-')}.md" in item.name:
+        page = "frameworks" if name in ("pydantic_ai", "openai_agents") else name
+        if f"docs/guides/{page}.md" in item.name:
             pytest.skip(f"{FRAMEWORKS[name]} is not installed")
 
 

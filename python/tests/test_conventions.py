@@ -19,6 +19,7 @@ from fake_node import fake_node
 import starling
 from starling import work
 from starling.backoff import Backoff
+from starling.spellings import OVERRIDDEN
 from starling.testing import FakeBidRequest, FakeTask, PrivateMesh
 
 pytestmark = pytest.mark.filterwarnings("error::DeprecationWarning")
@@ -187,6 +188,10 @@ async def test_both_spellings_send_the_same_request_and_are_refused_together(nam
         assert "2500" in expected
         for value in 2.5, timedelta(seconds=2.5):
             assert await request_of(name, *args, **more, **{new: value}) == expected
+        if (old, new) in OVERRIDDEN:
+            both = {**released, new: 2.5, OVERRIDDEN[old, new]: 9}
+            assert await request_of(name, *args, **more, **both) == expected
+            continue
         with pytest.raises(starling.Invalid, match=f"both {new}= .* {old}="):
             await request_of(name, *args, **more, **released, **{new: 2.5})
 

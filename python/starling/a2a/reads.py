@@ -39,9 +39,8 @@ async def read_task(mesh: Mesh, id: str) -> TaskInfo:
     """A task that has ended needs no quorum."""
     try:
         info = await mesh.task(id)
-    except TaskNotFound as error:
-        is_partial = "did not respond" in error.hint  # the error has no field for it
-        if not (late := await _confirmed(mesh, None, is_partial, lambda: mesh.task(id))):
+    except TaskNotFound:  # the replicas that have it may not have responded
+        if not (late := await _confirmed(mesh, None, True, lambda: mesh.task(id))):
             raise
         info = late
     else:

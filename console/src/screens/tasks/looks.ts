@@ -59,21 +59,20 @@ export function waitReason(task: Api.Task): string {
   return WAIT_REASONS[task.why] ?? (words(task.why) || "bids are being collected");
 }
 
-// The node puts the kind of a dead letter before its reason.
-const DEAD_KINDS: [prefix: string, text: string][] = [
-  ["attempts: ", "the last attempt failed: "],
-  ["failed: ", "the worker rejected it: "],
-  ["deadline: ", "its deadline passed: "],
-  ["dependency: task ", "its predecessor "],
-  ["check: task ", "its check "],
-  ["rejected: ", "the check rejected its last result: "],
-  ["lost: ", ""],
-  ["poison: ", ""],
-];
+const CAUSES: Record<NonNullable<Api.Task["cause"]>, string> = {
+  attempts: "the last attempt failed: ",
+  failed: "the worker rejected it: ",
+  deadline: "its deadline passed: ",
+  dependency: "its predecessor ",
+  check: "its check ",
+  rejected: "the check rejected its last result: ",
+  lost: "",
+  poison: "",
+};
 
-export function deadReason({ why }: Api.Task): string {
-  const kind = DEAD_KINDS.find(([prefix]) => why.startsWith(prefix));
-  const text = kind ? kind[1] + why.slice(kind[0].length) : why;
+export function deadReason({ cause, why }: Api.Task): string {
+  const prefix = cause === "dependency" || cause === "check" ? `${cause}: task ` : `${cause}: `;
+  const text = cause ? CAUSES[cause] + why.slice(prefix.length) : why;
   return text.replace(/\b(predecessor|check|task) ([0-9a-f]{8})[0-9a-f]{24}\b/g, "$1 $2");
 }
 
