@@ -39,6 +39,20 @@ TEST_CASE("a subject's events are delivered while an earlier commit is in progre
     CHECK(mesh.outputs(1) == mesh.handled);
 }
 
+TEST_CASE("the events of a backlog are not read from the disk one by one", "[node][groups]") {
+    Mesh mesh(3);
+    Program ann = settled_consumer(mesh);
+    for (int number = 1; number <= 100; ++number) mesh.publish(0, "a", number);
+    mesh.run(50ms);
+    mesh.fetched = 0;
+    for (int number = 1; number <= 100; ++number) {
+        const GroupWork work = mesh.next(ann);
+        CHECK(work.events.at(0).data == Value(number));
+        mesh.finish(ann, work);
+    }
+    CHECK(mesh.fetched < 100);
+}
+
 TEST_CASE("a partition stops delivering while its commit is overdue", "[node][groups]") {
     Mesh mesh(3);
     Program ann = settled_consumer(mesh);

@@ -42,6 +42,7 @@ struct GroupContext {
     Boot boot;
     std::uint64_t last_work = 0;
     std::uint64_t last_question = 0;  // to a peer, about its log
+    std::size_t kept_bytes = 0;       // of KeptEvent
     bool is_draining = false;
 
     // Two nodes can have the same boot, and a remote client may report to either. The id has no

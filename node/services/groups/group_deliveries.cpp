@@ -5,6 +5,7 @@
 #include "node/calls/state.hpp"
 #include "node/kit/latency.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/services/events/event_values.hpp"
 #include "node/services/groups/group_outputs.hpp"
 #include "node/services/groups/group_retries.hpp"
 #include "node/services/groups/group_sets.hpp"
@@ -86,9 +87,28 @@ void GroupDeliveries::give(std::uint32_t slot, GroupConsumer& consumer, const Tu
         const auto added = works_.emplace(++context_.last_work, std::move(work)).first;
         if (added->second.is_suspect && consumer.works > 1)
             added->second.until = time_after(idle_awaited, turn);
+        else if (take_kept(added->second, turn))
+            on_read(added, turn);
         else
             begin(added->first, added->second, turn);
     }
+}
+
+// Returns whether all events of an ordinary delivery were in memory. An event that the log may have
+// deleted is read, because the group's losses count it.
+bool GroupDeliveries::take_kept(Work& work, const Turn& turn) {
+    GroupPartition& partition = partitions_[work.slot];
+    const bool is_ordinary = !work.is_suspect && partition.record.deaths == 0 && source_.is_quiet();
+    for (const QueueKey& key : work.keys) {
+        const auto kept = partition.queue.take_kept(key);
+        const QueuedEvent& queued = *partition.queue.find(key);
+        if (!kept || !is_ordinary || queued.number < context_.store.events().first()) continue;
+        CloudEvent event = event_of(kept->event(), queued.number, turn.now.wall);
+        event.late = queued.late;
+        work.events.emplace_back(std::move(event));
+    }
+    if (work.events.size() < work.keys.size()) work.events.clear();
+    return !work.events.empty();
 }
 
 void GroupDeliveries::begin(std::uint64_t id, Work& work, const Turn& turn) {
@@ -166,7 +186,11 @@ void GroupDeliveries::on_event(std::uint64_t id, std::size_t place, std::optiona
     const QueuedEvent* queued = partitions_[work.slot].queue.find(work.keys.at(place));
     if (event && queued != nullptr) event->late = queued->late;
     work.events[place] = std::move(event);
-    if (--work.missing > 0) return;
+    if (--work.missing == 0) on_read(found, turn);
+}
+
+void GroupDeliveries::on_read(Works::iterator found, const Turn& turn) {
+    Work& work = found->second;
     skip_deleted(work);
     reject_broken(work, turn);
     if (admit_large_events(work, turn)) return deliver(found, turn);
@@ -236,8 +260,11 @@ void GroupDeliveries::deliver(Works::iterator found, const Turn& turn) {
     }
     record_handling(work, given, turn);
     work.stage = Stage::running;
+    const Duration since_notice = turn.now.boot_time - consumers_.at(work.consumer).notified;
+    const bool waits = work.attempt > 1 || is_mail(options.type) ||
+                       context_.health.oldest_batch >= since_notice;  // I7
     if (options.limit > Duration{}) await_release(work, turn);
-    turn.out.stream(work.consumer, Ok{std::move(given)});
+    turn.out.stream(work.consumer, Ok{std::move(given)}, waits ? Gate::durable : Gate::open);
 }
 
 // -------------------------------------------------------------------------------------- outcomes
@@ -379,7 +406,7 @@ bool GroupDeliveries::acknowledge(Work& work, const WorkReport& report, CallId c
     } else if (report.agreed) {
         settled.awaited_by = call;
     } else {
-        turn.out.answer(call, Ok{WorkReported{true}});
+        turn.out.answer(call, Ok{WorkReported{true}}, Gate::open);  // it promises no commit
     }
     partitions_[work.slot].settle(std::move(settled), turn.now.boot_time);
     return true;

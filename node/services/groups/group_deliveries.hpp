@@ -16,6 +16,8 @@
 //   I5  No delivery of a message starts after the message has expired.
 //   I6  A handler's timeout does not run while its delivery waits for this node's disk, except for
 //       an eighth of it, and 100 ms at most.
+//   I7  A delivery does not overtake a notice. Otherwise a first attempt does not wait for this
+//       node's disk, because its event is durable and a quorum has agreed on its owner.
 //
 // Not thread safe.
 #pragma once
@@ -52,6 +54,12 @@ struct GroupConsumer {
     std::size_t suspects = 0;  // works that are to run alone
     std::size_t works_at_end = 0;
     SlotQueue::Subjects stopping{};  // I3
+    BootTime notified{};             // I7
+
+    void notify(GroupWork notice, const Turn& turn) {
+        notified = turn.now.boot_time;
+        turn.out.stream(CallId{member.call}, Ok{std::move(notice)});
+    }
 };
 
 class GroupDeliveries {
@@ -142,6 +150,8 @@ private:
     [[nodiscard]] bool is_stopping(const GroupConsumer& consumer) const;
     void begin(std::uint64_t id, Work& work, const Turn& turn);
     void read(std::uint64_t id, Work& work, const Turn& turn);
+    [[nodiscard]] bool take_kept(Work& work, const Turn& turn);
+    void on_read(Works::iterator found, const Turn& turn);
     void deliver(Works::iterator work, const Turn& turn);
     void give_up_message(Works::iterator found, bool has_expired, const Turn& turn);
     void skip_deleted(Work& work);

@@ -97,6 +97,9 @@ bool GroupFeed::look(std::uint64_t number, const crdt::StoredEvent& stored, Wall
     if (is_far_ahead(slot.latest.ms(), now)) slot.latest = {};
     if (is_over) slot.latest = std::max(slot.latest, queued.published);
     queued.late = queued.published < slot.latest && age_of(event.time, now) > on_time;
+    const bool may_keep = !is_over && slot.falls_to.node == context_.self && !slot.is_mailbox &&
+                          !source_.is_borrowing() && context_.kept_bytes < KeptEvent::all_bytes_max;
+    if (may_keep) queued.kept = std::make_shared<const KeptEvent>(event, context_.kept_bytes);
     slot.queue.look(queued, is_over);
     return true;
 }

@@ -243,6 +243,7 @@ void GroupPartition::on_written() {
 
 // A commit may be agreed on although its write failed, or after it did.
 void GroupPartition::forget_committed(const Turn& turn) {
+    if (!queue.take_has_lost_any()) return;
     std::erase_if(done, [&](const Settled& each) {
         const auto is_left = [&](const QueueKey& event) { return queue.find(event); };
         if (STARLING_MUTANT(176, std::ranges::all_of(each.keys, is_left), true)) return false;

@@ -243,7 +243,7 @@ void GroupShare::tell_members(const Turn& turn) {
             turn.out.answer(call, Failed{*differs});
         } else if (!consumer.is_told && is_listed(consumer.member)) {
             consumer.is_told = true;
-            turn.out.stream(call, Ok{GroupWork{.consumer = context_.id_of(call.value)}});
+            consumer.notify({.consumer = context_.id_of(call.value)}, turn);
         }
     }
 }

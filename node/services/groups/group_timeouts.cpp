@@ -87,7 +87,7 @@ void GroupDeliveries::start_timeout(Work& work, const Turn& turn) {
 }
 
 bool GroupDeliveries::time_out(std::uint64_t id, Work& work, const Turn& turn) {
-    turn.out.stream(work.consumer, Ok{GroupWork{.stop = context_.id_of(id), .timed_out = true}});
+    consumers_.at(work.consumer).notify({.stop = context_.id_of(id), .timed_out = true}, turn);
     partitions_[work.slot].repeated += work.keys.size();
     const Duration grace = consumers_.at(work.consumer).options.grace;
     if (grace == Duration{}) {
@@ -127,7 +127,7 @@ void GroupDeliveries::abandon(std::uint32_t slot, const Turn& turn) {
             continue;
         }
         if (work.stage == Stage::running) {
-            turn.out.stream(work.consumer, Ok{GroupWork{.stop = context_.id_of(id)}});
+            consumers_.at(work.consumer).notify({.stop = context_.id_of(id)}, turn);
         }
         detach(work, Stage::abandoned, time_after(grace, turn));
         ++each;

@@ -197,11 +197,13 @@ void SlotQueue::drop(QueueKey key) {
     if (found == events_.end()) return;
     unlist(found->second);
     events_.erase(found);
+    has_lost_any_ = true;
     tries_.erase(key.place);
 }
 
 void SlotQueue::mark(const QueueKey& key, QueuedEvent::State state) {
     const auto found = events_.find(key);
+    has_lost_any_ = has_lost_any_ || found == events_.end();
     if (found == events_.end()) return;
     unlist(found->second);
     found->second.state = state;

@@ -23,11 +23,13 @@
 #include "base/hlc.hpp"
 #include "base/moment.hpp"
 #include "node/services/groups/group_records.hpp"
+#include "node/services/groups/kept_event.hpp"
 
 #include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -60,6 +62,7 @@ struct QueuedEvent {
     // For ages. The time of the key only orders events, and stays ahead after a clock was.
     HybridTime published{};
     std::uint64_t dated_ms = 0;  // the time that the event shows, which a reset compares
+    std::shared_ptr<const KeptEvent> kept{};
 };
 
 class SlotQueue {
@@ -80,6 +83,10 @@ public:
     // The events will be offered from another log. Those that do not wait stay, without a number.
     void change_log();
 
+    [[nodiscard]] std::shared_ptr<const KeptEvent> take_kept(const QueueKey& key) {
+        return std::move(events_.at(key).kept);
+    }
+
     // The first event to offer again, now that there is room for some that were left out.
     [[nodiscard]] std::optional<std::uint64_t> left_out();
     // Whether every unfinished event that was offered is in memory.
@@ -94,6 +101,9 @@ public:
     }
 
     void drop(QueueKey key);
+
+    // Whether an event was dropped, or found missing by mark(), since the last call.
+    [[nodiscard]] bool take_has_lost_any() { return std::exchange(has_lost_any_, false); }
 
     void clear() { *this = SlotQueue(); }
 
@@ -187,6 +197,7 @@ private:
     std::size_t in_hand_ = 0;
     std::size_t taken_ = 0;           // events that do not wait
     std::size_t parked_waiting_ = 0;  // events of parked subjects that do
+    bool has_lost_any_ = true;
 };
 
 }  // namespace starling::node
