@@ -163,7 +163,8 @@ bool Custodian::keeps_local_tasks() const {
     const auto is_local = [&](const auto& each) {
         const Custody& entry = each.second;
         return entry.record.spec.local_key &&
-               (!entry.accepted || state_of(entry.held->outcome) == TaskState::dead);
+               (!entry.accepted ||
+                (state_of(entry.held->outcome) == TaskState::dead && !entry.held->outcome.dropped));
     };
     const auto is_only_here = [&](const auto& each) {
         return dormant_.lists()[each.second.custodians].size() == 1;

@@ -126,6 +126,16 @@ TEST_CASE("a node leaves for ever only when the tasks that it alone has are over
     CHECK(mesh.answer<Done>(leaving));
 }
 
+TEST_CASE("a local dead letter keeps its node from leaving until it is dropped", "[node][tasks]") {
+    Dock mesh;
+    TaskOfferAsk ask = local_offer("job");
+    ask.task.deadline = 100ms;
+    const std::string id = mesh.value(robot, ask).id;
+    CHECK(mesh.error(robot, LeaveForeverAsk{2s}).changed == Changed::no);
+    mesh.value(robot, DeadLetterDropAsk{id});
+    CHECK(mesh.ask<Done>(robot, LeaveForeverAsk{10s}));
+}
+
 TEST_CASE("an ordinary offer at a node that is cut off changes nothing", "[node][tasks]") {
     Dock mesh;
     const CallId worker = mesh.serve(robot);
