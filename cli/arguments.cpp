@@ -261,7 +261,8 @@ std::optional<Error> read_common(Invocation& call) {
     call.verbose = call.has("verbose");
     const auto timeout = parse_duration(call.text("timeout"));
     if (!timeout || timeout->count() == 0) {
-        return bad_option(*call.command, "timeout", "must be a duration such as 150ms, 5s or 2m");
+        return bad_option(*call.command, "timeout",
+                          "must be a duration such as 150ms, 5s or 2m, and not zero");
     }
     call.timeout = *timeout;
     return std::nullopt;

@@ -64,7 +64,7 @@ std::vector<OptionRule> command_rules() {
          {"hosts"}},
         {{"schedule set"}, {"every"}, OptionRule::excludes, {"cron", "tz"}},
         {{"conflict resolve"}, {"take"}, OptionRule::excludes, {"value"}},
-        {{"event publish"}, {"within"}, OptionRule::needs, {"seen-by"}},
+        {{"event publish"}, {"wait"}, OptionRule::needs, {"seen-by"}},
         {{"why"}, {"collector"}, OptionRule::needs, {"otlp"}},
         {{"map"}, {"graph"}, OptionRule::excludes, {"json"}},
         {{"wait"}, {"since"}, OptionRule::needs, {"key"}},

@@ -92,7 +92,7 @@ Result<Exit> carry_out_act(const Invocation& call, const HttpClient& client,
 Result<Exit> act(const Invocation& call, Terminal& /*terminal*/) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
-    const auto wait = duration_of(call, "within");
+    const auto wait = duration_of(call, "wait");
     if (!wait) return tl::unexpected(wait.error());
     const auto words = Programs::check({call.words.begin() + 2, call.words.end()});
     if (!words) return tl::unexpected(words.error());
@@ -170,7 +170,11 @@ const std::vector<Command> act_table{
      .options = {as_option,
                  {"set", "FIELD=VALUE", "set this field if the program exits with code 0", "", 0,
                   true},
-                 {"within", "TIME", "how long to wait for exclusive access", "30s"}},
+                 {.name = "wait",
+                  .value = "TIME",
+                  .help = "how long to wait for exclusive access",
+                  .fallback = "30s",
+                  .older = "within"}},
      .examples = {"starling act customer/acme upsell --as sales --set last_upsell=2025-01-15 -- "
                   "sh send_mail.sh"},
      .notes =

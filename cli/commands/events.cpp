@@ -22,7 +22,7 @@ Result<Exit> publish(const Invocation& call, Terminal& terminal) {
     if (!client) return tl::unexpected(client.error());
     auto data = value_of_word(call, call.words[1]);
     if (!data) return tl::unexpected(data.error());
-    const auto within = duration_of(call, "within");
+    const auto within = duration_of(call, "wait");
     if (!within) return tl::unexpected(within.error());
     Value::Map body{{"type", call.words[0]},           {"data", std::move(*data)},
                     {"subject", call.text("subject")}, {"id", call.text("id")},
@@ -35,7 +35,7 @@ Result<Exit> publish(const Invocation& call, Terminal& terminal) {
         }
         body["seen_by"] = std::move(groups);
     }
-    if (call.has("within")) body["within_ms"] = *within;
+    if (call.has("wait")) body["within_ms"] = *within;
     const auto answer = client->post("/v1/events", Value(std::move(body)));
     return print(answer, terminal, [](const Value& published) { return text_at(published, "id"); });
 }
@@ -92,7 +92,10 @@ const std::vector<Command> event_table{
           {"reason", "TEXT", "a human-readable reason"},
           {"seen-by", "GROUP[,GROUP]",
            "wait until each of these consumer groups has handled the event"},
-          {"within", "TIME", "how long to wait for --seen-by (default 1s)"},
+          {.name = "wait",
+           .value = "TIME",
+           .help = "how long to wait for --seen-by (default 1s)",
+           .older = "within"},
           {"as", "AGENT", "the agent name to act as (default this program)"},
           {"trace", "ID", "W3C trace id"}}),
      .examples = {"starling event publish log.raw 'ERROR disk full' --subject host1",

@@ -50,7 +50,7 @@ Result<Exit> print_feature(const Invocation& call, Terminal& terminal) {
     if (!client) return tl::unexpected(client.error());
     const auto max_age = duration_of(call, "max-age");
     if (!max_age) return tl::unexpected(max_age.error());
-    const auto within = duration_of(call, "within");
+    const auto within = duration_of(call, "wait");
     if (!within) return tl::unexpected(within.error());
     const std::string query =
         query_of({{"subject", call.words[1]},
@@ -134,7 +134,10 @@ const std::vector<Command> feature_table{
      .usage = "NAME SUBJECT",
      .options = options_and(
          {{"max-age", "TIME", "how old the value may be (default any age)"},
-          {"within", "TIME", "how long to wait without a server (default 2s)"},
+          {.name = "wait",
+           .value = "TIME",
+           .help = "how long to wait without a server (default 2s)",
+           .older = "within"},
           {"or-stale", "", "without a server, print the last value instead of failing"}},
          shown_value_options),
      .examples = {"starling feature get customer.clv acme --max-age 1m",
@@ -172,10 +175,11 @@ const std::vector<Command> feature_table{
                   .value = "TEXT",
                   .help = "identifies the code (default a hash of the command and its files)",
                   .only_flag = true},
-                 {.name = "limit",
+                 {.name = "run-limit",
                   .value = "TIME",
                   .help = "timeout: fail a computation after TIME (default none)",
-                  .only_flag = true},
+                  .only_flag = true,
+                  .older = "limit"},
                  {"slots", "N", "number of concurrent computations, 1 to 256", "16"},
                  {"grace", "TIME", "how long SIGTERM waits for running programs", "30s"},
                  {"as", "AGENT", "the agent name to display"},

@@ -60,9 +60,11 @@ Result<bool> print_task_output(const Invocation& call, const HttpClient& client,
     const auto until = call.timeout_given ? Clock::now() + call.timeout : Clock::time_point::max();
     ChunkPrinter printer(terminal);
     Result<bool> has_ended = false;
+    bool has_reached = false;  // the command waits only for a node that has responded once
     for (std::string after; has_ended == false && Clock::now() < until;) {
         const auto page = client.get("/v1/output/" + percent_encoded(*task) +
                                      query_of({{"after", after}, {"wait_ms", "500"}}));
+        has_reached = has_reached || page || page.error().name == "no_quorum";
         if (page && !at(*page, "error").is_null()) {
             const Value& error = at(*page, "error");
             has_ended = failure(ErrorCode::failed, text_at(error, "name"),
@@ -71,7 +73,7 @@ Result<bool> print_task_output(const Invocation& call, const HttpClient& client,
             for (const Value& chunk : list_at(*page, "items")) printer.print(chunk);
             after = text_at(*page, "last");
             has_ended = flag_at(*page, "ended") || !terminal.has_reader();
-        } else if (passes(page.error()) || page.error().name == "no_quorum") {
+        } else if (page.error().name == "no_quorum" || (has_reached && passes(page.error()))) {
             std::this_thread::sleep_for(std::chrono::milliseconds{200});
         } else {
             has_ended = tl::unexpected(page.error());

@@ -98,7 +98,7 @@ Result<Exit> task_sleep(const Invocation& call, Terminal& terminal) {
 }
 
 Result<Exit> task_wait_event(const Invocation& call, Terminal& terminal) {
-    const auto within = duration_of(call, "within");
+    const auto within = duration_of(call, "wait");
     if (!within) return tl::unexpected(within.error());
     if (call.has("subject") && call.text("subject").empty()) {
         return failure(ErrorCode::invalid, "bad_option",
@@ -126,7 +126,7 @@ Result<Exit> task_wait_event(const Invocation& call, Terminal& terminal) {
     if (at(*step, "details").is_null()) {
         return failure(ErrorCode::unknown, "timed_out",
                        fmt::format("the wait {} ended without an event", printable(call.words[0])),
-                       "handle exit code 4 in the program, or pass a longer --within");
+                       "handle exit code 4 in the program, or pass a longer --wait");
     }
     print_value(map_of(*step), at(*step, "value"), value_form(call), terminal);
     return Exit::ok;
@@ -225,19 +225,20 @@ const std::vector<Command> step_table{
                               .value = "SUBJECT",
                               .help = "only events with this subject",
                               .only_flag = true},
-                             {.name = "within",
+                             {.name = "wait",
                               .value = "TIME",
                               .help = "give up after TIME (default never)",
-                              .only_flag = true},
+                              .only_flag = true,
+                              .older = "within"},
                              {.name = "since",
                               .value = "TIME",
                               .help = "ignore events from before this time; 5m means 5m ago",
                               .only_flag = true}},
                             shown_value_options),
-     .examples = {"starling task wait-event payment order.paid --subject o-17 --within 1d"},
+     .examples = {"starling task wait-event payment order.paid --subject o-17 --wait 1d"},
      .notes = "It takes the oldest stored event that the task has not taken yet, even one from "
               "before the wait. Later runs get the same event. The task is suspended as in "
-              "starling task sleep. Exit code 4: no event came within --within.",
+              "starling task sleep. Exit code 4: no event came within --wait.",
      .run = task_wait_event},
     {.name = "task ask-human",
      .group = "work",

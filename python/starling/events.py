@@ -8,7 +8,7 @@ from collections import OrderedDict
 from collections.abc import AsyncGenerator, Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any, ClassVar, Generic, TypeAlias
 
 from .durations import Duration
@@ -26,7 +26,7 @@ from .tracing import follow
 from .values import snapshot
 from .wire import given, milliseconds, query_of
 
-Since: TypeAlias = str | float | datetime | None  # "start", "10:00", seconds since 1970
+Since: TypeAlias = str | float | datetime | timedelta | None  # a timedelta means that long ago
 
 _SEEN_MAX = 100_000  # events that a remote subscriber recognizes when another node replays them
 
@@ -129,6 +129,8 @@ def moment(since: Since) -> str:
             return "now"
         case datetime():
             return since.astimezone(UTC).isoformat()
+        case timedelta():
+            return (datetime.now(UTC) - since).isoformat()
         case int() | float():
             return datetime.fromtimestamp(since, UTC).isoformat()
     return since

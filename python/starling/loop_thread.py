@@ -58,7 +58,8 @@ class LoopThread:
         if threading.current_thread() is self._thread:
             call.close()
             raise RuntimeError(
-                "a coroutine runs here: use the mesh of `async with starling.connect()`"
+                "a coroutine runs here: use the mesh of `async with starling.connect()`. "
+                "The function of update() or transact() cannot call the mesh"
             )
         if not self.is_open:
             call.close()

@@ -252,7 +252,7 @@ class Task(Generic[T]):
         *,
         subject: str | None = None,
         timeout: Duration | None = None,
-        since: datetime | float | None = None,
+        since: datetime | Duration | None = None,
         returns: TypeOf[R] | None = UNTYPED,
         within: Duration | None = None,
     ) -> Event[R] | None:

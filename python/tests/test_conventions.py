@@ -9,7 +9,7 @@ import re
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
@@ -19,6 +19,7 @@ from fake_node import fake_node
 import starling
 from starling import work
 from starling.backoff import Backoff
+from starling.events import moment
 from starling.spellings import OVERRIDDEN
 from starling.testing import FakeBidRequest, FakeTask, PrivateMesh
 
@@ -199,6 +200,12 @@ async def test_both_spellings_send_the_same_request_and_are_refused_together(nam
 @pytest.mark.parametrize(("name", "args", "more", "keyword"), OTHER_DURATIONS)
 async def test_timedelta_reaches_the_node_in_milliseconds(name, args, more, keyword) -> None:
     assert "7000" in await request_of(name, *args, **more, **{keyword: timedelta(seconds=7)})
+
+
+def test_timedelta_in_since_means_that_long_ago() -> None:
+    hour = timedelta(hours=1)
+    before = datetime.now(UTC)
+    assert before <= datetime.fromisoformat(moment(hour)) + hour <= datetime.now(UTC)
 
 
 def test_timedelta_is_stored_as_seconds() -> None:

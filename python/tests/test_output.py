@@ -1,6 +1,8 @@
-"""What readers get of the chunks that handlers emit."""
+"""Readers of the chunks that handlers emit."""
 
 import asyncio
+import os
+import subprocess
 from contextlib import aclosing, closing
 
 import pytest
@@ -65,6 +67,13 @@ async def test_a_replay_repeats_nothing_and_a_failed_step_is_void(dev):
                 heard.set()
         assert seen == ["start", "wrong", 1, "right", "end"]
     assert dev.run("task", "watch", "replayed", "--chunks").stdout.strip() == "startrightend"
+
+
+def test_watching_chunks_fails_at_once_without_a_node(tmp_path):
+    program = os.environ.get("STARLING_PROGRAM", "starling")
+    command = [program, "task", "watch", "t", "--chunks", "--timeout", "9s"]
+    command += ["--node", f"unix:{tmp_path}/none"]
+    assert "E202" in subprocess.run(command, capture_output=True, text=True, check=False).stderr
 
 
 async def test_a_full_output_fails_the_task_and_keeps_its_chunks(dev):

@@ -285,7 +285,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "update the agent, or register its code under a still higher version"},
     {"E385", "feature_unserved", Exit::no_bidder,
      "No stored value of the feature is young enough, and no server could compute one.",
-     "start a server, wait longer with within, or accept the last value with or_stale"},
+     "start a server, wait longer, or accept the last value with or_stale"},
     {"E386", "feature_failed", Exit::failed, "The computation of a feature failed.",
      "fix the cause in the message; the next request starts a new computation"},
     {"E387", "feature_cycle", Exit::failed,

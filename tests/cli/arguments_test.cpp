@@ -400,6 +400,16 @@ TEST_CASE("a configuration file that is not there is an error by name", "[cli][c
     CHECK(call.error().name == "file_missing");
 }
 
+TEST_CASE("no command has a duration that is called limit or deadline", "[cli]") {
+    for (const Command& command : commands()) {
+        for (const Option& option : command.options) {
+            INFO(command.name);
+            CHECK(
+                (option.value != "TIME" || (option.name != "limit" && option.name != "deadline")));
+        }
+    }
+}
+
 TEST_CASE("the older name of an option gives its value, and both names are refused", "[cli]") {
     const auto offer = [](std::vector<std::string> words, const std::string& variable = {}) {
         words.insert(words.begin(), {"task", "offer", "sum", "1"});

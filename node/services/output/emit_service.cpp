@@ -91,6 +91,7 @@ EmitReport EmitService::take(const Emission& emission, const Turn& turn) {
     if (auto fault = level_.refusal(level_14, gossip_)) return {true, std::move(fault)};
     if (state->record->spec.key.empty() || state->record->spec.local_key) {
         Error fault = needs_key("output");
+        fault.message += " that a quorum stores";
         fault.hint += ", and with a quorum";
         return {true, std::move(fault)};
     }
