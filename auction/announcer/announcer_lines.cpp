@@ -13,6 +13,16 @@ namespace {
 // The rest of the memory for tasks is left to offers, which need it until they are recorded.
 constexpr std::size_t loaded_max = limits::auctions_open * 4 / 5;
 constexpr std::size_t loaded_of_any_skill = limits::auctions_open / 20;
+constexpr std::size_t tasks_sampled = 256;
+
+// Estimates how many tasks pass a test. Ids are hashes, so the first ones are a random sample.
+template <class Tasks, class Test>
+std::size_t estimated_count(const Tasks& tasks, const Test& test) {
+    const std::size_t sampled = std::min(tasks.size(), tasks_sampled);
+    const auto end = std::next(tasks.begin(), static_cast<std::ptrdiff_t>(sampled));
+    const auto found = static_cast<std::size_t>(std::count_if(tasks.begin(), end, test));
+    return sampled == 0 ? 0 : found * tasks.size() / sampled;
+}
 
 }  // namespace
 
@@ -24,8 +34,22 @@ void Announcer::set_room(std::size_t tasks) {
 bool Announcer::has_room_for(const TaskSpec& spec) const {
     const TaskCount loaded = open_.count(spec.skill);
     const TaskCount all = loaded + stored().skills().count(spec.skill);
+    // After a smaller policy or adoptions, parents alone may fill the pool and its reserve.
+    const auto has_few_subtasks = [&] {
+        const auto is_loaded_subtask = [](const auto& each) {
+            return parent_in(each.second.record.spec.key).has_value();
+        };
+        const auto is_stored_subtask = [this](const auto& each) {
+            return parent_in(stored().view(each.first, {}).key).has_value();
+        };
+        return estimated_count(works_, is_loaded_subtask) +
+                   estimated_count(stored().rows(), is_stored_subtask) <=
+               all.all / 8;
+    };
+    const bool has_room =
+        all.leaves_room(room_, spec) || (parent_in(spec.key) && has_few_subtasks());
     return loaded.leaves_room(limits::auctions_open, spec) &&
-           STARLING_MUTANT(496, all.leaves_room(room_, spec), all.all < room_);
+           STARLING_MUTANT(496, has_room, all.all < room_);
 }
 
 // A task may only be stored at one of its custodians, so that it outlives all the others.
