@@ -4,6 +4,7 @@
 #include "base/limits.hpp"
 #include "base/stored.hpp"
 #include "base/value_codec.hpp"
+#include "crdt/lasting_id.hpp"
 #include "crdt/stamped_id.hpp"
 
 #include <array>
@@ -13,6 +14,8 @@ namespace starling::crdt {
 namespace {
 
 constexpr std::size_t record_bytes = 16;
+constexpr std::uint64_t lasting_mark = UINT64_MAX;  // in `agreed`, which an event does not use
+constexpr std::uint64_t outlasted = 0;  // the time of a lasting id after its hour, so it goes first
 
 Bytes record_key(std::uint64_t since_ms, std::uint64_t name) {
     std::array<std::uint8_t, record_bytes> bytes{};
@@ -108,22 +111,30 @@ void GivenIds::note(const Section& section, const Dot& version, WallTime now, Ef
         !section.operations.empty() && section.operations.back().type == Type::agreed;
     const auto agreed =
         is_strict ? static_cast<std::uint64_t>(section.operations.back().amount) : 0;
-    const Given given{write.imprint, version, since, agreed};
+    const bool lasts = !is_strict && section.idempotency_key.starts_with(lasting_id_prefix);
+    const Given given{write.imprint, version, since, lasts ? lasting_mark : agreed};
     // The first that this node heard of stays.
     if (!given_.try_emplace(write.name, given).second) return;
     times_.emplace(since, write.name);
     out.persist(Table::write_ids, record_key(since, write.name),
-                GivenRecord{write.imprint, version, agreed});
+                GivenRecord{write.imprint, version, given.agreed});
 }
 
 void GivenIds::expire(std::uint64_t now_ms, Effects& out) {
     const auto kept = static_cast<std::uint64_t>(kept_for.count());
     while (!times_.empty()) {
-        const auto [since, name] = *times_.begin();
-        if (since + kept > now_ms && times_.size() < limits::write_ids) return;
-        out.erase(Table::write_ids, record_key(since, name));
+        const bool is_full = times_.size() >= limits::write_ids;
+        const auto oldest = is_full ? times_.begin() : times_.upper_bound(outlasted);
+        if (oldest == times_.end() || (!is_full && oldest->first + kept > now_ms)) return;
+        const auto [since, name] = *oldest;
+        times_.erase(oldest);
+        const Given& given = given_[name];
+        if (!is_full && given.agreed == lasting_mark) {
+            times_.emplace(outlasted, name);
+            continue;
+        }
+        out.erase(Table::write_ids, record_key(since == outlasted ? given.since_ms : since, name));
         given_.erase(name);
-        times_.erase(times_.begin());
     }
 }
 

@@ -1,3 +1,4 @@
+#include "base/rng.hpp"
 #include "node/calls/events.hpp"
 #include "node/calls/recovery.hpp"
 #include "tests/node/step_mesh.hpp"
@@ -89,6 +90,22 @@ TEST_CASE("a transaction survives the restart of all nodes at any moment", "[tra
         CHECK((balance == 1 || !is_acknowledged));
         CHECK(mesh.events(1) == static_cast<std::size_t>(balance));
     }
+}
+
+TEST_CASE("a coordinator that returns after hours repeats no event", "[transactions]") {
+    Bank mesh;
+    mesh.lost = {Kind::batches};
+    must(mesh.reply(3, transfer(1)));
+    mesh.kill(3);
+    mesh.run(5ms);
+    mesh.lost.clear();
+    mesh.run(3s);
+    mesh.skip(2h);
+    mesh.run(10s);
+    must(mesh.reply(1, transfer(2, "later")));
+    mesh.start(3);
+    mesh.run(10s);
+    for (std::size_t node = 0; node < mesh.size; ++node) CHECK(mesh.events(node) == 2);
 }
 
 TEST_CASE("a forced recovery keeps all of a transaction or nothing", "[transactions]") {

@@ -1,6 +1,7 @@
 #include "node/services/state/commits.hpp"
 
 #include "base/hash.hpp"
+#include "crdt/lasting_id.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/policy/vector_rule.hpp"
@@ -32,7 +33,8 @@ Written written_as(std::uint64_t version) {
 
 std::string committed_event_id(const quorum::AttemptId& attempt, std::uint64_t place) {
     const Bytes name = encoded(attempt);
-    return Hasher("starling/v1/committed-event").add(name).add(place).finish().hex().substr(0, 32);
+    return std::string(crdt::lasting_id_prefix) +
+           Hasher("starling/v1/committed-event").add(name).add(place).finish().hex().substr(0, 32);
 }
 
 }  // namespace
