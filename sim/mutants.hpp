@@ -308,7 +308,7 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "a floor that passes a blocked subject covers its events", "events_are_handled"},
     {264, "node/services/groups/group_timeouts.cpp",
      "a subject goes to a consumer whose handler has not stopped", "runs_do_not_overlap"},
-    {270, "auction/announcer/announcer_quotes.cpp", "every task takes a round of quotes",
+    {270, "auction/announcer/announcer_rounds.cpp", "every task takes a round of quotes",
      "plain_tasks_skip_quotes"},
     {271, "auction/bidding/bid_values.cpp", "a bid that is NaN or out of range counts as zero",
      "only_valid_bids_win"},

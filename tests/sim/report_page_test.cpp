@@ -63,7 +63,7 @@ TEST_CASE("what had nothing to check is named apart from what held", "[sim][repo
     ToldRun told = run_and_tell(small_plan());
     told.report.invariants = {{"members_agree", {3, 0, {}}}, {"replicas_agree", {}}};
     const std::string page = page_of(told, "again");
-    CHECK(contains(page, "3 checks of 1 invariants, 0 violated; 1 had nothing to check."));
+    CHECK(contains(page, "3 checks of 1 invariant, 0 violated; 1 had nothing to check."));
     CHECK(contains(page, "<code>members_agree</code>"));
     CHECK(contains(page, "Nothing to check in this run: replicas_agree."));
 }
