@@ -188,9 +188,7 @@ class Transactions(Session):
             if is_latest := versions == [record.version for record in records]:
                 records = await self.get_many(keys, latest=True, timeout=timeout)
 
-    async def _try_commit(
-        self, fields: Document, timeout: Duration | None
-    ) -> Document | None:
+    async def _try_commit(self, fields: Document, timeout: Duration | None) -> Document | None:
         """Returns None after a commit, and otherwise the snapshot that came with the conflict."""
         try:
             await self._post_within("/v1/transactions", fields, timeout)
@@ -200,9 +198,7 @@ class Transactions(Session):
             return refusal.current
         return None
 
-    async def _post_within(
-        self, path: str, fields: Document, timeout: Duration | None
-    ) -> Any:
+    async def _post_within(self, path: str, fields: Document, timeout: Duration | None) -> Any:
         if (seconds := in_seconds(timeout)) is not None:
             fields["timeout_ms"] = milliseconds("timeout", seconds)
         return await self._node.call("POST", path, fields, safe=True, waits=seconds or 0.0)
