@@ -284,6 +284,19 @@ std::optional<Error> wrong_count(const Invocation& call) {
         help_hint(command), Changed::no};
 }
 
+// The message names an option as the user has written it.
+Error as_written(Error error, const Command& command, std::span<const std::string> arguments) {
+    for (const std::string& argument : arguments) {
+        const Option* option =
+            argument.starts_with("--") ? option_written(command.options, argument) : nullptr;
+        if (option == nullptr) continue;
+        const std::string name = fmt::format("--{} ", option->name);
+        if (!error.message.starts_with(name)) continue;
+        error.message.replace(0, name.size() - 1, argument.substr(0, argument.find('=')));
+    }
+    return error;
+}
+
 Result<Invocation> parse_for(const Command& command, const std::vector<std::string>& arguments,
                              const Environment& environment) {
     const std::vector<Option> options = options_of(command);
@@ -313,7 +326,8 @@ Result<Invocation> parse_for(const Command& command, const std::vector<std::stri
     }
     if (auto error = read_common(call)) return tl::unexpected(*error);
     if (auto error = wrong_count(call)) return tl::unexpected(*error);
-    if (auto error = ineffective_option(call, flags)) return tl::unexpected(*error);
+    if (auto error = ineffective_option(call, flags))
+        return tl::unexpected(as_written(*error, command, arguments));
     call.warning = unused_node_warning(call, flags);
     return call;
 }

@@ -249,7 +249,7 @@ Result<Exit> offer(const Invocation& call, Terminal& terminal) {
     if (!answer && !key.empty() &&
         (answer.error().changed == Changed::unknown || answer.error().name == "timed_out")) {
         answer.error().hint = fmt::format(
-            "the task may still run; repeat the command with --id {0} to get its "
+            "the task may still run; repeat the command with --key {0} to get its "
             "result, or see starling task show {0}",
             shell_word(printable(key)));
     }

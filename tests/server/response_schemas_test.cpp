@@ -48,6 +48,8 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
     TaskInfo task;
     task.result.emplace();
     task.offer.emplace();
+    task.state = TaskState::dead;
+    task.why = "deadline: no result in time";
     Decision asked;
     asked.rules.emplace();
     const Vote weighed{"risk", "yes", "risk", "", 0.5};

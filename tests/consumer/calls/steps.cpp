@@ -47,6 +47,7 @@ void use_steps_of_task(starling::Task& task) {
 bool use_step_names() {
     return starling::task_when(starling::name_of(starling::TaskWhen::failed)).has_value() &&
            starling::name_of(starling::TaskStepKind::sleep) == "sleep" &&
+           starling::name_of(starling::task_cause("lost: x")) == "lost" &&
            !starling::decision_of({}) && starling::name_of(starling::ChoiceKind::got) == "got";
 }
 
