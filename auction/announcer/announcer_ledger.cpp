@@ -120,10 +120,14 @@ void Announcer::on_ended(Work& work, const GrantAnswer& message, Moment now, Eff
         replies_.answer_offers(work, AckVerdict::other_work);
     } else if (outcome.ending == Ending::dead && !work.offers.empty() &&
                outcome.origin.life() < Epoch::last_life && !parent_in(work.record.spec.key)) {
-        if (outcome.origin.life() < work.life_max) {
+        // While this node was paused, another one may have adopted and run this very record.
+        const bool is_own_record =
+            message.verdict == GrantVerdict::granted || message.verdict == GrantVerdict::lower;
+        if (outcome.origin.life() >= work.life_max) {
+            replies_.answer_offers(work, AckVerdict::dead_letter);
+        } else if (!is_own_record) {
             return begin_next_life(work, outcome.origin, now, out);
         }
-        replies_.answer_offers(work, AckVerdict::dead_letter);
     }
     replies_.answer_calls(work, outcome);
     erase(message.task);
