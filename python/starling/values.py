@@ -18,12 +18,14 @@ import re
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from json.encoder import encode_basestring
 from typing import Any, TypeAlias
 
 from .encoding import TooDeep, is_typed, plain
 from .named_errors import BodyTooLarge, NumberInexact, TextNotUtf8, ValueTooDeep, ValueTooLong
 
 LEVELS_MAX = 15  # of lists and maps in a value
+LONG_TEXT = 1024  # characters from which _quoted() is faster than the JSON encoder
 
 # What a call raises when it cannot carry a value: sending it again would not help.
 UNFIT = (TypeError, NumberInexact, TextNotUtf8, ValueTooDeep, ValueTooLong, BodyTooLarge)
@@ -32,20 +34,35 @@ _Path: TypeAlias = tuple[str | int, ...]
 
 _REQUEST_LEVELS = LEVELS_MAX + 5  # a request wraps its values; the node checks the exact limit
 _INT_MIN, _INT_MAX = -(2**63), 2**63 - 1
-_SCALARS = {str, float, bool, type(None)}
+_SCALARS = {float, bool, type(None)}
 _SURROGATE = re.compile(r"[\ud800-\udfff]")
 _FORMS = {"$base64", "$base64-text", "$double", "$map"}
 _decode_first = json.JSONDecoder().raw_decode
+_UNESCAPED = bytes(byte for byte in range(32, 256) if byte not in b'"\\')
+_USUAL_ESCAPES = b'\\"\n\r\t'  # the backslash is replaced first
 
 
-def _encoder() -> Callable[[Any], str]:
+def _quoted(text: str) -> str:
+    """Equals encode_basestring(), which is slow for a long string with few escapes."""
+    if len(text) < LONG_TEXT or type(text) is not str or not text.isascii():
+        return encode_basestring(text)
+    if escaped := text.encode().translate(None, _UNESCAPED):
+        if 16 * len(escaped) > len(text) or escaped.translate(None, _USUAL_ESCAPES):
+            return encode_basestring(text)
+        for byte in _USUAL_ESCAPES:
+            if byte in escaped:
+                text = text.replace(chr(byte), encode_basestring(chr(byte))[1:-1])
+    return f'"{text}"'
+
+
+def _encoder(quote: Callable[[str], str]) -> Callable[[Any], str]:
     """JSONEncoder.encode() builds a C encoder for each value. This builds one for all."""
     usual = json.JSONEncoder(
         separators=(",", ":"), ensure_ascii=False, allow_nan=False, check_circular=False
     )
     try:
         chunks = vars(json.encoder)["c_make_encoder"](
-            None, usual.default, json.encoder.encode_basestring, None, ":", ",", False, False, False
+            None, usual.default, quote, None, ":", ",", False, False, False
         )
         chunks({}, 0)
     except (KeyError, TypeError):  # the function is not a documented part of Python
@@ -53,7 +70,7 @@ def _encoder() -> Callable[[Any], str]:
     return lambda value: "".join(chunks(value, 0))
 
 
-_encode = _encoder()
+_encode, _encode_long = _encoder(encode_basestring), _encoder(_quoted)
 
 
 def to_json(value: Any) -> bytes:
@@ -62,12 +79,13 @@ def to_json(value: Any) -> bytes:
     Raises TypeError for an unsupported type (a set, a file) and for a map key that is not a string,
     and NumberInexact, TextNotUtf8 or ValueTooDeep. A tuple is sent as a list.
     """
-    if _is_plain((value,), _REQUEST_LEVELS):
+    long_texts: list[str] = []
+    if _is_plain((value,), _REQUEST_LEVELS, long_texts):
         try:
-            return _encode(value).encode()
+            return (_encode_long if long_texts else _encode)(value).encode()
         except ValueError:
             pass  # infinities, NaN and surrogates need the slow path
-    return _encode(_spelt(value, ())).encode()
+    return _encode_long(_spelt(value, ())).encode()
 
 
 def snapshot(name: str, value: Any) -> Any:
@@ -77,9 +95,9 @@ def snapshot(name: str, value: Any) -> Any:
 
 
 def from_json(text: bytes) -> Any:
-    if b'{"$' in text:
-        return json.loads(text.decode(), object_hook=_meant)
     string = text.decode()
+    if "$" in string and '{"$' in string:  # the search for one character is much faster
+        return json.loads(string, object_hook=_meant)
     if string[:1] == "{":  # skips the two searches for whitespace that loads() makes
         value, end = _decode_first(string)
         if string[end:] in ("", "\n"):
@@ -87,10 +105,17 @@ def from_json(text: bytes) -> Any:
     return json.loads(string)
 
 
-def _is_plain(items: Iterable[Any], levels: int) -> bool:
-    """Whether the JSON encoder keeps all of these values as they are, or fails on them."""
+def _is_plain(items: Iterable[Any], levels: int, long_texts: list[str]) -> bool:
+    """Whether the JSON encoder keeps all of these values as they are, or fails on them.
+
+    It adds the long strings among them to `long_texts`.
+    """
     for item in items:
         kind = type(item)
+        if kind is str:
+            if len(item) >= LONG_TEXT:
+                long_texts.append(item)
+            continue
         if kind in _SCALARS or (kind is int and _INT_MIN <= item <= _INT_MAX):
             continue
         if kind is dict:
@@ -100,7 +125,7 @@ def _is_plain(items: Iterable[Any], levels: int) -> bool:
             item = item.values()
         elif kind is not list:
             return False
-        if levels == 0 or (item and not _is_plain(item, levels - 1)):
+        if levels == 0 or (item and not _is_plain(item, levels - 1, long_texts)):
             return False
     return True
 
@@ -207,7 +232,8 @@ def _where(path: _Path) -> str:
 def _bytes_of(text: str) -> bytes:
     """Raises ValueError unless the text is canonical base64, which is all that a node accepts."""
     raw = b64decode(text, validate=True)
-    if b64encode(raw).decode() != text:
+    last = max(len(raw) - 1, 0) // 3  # only the last group can have spare bits or padding
+    if b64encode(raw[3 * last :]).decode() != text[4 * last :]:
         raise ValueError("not canonical base64")
     return raw
 

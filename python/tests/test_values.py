@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import json
 import math
 import random
 import struct
@@ -15,7 +16,7 @@ import pytest
 
 import starling
 from starling.testing import PrivateMesh
-from starling.values import from_json, to_json
+from starling.values import LONG_TEXT, from_json, to_json
 
 NAMES = (f"values{number}" for number in itertools.count())
 
@@ -274,3 +275,20 @@ async def test_starling_run_fails_a_task_whose_result_is_too_deep(dev: PrivateMe
                     await mesh.offer(name)
         finally:
             worker.terminate()
+
+
+def test_long_strings_are_encoded_as_the_json_module_does() -> None:
+    class Masked(str):
+        def __str__(self) -> str:
+            return "***"
+
+    long = "x" * LONG_TEXT
+    ends = [*map(chr, range(130)), '\\n\n"\\"\r\t\\', '"\0', '"' * LONG_TEXT]
+    for text in [Masked(long), *(end + long + end for end in ends)]:
+        assert to_json(text) == json.dumps(text, ensure_ascii=False).encode()
+    assert from_json(to_json(long + "\udcff")) == long + "\udcff"
+
+
+@pytest.mark.parametrize("text", ["=", "AAAA=", "AAAA====", "AAAAAP9=", "AAAAAB==", "AA==AAAA"])
+def test_base64_that_is_not_canonical_stays_a_map(text: str) -> None:
+    assert from_json(json.dumps({"$base64": text}).encode()) == {"$base64": text}
