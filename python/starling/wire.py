@@ -40,7 +40,7 @@ _LENGTH = re.compile(rb"\r\ncontent-length: *(\d+)\r\n", re.IGNORECASE)
 _CLOSES = re.compile(rb"\r\nconnection: *close", re.IGNORECASE).search
 _CHUNKED = re.compile(rb"\r\ntransfer-encoding: *chunked", re.IGNORECASE).search
 _EVENT = re.compile(rb"event: (\w+)\ndata: ").match
-_PLAIN = re.compile(r"[\w.~-]*", re.ASCII).fullmatch  # quote() would change nothing
+_PLAIN = re.compile(r"[\w.~/-]*", re.ASCII).fullmatch  # quote() would change only slashes
 
 
 class Remote(Protocol):
@@ -64,16 +64,12 @@ class Unsent(Broken):
 def path_of(*parts: str) -> str:
     """A path with its parts percent-encoded: a slash inside a name is none of the path."""
     try:
-        return "/v1/" + "/".join(parts if _PLAIN("".join(parts)) else map(_quoted, parts))
+        if _PLAIN("".join(parts)):  # so no part has a space
+            return "/v1/" + " ".join(parts).replace("/", "%2F").replace(" ", "/")
+        return "/v1/" + "/".join(quote(part, safe="") for part in parts)
     except TypeError:
         wrong = next(part for part in parts if not isinstance(part, str))
         raise not_a_string(_NOUNS.get(parts[0], "name"), wrong) from None
-
-
-def _quoted(part: str) -> str:
-    if _PLAIN(part):
-        return part
-    return part.replace("/", "%2F") if _PLAIN(part.replace("/", "")) else quote(part, safe="")
 
 
 def not_a_string(noun: str, value: object) -> TypeError:
@@ -161,11 +157,12 @@ class Connection(asyncio.Protocol):
 
     __slots__ = (
         "_answer",
+        "_body",
         "_early",
-        "_end",
-        "_input",
+        "_head",
         "_loop",
         "_lost",
+        "_missing",
         "_token",
         "_transport",
         "deadline",
@@ -178,8 +175,9 @@ class Connection(asyncio.Protocol):
         self._lost = lost
         self._transport: asyncio.Transport | None = None
         self._answer: asyncio.Future[Reply] | None = None
-        self._input = bytearray()  # a response that arrives in several parts
-        self._end = 0  # the length that it has at least
+        self._head = b""  # of a response that arrives in several parts
+        self._body: list[bytes] = []
+        self._missing = 0  # bytes of the body
         self._early: Reply | None = None  # a node with too many connections does not wait
         self.is_open = False
         self.remote: Remote | None = None
@@ -198,7 +196,7 @@ class Connection(asyncio.Protocol):
             if self.remote is not None:
                 self._token = self.remote.token()
                 request = self.remote.authorized(request, self._token)
-            self._transport.write(request)
+            self._transport.write(memoryview(request))  # asyncio slices off what it has sent
         return answer
 
     def close(self) -> None:
@@ -210,18 +208,23 @@ class Connection(asyncio.Protocol):
         self.is_open = True
 
     def data_received(self, data: bytes) -> None:
-        if self._input:
-            self._input += data
-            if len(self._input) < self._end:
+        if self._body:
+            self._body.append(data)
+            self._missing -= len(data)
+            if self._missing > 0:
                 return
-            data = bytes(self._input)
-            self._input.clear()
-        head, found, body = data.partition(b"\r\n\r\n")
-        status, length, closes = _parsed_head(head) if found else (0, 1, False)
+            head, body = self._head, b"".join(self._body)
+            self._body.clear()
+        else:
+            head, found, body = (self._head + data).partition(b"\r\n\r\n")
+            if not found:
+                self._head = head
+                return
+        status, length, closes = _parsed_head(head)
         if len(body) < length:
-            self._input += data
-            self._end = len(data) - len(body) + length
+            self._head, self._body, self._missing = head, [body], length - len(body)
             return
+        self._head = b""
         reply = status, body[:length]
         if self.remote is not None:
             is_lost = _needs_reconnection(self.remote, self._token, reply)
@@ -325,13 +328,18 @@ class EventStream(asyncio.Protocol):
             self._parts.append(data)
             return
         is_large = len(self._parts) > 1
-        self._input = b"".join((self._input, *self._parts, data))
+        if any(self._parts):  # they have no line break, so they are not searched again
+            events = data.split(b"\n\n")
+            events[0] = b"".join((self._input, *self._parts, events[0]))
+        else:
+            self._input += data
+            if not self._status and not self._read_head():
+                return
+            if self._status != 200:
+                return  # the body of an error: it is whole when the connection ends
+            events = self._input.split(b"\n\n")
         self._parts.clear()
-        if not self._status and not self._read_head():
-            return
-        if self._status != 200:
-            return  # the body of an error: it is whole when the connection ends
-        *events, self._input = self._input.split(b"\n\n")
+        self._input = events.pop()
         self._events.extend(map(_event_in, events))
         if len(self._events) >= EVENTS_MAX or (is_large and self._events):
             cast(asyncio.Transport, self._transport).pause_reading()
@@ -366,7 +374,7 @@ class EventStream(asyncio.Protocol):
 
 
 def _event_in(text: bytes) -> Event:
-    if text.count(b"\n") == 1 and (usual := _EVENT(text)):
+    if (usual := _EVENT(text)) and text.find(b"\n", usual.end()) < 0:
         return usual[1].decode(), from_json(text[usual.end() :])
     name, data = "", []
     for line in text.split(b"\n"):

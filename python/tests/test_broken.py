@@ -14,7 +14,7 @@ import pytest
 from fake_node import DROP, HANG, fake_node
 
 import starling
-from starling.wire import Connection
+from starling.wire import Connection, EventStream, path_of
 
 
 def drops_once(answer: Any) -> Any:
@@ -116,6 +116,28 @@ async def test_a_response_may_arrive_in_parts_of_any_size() -> None:
             assert not answer.done()
             connection.data_received(response[start : start + size])
         assert answer.result() == (201, body)
+
+
+@pytest.mark.parametrize("is_chunked", [False, True])
+async def test_events_may_arrive_in_parts_of_any_size(is_chunked: bool) -> None:
+    head, body = b"HTTP/1.1 200 OK\r\n", b'event: a\ndata: "one"\n\nevent: b\ndata: [\ndata: 2]\n\n'
+    if is_chunked:
+        head += b"Transfer-Encoding: chunked\r\n"
+        body = b"".join(b"1\r\n%c\r\n" % byte for byte in body)
+    response = head + b"\r\n" + body
+    for size in range(1, len(response) + 1):
+        stream = EventStream(asyncio.get_running_loop(), Mock())
+        stream.connection_made(Mock())
+        for start in range(0, len(response), size):
+            stream.data_received(response[start : start + size])
+        stream.connection_lost(None)
+        events = [await stream.next() for _ in range(3)]
+        assert events == [("opened", None), ("a", "one"), ("b", [2])]
+
+
+def test_names_in_a_path_are_percent_encoded() -> None:
+    assert path_of("groups", "a/b", "report") == "/v1/groups/a%2Fb/report"
+    assert path_of("state", "a/b c") == "/v1/state/a%2Fb%20c"
 
 
 async def test_an_error_of_a_newer_node_is_the_general_one() -> None:
