@@ -185,8 +185,10 @@ class Events(Session):
         fields = {"type": type, "data": data, "subject": subject, "id": id}
         if timeout is not None:
             timeout_ms = milliseconds("timeout", timeout) or 1
-        if (attributes, copies, agent, trace, timeout_ms, within_ms) != (None,) * 6:
-            fields |= given(attributes=attributes, copies=copies, agent=agent, trace=trace)
+        if copies is not None:
+            fields["copies"] = copies
+        if (attributes, agent, trace, timeout_ms, within_ms) != (None,) * 5:
+            fields |= given(attributes=attributes, agent=agent, trace=trace)
             fields |= given(timeout_ms=timeout_ms, within_ms=within_ms)
         fields = self._signed(reason, fields)
         groups = [seen_by] if isinstance(seen_by, str) and seen_by else list(seen_by)

@@ -210,7 +210,7 @@ class LocalNode:
     ) -> Any:
         """Sends the request until it gets a response. Each lost response is added to `losses`."""
         began = sent = self._loop.time()
-        backoff = Backoff(FIRST_PAUSE, LAST_PAUSE)
+        backoff: Backoff | None = None
         while True:
             try:
                 return document_in(await self._exchange(request, waits, sent))
@@ -224,9 +224,10 @@ class LocalNode:
                 has_waited = waits and self._loop.time() - sent > GRACE
                 if has_waited or self._loop.time() - began > self.timeout:
                     began = self._loop.time()  # it had been there for long
-                    backoff.reset()
+                    backoff = None
             except (NodeUnreachable, NotReady, TooManyConnections) as nothing_happened:
                 error = nothing_happened
+            backoff = backoff or Backoff(FIRST_PAUSE, LAST_PAUSE)
             if self.is_closed or self._loop.time() - began + backoff.pause > self.timeout:
                 raise error
             await asyncio.sleep(backoff.take())

@@ -12,7 +12,7 @@ from typing import Any
 
 def _api() -> Any:
     api = sys.modules.get("opentelemetry.trace")
-    return api if hasattr(api, "use_span") else None
+    return api if api and hasattr(api, "use_span") else None
 
 
 def active_traceparent() -> str:

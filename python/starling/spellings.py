@@ -55,7 +55,9 @@ def released(
             return function(*args, **options if names.isdisjoint(options) else respell(options))
 
         async def call_async(*args: Any, **options: Any) -> Any:
-            return await call(*args, **options)
+            if options and not names.isdisjoint(options):
+                respell(options)
+            return await function(*args, **options)
 
         is_async = inspect.iscoroutinefunction(function)
         wrapper: Any = functools.wraps(function)(call_async if is_async else call)
