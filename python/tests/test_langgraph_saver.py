@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import operator
 import secrets
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Annotated, Any, TypedDict
 
 import pytest
@@ -157,6 +159,26 @@ def test_reader_waits_for_a_segment_and_never_skips_it(dev: PrivateMesh, mesh: A
         return (await reading).values
 
     assert asyncio.run(read_while_it_arrives()) == notes
+
+
+def test_thread_of_the_released_package_opens_whole_and_continues(mesh: Any) -> None:
+    """The Saver of defe4e27 stored five turns of echo() with keep=4, in a segment and a tail."""
+    stored = json.loads(Path(__file__).with_name("langgraph_thread_defe4e27.json").read_text())
+    for key, value in stored["keys"].items():
+        mesh.set(key, value)
+    for name, value in stored["registers"].items():
+        mesh.register_cas(name, value, if_version=0)
+    saver, config = Saver(mesh, prefix="released/"), thread("t")
+    notes = [note for letter in "abcde" for note in (200 * letter, "ok")]
+    assert [
+        (
+            each.metadata["step"],
+            each.checkpoint["channel_values"]["notes"],
+            len(each.pending_writes),
+        )
+        for each in saver.list(config)
+    ] == [(13, notes, 0), (12, notes[:-1], 1), (11, notes[:-2], 2), (10, notes[:-2], 0)]
+    assert echo(saver).invoke({"notes": ["f"]}, config) == {"notes": [*notes, "f", "ok"]}
 
 
 def test_run_that_another_client_overtook_is_refused(mesh: Any) -> None:
