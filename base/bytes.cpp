@@ -1,7 +1,5 @@
 #include "base/bytes.hpp"
 
-#include <algorithm>
-
 namespace starling {
 namespace {
 
@@ -17,15 +15,15 @@ std::optional<std::uint8_t> hex_value(char digit) {
 }  // namespace
 
 bool equal(ByteView a, ByteView b) {
-    return std::ranges::equal(a, b);
+    return text_of(a) == text_of(b);
 }
 
 std::string to_hex(ByteView bytes) {
-    std::string text;
-    text.reserve(bytes.size() * 2);
+    std::string text(bytes.size() * 2, '0');
+    char* next = text.data();
     for (const std::uint8_t byte : bytes) {
-        text.push_back(hex_digits[byte >> 4U]);
-        text.push_back(hex_digits[byte & 15U]);
+        *next++ = hex_digits[byte >> 4U];
+        *next++ = hex_digits[byte & 15U];
     }
     return text;
 }

@@ -1,5 +1,7 @@
 #include "base/characters.hpp"
 
+#include "base/bytes.hpp"
+
 #include <algorithm>
 
 namespace starling {
@@ -75,7 +77,13 @@ std::string harmless(std::string_view text) {
 
 std::size_t first_broken(std::string_view text) {
     std::size_t place = 0;
+    constexpr std::uint64_t high_bits = 0x8080'8080'8080'8080;
     while (place < text.size()) {
+        const ByteView rest = view_of(text).subspan(place);
+        if (rest.size() >= sizeof high_bits && (load_u64(rest) & high_bits) == 0) {
+            place += sizeof high_bits;
+            continue;
+        }
         const std::size_t size = character_size(text.substr(place));
         if (size == 0) return place;
         place += size;

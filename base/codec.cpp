@@ -4,6 +4,7 @@
 
 #include <msgpack.hpp>
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <vector>
@@ -31,7 +32,16 @@ struct Sink {
 
     void write(const char* data, std::size_t size) {
         const auto* bytes = reinterpret_cast<const std::uint8_t*>(data);
+        if (size > out.capacity() - out.size()) grow(size);
+        if (size == 1) return out.push_back(*bytes);
         out.insert(out.end(), bytes, bytes + size);
+    }
+
+    // With some spare room, a short message needs one allocation, and the fields that follow a
+    // large value do not move it.
+    void grow(std::size_t size) const {
+        constexpr std::size_t spare_min = 39;
+        out.reserve(std::max(out.size() + size + spare_min + size / 64, 2 * out.size()));
     }
 };
 
@@ -130,24 +140,16 @@ private:
 
 }  // namespace
 
-struct Decoder::Memory {
-    explicit Memory(std::size_t count) : kept(count) { items.reserve(count); }
-
-    std::size_t kept;  // room for so many stays
-    std::vector<ParsedItem> items;
-};
-
-Decoder::Decoder(std::size_t items) : memory_(std::make_unique<Memory>(items)) {}
+Decoder::Decoder(std::size_t items) : kept_(items) {}
 
 Decoder::~Decoder() = default;
 
-Reader Decoder::parse(ByteView input) {
-    std::vector<ParsedItem>& items = memory_->items;
+// Inlining the library's parser saves several calls for each element.
+[[gnu::flatten]] Reader Decoder::parse(ByteView input) {
+    std::vector<ParsedItem>& items = items_;
     items.clear();
-    if (items.capacity() > 4 * memory_->kept) {  // one long message must not hold its memory
-        items.shrink_to_fit();
-        items.reserve(memory_->kept);
-    }
+    if (items.capacity() > 4 * kept_) items.shrink_to_fit();  // a long message frees its memory
+    items.reserve(kept_);
     failed_ = true;
     const Reader failure(this, nullptr, 0);
     if (input.empty() || input.size() > limits::codec_bytes) return failure;
@@ -213,8 +215,19 @@ void Writer::bytes(ByteView value) {
     });
 }
 
-bool Reader::ok() const {
-    return !decoder_->failed_;
+std::size_t Writer::begin_bytes() {
+    bytes({});
+    return out_.size();
+}
+
+void Writer::end_bytes(std::size_t begun) {
+    const std::size_t size = out_.size() - begun;
+    out_[begun - 1] = static_cast<std::uint8_t>(size);
+    if (size <= UINT8_MAX) return;
+    Bytes head;  // it is longer than the two bytes that begin_bytes() has written
+    with_packer(head, [&](auto& packer) { packer.pack_bin(static_cast<std::uint32_t>(size)); });
+    out_.insert(out_.begin() + static_cast<std::ptrdiff_t>(begun), head.size() - 2, 0);
+    copy_into(std::span(out_).subspan(begun - 2), head);
 }
 
 void Reader::fail() {

@@ -29,6 +29,7 @@
 #include <memory>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 namespace starling {
 
@@ -46,6 +47,10 @@ public:
     void nil();
     void text(std::string_view value);
     void bytes(ByteView value);
+
+    // What is written between these two calls becomes one string of bytes, without a buffer.
+    [[nodiscard]] std::size_t begin_bytes();
+    void end_bytes(std::size_t begun);
 
     template <class Tag, std::size_t Size>
     void id(const Id<Tag, Size>& value) {
@@ -71,7 +76,7 @@ enum class Shape : std::uint8_t { nil, boolean, uint, sint, real, text, bytes, l
 class Reader {
 public:
     // False once anything read from this parse was missing, of another type or over its bound.
-    [[nodiscard]] bool ok() const;
+    [[nodiscard]] inline bool ok() const;
     void fail();
 
     [[nodiscard]] std::size_t remaining() const { return ok() ? count_ : 0; }
@@ -149,12 +154,16 @@ public:
 
 private:
     friend class Reader;
-    struct Memory;
 
-    std::unique_ptr<Memory> memory_;
+    std::size_t kept_;  // room for so many items stays
+    std::vector<ParsedItem> items_;
     std::unique_ptr<Decoder> inner_;  // made when first asked for
     bool failed_ = false;
 };
+
+inline bool Reader::ok() const {
+    return !decoder_->failed_;
+}
 
 // Encodes a message into fresh bytes.
 template <class Message>

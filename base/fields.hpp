@@ -286,7 +286,7 @@ void write_field(Writer& out, const T& value) {
     else if constexpr (std::same_as<T, Duration>)
         out.duration(value);
     else if constexpr (std::same_as<T, Value>)
-        out.bytes(value_bytes(value));
+        write_value(out, value);
     else if constexpr (std::same_as<T, double>)
         out.real(value);
     else if constexpr (Closed<T>)
@@ -356,14 +356,6 @@ void read_optional(Reader& in, std::optional<T>& value) {
     value.reset();
     if (in.shape() == Shape::nil) return in.nil();
     read_field(in, value.emplace());
-}
-
-inline void read_value(Reader& in, Value& value) {
-    auto read = value_from(in.bytes());
-    if (read)
-        value = std::move(*read);
-    else
-        in.fail();
 }
 
 // The fields of a struct whose list was entered.

@@ -62,9 +62,10 @@ struct Moment {
     return std::min(first, longest);
 }
 
-// The earlier of two deadlines, where nothing means never.
-[[nodiscard]] constexpr std::optional<BootTime> earlier(std::optional<BootTime> a,
-                                                        std::optional<BootTime> b) {
+// The earlier of two deadlines, where nothing means never. A turn calls it hundreds of times, and
+// GCC stops inlining in a large unit.
+[[nodiscard, gnu::always_inline]] constexpr std::optional<BootTime> earlier(
+    std::optional<BootTime> a, std::optional<BootTime> b) {
     if (!a) return b;
     if (!b) return a;
     return *a < *b ? a : b;

@@ -8,16 +8,49 @@ namespace {
 
 const Value nothing;
 
+// Smaller contents are cheaper to copy than to share.
+constexpr std::size_t shared_bytes_min = 1024;
+
 }  // namespace
+
+template <class T>
+void Value::hold(T& contents) {
+    if (contents.size() * sizeof(typename T::value_type) < shared_bytes_min) {
+        alternatives_.emplace<T>(std::move(contents));
+    } else {
+        shared_ = std::make_shared<const Alternatives>(std::move(contents));
+    }
+}
+
+Value::Value(std::string value) {
+    hold(value);
+}
+
+Value::Value(Bytes value) {
+    hold(value);
+}
+
+Value::Value(List value) {
+    hold(value);
+}
+
+Value::Value(Map value) {
+    hold(value);
+}
 
 Value::Value(const Value& other) = default;
 Value::Value(Value&& other) noexcept = default;
-Value& Value::operator=(const Value& other) = default;
 Value& Value::operator=(Value&& other) noexcept = default;
 Value::~Value() = default;
 
+// `other` may be a part of this value.
+Value& Value::operator=(const Value& other) {
+    *this = Value(other);
+    return *this;
+}
+
 bool operator==(const Value& left, const Value& right) {
-    return left.alternatives_ == right.alternatives_;
+    return left.alternatives() == right.alternatives();
 }
 
 const Value& Value::operator[](std::string_view key) const {

@@ -54,6 +54,7 @@ Value decode_whole(Reader& in) {
 Value::List decode_list(Reader& in) {
     Reader items = in.list(limits::codec_items);
     Value::List list;
+    list.reserve(items.remaining());
     while (items.remaining() > 0) list.push_back(decode_value(items));
     return list;
 }
@@ -131,11 +132,25 @@ Bytes value_bytes(const Value& value) {
 }
 
 std::optional<Value> value_from(ByteView bytes) {
+    if (text_of(bytes) == "\x91\xc0") return Value();  // most fields are null
     Decoder decoder;
     Reader in = decoder.parse(bytes);
     Value value = decode_value(in);
     if (!in.ok()) return std::nullopt;
     return value;
+}
+
+void write_value(Writer& out, const Value& value) {
+    const std::size_t begun = out.begin_bytes();
+    out.list(1);
+    encode_value(out, value);
+    out.end_bytes(begun);
+}
+
+void read_value(Reader& in, Value& value) {
+    auto read = value_from(in.bytes());
+    if (!read) return in.fail();
+    value = std::move(*read);
 }
 
 std::optional<Bytes> with_packed_vector(ByteView stored, std::string_view field) {

@@ -27,4 +27,8 @@ void encode_value(Writer& out, const Value& value);
     return !bytes.empty() && bytes.front() == list_of_two;
 }
 
+// As a field of a message, which is a string of bytes with its value_bytes().
+void write_value(Writer& out, const Value& value);
+void read_value(Reader& in, Value& value);
+
 }  // namespace starling

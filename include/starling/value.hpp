@@ -6,6 +6,7 @@
 //   std::string text = order.json();                       Value::from_json(text) == order
 //
 // With <starling/typed.hpp>, containers, enums and your own structs convert to a Value and back.
+// The contents of a value never change, so its copies share long strings, lists and maps.
 //
 // Not thread safe; a const value is.
 #pragma once
@@ -17,6 +18,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -88,15 +90,12 @@ public:
     }
 
     template <std::same_as<std::string_view> T>
-    Value(T value) : alternatives_(std::string(value)) {}
+    Value(T value) : Value(std::string(value)) {}
 
-    Value(std::string value) : alternatives_(std::move(value)) {}
-
-    Value(Bytes value) : alternatives_(std::move(value)) {}
-
-    Value(List value) : alternatives_(std::move(value)) {}
-
-    Value(Map value) : alternatives_(std::move(value)) {}
+    STARLING_EXPORT Value(std::string value);
+    STARLING_EXPORT Value(Bytes value);
+    STARLING_EXPORT Value(List value);
+    STARLING_EXPORT Value(Map value);
 
     template <class T,
               class = decltype(typed_to_value(detail::IncludeTypedHpp(), std::declval<const T&>()))>
@@ -115,16 +114,18 @@ public:
     STARLING_EXPORT Value& operator=(Value&& other) noexcept;
     STARLING_EXPORT ~Value();
 
-    [[nodiscard]] const Alternatives& alternatives() const { return alternatives_; }
+    [[nodiscard]] const Alternatives& alternatives() const {
+        return shared_ ? *shared_ : alternatives_;
+    }
 
     [[nodiscard]] bool is_null() const {
-        return std::holds_alternative<std::monostate>(alternatives_);
+        return std::holds_alternative<std::monostate>(alternatives());
     }
 
     // The value as a T; null when it is of another type.
     template <class T>
     [[nodiscard]] const T* as() const {
-        return std::get_if<T>(&alternatives_);
+        return std::get_if<T>(&alternatives());
     }
 
     // Converts the value to any type of typed.hpp. Error value_mismatch: its message has the path
@@ -152,7 +153,11 @@ public:
 private:
     [[noreturn]] STARLING_EXPORT static void refuse(std::uint64_t number);
 
+    template <class T>
+    void hold(T& contents);
+
     Alternatives alternatives_;
+    std::shared_ptr<const Alternatives> shared_;  // if set, it replaces alternatives_
 };
 
 }  // namespace starling

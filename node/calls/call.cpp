@@ -75,7 +75,7 @@ Bytes with_context(const CallContext& context, Bytes request) {
                              (step.empty() ? 0 : step_length_bytes + step.size()) + request.size();
     if (bearer_prefix_bytes + size > limits::call_bytes) return request;
     Bytes bytes;
-    bytes.reserve(size);
+    bytes.reserve(size - request.size());
     bytes.push_back(first_long_number);
     bytes.push_back(static_cast<std::uint8_t>(
         (step.empty() ? context_number : step_context_number) - first_long_number));
@@ -87,8 +87,8 @@ Bytes with_context(const CallContext& context, Bytes request) {
         bytes.push_back(static_cast<std::uint8_t>(step.size() % 256));
         append(bytes, step);
     }
-    append(bytes, request);
-    return bytes;
+    request.insert(request.begin(), bytes.begin(), bytes.end());
+    return request;
 }
 
 CallContext context_of_call(ByteView request) {

@@ -11,11 +11,15 @@
 namespace starling::detail {
 namespace {
 
-// Of a text the contents count against the limit, not how they are written.
-std::size_t size_of(const Value& value, const Bytes& bytes) {
+std::optional<std::size_t> length_of(const Value& value) {
     if (const auto* text = value.as<std::string>()) return text->size();
     if (const auto* raw = value.as<Value::Bytes>()) return raw->size();
-    return bytes.size();
+    return std::nullopt;
+}
+
+// Of a text the contents count against the limit, not how they are written.
+std::size_t size_of(const Value& value, const Bytes& bytes) {
+    return length_of(value).value_or(bytes.size());
 }
 
 template <class Number>
@@ -67,6 +71,21 @@ std::size_t items_in(const Value& value) {
     return items;
 }
 
+constexpr std::size_t item_head_max = 9;  // bytes, in msgpack
+
+// An upper bound of its encoding, which shows that most values fit without encoding them.
+// NOLINTNEXTLINE(misc-no-recursion): the depth is checked before
+std::size_t bytes_at_most(const Value& value) {
+    std::size_t bytes = item_head_max + length_of(value).value_or(0);
+    if (const auto* list = value.as<Value::List>()) {
+        for (const Value& inner : *list) bytes += bytes_at_most(inner);
+    } else if (const auto* map = value.as<Value::Map>()) {
+        for (const auto& [name, inner] : *map)
+            bytes += item_head_max + name.size() + bytes_at_most(inner);
+    }
+    return bytes;
+}
+
 }  // namespace
 
 bool is_within(const Value& value, const Bytes& bytes, std::size_t most) {
@@ -98,8 +117,11 @@ Result<Bytes> packed(const Value& value, std::size_t most) {
 }
 
 std::optional<Error> fault_in(const Value& value, std::size_t most) {
-    const auto* text = value.as<std::string>();
-    if (text != nullptr && text->size() <= most) return std::nullopt;
+    static_assert(limits::call_bytes / item_head_max < limits::codec_items);
+    const auto length = length_of(value);
+    if (length ? *length <= most : !is_deeper(value, levels_max) && bytes_at_most(value) < most) {
+        return std::nullopt;
+    }
     auto bytes = packed(value, most);
     if (bytes) return std::nullopt;
     return std::move(bytes.error());

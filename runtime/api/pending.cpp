@@ -86,7 +86,9 @@ void Call::then(Handler handler) {
 
 void Call::post() {
     is_received_ = true;
-    inbox_->post([handler = std::exchange(handler_, nullptr), reply = *reply_] { handler(reply); });
+    inbox_->post([handler = std::exchange(handler_, nullptr), reply = *reply_]() mutable {
+        handler(std::move(reply));
+    });
 }
 
 Result<Bytes> PendingBytes::wait(std::chrono::milliseconds timeout) {

@@ -55,9 +55,12 @@ void Subscription::take(std::uint64_t round, ByteView body, bool) {
     if (body.empty()) return;  // the node is closed: nothing follows
     CallId call;
     {
-        const std::scoped_lock held(lock_);
+        std::unique_lock held(lock_);
         if (round != round_) return;
-        if (++waiting_ <= limits::events_undelivered) return put(round, copy_of(body));
+        if (++waiting_ <= limits::events_undelivered) {
+            held.unlock();  // or the woken thread would wait for the lock
+            return put(round, copy_of(body));
+        }
         ++round_;  // I1: what waits is dropped when its turn comes
         ++waiting_;
         put(round_, {});

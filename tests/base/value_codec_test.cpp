@@ -9,6 +9,28 @@
 namespace starling::value_codec_test {
 namespace {
 
+TEST_CASE("a value that is written in place has the shortest header", "[base][value]") {
+    for (const std::size_t size : {0U, 252U, 253U, 65'531U, 65'532U}) {
+        const Value value = std::string(size, 'x');
+        Bytes in_place{7};
+        Bytes copied{7};
+        Writer out(in_place);
+        write_value(out, value);
+        Writer(copied).bytes(value_bytes(value));
+        CHECK(in_place == copied);
+    }
+}
+
+TEST_CASE("copies of a value share a long string, which outlives the first", "[base][value]") {
+    Value value = Value::Map{{"text", std::string(5000, 'x')}};
+    const std::string* text = value["text"].as<std::string>();
+    value = value["text"];
+    CHECK(value.as<std::string>() == text);
+    CHECK(value == Value(std::string(5000, 'x').c_str()));
+    value = 7;
+    CHECK(value == Value(7));
+}
+
 TEST_CASE("every kind of value survives its bytes", "[base][value]") {
     const Value value(Value::List{Value(), Value(true), Value(std::int64_t{-7}), Value(2.5),
                                   Value("ann"), Value(Value::Bytes{0, 255}),
