@@ -66,6 +66,7 @@ target_sources(starling_server PRIVATE
   routes/openapi/openapi.cpp
   routes/openapi/response_schemas.cpp
   routes/requests/fields.cpp
+  routes/requests/long_bodies.cpp
   routes/requests/request_headers.cpp
   routes/routes.cpp
   routes/state/key_record_json.cpp

@@ -32,6 +32,7 @@ Front::Front(std::unique_ptr<HostBackend> backend)
       node_(detail::NodeAccess::node_on(std::move(backend), std::make_shared<detail::Inbox>())) {
     served_.node = &node_;
     served_.tokens = make_token_holders();
+    served_.long_bodies = nullptr;
 }
 
 // What the server's connections own must not reach a host that has crashed.

@@ -17,6 +17,7 @@ VALUES: dict[str, Any] = {
     "text": "é\n" * 100_000,
     "bytes": os.urandom(300_000),
     "rows": [{"n": n, "name": f"row {n}"} for n in range(20_000)],
+    "items": [f"the item number {n}" for n in range(60_000)],  # parsed on a second thread
 }
 
 

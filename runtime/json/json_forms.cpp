@@ -1,6 +1,7 @@
 #include "runtime/json/json_forms.hpp"
 
 #include "base/base64.hpp"
+#include "base/bytes.hpp"
 
 #include <limits>
 #include <string>
@@ -50,6 +51,24 @@ std::optional<Value> meant_by(const Value::Map& map) {
 bool is_broken_form(const Value::Map& map) {
     if (map.size() != 1 || map.begin()->first != json_bytes_form) return false;
     return map.begin()->second.as<std::string>() != nullptr && !meant_by(map);
+}
+
+std::size_t unescaped_length(std::string_view text) {
+    constexpr std::uint64_t ones = 0x0101'0101'0101'0101;
+    const auto has_byte_below = [](std::uint64_t word, std::uint64_t bound) {
+        return ((word - ones * bound) & ~word & ones * 0x80) != 0;
+    };
+    ByteView rest = view_of(text);
+    for (; rest.size() >= sizeof ones; rest = rest.subspan(sizeof ones)) {
+        const std::uint64_t word = load_u64(rest);
+        if (has_byte_below(word, ' ') || has_byte_below(word ^ ones * '"', 1) ||
+            has_byte_below(word ^ ones * '\\', 1)) {
+            break;
+        }
+    }
+    while (!rest.empty() && rest[0] >= ' ' && rest[0] != '"' && rest[0] != '\\')
+        rest = rest.subspan(1);
+    return text.size() - rest.size();
 }
 
 }  // namespace starling::io

@@ -33,4 +33,11 @@ inline constexpr std::string_view json_map_form = "$map";
 // Whether it should stand for bytes, but is no base64.
 [[nodiscard]] bool is_broken_form(const Value::Map& map);
 
+// The characters that have a short escape in a string, and the letters that stand for them.
+inline constexpr std::string_view json_escaped = "\n\"\\\t\r\b\f/";
+inline constexpr std::string_view json_escapes = "n\"\\trbf/";
+
+// How many bytes at the start of the text are neither a quote, a backslash nor a control character.
+[[nodiscard]] std::size_t unescaped_length(std::string_view text);
+
 }  // namespace starling::io

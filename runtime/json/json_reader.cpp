@@ -15,6 +15,12 @@ namespace {
 
 constexpr std::size_t levels_max = 64;  // a value has 15, each takes up to 3 in a $map
 
+// How far the library has read, and the part of the text that it will pass over.
+struct TextPosition {
+    const char* next = nullptr;
+    std::string_view passed{};
+};
+
 // An iterator whose position the Builder shares: the library places only its own errors, and the
 // Builder reads some parts of the text itself.
 class Tracked {
@@ -25,21 +31,22 @@ public:
     using pointer = const char*;
     using reference = const char&;
 
-    explicit Tracked(const char** position) : position_(position) {}
+    explicit Tracked(TextPosition* position) : position_(position) {}
 
-    reference operator*() const { return **position_; }
+    reference operator*() const { return *position_->next; }
 
     Tracked& operator++() {
-        ++*position_;
+        if (++position_->next == position_->passed.data())
+            position_->next += position_->passed.size();
         return *this;
     }
 
     friend bool operator==(const Tracked& a, const Tracked& b) {
-        return *a.position_ == *b.position_;
+        return a.position_->next == b.position_->next;
     }
 
 private:
-    const char** position_;
+    TextPosition* position_;
 };
 
 // The reason without what the library puts around it: "invalid literal; expected string literal".
@@ -57,10 +64,10 @@ std::string reason_in(std::string what) {
 // Builds the Value while the text is read, so that depth is bounded before anything is nested.
 class Builder : public nlohmann::json_sax<nlohmann::json> {
 public:
-    explicit Builder(std::string_view text) : text_(text), reached_(text.data()) {}
+    explicit Builder(std::string_view text) : text_(text), reached_{text.data()} {}
 
     [[nodiscard]] Result<Value> build() {
-        const char* end = text_.data() + text_.size();
+        TextPosition end{text_.data() + text_.size()};
         if (nlohmann::json::sax_parse(Tracked(&reached_), Tracked(&end), this)) {
             return std::move(root_);
         }
@@ -91,7 +98,10 @@ public:
         return true;
     }
 
-    bool string(string_t& value) override { return add(std::move(value)); }
+    bool string(string_t& value) override {
+        if (begun_.empty()) return add(std::move(value));
+        return add(std::exchange(begun_, {}) + value);
+    }
 
     bool binary(binary_t& /*value*/) override { return malformed("binary", offset()); }
 
@@ -103,15 +113,16 @@ public:
             return malformed(fmt::format("duplicate key \"{}\"", printable(value)), offset() - 1);
         }
         frame.key = std::move(value);
+        begin_following_string();
         return true;
     }
 
     bool end_object() override {
         auto& map = std::get<Value::Map>(frames_.back().open);
-        if (is_broken_form(map)) {
+        auto meant = meant_by(map);
+        if (!meant && is_broken_form(map)) {
             return malformed("the value of $base64 is not valid base64", offset() - 1);
         }
-        auto meant = meant_by(map);
         return close(meant ? std::move(*meant) : Value(std::move(map)));
     }
 
@@ -136,7 +147,7 @@ private:
     };
 
     [[nodiscard]] std::size_t offset() const {
-        return static_cast<std::size_t>(reached_ - text_.data());
+        return static_cast<std::size_t>(reached_.next - text_.data());
     }
 
     bool malformed(const std::string& why, std::size_t offset) {
@@ -158,9 +169,31 @@ private:
             const auto number = leading_shortest_double(rest.substr(start));
             if (!number || !rest.substr(start + number->length).starts_with(',')) return;
             list->emplace_back(number->value);
-            reached_ += start + number->length + 1;
+            reached_.next += start + number->length + 1;
             skipped_ += start + number->length + 1;
         }
+    }
+
+    // The library reads a string a byte at a time, and copies it twice. So a member's string is
+    // read here, up to its end or to anything unusual, and the library continues from there.
+    void begin_following_string() {
+        std::string_view rest = text_.substr(offset());
+        if (!rest.starts_with(":\"") && !rest.starts_with(": \"")) return;
+        rest.remove_prefix(rest.find('"') + 1);
+        const char* first = rest.data();
+        for (;;) {
+            std::string_view plain = rest.substr(0, unescaped_length(rest));
+            plain = plain.substr(0, first_broken(plain));
+            begun_ += plain;
+            rest.remove_prefix(plain.size());
+            if (rest.size() < 2 || rest[0] != '\\') break;
+            const std::size_t escape = json_escapes.find(rest[1]);
+            if (escape == std::string_view::npos) break;
+            begun_ += json_escaped[escape];
+            rest.remove_prefix(2);
+        }
+        reached_.passed = {first, rest.data()};
+        skipped_ += reached_.passed.size();
     }
 
     // An integer beyond 64 bits, which is how JavaScript writes doubles below 1e21. It becomes a
@@ -214,7 +247,8 @@ private:
     }
 
     std::string_view text_;
-    const char* reached_;      // how far the library has read
+    TextPosition reached_;
+    std::string begun_;        // the start of the string that the library reads next
     std::size_t skipped_ = 0;  // characters that the library did not see
     Value root_;
     std::vector<Frame> frames_;

@@ -24,14 +24,14 @@ bool is_shortage(int number) {
 }
 
 bool receive_some(int fd, std::string& input) {
-    std::array<char, std::size_t{16} * 1024> buffer{};
+    std::array<char, std::size_t{64} * 1024> buffer;
     const auto count = ::recv(fd, buffer.data(), buffer.size(), 0);
     if (count > 0) input.append(buffer.data(), static_cast<std::size_t>(count));
     return count > 0 || (count < 0 && (errno == EAGAIN || errno == EINTR));
 }
 
 bool pass_over(int fd) {
-    constexpr int reads_per_turn = 64;
+    constexpr int reads_per_turn = 16;
     for (int i = 0; i < reads_per_turn; ++i) {
         std::string ignored;
         if (!receive_some(fd, ignored)) return false;

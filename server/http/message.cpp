@@ -8,6 +8,7 @@
 #include <boost/beast/http/message.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/serializer.hpp>
+#include <boost/beast/http/span_body.hpp>
 #include <boost/beast/http/string_body.hpp>
 
 #include <algorithm>
@@ -24,10 +25,10 @@ using boost::asio::const_buffer;
 
 constexpr unsigned http_1_1 = 11;
 
-template <bool IsRequest>
-std::string serialized(http::message<IsRequest, http::string_body>& message) {
+template <bool IsRequest, class Content>
+std::string serialized(http::message<IsRequest, Content>& message) {
     message.prepare_payload();
-    http::serializer<IsRequest, http::string_body> serializer(message);
+    http::serializer<IsRequest, Content> serializer(message);
     std::string text;
     while (!serializer.is_done()) {
         boost::system::error_code error;
@@ -281,12 +282,13 @@ std::string ResponseReader::take_body() {
 }
 
 std::string http_text(const HttpResponse& response, Connection connection, Body body) {
-    http::response<http::string_body> message(static_cast<http::status>(response.status), http_1_1);
+    http::response<http::span_body<const char>> message(static_cast<http::status>(response.status),
+                                                        http_1_1);
     message.set(http::field::content_type, response.type);
     message.set(http::field::cache_control, "no-store");
     for (const auto& [name, value] : response.headers) message.set(name, value);
     message.keep_alive(connection == Connection::keep);
-    message.body() = response.body;
+    message.body() = {response.body.data(), response.body.size()};
     std::string text = serialized(message);
     if (body == Body::none) text.resize(text.size() - response.body.size());
     return text;
@@ -299,15 +301,18 @@ std::string http_stream_head() {
 }
 
 std::string http_event(std::string_view name, std::string_view text, std::string_view id) {
-    std::string event = "event: " + std::string(name) + "\n";
+    constexpr std::size_t field_names_bytes = 32;
+    std::string event;
+    event.reserve(field_names_bytes + name.size() + text.size() + id.size());
+    event.append("event: ").append(name).append("\n");
     while (true) {  // a line feed would end the field
         const std::size_t end = text.find('\n');
-        event += "data: " + std::string(text.substr(0, end)) + "\n";
+        event.append("data: ").append(text.substr(0, end)).append("\n");
         if (end == std::string_view::npos) break;
         text.remove_prefix(end + 1);
     }
     if (!id.empty()) event += "id: " + std::string(id) + "\n";
-    return event + "\n";
+    return std::move(event) + "\n";
 }
 
 std::string http_request_text(std::string_view method, std::string_view target,

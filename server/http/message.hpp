@@ -11,10 +11,13 @@
 // Not thread safe.
 #pragma once
 
+#include <starling/value.hpp>
+
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -44,8 +47,9 @@ struct HttpRequest {
     bool from_web_page = false;                                 // has an Origin header
     bool has_plus = false;  // the query has one, which stands for a space
     bool keep_alive = true;
-    bool is_from_port = false;  // it came over TCP: whoever handles it judges who asks
-    bool is_remote = false;     // that port is the one with TLS
+    bool is_from_port = false;            // it came over TCP: whoever handles it judges who asks
+    bool is_remote = false;               // that port is the one with TLS
+    std::optional<Result<Value>> json{};  // of `body`, if it has been parsed
 };
 
 struct HttpResponse {

@@ -22,6 +22,12 @@ Error http_error(ErrorCode code, std::string name, std::string message) {
     return Error{code, std::move(name), std::move(message), "", Changed::no};
 }
 
+// A large response is seldom behind another one, and then needs no copy.
+void append_output(std::string& output, std::string text) {
+    if (output.empty()) return output.swap(text);
+    output += text;
+}
+
 Error error_of(Reading why) {
     if (why == Reading::body_too_large) {
         return http_error(ErrorCode::invalid, "body_too_large",
@@ -351,12 +357,12 @@ void HttpServer::turn_away(Client& client, const Error& why) {
 void HttpServer::send(Client& client, const HttpResponse& response) {
     client.ended = nullptr;  // see Exchange::when_abandoned
     const auto connection = client.keep_alive ? Connection::keep : Connection::close;
-    client.output += http_text(response, connection, client.body);
+    append_output(client.output, http_text(response, connection, client.body));
     client.state = client.keep_alive ? State::reading : State::last_words;
     client.since = Clock::now();
 }
 
-void HttpServer::push(Client& client, const std::string& event, bool is_exempt) {
+void HttpServer::push(Client& client, std::string event, bool is_exempt) {
     if (client.state != State::streaming) return;
     if (client.output.empty()) client.since = Clock::now();  // it was quiet, not stalled
     if (client.output.empty()) client.large_bytes = 0;
@@ -366,8 +372,7 @@ void HttpServer::push(Client& client, const std::string& event, bool is_exempt) 
     const std::size_t room =
         std::min(http_queued_bytes + client.large_bytes, http_all_queued_bytes);
     if (client.output.empty() || client.output.size() - client.sent + event.size() <= room) {
-        client.output += event;
-        return;
+        return append_output(client.output, std::move(event));
     }
     client.output += http_event("lagged", "{}");  // I2
     client.state = State::last_words;

@@ -241,7 +241,7 @@ private:
     static void part_from(Client& client);
     [[nodiscard]] static Error full(std::string_view what);
     void send(Client& client, const HttpResponse& response);
-    void push(Client& client, const std::string& event, bool is_exempt);  // from the 1 MiB of I2
+    void push(Client& client, std::string event, bool is_exempt);  // from the 1 MiB of I2
     [[nodiscard]] std::size_t queued_bytes() const;
     void sweep_streams();
     [[nodiscard]] bool is_stalled(const Client& client, Clock::time_point now) const;

@@ -157,6 +157,14 @@ std::uint64_t wall_clock_ms() {
     return static_cast<std::uint64_t>(now / std::chrono::milliseconds(1));
 }
 
+void run_handler(const Route& route, const Served& served, const HttpRequest& request,
+                 const Exchange& exchange) {
+    const TraceScope cause({valid_traceparent(header_in(request, "traceparent").value_or("")),
+                            {},
+                            step_header_in(request)});
+    route.handler(served, request, exchange);
+}
+
 }  // namespace
 
 // The longest tail wins: "/v1/registers/a/settle" settles a; the register "a/settle" is a%2Fsettle.
@@ -252,10 +260,12 @@ void dispatch(std::span<const Route> rows, const Served& served, const HttpReque
         exchange.remark_when_empty("a + in a query is a space: write %2B for a plus");
     }
     if (route->answer == Answer::late && !exchange.be_patient()) return;
-    const TraceScope cause({valid_traceparent(header_in(request, "traceparent").value_or("")),
-                            {},
-                            step_header_in(request)});
-    route->handler(served, whole, exchange);
+    if (served.long_bodies && served.long_bodies->takes(whole)) {
+        return served.long_bodies->parse(whole, exchange, [=](const HttpRequest& parsed) {
+            run_handler(*route, served, parsed, exchange);
+        });
+    }
+    run_handler(*route, served, whole, exchange);
 }
 
 }  // namespace starling::cli

@@ -12,6 +12,7 @@
 #include "server/http/server.hpp"
 #include "server/routes/access/console_secrets.hpp"
 #include "server/routes/deciding/held_acts.hpp"
+#include "server/routes/requests/long_bodies.hpp"
 #include "server/routes/tasks/cut_results.hpp"
 #include "server/routes/tasks/taken_tasks.hpp"
 #include <starling/node.hpp>
@@ -69,6 +70,8 @@ struct Served {
     std::shared_ptr<TokenHolders> tokens{};                              // of remote clients
     std::shared_ptr<const TokenInfo> token{};  // of this request; null for a local client
     std::shared_ptr<ConsoleSecrets> console_codes = std::make_shared<ConsoleSecrets>();
+    std::shared_ptr<LongBodies> long_bodies =
+        std::make_shared<LongBodies>();  // null in a simulation
 
     // Most handlers take the node alone.
     operator Node&() const { return *node; }  // NOLINT(google-explicit-constructor)

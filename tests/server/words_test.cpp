@@ -67,6 +67,48 @@ TEST_CASE("base64 that no encoder writes is refused", "[cli][json]") {
         CHECK_FALSE(base64_bytes(bad));
 }
 
+TEST_CASE("long base64 equals that of its parts, and every digit is checked", "[cli][json]") {
+    std::vector<std::uint8_t> bytes;
+    for (unsigned size = 1; size < 700; ++size) {
+        bytes.push_back(static_cast<std::uint8_t>(size * 37));
+        const std::span all(bytes);
+        const std::size_t half = std::size_t{size} / 6 * 3;
+        std::string text = base64_text(bytes);
+        REQUIRE(text == base64_text(all.first(half)) + base64_text(all.subspan(half)));
+        REQUIRE(base64_bytes(text) == bytes);
+        text[size % 2] = size % 3 == 0 ? '=' : '\xc1';
+        REQUIRE_FALSE(base64_bytes(text));
+    }
+}
+
+// The library reads the whole string if two blanks precede it.
+TEST_CASE("a member's string is read and refused as by the library", "[cli][json]") {
+    const std::vector<std::string> parts{"",        "plain", "eight by", "ë😀",           "\\n",
+                                         "\\\"",    "\\\\",  "\\/",      "\\b\\f\\r\\t", "\\u00e9",
+                                         "\\ud83d", "\\x",   "\\",       "\"",           "\n",
+                                         "\x7f",    "\xc3",  "\xff",     {'\\', '\0'}};
+    const auto read = [](const std::string& text) {
+        const auto value = json_value(text);
+        return value ? *value : Value(value.error().message);
+    };
+    for (const std::string& first : parts) {
+        for (const std::string& second : parts) {
+            for (const char* end : {"", "\"}", R"(and the rest", "b": ["c"]})", R"(","b":x})"}) {
+                const std::string rest = std::string(first).append(second).append(end);
+                REQUIRE(read(R"({  "a":")" + rest) == read(R"({"a":  ")" + rest));
+            }
+        }
+    }
+}
+
+TEST_CASE("JSON has its released escapes, numbers and indentation", "[cli][json]") {
+    CHECK(json_text("eight by/\"\\\b\f\n\r\t\x1f\x7fë") ==
+          "\"eight by/\\\"\\\\\\b\\f\\n\\r\\t\\u001f\x7fë\"");
+    CHECK(json_text(Value::List{-0.0, 2.0, 1e21, 1e-7}) == "[-0.0,2.0,1e+21,1e-07]");
+    CHECK(json_pages(Value::Map{{"a", Value::List{1, Value::Map{}}}, {"b", Value::List{}}}) ==
+          "{\n  \"a\": [\n    1,\n    {}\n  ],\n  \"b\": []\n}");
+}
+
 TEST_CASE("every kind of value survives JSON", "[cli][json]") {
     const Value value = Value::Map{{"null", Value()},
                                    {"flag", true},

@@ -12,7 +12,7 @@ namespace starling::cli {
 Fields Fields::of_body(const HttpRequest& request) {
     Fields fields;
     if (request.body.empty()) return fields;
-    const auto body = json_value(request.body);
+    const auto body = request.json ? *request.json : json_value(request.body);
     const auto* map = body ? body->as<Value::Map>() : nullptr;
     if (!body)
         fields.error_ = body.error();
