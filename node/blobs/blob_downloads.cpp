@@ -6,6 +6,8 @@ namespace starling::node {
 namespace {
 
 constexpr std::size_t blob_requests_max = 3;
+constexpr std::size_t blob_pieces_under_way = 6;
+constexpr Duration fast_blob_piece = std::chrono::milliseconds{100};
 constexpr std::size_t hinted_blobs_max = 4096;
 constexpr std::size_t hints_per_blob = 8;
 constexpr std::uint32_t blob_rests_before_sweep = 5;
@@ -102,16 +104,32 @@ std::optional<NodeId> BlobDownloads::next_source(const BlobRef& ref, Download& d
     return std::nullopt;
 }
 
+// I2
+void BlobDownloads::ask_for_pieces(const BlobRef& ref, Download& download, const Turn& turn) const {
+    const bool reads_ahead = download.is_fast && downloads_.size() < blob_requests_max;
+    const std::uint64_t next = store_.next_piece(ref);
+    const std::uint64_t end = std::min(
+        ref.pieces(), next + (reads_ahead ? blob_pieces_under_way / downloads_.size() : 1));
+    for (download.asked = std::max(download.asked, next); download.asked < end; ++download.asked) {
+        turn.out.send(download.source, BlobWanted{ref, download.asked});
+    }
+    download.requested = turn.now.boot_time;
+}
+
 void BlobDownloads::request(Downloads::iterator found, const Turn& turn) {
     const BlobRef& ref = found->first;
     Download& download = found->second;
     const BootTime now = turn.now.boot_time;
     if (const auto source = next_source(ref, download, turn)) {
-        download.source = *source;
+        const bool is_same = std::exchange(download.source, *source) == *source;
+        if (!is_same || download.failing_since) {
+            download.asked = 0;
+            download.is_fast = false;
+        }
         download.stage = Stage::requested;
         download.due = now + blob_piece_within + 2 * gossip_.farthest();
         ++requested_;
-        turn.out.send(*source, BlobWanted{ref, store_.next_piece(ref)});
+        ask_for_pieces(ref, download, turn);
     } else {
         const bool is_awaited = now < download.awaited_until;
         download.stage = Stage::resting;
@@ -123,14 +141,18 @@ void BlobDownloads::request(Downloads::iterator found, const Turn& turn) {
     timers_.emplace(download.due, ref);
 }
 
-// A piece that comes after its timeout still counts, so that a slow link makes progress.
+// A piece that comes after its timeout still counts, so that a slow link makes progress. One that
+// comes too early is requested again.
 void BlobDownloads::on_piece(const NodeId& from, const BlobPiece& piece, const Turn& turn) {
     const BlobRef& ref = piece.blob;
     const auto found = downloads_.find(ref);
-    if (found == downloads_.end() || is_over(ref) || piece.number != store_.next_piece(ref)) return;
+    if (found == downloads_.end() || is_over(ref)) return;
     Download& download = found->second;
+    if (piece.number > store_.next_piece(ref))
+        download.asked = std::min(download.asked, piece.number);
+    if (piece.number != store_.next_piece(ref)) return;
     const bool is_whole = piece.content.size() == ref.piece_size(piece.number);
-    if (!is_whole && (download.stage != Stage::requested || from != download.source)) return;
+    if (!is_whole && (download.stage == Stage::resting || from != download.source)) return;
     leave_stage(ref, download);
     queue(ref, download, turn.now.boot_time);
     if (!is_whole) {
@@ -140,7 +162,9 @@ void BlobDownloads::on_piece(const NodeId& from, const BlobPiece& piece, const T
     if (piece.number == 0) download.hasher = std::make_unique<Hasher>(blob_hasher());
     download.hasher->add(ByteView(piece.content));
     store_.add_piece(ref, piece.number, piece.content, turn.out);
-    download.source = from;
+    if (std::exchange(download.source, from) != from) download.asked = 0;
+    download.is_fast =
+        download.asked > 0 && turn.now.boot_time < download.requested + fast_blob_piece;
     if (piece.number + 1 < ref.pieces()) {
         download.failed.clear();
         download.failing_since.reset();

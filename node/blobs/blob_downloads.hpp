@@ -1,12 +1,13 @@
-// Fetches the blobs that this node lacks, a piece at a time, from whoever has them.
+// Fetches the blobs that this node lacks, in pieces, from whoever has them.
 //
 //   queued ──> a piece is requested ──piece──> queued ... ──the hash is right──> complete
 //                  └─ refused, or no answer ──> the next node ... ──none is left──> rests
 //
 // Invariants:
 //   I1  A blob counts as complete only if its hash is right.
-//   I2  Three pieces are requested at a time, and a request leaves when the piece before it is on
-//       the disk. So downloads fill neither a link's queue nor a commit.
+//   I2  Three blobs are requested at a time, and a request leaves when the pieces that have arrived
+//       are on the disk. One or two downloads over a fast link have six pieces under way together,
+//       and others have one each. So downloads fill neither a link's queue nor a commit.
 //   I3  Blobs that somebody waits for go first, and take turns. The others go one after another.
 //   I4  A download ends only when the blob is complete, or is not needed any more.
 //
@@ -78,6 +79,9 @@ private:
         std::uint32_t rests = 0;        // since the last piece
         std::optional<BootTime> failing_since{};
         BootTime awaited_until{};
+        BootTime requested{};
+        std::uint64_t asked = 0;  // `source` was asked for the pieces before this one
+        bool is_fast = false;     // it sent the last piece quickly
     };
 
     using Downloads = std::map<BlobRef, Download>;
@@ -87,6 +91,7 @@ private:
                                                     const Turn& turn) const;
     void leave_stage(const BlobRef& ref, const Download& download);
     void queue(const BlobRef& ref, Download& download, BootTime now);
+    void ask_for_pieces(const BlobRef& ref, Download& download, const Turn& turn) const;
     void request(Downloads::iterator found, const Turn& turn);
 
     BlobStore& store_;

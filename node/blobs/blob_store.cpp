@@ -12,8 +12,9 @@ constexpr std::uint64_t blob_commit_tag = first_tag(Fetcher::blob_commits);
 constexpr std::uint64_t blob_piece_tags = first_tag(Fetcher::blob_pieces);
 
 constexpr std::size_t blob_pieces_per_commit = 4;
-constexpr std::uint64_t blob_pieces_read_ahead = 4;
+constexpr std::uint64_t blob_pieces_read_ahead = 16;
 constexpr std::size_t blob_pieces_fetched_max = 256;
+constexpr Duration newest_blob_kept = std::chrono::seconds{2};
 constexpr Duration blob_sweep_period = std::chrono::seconds{10};
 
 ByteView piece_of_blob(const BlobRef& ref, ByteView value, std::uint64_t number) {
@@ -93,6 +94,7 @@ BlobRef BlobStore::put(Bytes value, BootTime now, Effects& out) {
     pin(ref, now + limits::blob_pinned);
     if (has(ref) || is_writing(ref)) return ref;
     writing_[ref] = {std::make_shared<const Bytes>(std::move(value))};
+    if (ref.pieces() > 1) newest_ = Newest{ref, writing_[ref].value, now + newest_blob_kept};
     writing_bytes_ += ref.bytes;
     write_order_.push_back(ref);
     if (!awaits_commit_) write_some(out);
@@ -183,6 +185,7 @@ void BlobStore::shorten_pin(const BlobRef& ref, BootTime now) {
 }
 
 void BlobStore::drop_expired(BootTime now, Effects& out) {
+    if (newest_ && now >= newest_->until) newest_.reset();
     if (unowned_.empty() || now < next_sweep_) return;
     next_sweep_ = now + blob_sweep_period;
     for (auto ref = unowned_.begin(); ref != unowned_.end();) {
@@ -198,7 +201,8 @@ void BlobStore::drop_expired(BootTime now, Effects& out) {
 }
 
 std::optional<BootTime> BlobStore::next_deadline() const {
-    return unowned_.empty() ? std::nullopt : std::optional(next_sweep_);
+    const auto sweep = unowned_.empty() ? std::nullopt : std::optional(next_sweep_);
+    return newest_ ? earlier(sweep, newest_->until) : sweep;
 }
 
 // --------------------------------------------------------------------------------------- reading
@@ -255,8 +259,9 @@ void BlobStore::end_use(const BlobRef& ref) {
 void BlobStore::on_wanted(const NodeId& from, const BlobWanted& wanted, Effects& out) {
     const BlobRef& ref = wanted.blob;
     const bool is_piece = wanted.number < ref.pieces();
-    if (const auto writing = writing_.find(ref); is_piece && writing != writing_.end()) {
-        const ByteView piece = piece_of_blob(ref, *writing->second.value, wanted.number);
+    const auto value = newest_ && newest_->ref == ref ? newest_->value : peek(ref);
+    if (is_piece && value) {
+        const ByteView piece = piece_of_blob(ref, *value, wanted.number);
         return out.send(from, BlobPiece{ref, wanted.number, copy_of(piece)});
     }
     if (is_piece && has(ref) && fetching_.size() < blob_pieces_fetched_max) {

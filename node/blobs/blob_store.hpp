@@ -7,7 +7,8 @@
 //   I1  A blob stays while it has an owner, and after that until its time is over.
 //   I2  A place is used once, so the journal can delete its pieces whenever it has time.
 //   I3  A commit holds few pieces of new values, so that small writes do not wait for a whole one.
-//       Until a value is on the disk, it is served from memory.
+//       Until a value is on the disk, it is served from memory. The newest one stays there a
+//       moment longer, because peers are still copying it.
 //   I4  A blob that was incomplete at a restart begins again.
 //
 // Not thread safe.
@@ -134,6 +135,12 @@ private:
         std::uint64_t next = 0;
     };
 
+    struct Newest {
+        BlobRef ref;
+        std::shared_ptr<const Bytes> value;
+        BootTime until;
+    };
+
     struct Reading {
         std::uint64_t id = 0;
         std::shared_ptr<Bytes> value;
@@ -161,6 +168,7 @@ private:
     std::set<BlobRef> unowned_;
     BootTime next_sweep_{};
     std::map<BlobRef, Writing> writing_;
+    std::optional<Newest> newest_;  // I3
     std::deque<BlobRef> write_order_;
     bool awaits_commit_ = false;
     std::map<BlobRef, Reading> reading_;

@@ -221,6 +221,21 @@ TEST_CASE("a watch passes all overwritten values that are missing after one wait
     CHECK(must(mesh.answer<StateChange>(watch)).removed);
 }
 
+TEST_CASE("a download has several pieces under way, and asks again for lost ones", "[large]") {
+    LargeMesh mesh(2);
+    const Value value = large('x', 60 * limits::blob_piece_bytes);
+    const CallId writing = mesh.call(0, WriteAsk{{WriteStep::set("doc", value)}});
+    REQUIRE(mesh.run_until([&] { return mesh.pieces(1) > 1; }));
+    CHECK(mesh.pieces(1) == 7);
+    mesh.lost = {Kind::blob_piece};
+    mesh.run(100ms);
+    mesh.lost.clear();
+    must(mesh.answer<Written>(writing));
+    CHECK(mesh.pieces(1) == 61);
+    mesh.run(20ms);  // the reference follows
+    CHECK(mesh.shows(1, "doc", value));
+}
+
 TEST_CASE("a download begins again after its first pieces have expired", "[large]") {
     LargeMesh mesh(3);
     const WriteAsk write{{WriteStep::set("doc", large('x'))}, {.copies = 3}};
