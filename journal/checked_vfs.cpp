@@ -5,6 +5,7 @@
 #include "base/mutant.hpp"
 
 #include "journal/log_check.hpp"
+#include "journal/log_file.hpp"
 #include "journal/vfs_shim.hpp"
 
 #include <algorithm>
@@ -21,6 +22,11 @@ struct CheckedVfs::State final : VfsShim {
     bool checked = false;
     sqlite3_int64 log_end = 0;     // written up to here
     sqlite3_int64 log_synced = 0;  // of that
+
+    // I5
+    sqlite3_file* joined_file = nullptr;
+    sqlite3_int64 joined_at = 0;
+    Bytes joined;
 };
 
 namespace {
@@ -58,6 +64,45 @@ ReadAt reading(sqlite3_file* below) {
         return below->pMethods->xRead(below, to.data(), static_cast<int>(to.size()),
                                       static_cast<sqlite3_int64>(offset)) == SQLITE_OK;
     };
+}
+
+// I5
+int write_joined(sqlite3_file* file) {
+    auto& state = shim_of<CheckedVfs::State>(file);
+    if (state.joined_file != file) return SQLITE_OK;
+    state.joined_file = nullptr;
+    return below(file)->pMethods->xWrite(below(file), state.joined.data(),
+                                         static_cast<int>(state.joined.size()), state.joined_at);
+}
+
+int join_write(sqlite3_file* file, ByteView bytes, sqlite3_int64 offset) {
+    auto& state = shim_of<CheckedVfs::State>(file);
+    if (state.joined_file != file || offset != state.joined_at + std::ssize(state.joined) ||
+        state.joined.size() + bytes.size() > LogFile::piece_bytes) {
+        const int code = state.joined_file == nullptr ? SQLITE_OK : write_joined(state.joined_file);
+        if (code != SQLITE_OK) return code;
+        state.joined_file = file;
+        state.joined_at = offset;
+        state.joined.clear();
+    }
+    append(state.joined, bytes);
+    return SQLITE_OK;
+}
+
+template <auto Function, class... Arguments>
+int after_joined(sqlite3_file* file, Arguments... arguments) {
+    const int code = write_joined(file);
+    return code == SQLITE_OK ? Function(file, arguments...) : code;
+}
+
+int size_of_file(sqlite3_file* file, sqlite3_int64* size) {
+    return below(file)->pMethods->xFileSize(below(file), size);
+}
+
+int close_file(sqlite3_file* file) {
+    const int written = write_joined(file);
+    const int closed = below(file)->pMethods->xClose(below(file));
+    return written == SQLITE_OK ? closed : written;
 }
 
 // I1. SQLite would accept a short read, and fill the rest of the page with zeros.
@@ -103,7 +148,8 @@ int read_file(sqlite3_file* file, void* to, int count, sqlite3_int64 offset) {
 }
 
 // I4: a header that a crash tears is not taken for one that rotted.
-int begin_anew(sqlite3_file* log) {
+int begin_anew(sqlite3_file* file) {
+    sqlite3_file* log = below(file);
     sqlite3_int64 size = 0;
     int code = log->pMethods->xFileSize(log, &size);
     if (code != SQLITE_OK || size == 0) return code;
@@ -123,12 +169,13 @@ int write_file(sqlite3_file* file, const void* from, int count, sqlite3_int64 of
     }
     if (is_log(file)) {
         if (offset == 0) {
-            if (const int code = begin_anew(below(file)); code != SQLITE_OK) return code;
+            if (const int code = after_joined<begin_anew>(file); code != SQLITE_OK) return code;
             state.log_end = state.log_synced = 0;
         }
         state.log_end = std::max(state.log_end, offset + count);
     }
-    return below(file)->pMethods->xWrite(below(file), from, count, offset);
+    return join_write(
+        file, {static_cast<const std::uint8_t*>(from), static_cast<std::size_t>(count)}, offset);
 }
 
 int truncate_file(sqlite3_file* file, sqlite3_int64 size) {
@@ -151,10 +198,12 @@ int sync_file(sqlite3_file* file, int flags) {
 }  // namespace
 
 CheckedVfs::State::State(const std::string& name, const std::string& below) : VfsShim(name, below) {
-    methods_.xRead = read_file;
+    methods_.xRead = after_joined<read_file>;
+    methods_.xFileSize = after_joined<size_of_file>;
+    methods_.xClose = close_file;
     methods_.xWrite = write_file;
-    methods_.xTruncate = truncate_file;
-    methods_.xSync = sync_file;
+    methods_.xTruncate = after_joined<truncate_file>;
+    methods_.xSync = after_joined<sync_file>;
 }
 
 bool has_sum(ByteView page, std::int64_t offset) {

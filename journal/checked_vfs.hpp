@@ -13,6 +13,9 @@
 //   I3  No log is opened that lost a commit before its last: SQLITE_IOERR_DATA.
 //   I4  A log that is emptied is empty on the disk before it is written again; one that begins anew
 //       over what was moved into the main file has lost its first frame before that.
+//   I5  Adjacent writes are joined, because SQLite makes up to two for each page. They go below in
+//       order and before the next use of their file, which reports their error. So every
+//       connection must sync its commits.
 //
 // A database whose pages leave no room for the sum is read as it is: is_checked() tells.  SQLite's
 // cksumvfs does the like for the main file.  As thread safe as the connection that uses it.

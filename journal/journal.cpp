@@ -95,6 +95,7 @@ Result<bool> Journal::replace_file(const std::string& path) {
     sync_directory_of(options_.path);
     records_ = {};
     bulk_ = {};
+    chore_ = {};
     database_.reset();
     space_ = {};
     auto opened = open_file();
@@ -169,7 +170,10 @@ Result<void> Journal::prepare() {
     sqlite3_wal_hook(database_.get(), keep_page_count, &log_pages_);
     // Damage to the roots of `bulk` and its index shows at the start, even while both are empty.
     constexpr const char* roots_sql = "SELECT max(rowid) FROM bulk; SELECT max(place) FROM bulk;";
-    return prepare(records_, "records")
+    return compile({{&chore_.begin, "BEGIN IMMEDIATE"},
+                    {&chore_.position, "UPDATE log SET folded = ?1, seen = ?2"},
+                    {&chore_.commit, "COMMIT"}})
+        .and_then([&] { return prepare(records_, "records"); })
         .and_then([&] { return prepare(bulk_, "bulk"); })
         .and_then([&] { return run(roots_sql); });
 }
@@ -177,7 +181,7 @@ Result<void> Journal::prepare() {
 Result<void> Journal::prepare(Access& access, const std::string& table) {
     const std::string of_place = " FROM " + table + " WHERE place = ?1";
     const std::string of_range = of_place + " AND key >= ?2 AND key <= ?3 ORDER BY key";
-    const std::pair<Statement*, std::string> statements[] = {
+    return compile({
         {&access.put,
          "INSERT OR REPLACE INTO " + table + " (place, key, value) VALUES (?1, ?2, ?3)"},
         {&access.erase, "DELETE" + of_place + " AND key = ?2"},
@@ -185,8 +189,13 @@ Result<void> Journal::prepare(Access& access, const std::string& table) {
         {&access.read, "SELECT value" + of_place + " AND key = ?2"},
         {&access.range, "SELECT key, value" + of_range},
         {&access.first_size, "SELECT length(value)" + of_range + " LIMIT 1"},
-        {&access.trim, "DELETE" + of_place + " AND key IN (SELECT key" + of_range + " LIMIT ?4)"},
-    };
+        {&access.trim, "DELETE" + of_place + " AND key >= ?2 AND key <= coalesce((SELECT key" +
+                           of_range + " LIMIT 1 OFFSET ?4 - 1), ?3)"},
+    });
+}
+
+Result<void> Journal::compile(
+    std::initializer_list<std::pair<Statement*, std::string>> statements) {
     for (const auto& [slot, sql] : statements) {
         auto statement = compile(sql.c_str());
         if (!statement) return tl::unexpected<Error>(std::move(statement.error()));
@@ -197,6 +206,20 @@ Result<void> Journal::prepare(Access& access, const std::string& table) {
 
 Result<void> Journal::run(const char* sql, const char* doing) {
     if (sqlite3_exec(database_.get(), sql, nullptr, nullptr, nullptr) == SQLITE_OK) return {};
+    return roll_back(doing);
+}
+
+Result<void> Journal::run(const Statement& statement,
+                          std::initializer_list<std::uint64_t> numbers) {
+    Cursor cursor(statement.get());
+    int index = 0;
+    for (const std::uint64_t number : numbers) cursor.with(++index, number);
+    cursor.next();
+    return cursor.done() ? Result<void>() : roll_back("write");
+}
+
+// Returns the error of the statement that has just failed.
+Result<void> Journal::roll_back(const char* doing) {
     auto error = broken(doing);
     if (sqlite3_get_autocommit(database_.get()) == 0) {
         sqlite3_exec(database_.get(), "ROLLBACK", nullptr, nullptr, nullptr);

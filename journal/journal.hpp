@@ -36,10 +36,12 @@
 
 #include <cstdint>
 #include <deque>
+#include <initializer_list>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 struct sqlite3;
@@ -179,6 +181,13 @@ private:
         Statement trim;
     };
 
+    // Those around every chore.
+    struct Transaction {
+        Statement begin;
+        Statement position;
+        Statement commit;
+    };
+
     [[nodiscard]] const Access& access(Table table) const {
         return is_bulk(table) ? bulk_ : records_;
     }
@@ -193,7 +202,12 @@ private:
     [[nodiscard]] Result<void> prepare();
     [[nodiscard]] Result<void> prepare(Access& access, const std::string& table);
     [[nodiscard]] Result<void> run(const char* sql, const char* doing = "prepare");
+    [[nodiscard]] Result<void> run(const Statement& statement,
+                                   std::initializer_list<std::uint64_t> numbers = {});
+    [[nodiscard]] Result<void> roll_back(const char* doing);
     [[nodiscard]] Result<Statement> compile(const char* sql);
+    [[nodiscard]] Result<void> compile(
+        std::initializer_list<std::pair<Statement*, std::string>> statements);
     [[nodiscard]] Result<void> put(Table table, ByteView key, ByteView value);
     [[nodiscard]] Result<void> erase(Table table, ByteView key);
     [[nodiscard]] Result<void> recover();
@@ -222,6 +236,7 @@ private:
     std::unique_ptr<CommitLog> log_;
     Access records_;
     Access bulk_;
+    Transaction chore_;
     std::deque<Trim> trims_;  // oldest first
     Recent recent_;
     std::uint64_t fold_due_ = 0;  // the last commit that found its file of the log full

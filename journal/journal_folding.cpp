@@ -40,9 +40,12 @@ void Journal::begin_pass() {
 
 Result<void> Journal::do_chores() {
     if (recent_.passed() < fold_due_) begin_pass();
-    return run("BEGIN IMMEDIATE", "write")
+    return run(chore_.begin)
         .and_then([&] { return fold_some(); })
-        .and_then([&] { return run((log_position().sql() + "COMMIT").c_str(), "write"); })
+        .and_then([&] {
+            return run(chore_.position, {recent_.passed(), recent_.newest()});
+        })
+        .and_then([&] { return run(chore_.commit); })
         .map([&] { log_->release(recent_.passed(), recent_.percent_passed()); });
 }
 
@@ -110,6 +113,7 @@ Result<void> Journal::trim_some() {
         const auto count = static_cast<std::size_t>(sqlite3_changes(database_.get()));
         records -= count;
         bytes += count * size;
+        if (count < most) trims_.pop_front();
     }
     return {};
 }

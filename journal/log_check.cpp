@@ -121,17 +121,22 @@ bool is_log_damaged(const ReadAt& read, std::uint64_t log_bytes) {
 }
 
 bool is_page_whole(const ReadAt& read, ByteView page, std::uint64_t offset) {
-    LogHeader header;
-    FrameHeader frame;
-    std::array<std::uint8_t, 8> before{};
     const std::uint64_t begin = offset - log_frame_header_bytes;
     const std::uint64_t sum_before =
         begin == log_header_bytes ? summed_header_bytes : begin - log_frame_bytes + 16;
-    if (!read(0, header) || !read(begin, frame) || !read(sum_before, before)) return false;
-    LogSum sum = sum_at(before, 0);
-    sum.add(ByteView(frame).first(summed_frame_bytes), order_of(header));
-    sum.add(page, order_of(header));
-    return sum == sum_at(frame, 16);
+    // One long read is cheaper than a short one for each of its two ends.
+    std::array<std::uint8_t, log_frame_bytes + log_frame_header_bytes> room;
+    const auto before = std::span(room).first(offset - sum_before);
+    if (!read(sum_before, before)) return false;
+    const ByteView frame = before.last(log_frame_header_bytes);
+    const auto fits = [&](std::endian order) {
+        LogSum sum = sum_at(before, 0);
+        sum.add(frame.first(summed_frame_bytes), order);
+        sum.add(page, order);
+        return sum == sum_at(frame, 16);
+    };
+    LogHeader header;
+    return fits(std::endian::native) || (read(0, header) && fits(order_of(header)));
 }
 
 }  // namespace starling::journal
