@@ -57,7 +57,7 @@ void CustodianRequests::send_one(const Work& work, const NodeId& to, BootTime no
 void CustodianRequests::send_record(const Work& work, const NodeId& to, BootTime now,
                                     Effects& out) const {
     const bool first = work.record.home.generation == 1 && !work.acknowledged;
-    // Who forgot what it granted may have granted a task without a key when it was asked before.
+    // A replica that lost its disk may have granted an earlier request for a task without a key.
     const bool asked = work.repetitions > 0 || work.stage == Stage::joining;
     const bool again = !work.record.spec.is_named() && asked;
     const bool offers = work.stage == Stage::recording || work.stage == Stage::joining;

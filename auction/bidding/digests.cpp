@@ -12,6 +12,10 @@ namespace {
 // A message of digests ends at this size or at list_entries, whichever comes first.
 constexpr std::size_t digest_message_bytes = 96 * 1024;
 
+// How long a skill is busy before a flood shows that. A flood costs more in a larger mesh.
+constexpr Duration brief_per_member = std::chrono::milliseconds{20};
+constexpr Duration brief_max = std::chrono::seconds{1};
+
 std::size_t size_of(const NodeDigest& digest) {
     std::size_t size = 64;
     for (const SkillCount& count : digest.skills) size += count.skill.size() + 28;
@@ -31,20 +35,32 @@ void Digests::set_own(const std::string& skill, std::uint32_t free, std::uint32_
     if (!has_room(skill)) return;  // I4
     ++own.sequence;
     withheld_.erase(skill);
+    if ((free > 0 || total == 0) && shown_busy_at_.erase(skill) > 0) {
+        // A coordinator whose award was lost still counts that worker as taken.
+        repeat_at_ = earlier(repeat_at_, now + timing_.idle_look);
+    }
     if (total == 0) {
         own.skills.erase(skill);
-    } else {
-        SkillCount& count = own.skills[skill];
-        if (count.marks != marks) {
-            has_new_marks_ = true;
-            flood_within(edge_pause(), now);
-        }
-        count = {skill, free, total, marks};
+        told_none_.erase(skill);
+        return flood_within(timing_.digest_pause, now);
+    }
+    Count& count = own.skills[skill];
+    if (count.marks != marks) {
+        must_flood_ = true;
+        flood_within(edge_pause(), now);
     }
     const auto shown = shown_free_.find(skill);
     const bool was_free = shown != shown_free_.end() && shown->second;
-    if (was_free != (free > 0) || shown == shown_free_.end() || total == 0) {
+    const bool is_brief = free == 0 && was_free && count.flooded > 0 && members_.has_level_14();
+    count = {{skill, free, total, marks}, is_brief ? 1 : free};
+    if (is_brief) {
+        const auto members = static_cast<Duration::rep>(members_.count());
+        shown_busy_at_.try_emplace(skill, now + std::min(brief_max, brief_per_member * members));
+    } else if (was_free != (free > 0) || shown == shown_free_.end()) {
         flood_within(free > 0 ? edge_pause() : timing_.digest_pause, now);
+    }
+    if (free > 0 && told_none_.contains(skill)) {
+        notify_at_ = std::max(now, notified_at_ + edge_pause());
     }
 }
 
@@ -65,25 +81,35 @@ Duration Digests::edge_pause() const {
 
 bool Digests::differs_from_shown() const {
     const auto& skills = known_.at(members_.self()).skills;
-    if (has_new_marks_ || skills.size() != shown_free_.size()) return true;
+    if (must_flood_ || skills.size() != shown_free_.size()) return true;
     return std::any_of(skills.begin(), skills.end(), [&](const auto& entry) {
         const auto shown = shown_free_.find(entry.first);
-        return shown == shown_free_.end() || shown->second != (entry.second.free > 0);
+        return shown == shown_free_.end() || shown->second != (entry.second.flooded > 0);
     });
 }
 
-FreeWorkers Digests::tell_own(const std::string& skill) {
+FreeWorkers Digests::tell_own(const NodeId& to, const std::string& skill) {
     const Known& own = known_[members_.self()];
     const auto found = own.skills.find(skill);
     const std::uint32_t free = found == own.skills.end() ? 0 : found->second.free;
-    if (free == 0 && found != own.skills.end()) shown_free_[skill] = false;  // I3
+    if (free == 0) note_told_none(to, skill);
     return {own.sequence, free};
 }
 
 FreeWorkers Digests::tell_none(const NodeId& to, const std::string& skill) {
     if (to == members_.self()) withheld_.insert(skill);
-    shown_free_[skill] = false;  // I3
+    note_told_none(to, skill);
     return {known_[members_.self()].sequence, 0};
+}
+
+// I3
+void Digests::note_told_none(const NodeId& to, const std::string& skill) {
+    if (!known_.at(members_.self()).skills.contains(skill)) return;
+    if (!members_.has_level_14()) {
+        shown_free_[skill] = false;
+    } else if (to != members_.self()) {
+        told_none_[skill].insert(to);
+    }
 }
 
 std::uint32_t Digests::free_at(const NodeId& node, const SkillCount& count) const {
@@ -93,14 +119,39 @@ std::uint32_t Digests::free_at(const NodeId& node, const SkillCount& count) cons
 }
 
 bool Digests::on_news(const DigestNews& message, BootTime now) {
+    if (message.is_notice) return message.digests.size() == 1 && on_notice(message.digests.front());
+    const Duration pause = all_linked() ? timing_.relay_pause : timing_.digest_pause;
     bool news = false;
     for (const NodeDigest& digest : message.digests) {
+        const bool is_urgent = !members_.has_level_14() || changes_choices(digest);
         if (digest.node == members_.self() || !learn(digest)) continue;
         fresh_.insert(digest.node);
+        flood_within(is_urgent ? pause : timing_.idle_look, now);
         news = true;
     }
-    if (news) flood_within(all_linked() ? timing_.relay_pause : timing_.digest_pause, now);
     return news;
+}
+
+// Whether a node that has only heard floods would now call others for bids.
+bool Digests::changes_choices(const NodeDigest& digest) const {
+    const auto known = known_.find(digest.node);
+    const auto is_like = [](const SkillCount& next, const auto& entry) {
+        const Count& last = entry.second;
+        return next.skill == last.skill && next.total == last.total && next.marks == last.marks &&
+               (next.free > 0) == (last.flooded > 0);
+    };
+    return known == known_.end() || known->second.boot != digest.boot ||
+           !std::ranges::equal(digest.skills, known->second.skills, is_like);
+}
+
+bool Digests::on_notice(const NodeDigest& digest) {
+    const auto known = known_.find(digest.node);
+    if (known == known_.end() || known->second.boot != digest.boot) return false;
+    bool has_more = false;
+    for (const SkillCount& count : digest.skills) {
+        has_more = on_told(digest.node, count.skill, {digest.sequence, count.free}) || has_more;
+    }
+    return has_more;
 }
 
 bool Digests::learn(const NodeDigest& digest) {
@@ -113,7 +164,8 @@ bool Digests::learn(const NodeDigest& digest) {
     known.boot = digest.boot;
     known.sequence = digest.sequence;
     known.skills.clear();
-    for (const SkillCount& count : digest.skills) known.skills[count.skill] = count;
+    for (const SkillCount& count : digest.skills)
+        known.skills[count.skill] = {count, count.free, digest.sequence};
     return true;
 }
 
@@ -121,9 +173,10 @@ bool Digests::on_told(const NodeId& node, const std::string& skill, const FreeWo
     const auto found = known_.find(node);
     if (found == known_.end() || node == members_.self()) return false;
     const auto count = found->second.skills.find(skill);
-    if (count == found->second.skills.end() || free.sequence < found->second.sequence) return false;
+    if (count == found->second.skills.end() || free.sequence < count->second.told) return false;
     const bool more = free.count > count->second.free;
     count->second.free = free.count;
+    count->second.told = free.sequence;
     return more;
 }
 
@@ -148,7 +201,46 @@ void Digests::flood_within(Duration pause, BootTime now) {
     flood_at_ = earlier(flood_at_, std::max(now, flooded_at_ + pause));
 }
 
+void Digests::show_busy(BootTime now) {
+    std::erase_if(shown_busy_at_, [&](const auto& each) {
+        if (now < each.second) return false;
+        Known& own = known_.at(members_.self());
+        own.skills.at(each.first).flooded = 0;
+        ++own.sequence;
+        must_flood_ = true;
+        flood_within(timing_.digest_pause, now);
+        return true;
+    });
+}
+
+// I3
+void Digests::send_notices(BootTime now, Effects& out) {
+    notify_at_.reset();
+    const Known& own = known_.at(members_.self());
+    std::erase_if(told_none_, [&](const auto& each) {
+        const SkillCount& count = own.skills.at(each.first);
+        if (count.free == 0) return false;
+        const std::vector<NodeId> nodes(each.second.begin(), each.second.end());
+        out.send_all(nodes, DigestNews{{{members_.self(), own.boot, own.sequence, {count}}}, true});
+        notified_at_ = now;
+        repeat_at_ = earlier(repeat_at_, now + timing_.idle_look);
+        return true;
+    });
+}
+
+std::optional<BootTime> Digests::next_deadline() const {
+    auto next = earlier(flood_at_, earlier(notify_at_, repeat_at_));
+    for (const auto& [skill, time] : shown_busy_at_) next = earlier(next, time);
+    return next;
+}
+
 void Digests::on_tick(BootTime now, Effects& out) {
+    show_busy(now);
+    if (notify_at_ && now >= *notify_at_) send_notices(now, out);
+    if (repeat_at_ && now >= *repeat_at_) {
+        must_flood_ = true;
+        flood_at_ = now;
+    }
     if (!flood_at_ || now < *flood_at_) return;
     flood_at_.reset();
     if (differs_from_shown()) flood_own();
@@ -161,10 +253,11 @@ void Digests::on_tick(BootTime now, Effects& out) {
 
 void Digests::flood_own() {
     fresh_.insert(members_.self());
-    has_new_marks_ = false;
+    must_flood_ = false;
+    repeat_at_.reset();
     shown_free_.clear();
     for (const auto& [skill, count] : known_.at(members_.self()).skills) {
-        shown_free_[skill] = count.free > 0;
+        shown_free_[skill] = count.flooded > 0;
     }
 }
 
@@ -189,7 +282,8 @@ void Digests::send_digests(std::span<const NodeId> to, const std::set<NodeId>& a
 
 NodeDigest Digests::digest_of(const NodeId& node, const Known& known) const {
     NodeDigest digest{.node = node, .boot = known.boot, .sequence = known.sequence, .skills = {}};
-    for (const auto& [skill, count] : known.skills) digest.skills.push_back(count);
+    for (const auto& [skill, count] : known.skills)
+        digest.skills.push_back({skill, count.flooded, count.total, count.marks});
     return digest;
 }
 

@@ -5,11 +5,15 @@
 //   flood heard    ──> a newer (boot, sequence) is kept and passed on, seldom where all are linked
 //   bids, refusals and agreements carry the count too: between floods it reaches who needs it
 //
+// A flood costs every node a frame, so from level 14 a short task causes none: floods show a skill
+// as free until it has been busy for a while.
+//
 // Invariants:
 //   I1  Of a node's digests the highest (boot, sequence) is kept; an older one changes nothing.
 //   I2  Candidates are alive, not behind with their disk or loop, advertise the skill, and have a
 //       worker free as far as is known.
-//   I3  A node that told anybody "none free" floods as soon as one is free again.
+//   I3  A node that told anybody "none free" tells them as soon as one is free again. From level 14
+//       it sends them a notice, and floods only later, in case that is lost.
 //   I4  Nodes and skills per node are bounded; what is over a bound is not advertised.
 //
 // Not thread safe.
@@ -40,7 +44,7 @@ public:
                  const WorkerMarks& marks = {});
     [[nodiscard]] bool has_room(const std::string& skill) const;
     // The own count for a message to another node.
-    [[nodiscard]] FreeWorkers tell_own(const std::string& skill);
+    [[nodiscard]] FreeWorkers tell_own(const NodeId& to, const std::string& skill);
     // The same for a node from which the free workers are withheld.
     [[nodiscard]] FreeWorkers tell_none(const NodeId& to, const std::string& skill);
 
@@ -58,7 +62,7 @@ public:
 
     void on_tick(BootTime now, Effects& out);
 
-    [[nodiscard]] std::optional<BootTime> next_deadline() const { return flood_at_; }
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
     // Nodes to ask, at most `count`: half of them those with most free workers, the rest at random.
     [[nodiscard]] std::vector<NodeId> candidates(const std::string& skill, std::size_t count,
@@ -81,10 +85,15 @@ public:
     }
 
 private:
+    struct Count : SkillCount {
+        std::uint32_t flooded = 0;  // the free workers as floods show them
+        std::uint64_t told = 0;     // the sequence of `free`
+    };
+
     struct Known {
         Boot boot;
         std::uint64_t sequence = 0;
-        std::map<std::string, SkillCount, std::less<>> skills;
+        std::map<std::string, Count, std::less<>> skills;
     };
 
     [[nodiscard]] const SkillCount* count_of(const NodeId& node, const std::string& skill) const;
@@ -93,8 +102,13 @@ private:
     [[nodiscard]] bool all_linked() const;
     [[nodiscard]] Duration edge_pause() const;
     [[nodiscard]] bool differs_from_shown() const;
+    [[nodiscard]] bool changes_choices(const NodeDigest& digest) const;
+    [[nodiscard]] bool on_notice(const NodeDigest& digest);
     [[nodiscard]] bool learn(const NodeDigest& digest);
     void flood_within(Duration pause, BootTime now);
+    void note_told_none(const NodeId& to, const std::string& skill);
+    void show_busy(BootTime now);
+    void send_notices(BootTime now, Effects& out);
     void flood_own();
     void send_digests(std::span<const NodeId> to, const std::set<NodeId>& about,
                       Effects& out) const;
@@ -106,7 +120,13 @@ private:
     std::set<NodeId> fresh_;                               // digests to pass on
     std::map<std::string, bool, std::less<>> shown_free_;  // own skills: whether free, as told last
     std::set<std::string> withheld_;  // own skills whose workers this node cannot get for now
-    bool has_new_marks_ = false;      // own ones, since the last flood
+    bool must_flood_ = false;         // although the same skills are free as in the last flood
+    std::map<std::string, BootTime>
+        shown_busy_at_;  // own busy skills that floods still show as free
+    std::map<std::string, std::set<NodeId>> told_none_;  // I3
+    std::optional<BootTime> notify_at_;
+    BootTime notified_at_{};
+    std::optional<BootTime> repeat_at_;  // a flood then repeats the notices
     std::optional<BootTime> flood_at_;
     BootTime flooded_at_{};
 };

@@ -42,12 +42,14 @@ bool NodeDigest::decode(Reader& in, NodeDigest& digest) {
 }
 
 void DigestNews::encode(Writer& out) const {
-    out.list(1);
+    out.list(is_notice ? 2 : 1);
     put_list(out, digests);
+    if (is_notice) out.boolean(true);
 }
 
 bool DigestNews::decode(Reader& in, DigestNews& message) {
     take_list(in, message.digests, limits::list_entries);
+    message.is_notice = in.remaining() > 0 && in.boolean();
     return in.ok();
 }
 

@@ -450,6 +450,7 @@ struct DigestNews {
     static constexpr Kind kind = Kind::digest;
 
     std::vector<NodeDigest> digests;
+    bool is_notice = false;  // from level 14: some skills of the sender, not to be passed on
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, DigestNews& message);

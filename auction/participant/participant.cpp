@@ -100,7 +100,7 @@ Verdict Participant::on_cfp(const NodeId& from, const Cfp& message, Moment now, 
         if (none_free) turned_away_.note(from, message);
         const bool is_withheld = reason == RefuseReason::held && withheld_.contains(message.skill);
         const FreeWorkers free = is_withheld ? digests_.tell_none(from, message.skill)
-                                             : digests_.tell_own(message.skill);
+                                             : digests_.tell_own(from, message.skill);
         out.send(from, Refuse{message.task, message.epoch, *reason, free});
         return Verdict::refused;
     }
@@ -175,7 +175,7 @@ std::uint64_t Participant::cost_of(const Cfp& message) const {
 
 void Participant::propose(const NodeId& to, const Cfp& message, Standing standing, Effects& out) {
     out.send(to, Propose{message.task, message.epoch, members_.boot(), cost_of(message), standing,
-                         digests_.tell_own(message.skill)});
+                         digests_.tell_own(to, message.skill)});
 }
 
 void Participant::hold(const Cfp& message, WorkerId worker, BootTime now) {
@@ -244,7 +244,7 @@ std::optional<WorkerId> Participant::worker_for(const AcceptProposal& message, B
 
 void Participant::decline(const NodeId& to, const AcceptProposal& message, Effects& out) {
     out.send(to, Failure{message.record.id, message.epoch, FailureReason::declined, true,
-                         "no worker", digests_.tell_own(message.record.spec.skill)});
+                         "no worker", digests_.tell_own(to, message.record.spec.skill)});
 }
 
 // An award of what runs here already: it goes on under the new epoch.
@@ -323,8 +323,8 @@ void Participant::assign(const AcceptProposal& message, WorkerId worker, Moment 
 }
 
 void Participant::agree(const Job& job, Effects& out) {
-    out.send(job.runner,
-             Agree{job.record.id, job.epoch, digests_.tell_own(job.record.spec.skill), job.name});
+    out.send(job.runner, Agree{job.record.id, job.epoch,
+                               digests_.tell_own(job.runner, job.record.spec.skill), job.name});
 }
 
 bool Participant::ended(const TaskId& task, const Epoch& epoch) const {

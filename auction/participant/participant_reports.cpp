@@ -223,7 +223,7 @@ void Participant::send_next(const TaskId& task, Moment now, Effects& out) {
 }
 
 void Participant::send_report(Job& job, const NodeId& to, Effects& out) {
-    const FreeWorkers free = digests_.tell_own(job.record.spec.skill);
+    const FreeWorkers free = digests_.tell_own(to, job.record.spec.skill);
     const Report& report = *job.report;
     if (report.result) {
         out.send(to, Inform{job.record.id, job.epoch, *report.result, free, job.name.agent});
