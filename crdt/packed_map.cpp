@@ -27,7 +27,20 @@ Block::Block(ByteView key, ByteView value) {
     copy_into(out.subspan(head.size() + key.size()), value);
 }
 
+// A write looks for its key several times, so the last place is tried first.
 PackedMap::Place PackedMap::at_least(ByteView key) const {
+    const auto [leaf, entry] = last_found_;
+    if (leaf < leaves_.size() && entry > 0 && entry < leaves_[leaf].size() &&
+        is_below(leaves_[leaf][entry - 1].key(), key) &&
+        !is_below(leaves_[leaf][entry].key(), key)) {
+        return {leaves_, leaf, entry};
+    }
+    const Place place = search(key);
+    last_found_ = {place.leaf_, place.entry_};
+    return place;
+}
+
+PackedMap::Place PackedMap::search(ByteView key) const {
     const Place end(leaves_, leaves_.size(), 0);
     // Keys that come in order find their place at once.
     if (leaves_.empty() || is_below(leaves_.back().back().key(), key)) return end;

@@ -19,6 +19,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <utility>
 #include <vector>
 
 namespace starling::crdt {
@@ -99,11 +100,13 @@ public:
     void erase(const Place& place);
 
 private:
+    [[nodiscard]] Place search(ByteView key) const;
     [[nodiscard]] bool has_room(std::size_t leaf) const;
     void join(std::size_t leaf);
 
     std::vector<Leaf> leaves_;
     std::size_t size_ = 0;
+    mutable std::pair<std::size_t, std::size_t> last_found_;  // leaf and entry; only a guess
 };
 
 // As std::string and std::vector compare unsigned bytes.

@@ -187,7 +187,10 @@ public:
             values_.deadlines_.remove(packed_, stored);
         }
         values_.deadlines_.add(packed_, rows_);
+        if (key_.key == values_.asked_key_) values_.asked_version_.reset();
+        constexpr std::size_t usual_row_bytes = 256;
         Bytes rows;
+        rows.reserve(usual_row_bytes);
         for (const PackedRow& row : rows_) pack(rows, row, key_.type);
         if (rows_.empty()) {
             values_.slots_.erase(place_);  // I3

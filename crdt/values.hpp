@@ -240,6 +240,9 @@ private:
     std::size_t rows_ = 0;
     std::uint64_t losses_ = 0;
     std::set<std::pair<std::string, Type>> contested_;
+    // The last result of agreed_version(), because every turn asks for that of the policy.
+    mutable std::string asked_key_;
+    mutable std::optional<std::uint64_t> asked_version_;
 };
 
 // The packed key below which a descending listing starts.

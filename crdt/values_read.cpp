@@ -88,8 +88,10 @@ std::int64_t Values::sum_of(std::string_view key) const {
 }
 
 std::uint64_t Values::agreed_version(std::string_view key) const {
-    const PackedSlot copies = find({std::string(key), Type::agreed, {}});
-    return copies.empty() ? 0 : winner_of(copies).time.packed;
+    if (asked_version_ && key == asked_key_) return *asked_version_;
+    asked_key_ = key;
+    const PackedSlot copies = find({asked_key_, Type::agreed, {}});
+    return asked_version_.emplace(copies.empty() ? 0 : winner_of(copies).time.packed);
 }
 
 bool Values::has_agreed(std::string_view key, std::uint64_t version) const {

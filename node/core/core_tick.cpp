@@ -77,7 +77,7 @@ void NodeCore::Parts::tick_services(Moment now, Effects& out) {
         if (round == call_rounds || !settle_calls(now, out)) break;
     }
     settle_voters(now, out);
-    members.tell_ready(facts(now.boot_time), turn(now, out));
+    if (members.next_deadline()) members.tell_ready(facts(now.boot_time), turn(now, out));
     if (members.is_draining()) members.tell_drained(is_busy(), turn(now, out));
 }
 

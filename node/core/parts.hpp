@@ -44,7 +44,7 @@ struct NodeCore::Parts final : AddressBook {
 
     [[nodiscard]] std::optional<Route> route_to(const NodeId& peer) const override;
 
-    [[nodiscard]] Turn turn(Moment now, Effects& out) const {
+    [[nodiscard, gnu::always_inline]] Turn turn(Moment now, Effects& out) const {
         return {links.linked(), flooded, now, out};
     }
 

@@ -136,6 +136,7 @@ void DriverLoop::follow_address(Moment now, Effects& out) {
 }
 
 void DriverLoop::turn() {
+    if (!failed_) release(read_clocks());  // what is durable does not wait for this turn's work
     // I6. Input that arrives during a pause or a slow turn must not be dated before it. A voter
     // would think a lease older than it is, and the timeout of a call could end at once.
     for (PostedCall& call : calls_.take()) waiting_calls_.push_back(std::move(call));

@@ -1,6 +1,6 @@
 // The driver's thread: turns of NodeCore, one after another.
 //
-//   wait ──> health ──> links ──> frames ──> calls ──> fetched ──> tick ──> carry out ──> release
+// wait ─> release ─> health ─> links ─> frames ─> calls ─> fetched ─> tick ─> carry out ─> release
 //
 // Invariants:
 //   I1  A turn takes in a bounded amount: limits::frames_per_turn, limits::calls_per_turn.

@@ -114,7 +114,9 @@ bool EventService::look(std::uint64_t number, Reader& reader, const Turn& turn) 
         reader.page.gap = reader.began && has_deleted(log, reader.query.type, *reader.began);
         reader.page.last = std::to_string(reader.next);
         reader.page.more = !is_at_end;
-        turn.out.answer(reader.call, Ok{std::move(reader.page)});
+        // Events that were read from the journal are durable, and so is the cursor behind them.
+        const Gate gate = reader.page.events.empty() ? Gate::durable : Gate::open;
+        turn.out.answer(reader.call, Ok{std::move(reader.page)}, gate);
         return false;
     }
     if (!reader.waits) {

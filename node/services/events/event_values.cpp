@@ -18,13 +18,9 @@ Result<void> malformed(std::string message) {
                    "give the event a type such as log.raw and data; subject and id are optional");
 }
 
-std::string take_text(Value::Map& map, std::string_view name) {
-    const auto found = map.find(name);
-    if (found == map.end()) return {};
-    const auto* text = found->second.as<std::string>();
-    std::string taken = text == nullptr ? std::string() : *text;
-    map.erase(found);
-    return taken;
+std::string text_or_empty(const Value& value) {
+    const auto* text = value.as<std::string>();
+    return text == nullptr ? std::string() : *text;
 }
 
 }  // namespace
@@ -48,16 +44,18 @@ Result<void> check_event(std::string_view type, const Value& contents) {
 
 CloudEvent event_of(const crdt::StoredEvent& event, std::uint64_t number, WallTime now) {
     const Value contents = detail::unpacked(event.contents);
-    Value::Map map;
-    if (const auto* known = contents.as<Value::Map>()) map = *known;
     CloudEvent shown;
     shown.type = event.type;
-    shown.subject = take_text(map, "subject");
-    shown.id = take_text(map, "id");
+    shown.subject = text_or_empty(contents["subject"]);
+    shown.id = text_or_empty(contents["id"]);
     if (shown.id.empty()) shown.id = version_text(event.dot);
-    if (const auto data = map.find("data"); data != map.end() && !data->second.is_null()) {
-        shown.data = std::move(data->second);
-        map.erase(data);
+    shown.data = contents["data"];
+    Value::Map map;
+    if (const auto* known = contents.as<Value::Map>()) {
+        for (const auto& [name, value] : *known) {
+            const bool is_data = name == "data" && !value.is_null();
+            if (!is_data && name != "subject" && name != "id") map.emplace(name, value);
+        }
     }
     // Subscribers skip an event with this attribute, so only this node may set it.
     if (auto foreign = map.extract("brokencontract")) {

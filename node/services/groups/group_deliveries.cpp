@@ -51,6 +51,7 @@ void GroupDeliveries::give(std::uint32_t slot, GroupConsumer& consumer, const Tu
     if (consumer.works >= options.slots || is_stopping(consumer)) return;
     GroupPartition& partition = partitions_[slot];
     SlotQueue& queue = partition.queue;
+    if (queue.empty()) return;
     std::size_t uncommitted = 0;  // a slot with large outputs must not run far ahead of its commits
     for (const Settled& each : partition.done) uncommitted += each.bytes();
     while (consumer.works < options.slots && consumer.suspects == 0 &&

@@ -120,8 +120,10 @@ bool GroupPartition::is_gathering(BootTime now) const {
         events += each.keys.size();
         bytes += each.bytes();
     }
-    return queue.size() >= events + backlog_min && events < SlotQueue::window / 2 &&
-           bytes < group_output_bytes / 2;
+    // The end of a backlog is gathered too, or it would take more commits than all the rest.
+    const bool had_backlog = std::max<std::size_t>(events, record.gathered) >= backlog_min;
+    return queue.size() >= events + (had_backlog ? 1 : backlog_min) &&
+           events < SlotQueue::window / 2 && bytes < group_output_bytes / 2;
 }
 
 // Keys cannot be carried: every node applies those of each commit separately.

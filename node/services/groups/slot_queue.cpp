@@ -365,7 +365,10 @@ std::vector<SubjectPlace> SlotQueue::unfinished(const Checkpoint& checkpoint) co
 
 Checkpoint SlotQueue::after(const Checkpoint& before, bool may_pass, bool may_hold) const {
     Checkpoint next = before;
+    std::size_t left = taken_;  // these are near the front of a backlog
     for (const auto& [key, event] : events_) {
+        if (left == 0) break;
+        if (event.state != QueuedEvent::State::waits) --left;
         if (event.state == QueuedEvent::State::finished) next.finish(key.place, event.subject);
     }
     if (may_pass) raise_floors(next, seen_, unfinished(next), may_hold ? held_max : 0);

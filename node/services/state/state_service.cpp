@@ -437,6 +437,7 @@ void StateService::tell_change(const crdt::Change& change, const std::optional<c
 }
 
 void StateService::tell_current(const Turn& turn) {
+    if (watchers_.behind().empty()) return;
     const Policy& rules = policy(turn);
     for (const CallId call : std::set(watchers_.behind())) {
         Watcher& watcher = watchers_.at(call);

@@ -111,6 +111,7 @@ void VoterService::on_member(const gossip::MemberChange& change, const Turn& tur
     using gossip::MemberState;
     const BootTime now = turn.now.boot_time;
     search_at_ = now;
+    leaving_of_.reset();
     const bool was_alive = change.from == MemberState::alive || change.from == MemberState::suspect;
     // Nodes that are no voters skip this, because a large mesh has many of them.
     const bool may_search = quorum_.registers().electorate().seat_of(gossip_.id()) != nullptr;
@@ -151,7 +152,8 @@ void VoterService::update_wishes(const Turn& turn) {
     if (rules.count == 0) rules.count = registers.electorate().former_size();
     const BootTime now = turn.now.boot_time;
     note_departures(now);
-    if (search_at_ && now >= *search_at_) {
+    if (search_at_ && now >= *search_at_ &&
+        std::exchange(leaving_of_, departures_of_) != departures_of_) {
         wishes_.leaving = departures_.voters;
         for (const NodeId& node : registers.voter_nodes()) {
             if (std::ranges::binary_search(departures_.voters, node)) continue;

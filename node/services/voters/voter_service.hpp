@@ -73,7 +73,8 @@ private:
     quorum::Wishes wishes_;
     Departures departures_;
     std::pair<std::uint64_t, std::uint64_t> departures_of_;  // the table's root, and the epoch
-    std::size_t spare_count_ = 0;                            // wishes_ has only the best
+    std::optional<std::pair<std::uint64_t, std::uint64_t>> leaving_of_;  // the same for wishes_
+    std::size_t spare_count_ = 0;  // wishes_ has only the best
     bool needs_spares_ = false;
     BootTime began_;                        // to keep track of newcomers
     std::map<NodeId, BootTime> newcomers_;  // live members, and from when they may be spares
