@@ -6,9 +6,11 @@
 #include "quorum/messages.hpp"
 #include "quorum/names.hpp"
 #include "quorum/seat_messages.hpp"
+#include "sim/plan/deadlines.hpp"
 
 #include <algorithm>
 #include <charconv>
+#include <iterator>
 
 namespace starling::sim {
 namespace {
@@ -24,9 +26,8 @@ constexpr const char* strict_replicas_agree = "strict_replicas_agree";
 constexpr const char* recovered_key = "starling/simulated/recovery";  // strict without a policy
 constexpr Duration recovery_load_pause = 110ms;
 constexpr Duration recovery_call_within = 1s;
-constexpr Duration recovery_load_ends = 6s;  // before the end of the run
-constexpr Duration recovery_survey_takes = 2s;
-constexpr Duration voter_runs_for = 5s;  // then the others have noticed it
+constexpr Duration recovery_load_ends = 4s;  // before the survey
+constexpr Duration voter_runs_for = 5s;      // then the others have noticed it
 
 std::optional<std::uint64_t> strict_version_in(const std::string& text) {
     std::uint64_t version = 0;
@@ -34,9 +35,13 @@ std::optional<std::uint64_t> strict_version_in(const std::string& text) {
     return version == 0 ? std::nullopt : std::optional(version);
 }
 
-Bytes blind_write(const std::string& name) {
+Duration recovery_survey_timeout(const Plan& plan) {
+    return std::max(recovery_call_within, last_timeout(plan));
+}
+
+Bytes blind_write(const std::string& name, Duration timeout = recovery_call_within) {
     node::RegisterCasAsk ask{name, Value(true)};
-    ask.options.timeout = recovery_call_within;
+    ask.options.timeout = timeout;
     return node::request_bytes(ask);
 }
 
@@ -109,6 +114,11 @@ void RecoveryCheck::on_said(const Told& frame) {
     if (vote && floors_.empty()) holders_[vote->name].insert(frame.host);
 }
 
+std::size_t RecoveryCheck::lineage_of(std::uint32_t host, std::uint64_t token) const {
+    const auto above = floors_.upper_bound(token);
+    return std::max(lineage_of(host), above == floors_.begin() ? 0 : std::prev(above)->second);
+}
+
 bool RecoveryCheck::must_survive(const std::string& name) const {
     const auto found = holders_.find(quorum::plain_name(name));
     return found != holders_.end() && !found->second.empty();
@@ -137,14 +147,13 @@ void RecoveryLoad::act(Duration now, Clients& clients) {
         recoveries_.pop_back();
     }
     if (!next_ || now < *next_) return;
-    const Duration end = world_.plan().duration;
-    if (now >= end - recovery_survey_takes) {
+    const Duration survey_at = world_.plan().duration - 1s - recovery_survey_timeout(world_.plan());
+    if (now >= survey_at) {
         next_.reset();
         return survey(clients);
     }
     work(clients);
-    next_ =
-        now < end - recovery_load_ends ? now + recovery_load_pause : end - recovery_survey_takes;
+    next_ = now < survey_at - recovery_load_ends ? now + recovery_load_pause : survey_at;
 }
 
 void RecoveryLoad::work(Clients& clients) {
@@ -166,15 +175,16 @@ void RecoveryLoad::work(Clients& clients) {
 }
 
 void RecoveryLoad::survey(Clients& clients) {
-    const auto read = [](const std::string& name) {
-        return node::request_bytes(node::RegisterGetAsk{name, recovery_call_within});
+    const Duration timeout = recovery_survey_timeout(world_.plan());
+    const auto read = [&](const std::string& name) {
+        return node::request_bytes(node::RegisterGetAsk{name, timeout});
     };
     std::uint32_t reader = 0;
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) {
         if (clients.state_of(host) != ProcessState::running) continue;
         reader = host;
         const std::string name = "last/" + std::to_string(host);
-        ask(clients, host, {Purpose::last_write, name}, blind_write(name));
+        ask(clients, host, {Purpose::last_write, name}, blind_write(name, timeout));
         ask(clients, host, {Purpose::replica, recovered_key},
             node::request_bytes(node::GetAsk{recovered_key, {}}));
     }
@@ -231,7 +241,7 @@ void RecoveryLoad::on_answer(std::uint32_t host, CallId call, ByteView body, boo
         findings_.looked(survivors_keep_their_data);
         if (*token == 0) findings_.violated(survivors_keep_their_data, {now, host, asked.name});
     } else {
-        std::uint64_t& highest = highest_[asked.name][check_.lineage_of(host)];
+        std::uint64_t& highest = highest_[asked.name][check_.lineage_of(host, *token)];
         highest = std::max(highest, *token);
         findings_.looked(fences_never_go_back);
         if (*token > asked.above) return;

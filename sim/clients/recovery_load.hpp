@@ -54,6 +54,10 @@ public:
     // Recoveries are numbered from 1 in the order in which they happened; 0: none.
     [[nodiscard]] std::size_t lineage_of(std::uint32_t host) const { return lineages_.at(host); }
 
+    // That of a token which the host has issued. A host that restarts before it has announced its
+    // recovery shows only by its tokens that its disk has stored it.
+    [[nodiscard]] std::size_t lineage_of(std::uint32_t host, std::uint64_t token) const;
+
     // Whether every recovery had a surviving voter that had accepted this register.
     [[nodiscard]] bool must_survive(const std::string& name) const;
 

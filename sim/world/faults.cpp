@@ -253,7 +253,7 @@ bool World::repair_process(const Fault& fault) {
         start_after(fault);
     } else if (fault.kind == FaultKind::freeze) {
         network_.heal(fault.number, now_);
-        host.thaw(now_);
+        if (!gone_.contains(fault.host)) host.thaw(now_);
     } else {
         if (host.state() != ProcessState::paused || host.is_frozen()) return false;
         host.resume(now_);

@@ -271,7 +271,8 @@ void Host::take(const Arrival& arrival, Duration now) {
         std::uint64_t{arrival.head[8]} << 8U | arrival.head[9], arrival.body.slot};
     around_.hash.add_numbers(now, setup_.number, numbers);
     around_.network.consumed(arrival, now);
-    around_.watcher.on_heard(told(arrival.from, Kind{arrival.head[1]}, arrival.body, now));
+    if (!core_->is_removed(arrival.from))  // RemovalCheck proves that the node drops the others
+        around_.watcher.on_heard(told(arrival.from, Kind{arrival.head[1]}, arrival.body, now));
     core_->on_frame(arrival.from, frame, moment(now), effects_);
     around_.bodies.release(arrival.body);
 }
