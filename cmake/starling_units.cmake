@@ -69,7 +69,7 @@ starling_unit(runtime driver api/ backend/ driver/ json/ os/ transport/)
 starling_unit(runtime rest COLD .)
 
 starling_unit(sim world world/ network/ disk/ checks/)
-starling_unit(sim bank WARM clients/bank clients/output)
+starling_unit(sim bank WARM "clients/(bank|gate|large|output|schedule)")
 starling_unit(sim clients WARM clients/)
 starling_unit(sim rest COLD .)
 

@@ -83,6 +83,9 @@ target_sources(starling_sim PRIVATE
   clients/worker_load.cpp
   clients/choice_load.cpp
   clients/fleet_load.cpp
+  clients/gate_load.cpp
+  clients/large_load.cpp
+  clients/schedule_load.cpp
   checks/choice_account.cpp
   clients/step_load.cpp
   clients/step_programs.cpp
@@ -119,6 +122,8 @@ target_sources(starling_sim PRIVATE
   plan/deadlines.cpp
   plan/swarm_events.cpp
   plan/swarm_fleet.cpp
+  plan/swarm_losses.cpp
+  plan/swarm_services.cpp
   plan/swarm_upgrade.cpp
   world/releases.cpp
   checks/upgrade_check.cpp

@@ -30,7 +30,9 @@
 #include "sim/clients/fact_load.hpp"
 #include "sim/clients/feature_load.hpp"
 #include "sim/clients/fleet_load.hpp"
+#include "sim/clients/gate_load.hpp"
 #include "sim/clients/group_load.hpp"
+#include "sim/clients/large_load.hpp"
 #include "sim/clients/lease_load.hpp"
 #include "sim/clients/limit_load.hpp"
 #include "sim/clients/load_setups.hpp"
@@ -45,6 +47,7 @@
 #include "sim/clients/register_load.hpp"
 #include "sim/clients/removal_load.hpp"
 #include "sim/clients/retry_load.hpp"
+#include "sim/clients/schedule_load.hpp"
 #include "sim/clients/state_load.hpp"
 #include "sim/clients/step_load.hpp"
 #include "sim/clients/task_load.hpp"
@@ -177,6 +180,9 @@ struct Programs {
           fleet(load_setup(plan, plan.load.fleet, tasks_settle), plan, findings),
           bank(step_setup(plan, plan.load.transactions, lost, retention), findings),
           outputs(step_setup(plan, plan.load.outputs, lost, retention), findings),
+          large(step_setup(plan, plan.load.large, lost, retention), plan, findings),
+          schedules(load_setup(plan, plan.load.schedules, writes_settle), plan, findings),
+          gates(step_setup(plan, plan.load.limited, lost, retention), plan, findings),
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
@@ -185,7 +191,8 @@ struct Programs {
                 &edits,     &facts,   &records,      &acts,     &claims,   &conflicts, &groups,
                 &mail,      &watches, &members,      &names,    &bids,     &retries,   &asks,
                 &questions, &votes,   &reservations, &features, &tokens,   &steps,     &marks,
-                &expiries,  &choices, &walls,        &fleet,    &bank,     &outputs};
+                &expiries,  &choices, &walls,        &fleet,    &bank,     &outputs,   &large,
+                &schedules, &gates};
     }
 
     Survey survey;
@@ -220,6 +227,9 @@ struct Programs {
     FleetLoad fleet;
     BankLoad bank;
     OutputLoad outputs;
+    LargeLoad large;
+    ScheduleLoad schedules;
+    GateLoad gates;
     WatchLoad watches;
     MemberWatch members;
 };

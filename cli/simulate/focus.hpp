@@ -1,4 +1,4 @@
-// The flags --durable, --bank, --walls and --fleet, which give a swarm one kind of load.
+// The flags such as --durable, which give a swarm one kind of load.
 //
 // Error: invalid, if two are given. Thread safe.
 #pragma once

@@ -133,10 +133,10 @@ Result<void> refuse(const Invocation& call, std::vector<std::string_view> option
 
 // A file says everything itself.
 Result<Job> job_of_file(const Invocation& call) {
-    if (auto fine = refuse(
-            call,
-            {"nodes", "seed", "swarm", "durable", "bank", "walls", "fleet", "plan-out", "duration"},
-            "without a scenario file, which sets everything itself");
+    if (auto fine = refuse(call,
+                           {"nodes", "seed", "swarm", "durable", "bank", "services", "walls",
+                            "fleet", "plan-out", "duration"},
+                           "without a scenario file, which sets everything itself");
         !fine) {
         return tl::unexpected(fine.error());
     }
@@ -257,6 +257,7 @@ std::vector<Option> run_options() {
         {"swarm", "", "use the randomized scenario that sim sweep --swarm generates for this seed"},
         {"durable", "", "use the scenario that sim sweep --durable generates for this seed"},
         {"bank", "", "use the scenario that sim sweep --bank generates for this seed"},
+        {"services", "", "use the scenario that sim sweep --services generates for this seed"},
         {"walls", "", "use the scenario that sim sweep --walls generates for this seed"},
         {"fleet", "", "use the scenario that sim sweep --fleet generates for this seed"},
         {"crashes", "N", "number of times to kill and restart a node (default one per 25s round)"},

@@ -168,10 +168,4 @@ void FleetLoad::conclude(Duration now) {
     }
 }
 
-void FleetLoad::check(const char* invariant, bool holds, std::uint32_t host,
-                      const std::string& what) {
-    findings_.looked(invariant);
-    if (!holds) findings_.violated(invariant, {now_, host, what});
-}
-
 }  // namespace starling::sim

@@ -52,7 +52,6 @@ private:
     void move_robots();
     void write_pose(std::uint32_t host);
     void check_poses(std::uint32_t host, const EntryPage& page);
-    void check(const char* invariant, bool holds, std::uint32_t host, const std::string& what);
     [[nodiscard]] std::string pose_key(std::uint32_t host) const;
 
     std::vector<Robot> robots_;

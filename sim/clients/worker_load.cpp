@@ -64,6 +64,12 @@ void WorkerLoad::on_crash(std::uint32_t host) {
     drop_calls(streams_, host);
 }
 
+void WorkerLoad::check(const char* invariant, bool holds, std::uint32_t host,
+                       const std::string& what) {
+    findings_.looked(invariant);
+    if (!holds) findings_.violated(invariant, {now_, host, what});
+}
+
 std::uint32_t WorkerLoad::any_host() {
     return static_cast<std::uint32_t>(rng_.below(clients_->hosts()));
 }

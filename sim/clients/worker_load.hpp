@@ -53,6 +53,7 @@ protected:
     void unfollow(const CallKey& stream);
 
     void after(Duration delay, std::function<void()> deed);
+    void check(const char* invariant, bool holds, std::uint32_t host, const std::string& what);
     [[nodiscard]] std::uint32_t any_host();
     [[nodiscard]] std::string worker_name(std::uint32_t host) const;
     [[nodiscard]] static auction::Epoch epoch_in(const Award& award);

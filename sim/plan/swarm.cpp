@@ -4,12 +4,14 @@
 #include "sim/plan/swarm_events.hpp"
 #include "sim/plan/swarm_fading.hpp"
 #include "sim/plan/swarm_fleet.hpp"
+#include "sim/plan/swarm_losses.hpp"
 #include "sim/plan/swarm_moves.hpp"
 #include "sim/plan/swarm_newcomers.hpp"
 #include "sim/plan/swarm_outages.hpp"
 #include "sim/plan/swarm_partitions.hpp"
 #include "sim/plan/swarm_put_back.hpp"
 #include "sim/plan/swarm_regions.hpp"
+#include "sim/plan/swarm_services.hpp"
 #include "sim/plan/swarm_steps.hpp"
 #include "sim/plan/swarm_strobe.hpp"
 #include "sim/plan/swarm_upgrade.hpp"
@@ -60,6 +62,8 @@ enum class SwarmDraw : std::uint64_t {
     upgrade = 520,
     guests = 540,
     fleet = 560,
+    services = 580,
+    losses = 600,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -431,8 +435,7 @@ std::vector<std::string_view> habits_of(std::uint64_t seed) {
 SwarmOptions swarm_options(std::uint64_t seed, Focus focus) {
     if (focus == Focus::none) return {.seed = seed};
     const auto nodes = static_cast<std::uint32_t>(5 + seed % 3);
-    if (focus == Focus::fleet) return {.nodes = nodes, .seed = seed, .focus = focus};
-    return {nodes, seed, focus == Focus::walls ? 60s : 48s, focus};
+    return {nodes, seed, focus == Focus::steps || focus == Focus::bank ? 48s : 60s, focus};
 }
 
 Result<Plan> swarm_plan(const SwarmOptions& options) {
@@ -488,6 +491,9 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
         upgrade_hosts(plan, upgrade);
     hide_hosts(plan, rng_of(plan.seed, SwarmDraw::guests));
     if (options.focus == Focus::fleet) focus_on_fleet(plan, rng_of(plan.seed, SwarmDraw::fleet));
+    add_services(plan, options.focus, rng_of(plan.seed, SwarmDraw::services));
+    if (!alone && options.focus == Focus::none)
+        lose_members(plan, rng_of(plan.seed, SwarmDraw::losses));
     return plan;
 }
 

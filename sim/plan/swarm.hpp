@@ -11,6 +11,8 @@
 //           ──> in one of four: durable tasks (swarm_steps.hpp)
 //           ──> in one of five each: marks, and keys that expire (swarm_fading.hpp)
 //           ──> in one of ten: a rolling upgrade (swarm_upgrade.hpp)
+//           ──> in about a tenth each: large values, schedules, limited skills (swarm_services.hpp)
+//           ──> in one of thirty each: a removal, or a forced recovery (swarm_losses.hpp)
 //
 //      0   faults of all kinds, by chance at once    faulty      nothing but repair  duration
 //      |────────────────────────────────────────────────|──────────────────────────────────|
@@ -37,12 +39,12 @@
 
 namespace starling::sim {
 
-// The only load of a plan. With durable tasks or a bank, the voters also change more often.
-enum class Focus : std::uint8_t { none, steps, bank, walls, fleet };
+// The only load of a plan. With those before `walls`, the voters also change more often.
+enum class Focus : std::uint8_t { none, steps, bank, services, walls, fleet };
 
 // The flags of `starling sim` that choose them.
-inline constexpr std::array<std::string_view, 5> focus_flags{"swarm", "durable", "bank", "walls",
-                                                             "fleet"};
+inline constexpr std::array<std::string_view, 6> focus_flags{"swarm",    "durable", "bank",
+                                                             "services", "walls",   "fleet"};
 
 struct SwarmOptions {
     std::uint32_t nodes = 7;
@@ -55,6 +57,7 @@ struct SwarmOptions {
     [[nodiscard]] Duration faulty() const {
         if (focus == Focus::steps || focus == Focus::bank)
             return duration - std::chrono::seconds{22};
+        if (focus == Focus::services) return duration / 2;
         if (focus == Focus::walls) return duration * 2 / 5;
         return duration - std::min<Duration>(duration / 3, std::chrono::seconds{30});
     }

@@ -12,6 +12,24 @@ Value::Map bank_policy() {
     return {{"records", Value::Map{{std::string(bank_prefix), Value::Map{{"strict", true}}}}}};
 }
 
+// The long window outlasts the wait of a new gatekeeper.
+Duration rate_window_of(std::string_view skill) {
+    return std::chrono::seconds{skill == long_rate_skill ? 30 : 5};
+}
+
+Value::Map limited_skills_policy() {
+    Value::Map skills{{capped_skill, Value::Map{{"max_running", 1}, {"per", ".customer"}}}};
+    for (const char* skill : {short_rate_skill, long_rate_skill}) {
+        const std::string window = std::to_string(count_ms(rate_window_of(skill)) / 1000) + 's';
+        skills[skill] = Value::Map{{"rate", std::to_string(starts_per_window) + '/' + window}};
+    }
+    return {{"skills", skills}};
+}
+
+void VoterPolicy::keep(const Value::Map& sections) {
+    for (const auto& [name, section] : sections) kept_[name] = section;
+}
+
 void VoterPolicy::ask_for(std::int64_t count, std::uint32_t host, Duration now) {
     count_ = count + 1 - count % 2;
     next_host_ = host;
@@ -28,7 +46,7 @@ void VoterPolicy::act(Duration now, Clients& clients) {
     if (!due_ || now < *due_) return;
     due_ = now + std::chrono::seconds{2};
     const std::string after = std::to_string(count_ms(voters_replaced_after)) + "ms";
-    Value::Map policy = has_bank_ ? bank_policy() : Value::Map();
+    Value::Map policy = kept_;
     policy["voters"] = Value::Map{{"count", count_}, {"replace_after", after}};
     const node::WriteAsk ask{{WriteStep::set(std::string(node::policy_key), policy)}};
     host_ = next_host_++ % clients.hosts();

@@ -16,9 +16,18 @@ namespace starling::sim {
 inline constexpr std::string_view bank_prefix = "bank/";
 [[nodiscard]] Value::Map bank_policy();
 
+// The same for the skills of sim/clients/gate_load.hpp.
+inline constexpr const char* capped_skill = "capped";
+inline constexpr const char* short_rate_skill = "short-rate";
+inline constexpr const char* long_rate_skill = "long-rate";
+inline constexpr std::size_t starts_per_window = 2;
+[[nodiscard]] Duration rate_window_of(std::string_view skill);
+[[nodiscard]] Value::Map limited_skills_policy();
+
 class VoterPolicy final : public Workload {
 public:
-    void keep_bank() { has_bank_ = true; }
+    // Sections that a load needs, and that every policy of this operator therefore has.
+    void keep(const Value::Map& sections);
 
     // Replaces what it was asked for before.  An even count stands for the next odd one.
     void ask_for(std::int64_t count, std::uint32_t host, Duration now);
@@ -41,7 +50,7 @@ public:
     [[nodiscard]] LoadCounts counts() const override { return {}; }
 
 private:
-    bool has_bank_ = false;
+    Value::Map kept_;
     std::int64_t count_ = 0;
     std::uint32_t next_host_ = 0;
     std::uint32_t host_ = 0;  // of the call

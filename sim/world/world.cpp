@@ -67,7 +67,8 @@ World::World(Plan plan)
         }
     }
     if (!newcomers_of(plan_).empty()) engage(newcomers_);
-    if (plan_.load.transactions > 0) voter_policy_.keep_bank();
+    if (plan_.load.transactions > 0) voter_policy_.keep(bank_policy());
+    if (plan_.load.limited > 0) voter_policy_.keep(limited_skills_policy());
     if (changes_voters(plan_)) engage(voter_policy_);
 }
 

@@ -29,6 +29,7 @@ starling_test(sim_parts LABELS unit COMPONENTS sim SOURCES
   record_clients_test.cpp
   report_text_test.cpp
   rumour_checks_test.cpp
+  service_clients_test.cpp
   shelf_test.cpp
   shrink_odds_test.cpp
   shrink_test.cpp

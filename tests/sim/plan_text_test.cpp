@@ -113,9 +113,10 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     [[maybe_unused]] const auto& [puts, swaps, tasks, leases, decisions, edits, workers, facts,
                                   records, events, mail, subjects, bids, asks, questions, votes,
                                   conflicts, reservations, features, tokens, steps, marks, expiries,
-                                  walls, fleet, transactions, outputs] = load;
+                                  walls, fleet, transactions, outputs, large, schedules, limited] =
+        load;
     [[maybe_unused]] const auto& [fail, silent, late, twice, poison] = workers;
-    CHECK(plan_fields().size() == 5 + 10 + 9 + 13 + 26 + 5);
+    CHECK(plan_fields().size() == 5 + 10 + 9 + 13 + 29 + 5);
 
     Plan before = drawn_plan(100);
     before.faults.clear();
@@ -143,7 +144,7 @@ TEST_CASE("a plan is laid out to be read", "[sim][plan_text]") {
         "facts=0/s records=0/s conflicts=0/s events=0/s mail=0/s subjects=0 bids=0/s asks=0/s "
         "questions=0/s votes=0/s reservations=0/s "
         "features=0/s tokens=0/s steps=0/s marks=0/s expiries=0/s walls=0/s fleet=0/s "
-        "transactions=0/s outputs=0/s\n"
+        "transactions=0/s outputs=0/s large=0/s schedules=0/s limited=0/s\n"
         "[workers]  fail=5% silent=0% late=0% twice=0% poison=0%\n"
         "[at 12.5s] crash node 3 for 4s\n"
         "[at 13s]   partition {1,2} | {3-5} one-way for 10s\n"

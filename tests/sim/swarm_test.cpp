@@ -61,7 +61,7 @@ TEST_CASE("equal seeds give equal plans of a swarm, others give others", "[sim][
 
 TEST_CASE("every kind of fault strikes in some plan of a swarm", "[sim][swarm]") {
     std::map<FaultKind, std::size_t> plans;
-    for (std::uint64_t seed = 0; seed < 200; ++seed) {
+    for (std::uint64_t seed = 0; seed < 240; ++seed) {
         std::set<FaultKind> kinds;
         const auto plan = swarm_plan(options_of(seed));
         for (const Fault& fault : plan->faults) kinds.insert(fault.kind);
@@ -70,12 +70,36 @@ TEST_CASE("every kind of fault strikes in some plan of a swarm", "[sim][swarm]")
     for (const FaultRow& row : fault_rows) {
         // Replicas that saw different batches for one dot stay apart: SECURITY.md.
         if (row.kind == FaultKind::equivocate) continue;
-        if (ends_membership(row.kind)) continue;       // as the next
-        if (row.kind == FaultKind::recover) continue;  // it loses data, and has its own plans
+        if (ends_membership(row.kind) || row.kind == FaultKind::recover) continue;  // the next test
         INFO(row.word);
         // Plans in which hosts retire leave most clients out, so they are rare.
         const std::size_t usual = is_part_of_upgrade(row.kind) ? 10 : 20;
         CHECK(plans[row.kind] >= (row.kind == FaultKind::retire ? 5U : usual));
+    }
+}
+
+TEST_CASE("a few swarm plans remove a host or force a recovery", "[sim][swarm]") {
+    const auto kind = GENERATE(FaultKind::remove, FaultKind::leave_forever, FaultKind::recover);
+    std::size_t plans = 0;
+    for (std::uint64_t seed = 0; seed < 4000; ++seed) {
+        const Plan plan = *swarm_plan(options_of(seed));
+        if (std::ranges::count(plan.faults, kind, &Fault::kind) == 0) continue;
+        ++plans;
+        CHECK(plan.load.puts + plan.load.tasks + plan.load.large == 0);
+        CHECK(plan_from(text_of(plan)));
+    }
+    CHECK(plans >= 50);
+    CHECK(plans <= 180);
+}
+
+TEST_CASE("some swarm plans have large values, schedules or limited skills", "[sim][swarm]") {
+    for (const auto rate : {&Load::large, &Load::schedules, &Load::limited}) {
+        std::size_t plans = 0;
+        for (std::uint64_t seed = 0; seed < 800; ++seed) {
+            if (swarm_plan(options_of(seed))->load.*rate > 0) ++plans;
+        }
+        CHECK(plans >= 50);
+        CHECK(plans <= 160);
     }
 }
 
@@ -103,6 +127,13 @@ TEST_CASE("about one seed in eight has one habit, one in eight a pair", "[sim][s
     CHECK(sizes[1] + sizes[2] <= 400);
 }
 
+// Such a plan brings clients of its own.
+bool loses_members(const Plan& plan) {
+    return std::ranges::any_of(plan.faults, [](const Fault& fault) {
+        return ends_membership(fault.kind) || fault.kind == FaultKind::recover;
+    });
+}
+
 // Clients that share nothing with those of another sort.
 std::size_t sorts_of_clients(const Load& load) {
     const std::array<bool, 3> sorts = {
@@ -113,7 +144,8 @@ std::size_t sorts_of_clients(const Load& load) {
 TEST_CASE("about one seed in eight has clients of one sort at most", "[sim][swarm]") {
     std::map<std::size_t, std::size_t> plans;
     for (std::uint64_t seed = 0; seed < 800; ++seed) {
-        ++plans[sorts_of_clients(swarm_plan(options_of(seed))->load)];
+        const Plan plan = *swarm_plan(options_of(seed));
+        if (!loses_members(plan)) ++plans[sorts_of_clients(plan.load)];
     }
     CHECK(plans[0] >= 15);
     CHECK(plans[0] + plans[1] >= 80);
@@ -126,7 +158,7 @@ TEST_CASE("in half of the seeds with few clients a long partition is all that go
     std::size_t alone = 0;
     for (std::uint64_t seed = 0; seed < 800; ++seed) {
         const Plan plan = *swarm_plan(options_of(seed));
-        if (sorts_of_clients(plan.load) > 1) continue;
+        if (sorts_of_clients(plan.load) > 1 || loses_members(plan)) continue;
         ++few;
         const bool is_split = plan.faults.size() == 1 && plan.faults.front().kind == FaultKind::cut;
         if (is_split && plan.faults.front().lasts >= 10s) ++alone;
