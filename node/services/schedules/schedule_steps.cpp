@@ -2,6 +2,7 @@
 #include "auction/task/view.hpp"
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/schedule_times.hpp"
 #include "node/services/schedules/schedule_service.hpp"
 #include "quorum/quorum.hpp"
@@ -14,6 +15,10 @@ namespace starling::node {
 namespace {
 
 constexpr Duration schedule_rank_delay = std::chrono::seconds{1};
+
+bool spares_ended_runs() {
+    return STARLING_MUTANT(474, true, false);
+}
 
 }  // namespace
 
@@ -143,12 +148,12 @@ void ScheduleService::advance(const Look& look, const Turn& turn) {
     edit(name, change, on_written, turn);
 }
 
-// Offering the key of a dead letter would revive it, so this looks for the task first.
+// Below level 14, offering the key of a dead letter revives it, so this looks for the task first.
 void ScheduleService::recover(const Look& look) {
     const auto on_shown = [this, look](const Result<TaskInfo>& task, const Turn& turn) {
         const std::string& name = look.record.spec.name;
         const PendingRun& run = look.record.pending.front();
-        if (task && STARLING_MUTANT(474, auction::is_final(task->state), false))
+        if (task && auction::is_final(task->state) && spares_ended_runs())
             return settle(name, run.key, task, step_ender(name), turn);
         if (!task && task.error().code != ErrorCode::not_found) return step_ender(name)(task, turn);
         if (task || !look.record.has_expired(run, look.now_ms))
@@ -172,7 +177,10 @@ void ScheduleService::offer(const ScheduleSpec& spec, const std::string& key, co
         undecided.hint = "the voters go on offering it; see starling task show " + key;
         then(tl::unexpected(std::move(undecided)), turn);
     };
-    calls_.ask(TaskOfferAsk{scheduled_offer(spec, key)}, on_offered);
+    // While this node was paused, another voter may have offered the task, and it may have failed.
+    TaskOffer run = scheduled_offer(spec, key);
+    if (level_.current() >= level_14 && spares_ended_runs()) run.if_dead = IfDead::keep;
+    calls_.ask(TaskOfferAsk{std::move(run)}, on_offered);
 }
 
 void ScheduleService::settle(const std::string& name, const std::string& key,
