@@ -382,9 +382,7 @@ Told Host::told(const NodeId& peer, Kind kind, Bodies::Handle body, Duration now
 void Host::carry_out_answers(std::uint64_t gate) {
     for (const Answer& answer : effects_.answers()) {
         const ByteView body = effects_.view(answer.body);
-        // Items of streams keep their order, so only a single answer passes the gate here.
-        const bool passes = answer.gate == Gate::open && answer.last;
-        if (passes || gate <= disk_.durable()) {
+        if (answer.gate == Gate::open || gate <= disk_.durable()) {
             around_.watcher.on_answer(setup_.number, answer.call, body, answer.last);
         } else {
             outbox_.hold(gate, HeldAnswer{answer.call, answer.last, copy_of(body)});
