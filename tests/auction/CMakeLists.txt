@@ -13,6 +13,7 @@ starling_test(auction
     messages_test.cpp
     participant_test.cpp
     parts_test.cpp
+    busy_digests_test.cpp
     step_log_test.cpp
     swarm_test.cpp
     voters_test.cpp
