@@ -24,6 +24,7 @@ bool is_shortage(int number) {
 }
 
 bool receive_some(int fd, std::string& input) {
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): recv() fills the part that is read
     std::array<char, std::size_t{64} * 1024> buffer;
     const auto count = ::recv(fd, buffer.data(), buffer.size(), 0);
     if (count > 0) input.append(buffer.data(), static_cast<std::size_t>(count));
