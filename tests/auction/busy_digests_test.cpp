@@ -1,4 +1,4 @@
-// What a node tells others about short and long tasks.
+// These cases check the digests that a node sends for short and long tasks.
 #include "tests/auction/parts.hpp"
 
 namespace starling::auction::part {
