@@ -416,13 +416,14 @@ void Proposer::on_lost(Moment now, Effects& out) {
         prepare(now, out);
         return;
     }
-    // At least one accept of the rival, then full jitter.
-    // Who never wins learns from losing how far the voters are; else far rivals never let up.
-    desk_->writes.note(now.boot_time - started_);
+    // A proposer that never wins must learn from its losses how far the voters are. A quick loss
+    // says nothing about that, because the nearest voters alone can refuse a ballot.
+    desk_->writes.note(std::max(now.boot_time - started_, desk_->writes.mean()));
     const Duration base = std::max<Duration>(desk_->writes.mean(), 1ms);
     const Duration cap = doubled(base, rest_doublings_max);
     STARLING_PROBE(proposer_rests);
     phase_ = Phase::resting;
+    // The rival gets the time for at least one accept.
     const Duration rest = base + full_jitter(desk_->rng, base, cap, lost_);
     until_ = now.boot_time + (STARLING_BUGGIFY(loser_retries_at_once) ? Duration{1} : rest);
 }
