@@ -367,6 +367,7 @@ void StateService::on_tick(const Turn& turn) {
     reclaimer_.on_tick(turn);
     tell_changes(turn);
     for (const crdt::Change& change : volatile_.on_tick(turn)) tell_change(change, {}, turn);
+    (void)policy(turn);  // the other services must see a policy that this tick has written
     tell_current(turn);
     seek_copies(turn);
     tell_copies(turn);
