@@ -48,7 +48,7 @@ public:
     void text(std::string_view value);
     void bytes(ByteView value);
 
-    // What is written between these two calls becomes one string of bytes, without a buffer.
+    // The writer encodes all fields between these two calls in place, as one byte string.
     [[nodiscard]] std::size_t begin_bytes();
     void end_bytes(std::size_t begun);
 
