@@ -121,9 +121,9 @@ struct Shown {
     CallId call;
     TaskId task;
     std::optional<TaskView> view;
-    bool partial = false;  // somebody who was asked did not answer
+    bool partial = false;  // a node that may know more did not answer
     std::optional<Record> record{};
-    bool by_majority = false;   // of the custodians in `record`
+    bool by_majority = false;   // of the custodians in `record`; without a view, of the voters
     bool has_handlers = false;  // as in QueryAnswer
 };
 

@@ -207,18 +207,24 @@ void Ledger::take_page(Inquiry& inquiry, const QueryAnswer& message) {
 
 void Ledger::end(std::uint64_t request, Moment now) {
     Inquiry& inquiry = inquiries_.at(request);
-    const bool partial = inquiry.answered.size() < inquiry.asked.size() || inquiry.too_many_nodes;
-    const auto has_majority = [&](const Record& record) {
+    const auto answers_of = [&](const std::vector<NodeId>& nodes) {
         std::size_t count = 0;
-        for (const NodeId& node : record.custodians) count += inquiry.answered.count(node);
-        return count >= record.majority();
+        for (const NodeId& node : nodes) count += inquiry.answered.count(node);
+        return count;
     };
+    // Dead members are not asked, so only a quorum of the voters shows that a task is missing.
+    const Seats& seats = members_.seats();
+    const bool has_all = inquiry.answered.size() == inquiry.asked.size() &&
+                         (inquiry.view || answers_of(seats.seated) >= seats.majority());
+    const bool partial = !has_all || inquiry.too_many_nodes;
+    const auto& record = inquiry.record;
+    const bool by_majority =
+        record ? answers_of(record->custodians) >= record->majority() : has_all && !inquiry.view;
     switch (inquiry.purpose) {
         case Purpose::show:
         case Purpose::handlers:
             shown_.push_back({inquiry.call, inquiry.task, inquiry.view, partial, inquiry.record,
-                              inquiry.record && has_majority(*inquiry.record),
-                              inquiry.has_handlers});
+                              by_majority, inquiry.has_handlers});
             break;
         case Purpose::list:
             end_list(inquiry);

@@ -4,7 +4,7 @@
 //
 // Invariants:
 //   I1  An inquiry ends when everybody who was asked has answered, or answer_within later.  Then
-//       it says `partial` unless all did.
+//       it says `partial` unless all did. An unknown task also needs a quorum of the voters.
 //   I2  A page is complete up to its last id among those who answered.
 //   I3  A watch ends with the task's outcome only, as soon as whoever runs the task tells it.
 //

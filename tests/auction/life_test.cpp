@@ -319,6 +319,26 @@ TEST_CASE("cancelling a finished or an unknown task says so", "[auction]") {
     }
 }
 
+TEST_CASE("a minority does not conclude that a task is missing", "[auction]") {
+    World world({});
+    world.run(200ms);
+    world.split({dan});
+    TaskSpec spec = quote();
+    spec.key = "elsewhere";
+    const TaskId task = world.offer(ann, spec);
+    world.run(1s);
+    const Shown shown = world.ask(dan, task);
+    CHECK(shown.partial);
+    CHECK_FALSE(shown.by_majority);
+    CHECK(world.ask(ann, keyed_id("never offered")).by_majority);
+    world.cancel(dan, task);
+    world.wait(dan, task);
+    world.run(120s);
+    REQUIRE(world.cancelled.size() == 1);
+    CHECK(world.cancelled.front().verdict == CancelVerdict::no_quorum);
+    CHECK(world.finished.empty());
+}
+
 TEST_CASE("waiting tasks start in order of priority, and then of age", "[auction]") {
     World world({});
     const auto offer = [&](std::uint8_t priority) {

@@ -18,7 +18,6 @@ constexpr int owners_checked_per_turn = 256;
 
 Owners::Owners(const Cores& cores, Visit visit)
     : auctions_(cores.auctions),
-      quorum_(cores.quorum),
       store_(cores.store),
       calls_(cores.calls),
       visit_(std::move(visit)) {}
@@ -58,9 +57,7 @@ void Owners::look(const TaskId& task, const Turn& turn) {
     if (!auctions_.votes()) return;
     if (auctions_.has_ended({task}).has_value()) return visit_all(task, false, turn);
     calls_.ask(TaskPeekAsk{task}, [this, task](const Result<TaskInfo>& shown, const Turn& later) {
-        const auto& voters = quorum_.registers();
-        const bool is_missing = !shown && shown.error().code == ErrorCode::not_found &&
-                                voters.reachable() >= voters.needed();  // I2
+        const bool is_missing = !shown && shown.error().code == ErrorCode::not_found;  // I2
         if (is_missing || (shown && shown->state == TaskState::done)) {
             return visit_all(task, true, later);
         }

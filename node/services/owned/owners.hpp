@@ -77,7 +77,6 @@ private:
     [[nodiscard]] OwnerState owner_of(const Possession& owned) const;
 
     auction::Auctions& auctions_;
-    const quorum::Quorum& quorum_;
     const crdt::Store& store_;
     ServiceCalls& calls_;
     Visit visit_;

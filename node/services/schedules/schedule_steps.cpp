@@ -119,11 +119,11 @@ void ScheduleService::look_at(const std::string& name, const Looked& then, const
     edit(name, {}, on_read, turn);
 }
 
-// A task that the replicas do not know has ended long ago.
+// A task that a quorum does not know has ended long ago.
 void ScheduleService::look_for_overlap(const Look& look, const Looked& then, const Turn& turn) {
     if (STARLING_MUTANT(472, !look.record.excludes_overlap(), true)) return then(look, turn);
-    calls_.ask(TaskShowAsk{look.record.last_task}, [look, then](const Result<TaskInfo>& task,
-                                                                const Turn& at) {
+    const TaskPeekAsk last{auction::keyed_id(look.record.last_task)};
+    calls_.ask(last, [look, then](const Result<TaskInfo>& task, const Turn& at) {
         if (!task && task.error().code != ErrorCode::not_found)
             return then(tl::unexpected(task.error()), at);
         then(Look{look.record, look.now_ms, task && !auction::is_final(task->state)}, at);

@@ -20,10 +20,6 @@ std::size_t VoterDuties::room() const {
     return is_ready ? voter_looks_max - std::min(looks_, voter_looks_max) : 0;
 }
 
-bool VoterDuties::has_majority(const Look& look, const Turn& turn) const {
-    return !auctions_.members().lacks_majority(look.task.record, turn.now.boot_time);
-}
-
 void VoterDuties::on_tick(const Turn& turn) {
     for (auction::Custody& task : auctions_.take_due(room(), turn.now, turn.out)) {
         const auto look = std::make_shared<Look>(Look{std::move(task)});
@@ -61,7 +57,7 @@ void VoterDuties::look_for_parent(const LookPtr& look, const Turn& turn) {
                [this, look, parent](const Result<TaskInfo>& shown, const Turn& later) {
                    if (shown) auctions_.copy_task(parent->task, later.now, later.out);
                    const bool is_gone = !shown && shown.error().code == ErrorCode::not_found;
-                   if (is_gone && has_majority(*look, later)) return cancel_orphan(look);  // I3
+                   if (is_gone) return cancel_orphan(look);  // I3
                    test_waits(look, later);
                });
 }
@@ -83,9 +79,6 @@ void VoterDuties::test_waits(const LookPtr& look, const Turn& turn) {
     look->awaited = waits.size();
     for (std::size_t i = 0; i < waits.size(); ++i) {
         const auto on_probed = [this, look, i](Probed probed, const Turn& later) {
-            if (probed.state == Probed::State::missing && !has_majority(*look, later)) {  // I3
-                probed = {.left = duty_retried_after, .is_retry = true};
-            }
             look->probed[i] = std::move(probed);
             if (--look->awaited == 0) decide(look, later);
         };

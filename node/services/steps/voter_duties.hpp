@@ -46,7 +46,6 @@ private:
     using LookPtr = std::shared_ptr<Look>;
 
     [[nodiscard]] std::size_t room() const;
-    [[nodiscard]] bool has_majority(const Look& look, const Turn& turn) const;
     void look_for_parent(const LookPtr& look, const Turn& turn);
     void cancel_orphan(const LookPtr& look);
     void test_waits(const LookPtr& look, const Turn& turn);

@@ -119,7 +119,7 @@ void TaskService::tell_output_place(const auction::Shown& shown, const Turn& tur
 }
 
 void TaskService::tell_peeked(const auction::Shown& shown, const Turn& turn) {
-    if (!shown.view && !shown.partial) {
+    if (!shown.view && shown.by_majority) {
         return turn.out.answer(shown.call, no_such_task(shown.task.hex(), false));
     }
     if (!shown.view) {

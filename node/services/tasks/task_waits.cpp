@@ -84,7 +84,7 @@ void TaskService::on_offer_shown(CallId call, const auction::Shown& shown, const
     if (offer == offers_.end()) return;
     TaskInfo info = info_of(shown.task, TaskState::open);
     if (const auto terms = std::exchange(offer->second.terms, nullptr)) {
-        const bool is_missing = terms->parent_life && !shown.view && !shown.partial;
+        const bool is_missing = terms->parent_life && !shown.view && shown.by_majority;
         if (!is_missing &&
             (!shown.view || !shown.record || (shown.partial && !shown.by_majority))) {
             return tell_acknowledged({call, shown.task, auction::AckVerdict::unknown}, info, turn);
