@@ -54,8 +54,11 @@ void BlobWrites::copy(const BlobRef& ref, Copying& copying, const Turn& turn) {
     std::erase_if(copying.asked, [&](const auto& each) {
         return now >= each.second + patience || !gossip_.may_answer(each.first);
     });
+    // If each spare waited for the last one to fail, an isolated node would outlast its client.
+    const bool is_doubtful = std::ranges::any_of(
+        copying.asked, [&](const auto& each) { return now >= each.second + patience * 2 / 5; });
     const auto needs_more = [&] {
-        return copying.stored.size() + copying.asked.size() < copying.peers &&
+        return copying.stored.size() + (is_doubtful ? 0 : copying.asked.size()) < copying.peers &&
                copying.tried.size() < copying.peers + blob_keepers_spare;
     };
     const auto ask = [&](std::span<const NodeId> nodes) {

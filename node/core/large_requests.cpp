@@ -234,7 +234,7 @@ bool must_wait(const NodeCore::Parts& parts, const WriteOutline& outline) {
 }
 
 void hold_write(NodeCore::Parts& parts, CallId call, WriteOutline outline, const Turn& turn,
-                std::function<void(const Turn& later)> run) {
+                std::function<void(bool has_copies, const Turn& later)> run) {
     if (parts.blobs.writes.count() >= held_writes_max) {
         return turn.out.answer(
             call, Failed{{ErrorCode::overloaded, "overloaded",
@@ -243,13 +243,14 @@ void hold_write(NodeCore::Parts& parts, CallId call, WriteOutline outline, const
     }
     const bool needs_second = outline.has_event && parts.gossip.belonging_count() > 1;
     const std::size_t promised = std::max<std::size_t>(outline.copies, needs_second ? 2 : 1);
-    auto then = [&parts, call, promised, run = std::move(run),
+    auto then = [&parts, call, promised, rights = turn.rights, run = std::move(run),
                  context = turn.context == nullptr ? CallContext() : *turn.context](
                     std::size_t copies, const Turn& later) {
         if (copies < promised) {
             parts.blobs.answers.fail_success(call, too_few_blob_copies(copies, promised));
         }
-        run({later.links, later.neighbours, later.now, later.out, &context});
+        run(copies >= promised,
+            {later.links, later.neighbours, later.now, later.out, &context, rights});
     };
     parts.blobs.writes.add({std::move(outline.keys), std::move(outline.blobs),
                             std::max<std::size_t>(promised, 2), std::move(then),

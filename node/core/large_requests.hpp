@@ -17,6 +17,8 @@
 #include "node/core/folded_values.hpp"
 #include "node/core/parts.hpp"
 
+#include <chrono>
+#include <concepts>
 #include <functional>
 #include <optional>
 #include <string>
@@ -107,8 +109,14 @@ struct WriteOutline {
 // Whether a write of one of these keys waits.
 [[nodiscard]] bool must_wait(const NodeCore::Parts& parts, const WriteOutline& outline);
 
-// Calls `run` when the blobs are copied, in a turn with the context of this one.
+// A write whose blobs lack copies fails with copies_missing, so another wait would only delay that.
+template <class Ask>
+void skip_wait_for_replicas([[maybe_unused]] Ask& ask) {
+    if constexpr (!std::same_as<Ask, ImportAsk>) ask.options.within = std::chrono::milliseconds{1};
+}
+
+// Calls `run` when the blobs are copied, in a turn with the context and rights of this one.
 void hold_write(NodeCore::Parts& parts, CallId call, WriteOutline outline, const Turn& turn,
-                std::function<void(const Turn& later)> run);
+                std::function<void(bool has_copies, const Turn& later)> run);
 
 }  // namespace starling::node

@@ -364,16 +364,16 @@ template <class Ask>
 void hold(const Serving& request, Ask ask, const std::vector<BlobRef>& blobs) {
     WriteOutline outline = outline_of(ask);
     outline.blobs = blobs;
-    const auto held = std::make_shared<const Ask>(std::move(ask));
+    const auto held = std::make_shared<Ask>(std::move(ask));
     if constexpr (std::same_as<Ask, WriteAsk>) {
         outline.prepare = [parts = &request.parts, held](bool may_store, const Turn& later) {
             return parts->the<StateService>().prepare(*held, may_store, later);
         };
     }
-    auto run = [parts = &request.parts, call = request.call, rights = request.turn.rights,
-                held](Turn later) {
-        later.rights = rights;
-        on(Serving{*parts, call, later}, *held);
+    auto run = [parts = &request.parts, call = request.call, held](bool has_copies,
+                                                                   const Turn& later) {
+        if (!has_copies) skip_wait_for_replicas(*held);
+        on(Serving{*parts, call, later}, std::as_const(*held));
     };
     hold_write(request.parts, request.call, std::move(outline), request.turn, std::move(run));
 }

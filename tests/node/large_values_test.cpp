@@ -132,6 +132,15 @@ TEST_CASE("a large value is on a second node when its write returns", "[large]")
     CHECK(mesh.shows(2, "doc", large('x')));
 }
 
+TEST_CASE("silent peers do not add up their delays of a large write", "[large]") {
+    LargeMesh mesh(5);
+    mesh.lost = {Kind::blob_keep};
+    const CallId call = mesh.call(0, WriteAsk{{WriteStep::publish({"raw", large('y')})}});
+    mesh.run(5s);  // a client's default timeout
+    REQUIRE_FALSE(mesh.answers(call).empty());
+    CHECK(refusal(mesh.answer<Written>(call)).name == "copies_missing");
+}
+
 TEST_CASE("a write says so if its large value has fewer copies than it asked for", "[large]") {
     LargeMesh mesh(2);
     mesh.lost = {Kind::blob_piece};
