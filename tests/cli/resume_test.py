@@ -42,6 +42,11 @@ class ResumeTest(HttpNodeTest):
         answer = self.ask("GET", "/v1/events/stream", headers={"Last-Event-ID": "abc"})
         self.assert_refused(answer, 400, "header_unsupported", "abc")
 
+    def test_a_damaged_offset_does_not_start_from_the_beginning(self):
+        for offset in ("undefined", "-1", "3x"):
+            answer = self.ask("GET", f"/v1/events/list?after={offset}")
+            self.assert_refused(answer, 400, "invalid", offset)
+
     def test_one_stream_has_the_receipts_of_a_sender_from_all_recipients(self):
         for sender, to, reply in (("sue", "a", None), ("tom", "a", None), ("sue", "b", "yes")):
             sent = self.ask("POST", "/v1/mail", {"agent": sender, "to": to, "data": 1}).document

@@ -1,6 +1,7 @@
 #include "node/services/events/event_service.hpp"
 
 #include "base/blob_ref.hpp"
+#include "base/characters.hpp"
 #include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
 #include "node/kit/undecodable.hpp"
@@ -46,6 +47,10 @@ bool has_deleted(const crdt::EventLog& log, const std::string& pattern, std::uin
 }
 
 std::optional<Error> fault_in_event_cursor(const std::string& after, const crdt::EventLog& log) {
+    if (after.find_first_not_of("0123456789") != std::string::npos) {
+        return Error{ErrorCode::invalid, "invalid", "'" + printable(after) + "' is not an offset",
+                     "pass the `place` of an event, or the `last` of a page", Changed::no};
+    }
     std::uint64_t cursor = 0;
     std::from_chars(after.data(), after.data() + after.size(), cursor);
     const auto valid = log.restored_before(cursor);
