@@ -1,5 +1,6 @@
 """A served graph resumes where it was, or fails loudly."""
 
+import asyncio
 import itertools
 import secrets
 
@@ -11,7 +12,8 @@ from langgraph.types import Send, interrupt
 from test_langgraph_serve import Notes, graph_of, open_question
 
 import starling
-from starling.langgraph import serve
+from starling.langgraph import Saver, serve
+from starling.testing import PrivateMesh
 
 
 def asking(form, name, text):
@@ -61,3 +63,51 @@ async def test_equal_subtasks_of_a_loop_stay_apart_when_the_graph_resumes(dev):
         mesh.skill("graph-count")(lambda _: next(numbers))
         serve(mesh, "graph-loop", builder.compile(), context=lambda task: {"attempt": task.attempt})
         assert await mesh.offer("graph-loop", {"notes": []}) == {"notes": [0, 1]}
+
+
+async def test_a_superseded_run_starts_no_further_node():
+    began, paid = asyncio.Queue(), []
+    may_end = {2: asyncio.Event(), 3: asyncio.Event()}
+    runs = {}
+
+    def graph_at(node):
+        async def think(_):
+            began.put_nowait(node)
+            await may_end[node].wait()
+
+        async def pay(_):
+            paid.append(node)
+
+        return StateGraph(Notes).add_sequence([think, pay]).add_edge(START, "think").compile()
+
+    with PrivateMesh(3) as nodes:
+        async with (
+            nodes.connect(timeout=PATIENCE) as mesh,
+            nodes.connect(node=2, timeout=PATIENCE) as two,
+            nodes.connect(node=3, timeout=PATIENCE) as three,
+        ):
+            serve(two, "pay", graph_at(2), context=lambda task: runs.update({2: task}))
+            serve(three, "pay", graph_at(3), context=lambda task: runs.update({3: task}))
+            task = await mesh.offer("pay", {"notes": []}, id="t", attempts=1, wait=False)
+            old = await began.get()
+            await asyncio.to_thread(nodes.kill, old)
+            new = await began.get()
+            may_end[old].set()
+            await asyncio.to_thread(nodes.restart, old)
+            while not (paid or runs[old].stopped):
+                await asyncio.sleep(0.05)
+            may_end[new].set()
+            assert await mesh.result(task.id) == {"notes": []}
+    assert paid == [new]
+
+
+async def test_a_late_checkpoint_of_an_earlier_run_costs_no_attempt(dev):
+    async def think(_, config):
+        thread = {"configurable": {"thread_id": config["configurable"]["thread_id"]}}
+        earlier = graph.copy({"checkpointer": Saver(mesh)})
+        await earlier.aupdate_state(thread, {"notes": ["late"]}, as_node="think")
+
+    graph = graph_of(think=think)
+    async with dev.connect(timeout=PATIENCE) as mesh:
+        serve(mesh, "graph-late", graph)
+        assert await mesh.offer("graph-late", {"notes": []}, attempts=1) == {"notes": ["late"]}

@@ -24,6 +24,7 @@ from ..mesh import Mesh
 from ..questions import DAY
 from ..signatures import SkillOptions
 from ..task import Task
+from .fencing import fenced, served_task
 from .interrupts import Asked, ask_all, mark_failed
 from .resuming import check_no_breakpoint, check_nodes, check_unbegun, mark_begun
 from .saver import Saver
@@ -76,7 +77,7 @@ def serve(
             "compile it without a checkpointer",
             skill,
         )
-    durable = graph.copy({"checkpointer": saver})
+    durable = graph.copy({"checkpointer": fenced(saver)})
 
     async def run_graph(data: Any, task: Task[Any]) -> Any:
         # After an acceptance check has rejected a result, the graph starts again in a new thread.
@@ -84,6 +85,7 @@ def serve(
         done = task.saved
         if not done or done["thread"] != thread_id:
             position.set(_position)
+            served_task.set(task)
             graph = durable.with_config(callbacks=[Streamer(task)]) if stream else durable
             result = await _run(graph, saver, thread_id, task, in_seconds(answer_within), context)
             if keep_threads:
