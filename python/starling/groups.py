@@ -187,8 +187,12 @@ class Consumer(Serving):
         except Exception as error:
             if fields["end"] != "done" or getattr(error, "changed", "no") == "yes":
                 raise  # with "yes", the node has dead-lettered the events itself
-            log.error("%s: the handler's output cannot be stored: %s", self.name, error)
-            reason = reason_of(f"the output cannot be stored: {reason_of(error)}")
+            why = reason_of(error)
+            # A very large report first meets the general limits of a request, which are higher.
+            if getattr(error, "name", "") in ("value_too_long", "body_too_large"):
+                why = "with the handler's keys, at most 32 KiB fit; emit a reference instead"
+            log.error("%s: the handler's output cannot be stored: %s", self.name, why)
+            reason = reason_of(f"the output cannot be stored: {why}")
             await self._report({"id": fields["id"], "end": "reject", "reason": reason})
 
 

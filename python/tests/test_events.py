@@ -97,6 +97,18 @@ async def test_a_group_shares_its_events_and_gives_out_each_once(dev: PrivateMes
             assert [n for of, n in results if of == subject] == list(range(8))
 
 
+@pytest.mark.parametrize("size", [40_000, 100_000, 2_000_000])
+async def test_an_oversized_output_names_its_own_limit(dev, size, caplog):
+    name = f"oversized{size}"
+    async with starling.connect() as mesh:
+        mesh.on(name, group=name, out="oversized")(lambda _: "x" * size)
+        await mesh.ready()
+        await mesh.publish(name)
+        while "cannot be stored" not in caplog.text:
+            await asyncio.sleep(0.01)
+    assert "32 KiB" in caplog.text
+
+
 async def test_retry_and_reject(dev: PrivateMesh) -> None:
     done: list[tuple[int, int]] = []
     async with starling.connect("ann") as mesh:
