@@ -20,6 +20,7 @@ from collections.abc import Callable
 from contextlib import aclosing, suppress
 from typing import Any, TypeAlias
 
+from . import step_pools
 from .attempts import SUSPENDED, Attempt
 from .bidding import Bidding
 from .blocking_task import BlockingTask
@@ -67,6 +68,7 @@ class Skill(Serving):
         suspend_after: float,
     ) -> None:
         super().__init__(session, f"skill {name}", handler, slots)
+        step_pools.prepare()
         self._skill = name
         self._agent = session.agent
         self._session = session._session

@@ -20,6 +20,12 @@ from . import step_ids
 _END = object()
 
 
+def prepare() -> None:
+    """Imports the pools, which would delay a worker's first step by 10 to 20 ms."""
+    for name in "multiprocessing.pool", "concurrent.futures.thread", "concurrent.futures.process":
+        importlib.import_module(name)
+
+
 @functools.cache
 def install() -> None:
     futures = importlib.import_module("concurrent.futures")
