@@ -93,7 +93,9 @@ void TaskService::on_offer_shown(CallId call, const auction::Shown& shown, const
             return apply_terms(call, *terms, shown, turn);
         if (terms->parent_life) {
             end_wait(call);
-            return tell_peeked({call, shown.task, shown.view}, turn);
+            auction::Shown found = shown;
+            found.call = call;
+            return tell_peeked(found, turn);
         }
     }
     if (shown.view && auction::is_final(shown.view->state) && !offer->second.waits) {
