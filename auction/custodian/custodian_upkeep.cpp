@@ -292,8 +292,11 @@ void Custodian::index_loaded(BootTime now) {
 
 void Custodian::watch(const Custody& entry, BootTime now) {
     if (entry.accepted) return;
-    orphans_.erase(entry.record.id);
+    const bool is_adopted = orphans_.erase(entry.record.id) > 0 && !timers_.has(entry.record.id);
     if (entry.is_suspended()) return timers_.set(entry.record.id, now + suspended_in_memory_for);
+    // A coordinator's last frames can arrive after the news that it is gone.
+    if (!is_adopted && members_.is_gone(entry.highest.granter, entry.highest.boot, now))
+        return timers_.set(entry.record.id, now + timing_.adopt_step);
     if (unfinished_.size() > in_memory_max_ && is_only_queued(entry))
         return timers_.set(entry.record.id, now + queued_in_memory_for);
     const Duration look = timing_.duty + rng_.between(Duration{0}, timing_.duty / 4);

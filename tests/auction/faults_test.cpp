@@ -147,6 +147,21 @@ TEST_CASE("a waiting task is adopted when its announcer dies", "[auction][faults
     CHECK(world.executions(task) == 1);
 }
 
+TEST_CASE("the last frames of a coordinator that has left do not delay the adoption",
+          "[auction][faults]") {
+    World world({.seed = GENERATE(1U, 2U, 3U, 4U), .detect = 60s});
+    world.run(200ms);
+    world.declare_gone(ann);
+    const TaskId task = world.offer(ann, quote());
+    world.run(20ms);
+    REQUIRE(world.is_acknowledged(task));
+    world.crash(ann);
+    world.serve(bob, "quote", 1, 10ms);
+    world.run(3s);
+    CHECK(world.outcome(task));
+    CHECK(world.executions(task) == 1);
+}
+
 TEST_CASE("a custodian that missed the end of a task hears of it at once", "[auction][faults]") {
     World world({.seed = GENERATE(1U, 2U, 3U, 4U)});
     const TaskId task = world.offer(ann, quote());
