@@ -169,6 +169,11 @@ Verdict Ledger::on_answer(const NodeId& from, const QueryAnswer& message, Moment
             const bool ask_it = members_.is_alive(runner) && !inquiry.asked.contains(runner);
             if (ask_it) ask(message.request, runner, out);
         }
+        // A voter that has not copied the tasks counts like one that is away.
+        if (message.more && members_.is_seated(from)) {
+            inquiry.asked.erase(from);
+            inquiry.answered.erase(from);
+        }
     }
     if (inquiry.answered.size() == inquiry.asked.size()) end(message.request, now);
     return Verdict::done;

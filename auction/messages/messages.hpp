@@ -413,7 +413,7 @@ struct QueryAnswer {
 
     std::uint64_t request = 0;
     std::vector<TaskView> views;   // ids ascending
-    bool more = false;             // beyond the last of them
+    bool more = false;             // beyond the last of them; for one task: a copy may bring it
     std::optional<Record> record;  // of the one task that was asked for
     // If the query seeks handlers: a local one still works on the task, or on a task below it.
     bool has_handlers = false;

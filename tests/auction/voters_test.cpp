@@ -99,6 +99,21 @@ TEST_CASE("a new voter does not vote before it has copied from a quorum", "[auct
     CHECK(story.core(dan).votes());
 }
 
+TEST_CASE("a voter that has not copied the tasks does not show that one is missing",
+          "[auction][voters]") {
+    Story story;
+    story.core(dan).set_level_14(true);
+    story.drop(Kind::tasks_given, bob, dan);
+    story.seat({ann, bob});
+    story.seat({ann, bob, dan});
+    CHECK(story.ask(ann, keyed_id("a")).by_majority);
+    story.crash(bob);
+    story.run(1s);
+    const Shown shown = story.ask(ann, keyed_id("a"));
+    CHECK(shown.partial);
+    CHECK_FALSE(shown.by_majority);
+}
+
 TEST_CASE("a copy has the highest epoch of its task", "[auction][voters]") {
     Story story;
     story.set_handler([](World& world, std::size_t node, const Assignment& assignment) {
