@@ -97,7 +97,7 @@ async function record(mesh: Mesh): Promise<Recording> {
 function replayFeed({ beat, changes }: Recording): void {
   const realFetch = window.fetch;
   window.fetch = async (path, options) => {
-    if (!String(path).startsWith("/v1/feed")) return realFetch(path, options);
+    if (!String(path).includes("/v1/feed")) return realFetch(path, options);
     const began = performance.now();
     let sent = 0;
     const pull = async (stream: ReadableStreamDefaultController) => {
@@ -153,10 +153,16 @@ function frameTimes(page: Page): Promise<number[]> {
   }, ROUND_MS);
 }
 
+/** The least of five samples, because one may include a response that the page is processing. */
 async function heapBytes(page: Page): Promise<number> {
   const session = await page.context().newCDPSession(page);
-  await session.send("HeapProfiler.collectGarbage");
-  return (await session.send("Runtime.getHeapUsage")).usedSize;
+  let least = Infinity;
+  for (let sample = 0; sample < 5; sample++) {
+    await session.send("HeapProfiler.collectGarbage");
+    least = Math.min(least, (await session.send("Runtime.getHeapUsage")).usedSize);
+    await page.waitForTimeout(100);
+  }
+  return least;
 }
 
 group("scale", async ({ mesh, check, open }) => {
@@ -182,7 +188,7 @@ group("scale", async ({ mesh, check, open }) => {
     await check(`${title} stays fluid with 1,000 nodes and 100 events a second`, async () => {
       await tab.go(title.toLowerCase());
       await tab.showsWith(title, text);
-      const earlier = await replayed();
+      const [earlier, began] = [await replayed(), performance.now()];
       const times = await frameTimes(page);
       const before = await heapBytes(page);
       times.push(...(await frameTimes(page)));
@@ -191,7 +197,7 @@ group("scale", async ({ mesh, check, open }) => {
       console.log(
         `${title}: ${(100 * fluid).toFixed(1)} % of frames; the heap grew ${growth} bytes`,
       );
-      const perSecond = (1000 * ((await replayed()) - earlier)) / (2 * ROUND_MS);
+      const perSecond = (1000 * ((await replayed()) - earlier)) / (performance.now() - began);
       assert.ok(perSecond >= 95, `the page read only ${perSecond} events a second`);
       assert.ok(fluid >= 0.95);
       assert.ok(growth < HEAP_GROWTH_BYTES);
