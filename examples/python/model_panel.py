@@ -29,6 +29,8 @@ Chat = Callable[[str, str], str]  # from a system prompt and a question to a rep
 
 MODEL = "HuggingFaceTB/SmolLM2-135M-Instruct"
 TOKENS = 40  # of a reply
+# A small model may repeat the question's words instead of replying yes or no.
+VERDICTS = {"yes": "yes", "answer is correct": "yes", "no": "no", "incorrect": "no"}
 FIELDS = {
     "geographer": {"capital", "city", "country", "mountain", "ocean", "river"},
     "scientist": {"atom", "element", "energy", "light", "planet", "water"},
@@ -92,10 +94,10 @@ def panelist(name: str, node: str, chat: Chat) -> starling.Agent:
     def judge(request: starling.VoteRequest[dict[str, str]]) -> starling.Vote:
         claim = f"{request.data['question']}\nProposed answer: {request.data['answer']}"
         reply = chat(role, f"{claim}\nIs this answer correct? Reply yes or no.")
-        verdict = re.search(r"\b(yes|no)\b", reply.lower())
+        verdict = re.search(rf"\b({'|'.join(VERDICTS)})\b", reply.lower())
         if verdict is None:  # the vote is then missing, and a person decides
             raise starling.Reject(f"neither yes nor no: {reply}")
-        return starling.Vote(verdict[1], reason=reply[:200])
+        return starling.Vote(VERDICTS[verdict[1]], reason=reply[:200])
 
     return agent
 
