@@ -293,7 +293,9 @@ def _cause_text(cause: Exception) -> str:
 def _verifying_context() -> ssl.SSLContext:
     context = ssl.create_default_context()
     is_chosen = os.environ.get("SSL_CERT_FILE") or os.environ.get("SSL_CERT_DIR")
-    if not is_chosen and not ssl.get_default_verify_paths().cafile:
+    # A Python from conda has a bundle of its own, which lacks what the administrator has added.
+    loaded = os.path.realpath(ssl.get_default_verify_paths().openssl_cafile)
+    if not is_chosen and not (loaded in AUTHORITY_BUNDLES and os.path.exists(loaded)):
         for bundle in AUTHORITY_BUNDLES:
             with suppress(OSError):
                 context.load_verify_locations(bundle)
