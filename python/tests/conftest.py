@@ -7,6 +7,7 @@ import importlib.util
 import inspect
 import os
 import sys
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -51,6 +52,10 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
             pytest.skip(f"{FRAMEWORKS[name]} is not installed")
 
 
+def open_files() -> Counter[str]:
+    return Counter(os.path.realpath(each) for each in os.scandir("/proc/self/fd"))
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     """Runs a coroutine, and sees that it left no task and no socket behind."""
@@ -65,9 +70,9 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
             while len(asyncio.all_tasks()) > 1:  # what was left must end by itself
                 await asyncio.sleep(0)
 
-    before = os.listdir("/proc/self/fd")
+    before = open_files()
     asyncio.run(run())
-    assert os.listdir("/proc/self/fd") == before
+    assert not open_files() - before  # the garbage collector may close those of earlier tests
     return True
 
 

@@ -47,7 +47,7 @@ async def test_a_replay_repeats_nothing_and_a_failed_step_is_void(dev):
     heard, words = asyncio.Event(), iter(["wrong", "right"])
     async with dev.connect() as mesh:
 
-        @mesh.skill("replayed", suspend_after=0)
+        @mesh.skill("voided", suspend_after=0)
         async def replayed(_, task):
             async def speak():
                 await task.emit(word := next(words))
@@ -59,14 +59,14 @@ async def test_a_replay_repeats_nothing_and_a_failed_step_is_void(dev):
             await task.sleep("rest", 0.3)
             await task.emit("end")
 
-        await mesh.offer("replayed", id="replayed", wait=False)
+        await mesh.offer("voided", id="voided", wait=False)
         seen = []
-        async for chunk in mesh.output("replayed"):
+        async for chunk in mesh.output("voided"):
             seen.append(chunk.index if chunk.void else chunk.data)
             if chunk.step == "speak":
                 heard.set()
         assert seen == ["start", "wrong", 1, "right", "end"]
-    assert dev.run("task", "watch", "replayed", "--chunks").stdout.strip() == "startrightend"
+    assert dev.run("task", "watch", "voided", "--chunks").stdout.strip() == "startrightend"
 
 
 def test_watching_chunks_fails_at_once_without_a_node(tmp_path):
