@@ -84,11 +84,11 @@ void GivenSnapshots::send_part(const NodeId& taker, Moment now, Effects& out) {
     if (part.is_last) given_.erase(taker);
 }
 
-void GivenSnapshots::Given::add_heads(Snapshot& part) {
+void GivenSnapshots::Given::add_heads(Snapshot& next_part) {
     const std::size_t most = STARLING_BUGGIFY(heads_in_small_frames) ? 1 : 1024;
     auto place = head_told ? moment.upper_bound(*head_told) : moment.begin();
-    for (; place != moment.end() && part.heads.size() < most; ++place) {
-        part.heads.push_back({place->first, place->second});
+    for (; place != moment.end() && next_part.heads.size() < most; ++place) {
+        next_part.heads.push_back({place->first, place->second});
         head_told = place->first;
     }
     heads_told = place == moment.end();

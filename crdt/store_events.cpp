@@ -26,7 +26,7 @@ Boot retired_up_to(const HeadMap& heads, const NodeId& node) {
 std::vector<EventGap> retired_gaps(const HeadMap& here, const HeadMap& there) {
     std::vector<EventGap> gaps;
     std::set<NodeId> nodes;
-    for (const auto& [origin, head] : there) {
+    for (const auto& [origin, unused] : there) {
         if (!nodes.insert(origin.node).second) continue;
         const Boot last = retired_up_to(there, origin.node);
         const Boot known = retired_up_to(here, origin.node);

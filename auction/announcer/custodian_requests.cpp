@@ -1,5 +1,6 @@
 #include "auction/announcer/custodian_requests.hpp"
 
+#include "auction/messages/log_messages.hpp"
 #include "auction/messages/messages.hpp"
 #include "auction/task/timing.hpp"
 #include "base/assert.hpp"

@@ -96,9 +96,9 @@ Report report_of(ProgramEnd end) {
 // Where the results of a mesh wait; files of tasks that have ended are removed.
 Results results_of(const HttpClient& client, const std::string& mesh, const std::string& skills) {
     // Without a home they last until the machine starts anew.
-    const auto state = state_dir("results");
+    const auto home = state_dir("results");
     const auto place =
-        state ? state : runtime_dir().map([](auto&& path) { return path + "/results"; });
+        home ? home : runtime_dir().map([](auto&& path) { return path + "/results"; });
     Results results(place.value_or("/tmp") + "/" + mesh.substr(0, 16));
     for (const std::string& task : results.tasks_of(split(skills, ','))) {
         const auto known = client.get("/v1/tasks/" + task);

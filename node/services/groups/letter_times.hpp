@@ -8,6 +8,7 @@
 #pragma once
 
 #include "crdt/store.hpp"
+#include "node/kit/inputs.hpp"
 #include "node/services/groups/group_records.hpp"
 
 #include <cstdint>

@@ -182,7 +182,7 @@ void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
             if (view.type != type || !view.conflicted) continue;
             page.contests.push_back(contest_of(view));
             if (hooks_.describe_conflict) hooks_.describe_conflict(page.contests.back(), turn);
-            for (const crdt::Sibling& each : view.siblings) bytes += whole_size(each.value);
+            for (const crdt::Sibling& one : view.siblings) bytes += whole_size(one.value);
         }
     }
     turn.out.answer(call, Ok{std::move(page)});

@@ -1,5 +1,6 @@
 // The output of tasks (starling/task_output.hpp).
 #include "server/documents/documents.hpp"
+#include "server/http/headers.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/requests/request_headers.hpp"
 #include <starling/task_output.hpp>
