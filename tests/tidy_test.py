@@ -171,6 +171,7 @@ TREES = {
 }
 
 QUIET = {
+    ".starling/report.py": "x" * 200 + "\n",
     "base/a.hpp": HEADER + """
 #include "base/b.hpp"
 #include <starling/value.hpp>
