@@ -38,6 +38,21 @@ Error departure_unconfirmed() {
             "check starling members, then run starling leave --forever again", Changed::unknown};
 }
 
+Error removed_before_handover() {
+    return {ErrorCode::invalid, "node_removed",
+            "an earlier departure or a removal ended this node's membership first, so the mesh may "
+            "lack its latest writes",
+            "repeat those writes on another member", Changed::unknown};
+}
+
+// Any other removal, even a farewell from before a restart, says nothing about the latest writes.
+bool is_confirmed_farewell(const gossip::Removal& farewell, const gossip::Gossip& gossip) {
+    const auto& removals = gossip.revocations().removals();
+    const auto stored = removals.find(farewell.node);
+    return stored != removals.end() && stored->second.signer == farewell.signer &&
+           stored->second.proof == farewell.proof;
+}
+
 }  // namespace
 
 DepartureService::DepartureService(const Cores& cores)
@@ -84,7 +99,15 @@ void DepartureService::on_tick(const Turn& turn) {
     if (stage_ == Stage::staying) return;
     const BootTime now = turn.now.boot_time;
     if (stage_ != Stage::gone && gossip_.is_removed(gossip_.id())) {
-        for (const CallId call : std::exchange(callers_, {})) turn.out.answer(call, Ok{Done{}});
+        const bool is_whole =
+            stage_ == Stage::farewell && is_confirmed_farewell(farewell_, gossip_);
+        for (const CallId call : std::exchange(callers_, {})) {
+            if (is_whole) {
+                turn.out.answer(call, Ok{Done{}});
+            } else {
+                turn.out.answer(call, Failed{removed_before_handover()});
+            }
+        }
         stage_ = Stage::gone;  // I3
         until_ = now + departure_grace;
     }
