@@ -347,7 +347,15 @@ struct RequestRow {
     std::uint16_t number = 0;
     void (*serve)(const Serving& request, ByteView bytes, LargeRequest& large) = nullptr;
     void (*serve_internal)(const Serving& request, const void* ask) = nullptr;
+    bool is_safe_after_farewell = false;
 };
+
+// These requests store nothing that would be lost with the node.
+template <class Ask>
+constexpr bool safe_after_farewell =
+    Ask::call.effect == Effect::none || std::same_as<Ask, LeaveForeverAsk> ||
+    std::same_as<Ask, LeaveAsk> || std::same_as<Ask, DrainAsk> || std::same_as<Ask, StopAsk> ||
+    std::same_as<Ask, BackupPrepareAsk>;
 
 template <class Ask>
 bool uses_disk(const Serving& request, const Ask& ask) {
@@ -442,8 +450,8 @@ void serve_internal(const Serving& request, const void* ask) {
 
 template <class... Asks>
 constexpr auto rows_of(const AskList<Asks...>*) {
-    return std::array{
-        RequestRow{Asks::call.number, decode_and_serve<Asks>, serve_internal<Asks>}...};
+    return std::array{RequestRow{Asks::call.number, decode_and_serve<Asks>, serve_internal<Asks>,
+                                 safe_after_farewell<Asks>}...};
 }
 
 constexpr auto request_rows = [] {
@@ -475,7 +483,8 @@ void serve(Parts& parts, CallId call, ByteView bytes, const Turn& turn) {
                "use a client of the same version as the node");
         return;
     }
-    if (parts.the<DepartureService>().is_closed()) {
+    const DepartureService& departure = parts.the<DepartureService>();
+    if (departure.is_closed() && !(departure.is_unconfirmed() && found->is_safe_after_farewell)) {
         return turn.out.answer(call, Failed{{ErrorCode::failed, "node_closed",
                                              "this node is leaving its mesh for ever",
                                              "connect to another node", Changed::no}});

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import signal
 import stat
 import subprocess
 import tempfile
@@ -118,3 +119,25 @@ def test_nodes_are_removed_and_leave_and_the_secret_is_rotated(cluster: Cluster)
     assert cluster.at("a", *remove, "admin").returncode == 0
     assert cluster.exit_code("e") == NOT_PERMITTED
     cluster.wait_for("b", removed=3, alive=2)
+
+
+def test_an_unconfirmed_departure_lasts_until_a_recovery(cluster: Cluster) -> None:
+    assert cluster.at("d", "set", "before", "1").returncode == 0
+    for voter in "abc":
+        cluster.nodes[voter].send_signal(signal.SIGSTOP)
+    assert "confirmed the departure" in cluster.at("d", "leave", "--forever").stderr
+    for voter in "abc":
+        cluster.kill(voter)
+    assert cluster.at("d", "leave").returncode == 0
+    assert cluster.exit_code("d") == 0
+
+    cluster.join("d")
+    wait_until("d serves reads", lambda: cluster.ask("d", "get", "before"))
+    assert "leaving its mesh" in cluster.at("d", "set", "after", "1").stderr
+    cluster.kill("d")
+
+    restored = cluster.run("restore", "d/journal.db", "--dir", "d", "--recover")
+    assert restored.returncode == 0, restored.stderr
+    cluster.join("d")
+    wait_until("d accepts writes", lambda: cluster.ask("d", "set", "after", "1"))
+    assert cluster.ask("d", "get", "before")

@@ -2,6 +2,7 @@
 #include "base/stored.hpp"
 #include "node/calls/recovery.hpp"
 #include "node/kit/mesh_level.hpp"
+#include "node/services/members/departure_service.hpp"
 #include "node/services/state/key_export.hpp"
 #include "runtime/identity/identity.hpp"
 #include "runtime/identity/key_file.hpp"
@@ -141,6 +142,8 @@ Result<void> stage_backup(const std::string& file, const std::string& staged,
     if (auto supported = check_backup_level(**copy); !supported) return supported;
     Effects marking;
     marking.persist(Table::meta, view_of(node::backup_mark_key), mark);
+    // A mesh that needs a recovery may have no member left to confirm a departure.
+    if (mark.recovers) marking.erase(Table::meta, view_of(node::farewell_key));
     const Effects* turns[] = {&marking};
     return (*copy)->commit(turns).and_then([&] { return (*copy)->end_commits(); });
 }

@@ -1,7 +1,9 @@
 // A node that leaves for ever hands over its reservations, and may keep its tokens.
 #include "gossip/revocations.hpp"
 #include "node/calls/limits.hpp"
+#include "node/calls/members.hpp"
 #include "node/calls/removals.hpp"
+#include "node/calls/state.hpp"
 #include "node/calls/tokens.hpp"
 #include "tests/node/calling_village.hpp"
 
@@ -138,6 +140,34 @@ TEST_CASE("a node with reservations does not leave without a quorum", "[node][de
     mesh.run(10s);
     CHECK(mesh.error(leaver, LeaveForeverAsk{5s}).name == "timed_out");
     mesh.settle(leaver, "open", 10);
+}
+
+TEST_CASE("a node accepts no writes while its departure is unconfirmed", "[node][departure]") {
+    Leaving mesh;
+    mesh.value(leaver, WriteAsk{{WriteStep::set("before", Value(1))}});
+    mesh.lost = {Kind::removal_notice};
+    const bool has_arrived = GENERATE(false, true);
+    if (!has_arrived) mesh.lost.insert(Kind::revocations);
+    CHECK(mesh.error(leaver, LeaveForeverAsk{}).changed == Changed::unknown);
+    REQUIRE(mesh.node(0).is_removed(mesh.id(leaver)) == has_arrived);
+    if (GENERATE(false, true)) {
+        mesh.kill(leaver);
+        mesh.start(leaver);
+    }
+    CHECK(mesh.error(leaver, WriteAsk{{WriteStep::set("after", Value(1))}}).name == "node_closed");
+    CHECK(mesh.value(leaver, GetAsk{"before", {}}).entries.size() == 1);
+    CHECK(mesh.error(leaver, LeaveForeverAsk{2min, true}).name == "invalid");
+    mesh.value(leaver, DrainAsk{});
+    SECTION("the call can be repeated") {
+        const CallId again = mesh.call(leaver, LeaveForeverAsk{});
+        mesh.lost = {};
+        CHECK(mesh.answer<Done>(again));
+    }
+    SECTION("the node leaves without another call") {
+        mesh.lost = {};
+        CHECK(mesh.run_until([&] { return mesh.node(leaver).removed().has_value(); }));
+    }
+    CHECK(mesh.value(0, GetAsk{"before", {}}).entries.size() == 1);
 }
 
 TEST_CASE("tokens end with their node unless it keeps them", "[node][departure]") {

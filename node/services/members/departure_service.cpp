@@ -1,6 +1,7 @@
 #include "node/services/members/departure_service.hpp"
 
 #include "auction/auctions.hpp"
+#include "base/stored.hpp"
 #include "node/calls/members.hpp"
 #include "node/kit/departures.hpp"
 #include "node/kit/mesh_level.hpp"
@@ -20,6 +21,13 @@ constexpr Duration reservations_look_period = std::chrono::milliseconds{50};
 constexpr Duration farewell_period = std::chrono::milliseconds{500};
 constexpr Duration departure_grace = std::chrono::seconds{5};
 
+struct StoredFarewell {
+    gossip::Removal removal;
+    bool keeps_tokens = false;
+
+    STARLING_FIELDS(removal, keeps_tokens)
+};
+
 Error vote_not_handed_over() {
     return {ErrorCode::unknown, "timed_out",
             "this node could not hand over its vote in time, so it remains a member",
@@ -34,8 +42,18 @@ Error local_tasks_unfinished() {
 
 Error departure_unconfirmed() {
     return {ErrorCode::unknown, "timed_out",
-            "no other member confirmed the departure; the node takes no new work until it restarts",
-            "check starling members, then run starling leave --forever again", Changed::unknown};
+            "no other member has confirmed the departure yet; the node accepts no changes, and "
+            "exits when one does",
+            "keep the node running and check starling members; repeat the command to wait again",
+            Changed::unknown};
+}
+
+Error tokens_already_decided(bool are_kept) {
+    return {ErrorCode::invalid, "invalid",
+            "the departure of this node is final, and so is what happens to its tokens",
+            are_kept ? "repeat the command with --keep-tokens"
+                     : "repeat the command without --keep-tokens",
+            Changed::no};
 }
 
 Error removed_before_handover() {
@@ -45,7 +63,7 @@ Error removed_before_handover() {
             "repeat those writes on another member", Changed::unknown};
 }
 
-// Any other removal, even a farewell from before a restart, says nothing about the latest writes.
+// Any other removal, even an earlier farewell at level 13, says nothing about the latest writes.
 bool is_confirmed_farewell(const gossip::Removal& farewell, const gossip::Gossip& gossip) {
     const auto& removals = gossip.revocations().removals();
     const auto stored = removals.find(farewell.node);
@@ -64,7 +82,18 @@ DepartureService::DepartureService(const Cores& cores)
       calls_(cores.calls),
       level_(cores.level),
       hooks_(cores.hooks),
-      tokens_(cores) {}
+      tokens_(cores) {
+    const ByteView key = view_of(farewell_key);
+    const auto bytes = cores.records.read(Table::meta, key);
+    if (!bytes || gossip_.is_removed(gossip_.id())) return;
+    Decoder decoder;
+    auto stored = loaded_record<StoredFarewell>(decoder, Table::meta, key, *bytes);
+    farewell_ = std::move(stored.removal);
+    keeps_tokens_ = stored.keeps_tokens;
+    stage_ = Stage::unconfirmed;  // I4
+    resumes_ = true;
+    repeat_ = cores.now.boot_time;
+}
 
 std::optional<Error> DepartureService::obstacle() const {
     const quorum::Electorate& electorate = quorum_.registers().electorate();
@@ -84,37 +113,40 @@ std::optional<Error> DepartureService::obstacle() const {
 void DepartureService::on(CallId call, const LeaveForeverAsk& ask, const Turn& turn) {
     if (auto refusal = ask.keep_tokens ? level_.refusal(level_14, gossip_) : std::nullopt)
         return turn.out.answer(call, Failed{std::move(*refusal)});
+    if (stage_ == Stage::unconfirmed) {
+        if (ask.keep_tokens != keeps_tokens_)
+            return turn.out.answer(call, Failed{tokens_already_decided(keeps_tokens_)});
+        stage_ = Stage::farewell;
+        until_ = turn.now.boot_time + farewell_confirmed_within;
+    }
     keeps_tokens_ = ask.keep_tokens || (keeps_tokens_ && stage_ != Stage::staying);
     if (stage_ == Stage::staying) {
         if (auto fault = obstacle()) return turn.out.answer(call, Failed{std::move(*fault)});
         stage_ = Stage::vote;
         until_ = turn.now.boot_time + ask.timeout;
-        attributes_ = gossip_.hello().claim.attributes;
-        gossip_.set_attributes(departing_attributes(attributes_), turn.now, turn.out);
+        announce(turn);
     }
     callers_.insert(call);
+}
+
+void DepartureService::announce(const Turn& turn) {
+    attributes_ = gossip_.hello().claim.attributes;
+    gossip_.set_attributes(departing_attributes(attributes_), turn.now, turn.out);
 }
 
 void DepartureService::on_tick(const Turn& turn) {
     if (stage_ == Stage::staying) return;
     const BootTime now = turn.now.boot_time;
-    if (stage_ != Stage::gone && gossip_.is_removed(gossip_.id())) {
-        const bool is_whole =
-            stage_ == Stage::farewell && is_confirmed_farewell(farewell_, gossip_);
-        for (const CallId call : std::exchange(callers_, {})) {
-            if (is_whole) {
-                turn.out.answer(call, Ok{Done{}});
-            } else {
-                turn.out.answer(call, Failed{removed_before_handover()});
-            }
-        }
-        stage_ = Stage::gone;  // I3
-        until_ = now + departure_grace;
+    if (std::exchange(resumes_, false)) {
+        announce(turn);
+        calls_.ask(DrainAsk{}, [](const Result<Done>&, const Turn&) {});
+        auctions_.drain(turn.now, turn.out);
     }
+    if (stage_ != Stage::gone && gossip_.is_removed(gossip_.id())) conclude(turn);
     if (stage_ == Stage::vote) hand_over_vote(turn);
     if (stage_ == Stage::work && now >= until_) end_work(turn);
     if (stage_ == Stage::reservations) hand_over_reservations(turn);
-    if (stage_ == Stage::farewell) say_farewell(turn);
+    if (stage_ == Stage::farewell || stage_ == Stage::unconfirmed) say_farewell(turn);
     if (stage_ == Stage::gone && now >= until_) stage_ = Stage::staying;
 }
 
@@ -157,17 +189,34 @@ void DepartureService::begin_farewell(const Turn& turn) {
         return give_up(marked.error(), turn);
     stage_ = Stage::farewell;
     farewell_ = gossip::make_removal(key_.id(), key_, Position(store_).here(turn));  // I2
+    if (level_.current() >= level_14) {
+        turn.out.persist(Table::meta, view_of(farewell_key),
+                         StoredFarewell{farewell_, keeps_tokens_});
+    }
     repeat_ = turn.now.boot_time;
     until_ = repeat_ + farewell_confirmed_within;
 }
 
 void DepartureService::say_farewell(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
-    if (now >= until_) return give_up(departure_unconfirmed(), turn);
+    if (stage_ == Stage::farewell && now >= until_) {
+        stage_ = Stage::unconfirmed;  // I4
+        fail_callers(departure_unconfirmed(), turn);
+    }
     if (now < repeat_) return;
     repeat_ = now + farewell_period;
     turn.out.send_all(turn.links, gossip::RevocationNews{.removals = {farewell_}});
     turn.out.hold_until_durable(Kind::revocations);  // so that it follows this node's last writes
+}
+
+void DepartureService::conclude(const Turn& turn) {
+    if (stage_ == Stage::farewell && is_confirmed_farewell(farewell_, gossip_)) {
+        for (const CallId call : std::exchange(callers_, {})) turn.out.answer(call, Ok{Done{}});
+    } else {
+        fail_callers(removed_before_handover(), turn);
+    }
+    stage_ = Stage::gone;  // I3
+    until_ = turn.now.boot_time + departure_grace;
 }
 
 void DepartureService::give_up(const Error& error, const Turn& turn) {
@@ -178,12 +227,16 @@ void DepartureService::give_up(const Error& error, const Turn& turn) {
         attributes_.front() = voting;
     }
     gossip_.set_attributes(attributes_, turn.now, turn.out);
+    fail_callers(error, turn);
+}
+
+void DepartureService::fail_callers(const Error& error, const Turn& turn) {
     for (const CallId call : std::exchange(callers_, {})) turn.out.answer(call, Failed{error});
 }
 
 std::optional<BootTime> DepartureService::next_deadline() const {
     if (stage_ == Stage::staying) return std::nullopt;
-    if (stage_ == Stage::reservations) return repeat_;
+    if (stage_ == Stage::reservations || stage_ == Stage::unconfirmed) return repeat_;
     return stage_ == Stage::farewell ? std::min(until_, repeat_) : until_;
 }
 

@@ -1,15 +1,18 @@
 // Takes this node out of its mesh for ever, without losing what it holds.
 //
 //   staying ──call──> vote ──no seat──> work ──> reservations ──> farewell ──notice──> gone
-//      ^               │ timeout                   │ timeout         │ timeout
-//      └───────────────┴───────────────────────────┴─────────────────┘
+//      ^               │ timeout                   │ timeout    call ^ │ timeout,      ^
+//      └───────────────┴───────────────────────────┘                 │ v restart       │
+//                                                                unconfirmed ──notice──┘
 //
 // Invariants:
 //   I1  Until its seat is handed over, and the tasks that only it stores have ended, the node can
 //       stay as if nothing had happened.
 //   I2  Its removal names its position, and a member accepts it only when it has all those writes.
-//       From `reservations` on, the node accepts no requests.
+//       From `reservations` on, the node accepts no changes.
 //   I3  The call succeeds only when another member has stored the removal.
+//   I4  A farewell is final, because a member may have stored it although no notice arrives. From
+//       level 14, it is durable before it is sent.
 //
 // Not thread safe.
 #pragma once
@@ -21,9 +24,13 @@
 #include <cstdint>
 #include <optional>
 #include <set>
+#include <string_view>
 #include <tuple>
 
 namespace starling::node {
+
+// The key of the farewell in Table::meta.
+inline constexpr std::string_view farewell_key = "farewell";
 
 class DepartureService : public Service {
 public:
@@ -41,16 +48,30 @@ public:
     // I2.  The node also keeps running meanwhile, so that its owner can get the response.
     [[nodiscard]] bool is_closed() const { return stage_ >= Stage::reservations; }
 
+    // This can last as long as a partition, so operators must be able to inspect and stop the node.
+    [[nodiscard]] bool is_unconfirmed() const { return stage_ == Stage::unconfirmed; }
+
 private:
-    enum class Stage : std::uint8_t { staying, vote, work, reservations, farewell, gone };
+    enum class Stage : std::uint8_t {
+        staying,
+        vote,
+        work,
+        reservations,
+        farewell,
+        unconfirmed,
+        gone
+    };
 
     [[nodiscard]] std::optional<Error> obstacle() const;
+    void announce(const Turn& turn);
     void hand_over_vote(const Turn& turn);
     void end_work(const Turn& turn);
     void hand_over_reservations(const Turn& turn);
     void begin_farewell(const Turn& turn);
     void say_farewell(const Turn& turn);
+    void conclude(const Turn& turn);
     void give_up(const Error& error, const Turn& turn);
+    void fail_callers(const Error& error, const Turn& turn);
 
     const SigningKey& key_;
     gossip::Gossip& gossip_;
@@ -62,6 +83,7 @@ private:
     const WriteHooks& hooks_;
     TokenRecords tokens_;
     bool keeps_tokens_ = false;
+    bool resumes_ = false;  // the node has started with a stored farewell, and has not ticked yet
     Stage stage_ = Stage::staying;
     std::set<CallId> callers_;
     Bytes attributes_;  // of the claim before
