@@ -2,6 +2,7 @@
 
 #include "node/calls/state.hpp"
 #include "node/core/agent_actions.hpp"
+#include "node/core/call_effects.hpp"
 #include "node/core/large_requests.hpp"
 #include "node/core/low_disk.hpp"
 #include "node/core/low_memory.hpp"
@@ -347,15 +348,7 @@ struct RequestRow {
     std::uint16_t number = 0;
     void (*serve)(const Serving& request, ByteView bytes, LargeRequest& large) = nullptr;
     void (*serve_internal)(const Serving& request, const void* ask) = nullptr;
-    bool is_safe_after_farewell = false;
 };
-
-// These requests store nothing that would be lost with the node.
-template <class Ask>
-constexpr bool safe_after_farewell =
-    Ask::call.effect == Effect::none || std::same_as<Ask, LeaveForeverAsk> ||
-    std::same_as<Ask, LeaveAsk> || std::same_as<Ask, DrainAsk> || std::same_as<Ask, StopAsk> ||
-    std::same_as<Ask, BackupPrepareAsk>;
 
 template <class Ask>
 bool uses_disk(const Serving& request, const Ask& ask) {
@@ -450,8 +443,8 @@ void serve_internal(const Serving& request, const void* ask) {
 
 template <class... Asks>
 constexpr auto rows_of(const AskList<Asks...>*) {
-    return std::array{RequestRow{Asks::call.number, decode_and_serve<Asks>, serve_internal<Asks>,
-                                 safe_after_farewell<Asks>}...};
+    return std::array{
+        RequestRow{Asks::call.number, decode_and_serve<Asks>, serve_internal<Asks>}...};
 }
 
 constexpr auto request_rows = [] {
@@ -483,12 +476,8 @@ void serve(Parts& parts, CallId call, ByteView bytes, const Turn& turn) {
                "use a client of the same version as the node");
         return;
     }
-    const DepartureService& departure = parts.the<DepartureService>();
-    if (departure.is_closed() && !(departure.is_unconfirmed() && found->is_safe_after_farewell)) {
-        return turn.out.answer(call, Failed{{ErrorCode::failed, "node_closed",
-                                             "this node is leaving its mesh for ever",
-                                             "connect to another node", Changed::no}});
-    }
+    if (const auto refusal = refusal_on_departure(parts.the<DepartureService>(), bytes))
+        return refuse_with(request, *refusal);
     for (const GatedCall& gated : parts.setup.levels.calls) {
         if (gated.number != found->number) continue;
         if (auto refusal = parts.level.refusal(gated.level, parts.gossip)) {
