@@ -118,7 +118,12 @@ Verdict LogReads::on_given(const LogGiven& message, BootTime now, Effects& out) 
         end(number, true);
         return Verdict::done;
     }
-    if (is_refusal) {
+    if (read.next() < message.wanted.first) {
+        // The earlier pages were of another branch, and this voter may be the only one with the
+        // right one. The attempt counts, for I3.
+        ++read.refusals;
+        ask(number, now, out);
+    } else if (is_refusal) {
         on_refusal(number, now);
     } else {
         read.since = now;

@@ -7,6 +7,10 @@
 
 #include <catch2/catch.hpp>
 
+#include <map>
+#include <tuple>
+#include <vector>
+
 namespace starling::auction::part::step_log_test {
 namespace {
 
@@ -115,6 +119,34 @@ TEST_CASE("the copy of a task brings its head", "[auction][steps]") {
         voter.custodian.take_copy(eve, copy, at(1s), voter.out);
         return is_same_version(voter.head(), head);
     });
+}
+
+TEST_CASE("a log is read from its only holder although another voter has a stale branch",
+          "[auction][steps]") {
+    Voter voter;
+    const LogWrite first = step_after(nullptr, "a");
+    const LogWrite second = step_after(first.head, "b");
+    const std::vector whole{first.segment, second.segment};
+    std::map<NodeId, std::vector<Bytes>> logs;
+    logs[self] = {step_after(nullptr, "unconfirmed").segment};
+    logs[GENERATE(bob, eve)] = whole;
+    LogReads& reads = voter.log_reads;
+    std::ignore = reads.begin({LogReader::program, task(1), 1, 2, second.head->hash});
+    Effects out;
+    std::vector<LogReads::Ended> ended;
+    std::size_t answered = 0;
+    for (BootTime now = at(1s).boot_time; ended.empty(); now += 1ms) {
+        reads.on_tick(now, out);
+        for (; answered < out.outgoing().size(); ++answered) {
+            const Outgoing frame = out.outgoing()[answered];
+            LogGiven given{decoded<LogWanted>(voter.decoder, out.view(frame.body)).value()};
+            for (std::size_t i = given.wanted.first; i <= logs[frame.to].size(); ++i)
+                given.segments.push_back(logs[frame.to][i - 1]);
+            reads.on_given(given, now, out);
+        }
+        ended = reads.take_ended();
+    }
+    CHECK(ended.front().segments == whole);
 }
 
 TEST_CASE("a step is confirmed by a majority of distinct voters", "[auction][steps]") {
