@@ -53,6 +53,20 @@ bool is_same(const Slot& a, const Slot& b) {
     return std::ranges::equal(a, b, {}, &Row::dot, &Row::dot);
 }
 
+// A giver forgets a snapshot when it loses its link or restarts. A repeated request then starts one
+// of a later moment under the same number, and its rows must not be joined with the earlier heads.
+bool is_later_than(const HeadMap& heads, const Snapshot& part) {
+    return std::ranges::any_of(part.heads, [&](const SnapshotHead& each) {
+        return reach_of(heads, each.origin) < each.head.counter;
+    });
+}
+
+bool is_later_than(const HeadMap& heads, const SnapshotSlot& slot) {
+    return std::ranges::any_of(slot.rows, [&](const Row& row) {
+        return reach_of(heads, row.dot.origin) < row.dot.counter;
+    });
+}
+
 }  // namespace
 
 TakenSnapshot::TakenSnapshot(Boot boot, const RecordSource& records)
@@ -106,15 +120,17 @@ bool TakenSnapshot::brings(const Dot& last) const {
 
 TakenSnapshot::Part TakenSnapshot::on_part(const NodeId& from, const Snapshot& part,
                                            const Values& values, Moment now, Effects& out) {
-    const bool is_asked =
-        is_copying() && from == giver_ && part.number == number_ && part.part == part_;
-    if (!is_asked) return Part::refused;
+    if (!is_copying() || from != giver_ || part.number != number_) return Part::refused;
+    if (part.part != part_) {
+        if (part.part < part_ && is_later_than(heads_, part)) end(out);
+        return Part::refused;
+    }
     for (const SnapshotHead& each : part.heads) heads_[each.origin] = each.head;
     if (part.heads.empty()) has_heads_ = true;
     Decoder decoder;
     for (const ByteView bytes : part.slots) {
         auto slot = decoded<SnapshotSlot>(decoder, bytes);
-        if (!slot || !has_heads_ || !follows(*slot)) {
+        if (!slot || !has_heads_ || !follows(*slot) || is_later_than(heads_, *slot)) {
             end(out);
             return Part::refused;
         }

@@ -170,7 +170,7 @@ inline constexpr auto mutants = std::to_array<Mutant>({
     {110, "crdt/given_snapshots.cpp", "a row that ends while a snapshot goes is missing in it",
      "replicas_agree"},
     {111, "crdt/given_snapshots.cpp", "a snapshot has rows that are newer than its moment",
-     "counters_add_up"},
+     "crdt_store"},
     {112, "crdt/taken_snapshot.cpp", "a slot is joined again after a restart",
      "deleted_stays_deleted"},
     {113, "crdt/taken_snapshot.cpp", "what others deleted survives a snapshot",

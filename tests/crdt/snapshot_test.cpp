@@ -39,6 +39,13 @@ void tick(World& world, std::size_t node) {
     world.step(node, [&](Store& store, Effects& out) { store.on_tick({}, world.now(node), out); });
 }
 
+void reconcile_bob(World& world) {
+    world.advance(limits::reconcile_period);
+    world.step(bob, [&](Store& store, Effects& out) {
+        store.on_reconcile(world.id(ann), world.now(bob), out);
+    });
+}
+
 // More than the budget holds, on one node.
 void write_much(World& world, std::size_t node, std::size_t keys = 40) {
     for (std::size_t i = 0; i < 200; ++i) {
@@ -176,8 +183,7 @@ struct Transfer : World {
         }
         for (std::size_t i = 1; i < 30; i += 6) must_write(ann, Operation::clear(key_of(i)));
         heal();
-        advance(limits::reconcile_period);
-        step(bob, [&](Store& store, Effects& out) { store.on_reconcile(id(ann), now(bob), out); });
+        reconcile_bob(*this);
     }
 
     // Delivers frames until that many parts have come.
@@ -225,6 +231,7 @@ TEST_CASE("both write on while a snapshot goes from one to the other", "[crdt][s
     world.must_write(bob, Operation::assign(key_of(9), text("bob's")));
     world.must_write(bob, Operation::clear(key_of(5)));
     REQUIRE(world.settle());
+    CHECK(world.traced(bob, Event::snapshot_broke_off) == 0);
     CHECK(world.traced(bob, Event::snapshot_came) == 1);
     CHECK(world.shown(ann) == world.shown(bob));
     for (const std::size_t node : {ann, bob}) {
@@ -244,21 +251,19 @@ TEST_CASE("a question that comes twice moves no snapshot that has begun", "[crdt
     world.heal();
     std::vector<Flight> asked;
     for (int round = 0; round < 1000 && asked.empty(); ++round) {
-        if (world.flying().empty()) {
-            world.advance(limits::reconcile_period);
-            world.step(bob, [&](Store& store, Effects& out) {
-                store.on_reconcile(world.id(ann), world.now(bob), out);
-            });
-        }
+        if (world.flying().empty()) reconcile_bob(world);
         std::ranges::copy_if(world.flying(), std::back_inserter(asked),
                              [](const Flight& each) { return each.kind == Kind::snapshot_wanted; });
         world.deliver(0);
     }
     REQUIRE(asked.size() == 1);
     world.must_write(ann, Operation::increment("count", 1));
+    const bool is_lost = GENERATE(false, true);
+    if (is_lost) world.store(ann).on_peer_lost(world.id(bob));
     world.flying().push_back(asked.front());
     REQUIRE(world.settle());
     CHECK(world.traced(bob, Event::snapshot_came) > 0);
+    CHECK(world.traced(bob, Event::snapshot_broke_off) == (is_lost ? 1 : 0));
     CHECK(world.shown(bob) == world.shown(ann));
 }
 
@@ -345,9 +350,7 @@ TEST_CASE("ranges that left a peer's log delay no other range", "[crdt][snapshot
     }
     write_much(world, ann);
     world.heal();
-    world.step(bob, [&](Store& store, Effects& out) {
-        store.on_reconcile(world.id(ann), world.now(bob), out);
-    });
+    reconcile_bob(world);
     while (!world.flying().empty()) {
         world.deliver(0);
         std::erase_if(world.flying(),
