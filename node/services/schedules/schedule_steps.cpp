@@ -2,7 +2,6 @@
 #include "auction/task/view.hpp"
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/schedule_times.hpp"
 #include "node/services/schedules/schedule_service.hpp"
 #include "quorum/quorum.hpp"
@@ -148,7 +147,7 @@ void ScheduleService::advance(const Look& look, const Turn& turn) {
     edit(name, change, on_written, turn);
 }
 
-// Below level 14, offering the key of a dead letter revives it, so this looks for the task first.
+// A run that is too late to be offered still counts if its task exists, so this looks for it first.
 void ScheduleService::recover(const Look& look) {
     const auto on_shown = [this, look](const Result<TaskInfo>& task, const Turn& turn) {
         const std::string& name = look.record.spec.name;
@@ -179,7 +178,7 @@ void ScheduleService::offer(const ScheduleSpec& spec, const std::string& key, co
     };
     // While this node was paused, another voter may have offered the task, and it may have failed.
     TaskOffer run = scheduled_offer(spec, key);
-    if (level_.current() >= level_14 && spares_ended_runs()) run.if_dead = IfDead::keep;
+    if (spares_ended_runs()) run.if_dead = IfDead::keep;
     calls_.ask(TaskOfferAsk{std::move(run)}, on_offered);
 }
 

@@ -3,6 +3,7 @@
 #include "base/hash.hpp"
 #include "base/limits.hpp"
 #include "base/value_codec.hpp"
+#include "node/calls/schedules.hpp"
 #include "node/kit/departures.hpp"
 #include "node/kit/latency.hpp"
 #include "node/kit/public_values.hpp"
@@ -20,6 +21,11 @@ auction::ListFilter filter_of(std::optional<TaskState> state) {
     if (*state == TaskState::dead) return auction::ListFilter::dead;
     const bool ended = *state == TaskState::done || *state == TaskState::cancelled;
     return ended ? auction::ListFilter::all : auction::ListFilter::unfinished;
+}
+
+// Schedules need this at every level, and it changes no frame or record.
+bool spares_scheduled_run(const TaskOffer& offer) {
+    return offer.if_dead == IfDead::keep && offer.key.starts_with(schedule_prefix);
 }
 
 }  // namespace
@@ -83,7 +89,7 @@ void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
             spec->sources = {{Hasher("starling/v1/offer-source").add(ask.task.source).finish64(),
                               wall_ms(turn.now.wall)}};
         }
-    } else if (if_dead != IfDead::restart) {
+    } else if (if_dead != IfDead::restart && !spares_scheduled_run(ask.task)) {
         return turn.out.answer(call, Failed{*level_.refusal(level_14, gossip_)});
     }
     const bool has_terms = ask.spares_steps || !spec->sources.empty() || if_dead != IfDead::restart;
