@@ -1,13 +1,16 @@
-// Which requests a node accepts while its disk is nearly full: those that make room.
+// Which requests a node accepts while its disk is nearly full, or after it has lost its journal.
 //
-// Errors: disk_low, journal_missing. Pure functions, thread safe.
+// Errors: disk_low, journal_missing, not_ready. Pure functions, thread safe.
 #pragma once
 
 #include "node/calls/agreement.hpp"
+#include "node/calls/recovery.hpp"
 #include "node/calls/state.hpp"
+#include "node/calls/work.hpp"
 #include "node/kit/inputs.hpp"
 
 #include <algorithm>
+#include <concepts>
 #include <optional>
 
 namespace starling::node {
@@ -44,6 +47,18 @@ template <class Ask>
                      ? "delete keys, or free some disk space; the node resumes writes automatically"
                      : "free some disk space; the node resumes writes automatically",
                  Changed::no};
+}
+
+// An offer waits until the node is ready, and a recovery is the way out if no peer is left.
+template <class Ask>
+inline constexpr bool needs_unused_boot =
+    Ask::call.effect == Effect::kept && !std::same_as<Ask, TaskOfferAsk> &&
+    !std::same_as<Ask, RecoverAsk>;
+
+[[nodiscard]] inline Error refusal_on_lost_journal() {
+    return {ErrorCode::overloaded, "not_ready",
+            "this node has lost its journal, and accepts no writes until it has reached its mesh",
+            "retry shortly, start another member, or run starling restore", Changed::no};
 }
 
 }  // namespace starling::node
