@@ -165,7 +165,8 @@ TEST_CASE("a node accepts no writes while its departure is unconfirmed", "[node]
     }
     SECTION("the node leaves without another call") {
         mesh.lost = {};
-        CHECK(mesh.run_until([&] { return mesh.node(leaver).removed().has_value(); }));
+        const auto has_left = [&] { return mesh.node(leaver).removed().has_value(); };
+        CHECK(mesh.run_until(has_left));
     }
     CHECK(mesh.value(0, GetAsk{"before", {}}).entries.size() == 1);
 }
