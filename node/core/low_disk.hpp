@@ -57,8 +57,11 @@ inline constexpr bool needs_unused_boot =
 
 [[nodiscard]] inline Error refusal_on_lost_journal() {
     return {ErrorCode::overloaded, "not_ready",
-            "this node has lost its journal, and accepts no writes until it has reached its mesh",
-            "retry shortly, start another member, or run starling restore", Changed::no};
+            "this node's journal was lost or restored, so it accepts no writes until it has "
+            "reached its mesh",
+            "retry shortly or start another member; if none is left, run starling restore "
+            "--recover",
+            Changed::no};
 }
 
 }  // namespace starling::node

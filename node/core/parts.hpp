@@ -89,8 +89,8 @@ struct NodeCore::Parts final : AddressBook {
     // A voter that has just started does not vote until its peers have ruled out a disk rollback.
     [[nodiscard]] bool withholds_vote() const;
 
-    // Whether this node has lost its journal, and no peer has accepted its new boot number yet.
-    [[nodiscard]] bool may_reuse_boot(BootTime now) const;
+    // Whether this node has lost or restored its journal, and no peer has accepted its boot yet.
+    [[nodiscard]] bool may_reuse_boot(const Turn& turn) const;
 
     // Carries the news of every core to the others, after each step.
     void settle(Moment now, Effects& out);

@@ -73,12 +73,13 @@ bool NodeCore::Parts::withholds_vote() const {
 
 // The first boot of a journal comes from the wall clock. If that is behind, the mesh may have
 // retired the number, and would discard the writes.
-bool NodeCore::Parts::may_reuse_boot(BootTime now) const {
+bool NodeCore::Parts::may_reuse_boot(const Turn& turn) const {
+    if (the<RecoveryService>().awaits_peer(turn)) return true;
     if (store.values().rows() > 0 || store.log_bytes() > 0) return false;
     if (setup.journal == gossip.hello().claim.certificate.journal) return false;
     const bool has_no_peers =
         gossip.known_count() == 1 || quorum.registers().electorate().is_recovered_by(self());
-    return !has_no_peers && (gossip.is_alone() || !gossip.joined(now));
+    return !has_no_peers && (gossip.is_alone() || !gossip.joined(turn.now.boot_time));
 }
 
 }  // namespace starling::node

@@ -247,3 +247,39 @@ def test_a_backup_of_any_node_has_large_results_and_steps(place: Path, nodes: li
             node.must("dead", "requeue", "book")
             assert node.must("task", "result", "book")["result"] is True
         node.kill()
+
+
+@pytest.mark.parametrize("way_out", ["peer", "recovery"])
+def test_a_restored_member_refuses_writes_while_it_is_alone(place, nodes, way_out):
+    nodes += make_mesh(place, 3)
+    restored, *peers = nodes
+    for node in nodes:
+        node.start()
+    restored.wait_for(ready=True)
+    restored.must("set", "before", 1)
+    restored.must("register", "cas", "seats", 4, "--if-version", 0)
+    restored.must("backup", place / "monday.db")
+    for node in nodes:
+        node.kill()
+    must("restore", place / "monday.db", "--dir", restored.directory)
+
+    for _ in range(2):
+        restored.kill()
+        restored.start()
+        restored.wait_for(name="n1")
+        assert "not_ready" in restored.refusal("set", "after", 2)
+        assert entry(restored, "before")["value"] == 1
+
+    if way_out == "peer":
+        for node in peers:
+            node.start()
+    else:
+        restored.must("mesh", "recover", "--force")
+    await_true(lambda: run("set", "after", 2, "--node", restored.address).returncode == 0)
+    assert restored.must("register", "get", "seats")["value"] == 4
+
+    for node in nodes:
+        node.kill()
+    restored.start()
+    restored.wait_for(name="n1")
+    restored.must("set", "after", 3)

@@ -196,6 +196,7 @@ void RecoveryService::commit(bool founds, std::uint64_t known, RecoveryReport& r
     auctions_.recover({.number = next.epoch(), .memory = next.seats().front().voter.journal},
                       std::move(tasks), turn.now, turn.out);
     salvage_.release_pieces(turn.out);
+    end_restore(turn.out);
     const auction::Gauges gauges = auctions_.gauges();
     report.recovered = true;
     report.registers = registers.acceptor()->size();

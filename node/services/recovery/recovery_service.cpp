@@ -47,7 +47,8 @@ bool RecoveryService::start(const RecordSource& records, const Turn& turn) {
     const auto mark =
         loaded_record<BackupMark>(decoder, Table::meta, view_of(backup_mark_key), *stored);
     Effects& out = turn.out;
-    out.erase(Table::meta, view_of(backup_mark_key));
+    is_restoring_ = true;
+    if (mark.recovers || gossip_.known_count() == 1) end_restore(out);
     out.trace(Event::backup_restored, mark.taken_ms);
     store_.skip_events(quorum::floor_above(store_.events().end(), turn.now.wall, gossip_.id()),
                        out);
@@ -69,6 +70,15 @@ bool RecoveryService::start(const RecordSource& records, const Turn& turn) {
     is_pending_ = mark.recovers;
     if (is_pending_) out.persist(Table::meta, view_of(recovery_pending_key), ByteView());
     return true;
+}
+
+bool RecoveryService::awaits_peer(const Turn& turn) const {
+    return is_restoring_ && (turn.links.empty() || gossip_.is_alone() || gossip_.superseded() ||
+                             !gossip_.joined(turn.now.boot_time));
+}
+
+void RecoveryService::end_restore(Effects& out) {
+    if (std::exchange(is_restoring_, false)) out.erase(Table::meta, view_of(backup_mark_key));
 }
 
 void RecoveryService::salvage_own_votes(Effects& out) {
@@ -236,6 +246,7 @@ bool RecoveryService::must_report_loss() const {
 
 void RecoveryService::on_tick(const Turn& turn) {
     ticked_ = turn.now.boot_time;
+    if (!awaits_peer(turn)) end_restore(turn.out);
     prepare_backups(turn);
     recover(turn);
     look_for_quorum(turn);

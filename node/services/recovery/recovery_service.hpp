@@ -48,6 +48,10 @@ public:
     // Whether the node was restored in order to recover the mesh, and has not done so yet.
     [[nodiscard]] bool is_pending() const { return is_pending_; }
 
+    // Whether the node was restored, and has neither met a peer nor recovered since. Only peers
+    // know its boots after the backup, and they would discard writes under a lower boot number.
+    [[nodiscard]] bool awaits_peer(const Turn& turn) const;
+
     void on(CallId call, const RecoverAsk& ask, const Turn& turn);
     void on(CallId call, const BackupPrepareAsk& ask, const Turn& turn);
     void on_call_ended(CallId call);
@@ -61,6 +65,7 @@ public:
     void measure(Metrics& metrics) const;
 
 private:
+    void end_restore(Effects& out);
     [[nodiscard]] bool can_vote() const;
     [[nodiscard]] bool is_forced() const;
     [[nodiscard]] VoterState own_state() const;
@@ -97,6 +102,7 @@ private:
     std::optional<Gathering> recovery_;
     std::map<CallId, bool> recoverers_;  // and whether each forces it
     bool is_pending_ = false;
+    bool is_restoring_ = false;  // the backup's mark is still stored, so a restart begins again
 
     std::optional<Gathering> backup_;
     BackupValues backup_values_;        // after the gathering
