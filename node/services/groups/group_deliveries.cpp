@@ -229,6 +229,11 @@ void GroupDeliveries::give_up_message(Works::iterator found, bool has_expired, c
         report.reason = has_expired ? expiry_reason(queued->failure) : queued->failure;
         if (report.reason.empty()) report.reason = "it has used all of its attempts";
         partition.settle(settled_by(work, report, turn.now.wall), turn.now.boot_time);
+        // Until the commit, another owner could retry it, so the sender's next message must wait.
+        if (work.failures > 0) {
+            partition.queue.hold_subject(work.keys.front());
+            partition.has_news = true;
+        }
     }
     erase(found);
 }

@@ -13,8 +13,8 @@
 //   I2  At most `room` events of unparked subjects wait. Beyond a limit, only an event that sorts
 //       before the last one in memory gets in at once.
 //   I3  The events in flight, uncommitted or listed singly in the checkpoint are at most `window`.
-//   I4  No event is handed out while another event of its subject is in flight, or has set keys
-//       that are not committed yet, whichever of the two sorts first.
+//   I4  No event is handed out while another event of its subject is in flight, or holds the
+//       subject until its commit, whichever of the two sorts first.
 //   I5  Up to `held_max` blocked subjects, counted once for each publishing node, delay no other.
 //
 // Not thread safe.
