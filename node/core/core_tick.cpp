@@ -2,6 +2,7 @@
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
 #include "node/core/core.hpp"
+#include "node/core/low_disk.hpp"
 #include "node/core/parts.hpp"
 #include "node/core/requests.hpp"
 
@@ -47,6 +48,11 @@ void NodeCore::Parts::check_ready(Moment now, Effects& out) {
         store.begin_alone();
     }
     if (!store.has_caught_up()) return;
+    if (may_reuse_boot(turn(now, out))) {
+        for (const auto& [call, ask] : std::exchange(early_offers, {}))
+            out.answer(call, Failed{refusal_on_lost_journal()});
+        return;
+    }
     ready = true;
     touch();
     out.trace(Event::node_ready, self().prefix(), gossip.alive_count());

@@ -3,9 +3,11 @@
 // Errors: disk_low, journal_missing, not_ready. Pure functions, thread safe.
 #pragma once
 
+#include "crdt/store.hpp"
 #include "node/calls/agreement.hpp"
 #include "node/calls/recovery.hpp"
 #include "node/calls/state.hpp"
+#include "node/calls/transfer.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/inputs.hpp"
 
@@ -49,18 +51,19 @@ template <class Ask>
                  Changed::no};
 }
 
-// An offer waits until the node is ready, and a recovery is the way out if no peer is left.
+// An offer waits until the node is ready, and a recovery is the way out if no peer is left. The
+// export of an empty node would look like that of an empty mesh.
 template <class Ask>
-inline constexpr bool needs_unused_boot =
-    Ask::call.effect == Effect::kept && !std::same_as<Ask, TaskOfferAsk> &&
-    !std::same_as<Ask, RecoverAsk>;
+[[nodiscard]] bool needs_peer(const crdt::Store& store) {
+    if constexpr (std::same_as<Ask, ExportAsk>) return store.values().rows() == 0;
+    return Ask::call.effect == Effect::kept && !std::same_as<Ask, TaskOfferAsk> &&
+           !std::same_as<Ask, RecoverAsk>;
+}
 
 [[nodiscard]] inline Error refusal_on_lost_journal() {
     return {ErrorCode::overloaded, "not_ready",
-            "this node's journal was lost or restored, so it accepts no writes until it has "
-            "reached its mesh",
-            "retry shortly or start another member; if none is left, run starling restore "
-            "--recover",
+            "this node's journal was lost or restored, and it has not reached its mesh since",
+            "retry shortly or start another member; if none is left, run starling mesh recover",
             Changed::no};
 }
 

@@ -412,7 +412,7 @@ void decode_and_serve(const Serving& request, ByteView bytes, LargeRequest& larg
     if (const std::string_view key = service_key_in(*ask); !key.empty()) {
         return refuse_reserved_key(request, key);
     }
-    if (needs_unused_boot<Ask> && request.parts.may_reuse_boot(request.turn))
+    if (needs_peer<Ask>(request.parts.store) && request.parts.may_reuse_boot(request.turn))
         return refuse_with(request, refusal_on_lost_journal());
     const bool needs_room = Ask::call.effect == Effect::kept || bytes.size() > limits::frame_bytes;
     if (needs_room && request.parts.health.is_disk_low()) {

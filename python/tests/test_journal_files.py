@@ -139,6 +139,34 @@ def test_a_member_without_its_journal_warns_and_copies(tmp_path_factory, request
     assert "warn node.journal_missing peers=1" in log.read_text()
 
 
+@pytest.mark.parametrize("is_restored", [False, True])
+def test_a_node_that_refuses_writes_is_not_ready(tmp_path_factory, request, is_restored):
+    folder = tmp_path_factory.mktemp("j")
+    nodes = make_mesh(folder, 3)
+    node = nodes[-1]
+    for each in nodes:
+        request.addfinalizer(each.kill)
+        each.start()
+    node.wait_for(ready=True)
+    node.must("set", "order", "paid", "--copies", 3)
+    node.must("backup", folder / "backup.db")
+    for each in nodes:
+        stop(each)
+    (node.directory / "journal.db").unlink()
+    if is_restored:
+        must("restore", folder / "backup.db", "--dir", node.directory)
+
+    node.start()
+    node.wait_for(name="n3")
+    assert "not_ready" in node.refusal("task", "offer", "refund", 1)
+    assert not node.must("status")["ready"]
+    if not is_restored:
+        assert "not_ready" in node.refusal("export")
+    nodes[0].start()
+    node.wait_for(ready=True)
+    node.must("set", "order", "shipped")
+
+
 def test_a_node_that_began_alone_copies_from_a_member_that_joined_later(tmp_path_factory, request):
     folder = tmp_path_factory.mktemp("j")
     one, other = (f"127.0.0.1:{port}" for port in free_ports(2))

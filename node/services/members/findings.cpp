@@ -65,8 +65,8 @@ constexpr const char* advice_before_joining =
 Finding draining_finding(const std::string& id, const std::string& label) {
     return finding_about(id, Severity::warning, "draining",
                          label + " is draining, so it takes no new work",
-                         "unless it is stopping, restart it, or retire it with starling leave "
-                         "--forever");
+                         "unless it is stopping or leaving, restart it; starling leave --forever "
+                         "retires it, or says what its departure waits for");
 }
 
 Findings check_cluster_options(const Examination& exam) {

@@ -48,7 +48,7 @@ bool RecoveryService::start(const RecordSource& records, const Turn& turn) {
         loaded_record<BackupMark>(decoder, Table::meta, view_of(backup_mark_key), *stored);
     Effects& out = turn.out;
     is_restoring_ = true;
-    if (mark.recovers || gossip_.known_count() == 1) end_restore(out);
+    if (mark.recovers) end_restore(out);
     out.trace(Event::backup_restored, mark.taken_ms);
     store_.skip_events(quorum::floor_above(store_.events().end(), turn.now.wall, gossip_.id()),
                        out);
@@ -73,8 +73,9 @@ bool RecoveryService::start(const RecordSource& records, const Turn& turn) {
 }
 
 bool RecoveryService::awaits_peer(const Turn& turn) const {
-    return is_restoring_ && (turn.links.empty() || gossip_.is_alone() || gossip_.superseded() ||
-                             !gossip_.joined(turn.now.boot_time));
+    if (!is_restoring_ || gossip_.known_count() == 1) return false;
+    return turn.links.empty() || gossip_.is_alone() || gossip_.superseded() ||
+           !gossip_.joined(turn.now.boot_time);
 }
 
 void RecoveryService::end_restore(Effects& out) {
