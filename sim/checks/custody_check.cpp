@@ -184,11 +184,13 @@ void CustodyCheck::on_heard(const Told& frame) {
         if (const auto message = decoded<auction::Cancel>(decoder_, frame.body)) {
             if (message->purpose != auction::CancelPurpose::withdraw) return;
             const Key key{frame.host, message->task.prefix()};
-            // Perhaps of another record than the one that is kept: a result of that stays.
+            // Perhaps of another record than the one that is kept, whose result and waits stay.
             Kept& kept = kept_[key];
             kept = Kept{.forgotten = kept.forgotten,
                         .withdrawn = message->epoch,
                         .origins = std::move(kept.origins),
+                        .waiting = std::move(kept.waiting),
+                        .suspended = kept.suspended,
                         .life = kept.life,
                         .runs = kept.runs};
             is_over(frame, key);
