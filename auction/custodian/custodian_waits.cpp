@@ -179,6 +179,8 @@ bool Custodian::on_dormant_read(std::uint64_t tag, std::span<const ByteView> sto
     Custody& restored = entries_[task] = std::move(*entry);
     if (unskipped_.erase(task) > 0) skip_rounds_of(restored, now, out);
     watch(restored, now);
+    // Its coordinator may have been asked almost a period ago, so a read must not begin a new one.
+    timers_.bring_forward(task, now + timing_.duty / 2);
     const Epoch& epoch = restored.highest;
     if (is_unclaimed || members_.is_gone(epoch.granter, epoch.boot, now)) adopt_soon(restored, now);
     return true;
