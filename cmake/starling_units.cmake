@@ -81,3 +81,11 @@ starling_unit(server rest COLD .)
 starling_unit(cli commands COLD commands/ causes/ inbox/ task_steps/ transfer/ help/ "[^/]+$")
 starling_unit(cli sim_serve COLD sim_serve/)
 starling_unit(cli rest COLD .)
+
+# Clang 14 cannot compile a coroutine with the sanitizer's check of indirect calls.
+if(STARLING_FUZZ)
+  foreach(unit node_client runtime_driver)
+    set_property(SOURCE ${PROJECT_BINARY_DIR}/units/${unit}.cpp
+      APPEND PROPERTY COMPILE_OPTIONS -fno-sanitize=function)
+  endforeach()
+endif()
