@@ -143,7 +143,8 @@ void BallotCheck::on_accepted(const Told& frame, const quorum::Accepted& message
                      " after it promised " + ballot_text(bound.promised));
     }
     bound.said.insert(message.ballot);
-    bound.accepted = std::max(bound.accepted, message.ballot);
+    const bool is_purged = again && message.ballot <= bound.purged;
+    if (!is_purged) bound.accepted = std::max(bound.accepted, message.ballot);
     const Ballot next{round.next_round, message.ballot.node, message.ballot.boot};
     if (!again) bound.promised = std::max({bound.promised, message.ballot, next});
     round.said |= bit_of(*number);
@@ -173,6 +174,7 @@ void BallotCheck::on_purge(const Told& frame, const quorum::Purge& message) {
         const bool promised_above = bound.promised > ballot && bound.promised != reserved;
         if (bound.accepted != ballot || promised_above) continue;
         bound.accepted = {};
+        bound.purged = ballot;
         bound.promised = ballot;
     }
 }

@@ -75,6 +75,7 @@ private:
     struct Bound {
         Ballot promised;
         Ballot accepted;
+        Ballot purged;          // a vote for it may still wait for the disk
         std::set<Ballot> said;  // as accepted
     };
 

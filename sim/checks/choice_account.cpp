@@ -54,16 +54,19 @@ void ChoiceAccount::on_assigned(const Witness& by, const Choices& choices,
     }
 }
 
-void ChoiceAccount::on_sending(const StepAccount::Log& log, const Choices& choices) {
-    // A cancellation can overtake a failure, and a later run then gives its own the same number.
-    // compare() has checked the start of that run.
-    Told& told = logs_[log];
+// A cancellation or a takeover can overtake a failure. A later run then gives its own failure the
+// same number, possibly before the replaced run reports.
+void ChoiceAccount::note_sender(const Witness& by, const Choices& choices) {
+    auto& senders = logs_[by.log].senders;
     for (const TaskChoice& choice : choices) {
-        const auto escaped = told.escaped.find(key_of(choice));
-        if (escaped != told.escaped.end() &&
-            told.starts.upper_bound(escaped->second) != told.starts.end()) {
-            told.escaped.erase(escaped);
-        }
+        if (choice.how == ChoiceKind::failed) senders[key_of(choice)].insert(by.epoch);
+    }
+}
+
+void ChoiceAccount::on_sending(const Witness& by, const Choices& choices) {
+    note_sender(by, choices);
+    Told& told = logs_[by.log];
+    for (const TaskChoice& choice : choices) {
         if (choice.how != ChoiceKind::failed || is_built_on(choices, choice)) continue;
         told.unused.insert(key_of(choice));
     }
@@ -79,28 +82,37 @@ void ChoiceAccount::on_confirmed(const Witness& by, const Choices& choices) {
     compare(by);
 }
 
-void ChoiceAccount::on_failing(const StepAccount::Log& log, const Choices& choices,
+void ChoiceAccount::on_failing(const Witness& by, const Choices& choices,
                                const std::string& escaped) {
+    note_sender(by, choices);
     for (const TaskChoice& choice : choices) {
         const TaskChoice* failure = last_failure(choices, choice.name);
         if (failure == nullptr) continue;
         if (escaped.empty() || escaped == choice.name || !is_built_on(choices, *failure)) {
-            logs_[log].strikable.insert(key_of(choice));
+            logs_[by.log].strikable.insert(key_of(choice));
         }
     }
 }
 
 void ChoiceAccount::on_escaped(const Witness& by, const TaskChoice& failure) {
-    logs_[by.log].escaped.try_emplace(key_of(failure), by.epoch);
+    logs_[by.log].escaped.emplace(key_of(failure), by.epoch);
     compare(by);
 }
 
 void ChoiceAccount::compare(const Witness& by) {
     const Told& told = logs_[by.log];
+    const auto is_sent_between = [&](const Key& key, const auction::Epoch& since,
+                                     const auction::Epoch& until) {
+        const auto senders = told.senders.find(key);
+        if (senders == told.senders.end()) return false;
+        const auto next = senders->second.upper_bound(since);
+        return next != senders->second.end() && *next < until;
+    };
     const auto check = [&](const char* invariant, const Key& key, const auction::Epoch& since,
                            bool is_kept) {
         for (auto start = told.starts.upper_bound(since); start != told.starts.end(); ++start) {
             if (start->first.life() > since.life() && told.unused.contains(key)) return;
+            if (!is_kept && is_sent_between(key, since, start->first)) return;
             findings_.looked(invariant);
             if (start->second.contains(key) == is_kept) continue;
             require(false, invariant, by,

@@ -6,7 +6,8 @@
 // Invariants:
 //   choices_survive      every later assignment has a confirmed choice, in the order of the
 //                        numbers, unless a failed attempt or a requeue may have struck it
-//   escapes_are_struck   no later assignment has the failure of a step that escaped
+//   escapes_are_struck   no later assignment has the failure of a step that escaped, unless a run
+//                        between the two has sent the same failure
 //   events_are_returned  a wait that was given up keeps no event
 //   task_locks_exclude   a task gets a lock only if each earlier holder has sent its release, or
 //                        may have ended
@@ -46,12 +47,11 @@ public:
     void expect();
 
     void on_assigned(const Witness& by, const Choices& choices, const std::vector<TaskStep>& steps);
-    void on_sending(const StepAccount::Log& log, const Choices& choices);
+    void on_sending(const Witness& by, const Choices& choices);
     void on_confirmed(const Witness& by, const Choices& choices);
 
     // A run with these choices sends its failure. `escaped` is empty for an error of its own.
-    void on_failing(const StepAccount::Log& log, const Choices& choices,
-                    const std::string& escaped);
+    void on_failing(const Witness& by, const Choices& choices, const std::string& escaped);
 
     // The report that this failure of a step has escaped was accepted.
     void on_escaped(const Witness& by, const TaskChoice& failure);
@@ -70,13 +70,15 @@ private:
 
     struct Told {
         std::map<Key, auction::Epoch> confirmed{};  // the lowest epoch
-        std::map<Key, auction::Epoch> escaped{};
+        std::set<std::pair<Key, auction::Epoch>> escaped{};
+        std::map<Key, std::set<auction::Epoch>> senders{};  // of failures
         std::set<Key> strikable{};
         std::set<Key> unused{};  // failures that nothing was built on, which a requeue strikes
         std::map<auction::Epoch, std::set<Key>> starts{};
     };
 
     [[nodiscard]] static Key key_of(const TaskChoice& choice);
+    void note_sender(const Witness& by, const Choices& choices);
     void compare(const Witness& by);
 
     Findings& findings_;

@@ -165,7 +165,7 @@ void ChoiceLoad::later(const Run& run, Then then) {
 template <class Ask, class Then>
 void ChoiceLoad::request(Run& run, Ask message, Then then) {
     message.choices = run.unsent();
-    account_.on_sending(run.log, run.choices);
+    account_.on_sending(witness(run), run.choices);
     ask(run.host, message, [this, then, number = run.number](const auto& report) {
         const auto found = runs_.find(number);
         if (found == runs_.end()) return;
@@ -215,7 +215,7 @@ void ChoiceLoad::take(Run& run, const std::vector<TaskStep>& steps) {
 
 // Without names, the run is handed over.
 void ChoiceLoad::suspend(Run& run, const std::vector<std::string>& names) {
-    account_.on_sending(run.log, run.choices);
+    account_.on_sending(witness(run), run.choices);
     const Run ended = std::move(runs_.extract(run.number).mapped());
     ask(ended.host, node::TaskSuspendAsk{ended.award, names, {}, ended.unsent()},
         [this, ended](const Result<TaskReport>& report) {
@@ -231,7 +231,7 @@ void ChoiceLoad::fail(Run& run, const std::string& escaped, bool retry) {
         failure.where = {{escaped}, escaped, "a traceback"};
     }
     failure.choices = run.unsent();
-    account_.on_failing(run.log, run.choices, escaped);
+    account_.on_failing(witness(run), run.choices, escaped);
     if (!retry && handlers_[run.handler].root == run.log.first) requeue_later(run.log.first);
     const Run ended = std::move(runs_.extract(run.number).mapped());
     ask(ended.host, failure, [this, ended, escaped](const Result<TaskReport>& report) {
@@ -298,7 +298,7 @@ void ChoiceLoad::go_on(Run& run) {
     for (const Block& block : handlers_[run.handler].blocks) {
         if (!pass(run, block)) return;
     }
-    account_.on_sending(run.log, run.choices);
+    account_.on_sending(witness(run), run.choices);
     ask(run.host, node::TaskFinishAsk{run.award, {}, run.unsent()}, [](const auto&) {});
     runs_.erase(std::uint64_t{run.number});
 }

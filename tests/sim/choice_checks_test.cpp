@@ -26,7 +26,7 @@ TEST_CASE("a lost failure is found unless a failed attempt may strike it", "[sim
     std::vector<TaskChoice> choices{books.failure, {2, ChoiceKind::began, "invoice"}};
     const std::string escaped = GENERATE("", "card", "invoice", "ship");
     if (escaped == "invoice") choices.push_back({3, ChoiceKind::failed, escaped});
-    books.account.on_failing({task, 0}, choices, escaped);
+    books.account.on_failing(in_round(1), choices, escaped);
     books.account.on_assigned(in_round(2), {}, {});
     CHECK(broken(books.findings) == (escaped == "ship" ? Names{"choices_survive"} : Names{}));
 }
@@ -37,6 +37,16 @@ TEST_CASE("an escaped failure that a later run replays is found", "[sim][steps]"
     CHECK(books.findings.clean());
     books.account.on_escaped(in_round(1), books.failure);
     CHECK(broken(books.findings) == Names{"escapes_are_struck"});
+}
+
+TEST_CASE("a later run may record the failure that escaped a replaced run", "[sim][steps]") {
+    Books books;
+    const bool is_replayed = GENERATE(false, true);
+    books.account.on_assigned(in_round(2), std::vector(is_replayed ? 1U : 0U, books.failure), {});
+    books.account.on_sending(in_round(2), {books.failure});
+    books.account.on_escaped(in_round(1), books.failure);
+    books.account.on_assigned(in_round(3), {books.failure}, {});
+    CHECK(broken(books.findings) == (is_replayed ? Names{"escapes_are_struck"} : Names{}));
 }
 
 TEST_CASE("a wait that keeps its event after it was given up is found", "[sim][steps]") {

@@ -108,6 +108,18 @@ TEST_CASE("a voter that forgets what it accepted is found", "[sim][checks]") {
     CHECK(talk.broken() == Names{"votes_are_remembered"});
 }
 
+TEST_CASE("a vote that leaves a slow disk after its purge may be forgotten", "[sim][checks]") {
+    Ballots talk(mesh());
+    talk.says(bob, ann, accepted(9, bob));
+    talk.hears(bob, ann, quorum::Purge{Boot{100}, {{"r/x", 9}}});
+    talk.says(bob, ann, accepted(9, bob));
+    talk.says(bob, ann, promise(10, bob));
+    CHECK(talk.broken().empty());
+    talk.says(bob, ann, accepted(10, bob));
+    talk.says(bob, ann, promise(11, bob));
+    CHECK(talk.broken() == Names{"votes_are_remembered"});
+}
+
 TEST_CASE("an accept without a majority is found, and one with another's votes", "[sim][checks]") {
     Ballots talk(mesh());
     talk.hears(ann, ann, promise(10, ann));
