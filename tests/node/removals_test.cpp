@@ -72,6 +72,15 @@ TEST_CASE("a removed node reads and writes nothing, even after restarts", "[node
     CHECK(mesh.ask<AdmitAnswer>(0, again).error().name == "node_removed");
 }
 
+TEST_CASE("a removed node admits no newcomer", "[node][removals]") {
+    Removing mesh(3);
+    REQUIRE(mesh.remove(0, 2));
+    mesh.run(100ms);
+    const auto answer = mesh.ask<AdmitAnswer>(2, AdmitAsk{encoded(mesh.certificate_for(7)), {}});
+    REQUIRE_FALSE(answer);
+    CHECK(answer.error().name == "node_closed");
+}
+
 bool spreads_without_comparing_tables() {
     Removing mesh(4);
     mesh.lost = {Kind::table_digest, Kind::table_entries};

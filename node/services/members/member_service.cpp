@@ -55,6 +55,12 @@ Error removed_for_ever(const NodeId& node) {
             "create a new identity in an empty data directory", Changed::no};
 }
 
+// No member would accept a newcomer's certificate from this node.
+Error no_longer_member() {
+    return {ErrorCode::failed, "node_closed", "this node is no longer a member of its mesh",
+            "connect to another node", Changed::no};
+}
+
 Error certificate_malformed() {
     return {ErrorCode::invalid, "certificate_malformed", "the certificate is not valid",
             "create one with starling mesh admit", Changed::no};
@@ -208,6 +214,7 @@ void MemberService::tell_drained(bool is_busy, const Turn& turn) {
 }
 
 void MemberService::on(CallId call, const AdmitAsk& ask, const Turn& turn) {
+    if (gossip_.is_removed(gossip_.id())) return turn.out.answer(call, Failed{no_longer_member()});
     Decoder decoder;
     auto certificate = decoded<gossip::Certificate>(decoder, ask.certificate);
     if (!certificate) {
