@@ -283,3 +283,23 @@ def test_a_restored_member_refuses_writes_while_it_is_alone(place, nodes, way_ou
     restored.start()
     restored.wait_for(name="n1")
     restored.must("set", "after", 3)
+
+
+def test_a_restored_member_accepts_writes_once_its_last_peer_is_removed(place, nodes):
+    nodes += make_mesh(place, 2)
+    for node in nodes:
+        node.start()
+    for node in nodes:
+        node.wait_for(ready=True)
+    peer, restored = sorted(nodes, key=lambda node: node.must("status")["voter"])
+    lost = peer.must("status")["id"]
+    restored.must("backup", place / "monday.db")
+    for node in nodes:
+        node.kill()
+    must("restore", place / "monday.db", "--dir", restored.directory)
+    restored.start()
+    restored.wait_for(ready=False)
+    assert "not_ready" in restored.refusal("set", "after", 2)
+
+    restored.must("member", "remove", lost, "--root-key", place / "mesh.root")
+    restored.must("set", "after", 2)
