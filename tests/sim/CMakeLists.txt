@@ -43,6 +43,7 @@ starling_test(sim_parts LABELS unit COMPONENTS sim SOURCES
   trace_hash_test.cpp
   transcript_test.cpp
   weather_test.cpp
+  ballot_checks_test.cpp
   wire_checks_test.cpp)
 starling_test(sim_world LABELS sim COST 240 COMPONENTS sim SOURCES
   adversary_test.cpp
