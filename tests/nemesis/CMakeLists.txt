@@ -21,9 +21,13 @@ if(NOT BUILD_SHARED_LIBS)
     RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
   starling_label(cluster)
   add_dependencies(tests_cluster starling_next)
+  set(slowdown 1)
+  if(STARLING_SANITIZE MATCHES thread)
+    set(slowdown 8)  # at the full rate, five such nodes overload two processors
+  endif()
   starling_script_test(rolling_upgrade LABELS cluster TIMEOUT 300
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py
-      --upgrade-to $<TARGET_FILE:starling_next>
+      --upgrade-to $<TARGET_FILE:starling_next> --slowdown ${slowdown}
     PROPERTIES RUN_SERIAL ON COST 2000)  # it compares the errors of two phases under equal load
   starling_script_test(upgrade_commands LABELS cluster
     COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tests/cluster/upgrade_test.py

@@ -54,6 +54,7 @@ class Run:
     seed: int
     history: History = field(default_factory=History)
     struck: list[int] = field(default_factory=list)  # by the current fault
+    slowdown: float = 1  # multiplies the pause between the requests of a client
     is_loading: bool = True
     has_transactions: bool = True
     copies: int = 1  # of a shared write; it takes 2 to survive the loss of a disk
@@ -119,7 +120,7 @@ class Clients:
     async def _paced(self, name: str, pause: float) -> AsyncIterator[tuple[int, random.Random]]:
         rng = random.Random(f"{self.run.seed}/{name}/{self.node}")
         for number in self._numbers[name]:
-            await asyncio.sleep(pause * rng.uniform(0.5, 1.5))
+            await asyncio.sleep(pause * self.run.slowdown * rng.uniform(0.5, 1.5))
             if not self.run.is_loading:
                 return
             yield number, rng

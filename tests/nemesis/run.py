@@ -121,6 +121,7 @@ def parse_options() -> argparse.Namespace:
     add("--faults", nargs="+", choices=faults.KINDS, default=list(faults.KINDS), metavar="KIND")
     add("--lifecycle", action="store_true", help="replace, remove and recover instead of faults")
     add("--upgrade-to", type=Path, metavar="PROGRAM", help="upgrade to it instead of faults")
+    add("--slowdown", type=float, default=1, help="divides the request rate of the clients")
     add("--pause", type=float, default=1, help="seconds after each restart of --upgrade-to")
     options = parser.parse_args()
     if options.upgrade_to and options.lifecycle:
@@ -141,7 +142,7 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     folder = Path(tempfile.mkdtemp(prefix="nemesis-"))
     logging.basicConfig(filename=folder / "clients.log")
-    run = Run(options.seed)
+    run = Run(options.seed, slowdown=options.slowdown)
     try:
         violations = run_mode(options, run, folder)
     except Unsupported as reason:
