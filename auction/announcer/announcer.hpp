@@ -20,7 +20,7 @@
 //  I10  A task with a step log is awarded only after a majority has stored its greatest head under
 //       the epoch of the award.
 //  I11  A coordinator repeats its grant soon after a run begins, so that the attempt survives its
-//       crash, and while calls wait for an unsold task, so that it notices a successor.
+//       crash, and periodically while a task is unsold, so that it notices a successor.
 //
 // Not thread safe.
 #pragma once

@@ -105,7 +105,9 @@ void Announcer::confirm_epoch(Work& work, BootTime now, Effects& out) {
     work.confirm_at.reset();
     if (work.stage != Stage::running) {
         work.confirm_at = now + shared_.timing.duty;
-        if (work.waits.empty()) return;
+        // Workers decline an outdated epoch. Other tasks ask rarely, because thousands may wait.
+        const auto turn = (now - work.acknowledged.value_or(now)) / shared_.timing.duty;
+        if (work.waits.empty() && work.empty_rounds == 0 && turn % 6 != 0) return;
     }
     const Grant grant{work.record.id, work.record.home, work.epoch, work.attempts};
     for (const NodeId& node : work.record.custodians) {

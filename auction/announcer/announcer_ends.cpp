@@ -6,6 +6,15 @@
 #include <iterator>
 
 namespace starling::auction {
+namespace {
+
+// Whether another coordinator has ended this life of the task. A call that joined it would be lost.
+bool is_ended_by(const Work* work, const DeadLetter& letter) {
+    if (work == nullptr || (work->stage == Stage::recording && !work->acknowledged)) return false;
+    return work->record.home.life <= letter.epoch.life();
+}
+
+}  // namespace
 
 // The outcome is accepted: everybody who waits for it is told, and the task is no longer run here.
 void Announcer::conclude(Work& work, const Outcome& outcome, Moment now, Effects& out) {
@@ -127,6 +136,7 @@ void Announcer::end_barred_offers(const DeadLetter& letter, Effects& out) {
 }
 
 void Announcer::retry(const DeadLetter& letter, CallId call, Moment now, Effects& out) {
+    if (Work* old = find(letter.record.id); is_ended_by(old, letter)) hand_over(*old);
     end_barred_offers(letter, out);
     if (Work* known = find(letter.record.id)) return join_calls(*known, call, now.boot_time);
     Work& work = begin_again(letter, now);
@@ -139,6 +149,7 @@ void Announcer::retry(const DeadLetter& letter, CallId call, Moment now, Effects
 
 // Its outcome goes with the record, so that nobody who takes over tries it again.
 void Announcer::drop(const DeadLetter& letter, CallId call, Moment now, Effects& out) {
+    if (Work* old = find(letter.record.id); is_ended_by(old, letter)) hand_over(*old);
     end_barred_offers(letter, out);
     if (cancel(letter.record.id, {call, "dropped"}, now, out)) return;
     Work& work = begin_again(letter, now);

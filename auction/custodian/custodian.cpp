@@ -157,7 +157,8 @@ void Custodian::note_sources(Custody& entry, const TaskSpec& offered, Effects& o
 // A coordinator that waits for a worker sends nothing, so it would not notice its successor.
 void Custodian::tell_displaced(const Custody& entry, const Epoch& epoch, Effects& out) const {
     const Epoch& former = entry.highest;
-    if (former.granter == epoch.granter || entry.is_suspended() || entry.held) return;
+    if (epoch <= former || former.granter == epoch.granter) return;
+    if (entry.is_suspended() || entry.held) return;
     if (!members_.is_boot(former.granter, former.boot)) return;
     Granted notice;
     notice.task = entry.record.id;
@@ -350,6 +351,7 @@ StoreVerdict Custodian::store_verdict(const Custody& entry, const StoreResult& m
 }
 
 void Custodian::keep_outcome(Custody& entry, const StoreResult& message, Moment now, Effects& out) {
+    tell_displaced(entry, message.held.epoch, out);
     if (message.home.revives(entry.record.home)) begin_life(entry, out);
     if (message.home.replaces(entry.record.home)) {
         note_twice(entry, message, out);

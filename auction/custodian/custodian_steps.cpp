@@ -109,6 +109,7 @@ void Custodian::store_log(Custody& entry, const HeadPtr& head, std::span<const B
     }
     const std::uint32_t had = entry.head == nullptr ? 0 : entry.head->segments;
     while (number < had) out.erase(Table::task_steps, segment_key(task, ++number));
+    tell_displaced(entry, head->epoch, out);
     entry.head = head;
     entry.highest = std::max(entry.highest, head->epoch);
     // The head's coordinator found no outcome at a majority, so this one was never accepted.

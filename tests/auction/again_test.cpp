@@ -317,6 +317,59 @@ TEST_CASE("a dropped dead letter is gone, whoever dies meanwhile", "[auction][de
     CHECK(listed == !shown->dropped);
 }
 
+// Ann's task waits for a worker. While she receives only frames of the kind `heard`, the others
+// adopt it and make it a dead letter. She does not notice the partition.
+TaskId failed_without_ann(World& world, Workers& workers, std::optional<Kind> heard = {}) {
+    world.run(200ms);
+    const TaskId task = world.offer(ann, invoice());
+    world.run(100ms);
+    world.set_filter([heard](std::size_t from, std::size_t to, Kind kind) {
+        return (from == ann) == (to == ann) || kind == heard;
+    });
+    world.declare_gone(ann);
+    world.run(2s);
+    world.declare_alive(ann);
+    world.run(100ms);
+    workers.serve(world, bob);
+    world.run(2s);
+    world.stop_serving(bob);
+    world.run(1s);
+    world.set_filter({});
+    REQUIRE(world.outcome(task));
+    workers.mended = true;
+    return task;
+}
+
+TEST_CASE("a replaced coordinator requeues or drops the dead letter of its successor",
+          "[auction][dead]") {
+    World world({.nodes = 3});
+    Workers workers;
+    const TaskId task = failed_without_ann(world, workers);
+    const DeadLetter letter = letter_of(world, eve, task);
+    const bool drops = GENERATE(false, true);
+    world.step(ann, [&](Auctions& core, Moment now, Effects& out) {
+        if (drops) return core.drop(letter, CallId{9000}, now, out);
+        core.retry(letter, CallId{9000}, now, out);
+    });
+    world.run(1s);
+    const auto shown = world.show(eve, task);
+    CHECK(shown->epoch.life() == 1);
+    CHECK(shown->dropped == drops);
+}
+
+TEST_CASE("a replaced coordinator gives up a task that no call waits for", "[auction][dead]") {
+    World world({.nodes = 3});
+    Workers workers;
+    const bool hears_outcome = GENERATE(false, true);
+    const TaskId task = failed_without_ann(
+        world, workers, hears_outcome ? std::optional(StoreResult::kind) : std::nullopt);
+    if (!hears_outcome) world.run(1min);
+    CAPTURE(hears_outcome);
+    world.offer(ann, invoice());
+    world.run(1s);
+    CHECK(world.show(eve, task)->epoch.life() == 1);
+}
+
 // ----------------------------------------------------------------------------------------- waiting
 
 TEST_CASE("a key offered at several nodes is answered everywhere as soon as it is done",
