@@ -378,6 +378,14 @@ AskVerdict Auctions::cancel(const Cancellation& asked, const TaskId& task, Momen
     });
 }
 
+Offered Auctions::restart(const DeadLetter& letter, const TaskSpec& spec, CallId call, Moment now,
+                          Effects& out) {
+    return step(now, out, [&] {
+        announcer_.on_dead_letter(letter, out);
+        return announcer_.offer(spec, call, now, out, letter.epoch.next_life());
+    });
+}
+
 void Auctions::retry(const DeadLetter& letter, CallId call, Moment now, Effects& out) {
     step(now, out, [&] { announcer_.retry(letter, call, now, out); });
 }

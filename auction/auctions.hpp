@@ -233,6 +233,9 @@ public:
     AskVerdict cancel(const Cancellation& asked, const TaskId& task, Moment now, Effects& out);
     // Begins the next life of a task that show() told to be dead; `call` gets an Acknowledged.
     void retry(const DeadLetter& letter, CallId call, Moment now, Effects& out);
+    // The same, but the life begins afresh, with this offer.
+    Offered restart(const DeadLetter& letter, const TaskSpec& spec, CallId call, Moment now,
+                    Effects& out);
     // Nobody needs it any more; `call` gets a CancelAnswer.
     void drop(const DeadLetter& letter, CallId call, Moment now, Effects& out);
     AskVerdict show(CallId call, const TaskId& task, Moment now, Effects& out,

@@ -26,6 +26,7 @@ struct Offered {
     OfferVerdict verdict{};
     SpecFault fault{};
     TaskId task;
+    bool has_joined = false;  // a recorded task of this coordinator, which may have been replaced
 };
 
 enum class AckVerdict : std::uint8_t {

@@ -106,7 +106,7 @@ Offered Announcer::offer(const TaskSpec& spec, CallId call, Moment now, Effects&
             }
         }
         join_calls(*known, call, now.boot_time);
-        return {OfferVerdict::taken, SpecFault::none, task};
+        return {OfferVerdict::taken, SpecFault::none, task, known->acknowledged.has_value()};
     }
     if (concluded_.life_after(task) > life_max) {
         replies_.acknowledged.push_back({call, task, AckVerdict::dead_letter});

@@ -68,6 +68,7 @@ public:
     // The next life of a dead letter: it is tried again, or ends at once as one that nobody needs.
     void retry(const DeadLetter& letter, CallId call, Moment now, Effects& out);
     void drop(const DeadLetter& letter, CallId call, Moment now, Effects& out);
+    void on_dead_letter(const DeadLetter& letter, Effects& out);
     // True when this node runs the task: `call` gets a Finished.  False: ask the ledger.
     bool wait(const TaskId& task, CallId call);
     // True when this node runs the task: `call` gets a CancelAnswer.
@@ -197,7 +198,6 @@ private:
     Work& claim(const Record& record, Moment now);
     [[nodiscard]] TaskView stored_view(const TaskId& task, BootTime now) const;
     Work& take_over(const Custody& custody, Moment now);
-    void end_barred_offers(const DeadLetter& letter, Effects& out);
     Work& begin_again(const DeadLetter& letter, Moment now);
     void join_calls(Work& work, CallId call, BootTime now);
     void enter(Work& work, Stage stage, BootTime now);

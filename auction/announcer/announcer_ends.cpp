@@ -6,15 +6,6 @@
 #include <iterator>
 
 namespace starling::auction {
-namespace {
-
-// Whether another coordinator has ended this life of the task. A call that joined it would be lost.
-bool is_ended_by(const Work* work, const DeadLetter& letter) {
-    if (work == nullptr || (work->stage == Stage::recording && !work->acknowledged)) return false;
-    return work->record.home.life <= letter.epoch.life();
-}
-
-}  // namespace
 
 // The outcome is accepted: everybody who waits for it is told, and the task is no longer run here.
 void Announcer::conclude(Work& work, const Outcome& outcome, Moment now, Effects& out) {
@@ -126,18 +117,21 @@ Outcome Announcer::given_up_outcome(const Work& work) const {
     return outcome;
 }
 
-// A call that joined offers which may not retry the letter would end with them, without effect.
-void Announcer::end_barred_offers(const DeadLetter& letter, Effects& out) {
+// A call would have no effect if it joined a life that another coordinator has ended, or offers
+// which may not retry the letter.
+void Announcer::on_dead_letter(const DeadLetter& letter, Effects& out) {
     Work* work = find(letter.record.id);
-    if (work == nullptr || work->acknowledged || work->life_max >= letter.epoch.next_life()) return;
+    if (work == nullptr) return;
+    const bool is_fresh = work->stage == Stage::recording && !work->acknowledged;
+    if (!is_fresh && work->record.home.life <= letter.epoch.life()) return hand_over(*work);
+    if (work->acknowledged || work->life_max >= letter.epoch.next_life()) return;
     requests_.withdraw(*work, out);
     replies_.answer_offers(*work, AckVerdict::dead_letter);
     hand_over(*work);
 }
 
 void Announcer::retry(const DeadLetter& letter, CallId call, Moment now, Effects& out) {
-    if (Work* old = find(letter.record.id); is_ended_by(old, letter)) hand_over(*old);
-    end_barred_offers(letter, out);
+    on_dead_letter(letter, out);
     if (Work* known = find(letter.record.id)) return join_calls(*known, call, now.boot_time);
     Work& work = begin_again(letter, now);
     work.offers.push_back(call);
@@ -149,8 +143,7 @@ void Announcer::retry(const DeadLetter& letter, CallId call, Moment now, Effects
 
 // Its outcome goes with the record, so that nobody who takes over tries it again.
 void Announcer::drop(const DeadLetter& letter, CallId call, Moment now, Effects& out) {
-    if (Work* old = find(letter.record.id); is_ended_by(old, letter)) hand_over(*old);
-    end_barred_offers(letter, out);
+    on_dead_letter(letter, out);
     if (cancel(letter.record.id, {call, "dropped"}, now, out)) return;
     Work& work = begin_again(letter, now);
     work.cancels.push_back(call);

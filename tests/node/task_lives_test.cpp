@@ -223,6 +223,45 @@ TEST_CASE("a call at a displaced coordinator learns of the task's end", "[lives]
     CHECK(must(mesh.answer<TaskInfo>(waiting)).state == TaskState::cancelled);
 }
 
+// The others have taken node 3's task and dead-lettered it. Node 3 has noticed nothing.
+struct Displaced : Mesh {
+    Displaced() {
+        offer(job(), 3);
+        run(100ms);
+        isolate_coordinator();
+        ann = serve(0);
+        fail_for_good(next(ann));
+        REQUIRE(end_of("job", 0).state == TaskState::dead);
+        drops = [](std::size_t, std::size_t to, Kind kind) {
+            return to == 3 && kind == Kind::granted;
+        };
+        run(3s);
+    }
+
+    void isolate_coordinator() {
+        drops = [](std::size_t from, std::size_t to, Kind) { return (from == 3) != (to == 3); };
+    }
+
+    Worker ann;
+};
+
+TEST_CASE("an offer at a displaced coordinator retries the dead letter", "[lives]") {
+    Displaced mesh;
+    TaskOffer again = job();
+    again.if_dead = GENERATE(IfDead::restart, IfDead::resume, IfDead::keep);
+    mesh.offer(again, 3);
+    CHECK(mesh.next_within(mesh.ann, 3s).has_value() == (again.if_dead != IfDead::keep));
+}
+
+TEST_CASE("a displaced coordinator without a quorum does not trust its own state", "[lives]") {
+    Displaced mesh;
+    mesh.isolate_coordinator();
+    const auto offered = mesh.reply(3, TaskOfferAsk{job()});
+    CHECK((!offered && offered.error().name == "offer_unknown"));
+    CHECK(mesh.reply(3, DeadLetterRequeueAsk{"job"}).error().name == "no_quorum");
+    CHECK(mesh.reply(3, DeadLetterDropAsk{"job"}).error().name == "no_quorum");
+}
+
 TEST_CASE("a queued task gets the local worker whose hold for a bid has ended", "[node][tasks]") {
     Mesh mesh;
     Worker worker = mesh.serve(1);

@@ -28,6 +28,19 @@ bool spares_scheduled_run(const TaskOffer& offer) {
     return offer.if_dead == IfDead::keep && offer.key.starts_with(schedule_prefix);
 }
 
+bool may_retry_letter(const auction::TaskSpec& spec, IfDead if_dead) {
+    return if_dead != IfDead::keep && !spec.key.empty() && !auction::parent_in(spec.key);
+}
+
+// A minority of the replicas may have missed the end of the task.
+Failed not_dead_as_shown(const auction::Shown& shown) {
+    if (shown.by_majority || auction::is_final(shown.view->state))
+        return not_given_up(shown.task, shown.view->state);
+    return task_failure(ErrorCode::no_quorum, "no_quorum",
+                        "too few replicas of task " + shown.task.hex() + " responded",
+                        "check starling members, then retry");
+}
+
 }  // namespace
 
 bool TaskService::refuses_offer(CallId call, const std::string& skill, const Value& payload,
@@ -99,7 +112,8 @@ void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
         case auction::OfferVerdict::taken:
             record_offer(causes_, offered.task, *spec, turn);
             offers_[call] = {ask.task.skill, ask.task.key, ask.wait, false};
-            if (has_terms) {
+            offers_[call].may_be_displaced = offered.has_joined && may_retry_letter(*spec, if_dead);
+            if (has_terms || offers_[call].may_be_displaced) {
                 offers_[call].terms = std::make_shared<const OfferTerms>(
                     OfferTerms{std::move(*spec), if_dead, ask.spares_steps});
             }
@@ -404,7 +418,7 @@ void TaskService::tell_shown(const Turn& turn) {
         const bool acts = wanted == Wanted::requeue || wanted == Wanted::drop;
         if (!right || (acts && !shown.record)) {
             const bool is_known = shown.view && !right;
-            turn.out.answer(shown.call, is_known ? not_given_up(shown.task, shown.view->state)
+            turn.out.answer(shown.call, is_known ? not_dead_as_shown(shown)
                                                  : no_such_task(shown.task.hex(), shown.partial));
             continue;
         }

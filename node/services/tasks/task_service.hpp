@@ -113,6 +113,8 @@ private:
         TaskId waiter{};                  // the running task whose handler waits in this call
         // Until it is known whether the offer meets a dead letter; null if that does not matter.
         std::shared_ptr<const OfferTerms> terms{};
+        // It has joined a task of this node, which a successor may have dead-lettered.
+        bool may_be_displaced = false;
     };
 
     struct CutOffOffer {

@@ -232,10 +232,10 @@ std::optional<Failed> missing_result(const TaskInfo& info, const std::string& ca
 }
 
 Failed not_given_up(const TaskId& task, TaskState state) {
-    return task_failure(
-        ErrorCode::not_found, "task_not_found",
-        "task " + task.hex() + " is not dead-lettered: it is " + std::string(name_of(state)),
-        "starling task show " + task.hex());
+    const std::string name(state == TaskState::dead ? "dropped" : name_of(state));
+    return task_failure(ErrorCode::not_found, "task_not_found",
+                        "task " + task.hex() + " is not dead-lettered: it is " + name,
+                        "starling task show " + task.hex());
 }
 
 Failed too_many_calls() {

@@ -63,7 +63,8 @@ void TaskService::on_acknowledged(auction::Acknowledged acknowledged, const Turn
     Offer& offer = found->second;
     const bool is_dead = acknowledged.verdict == AckVerdict::dead_letter;
     if (is_dead) acknowledged.verdict = AckVerdict::recorded;
-    if (!is_dead) offer.terms.reset();
+    if (is_dead || acknowledged.verdict != AckVerdict::recorded) offer.may_be_displaced = false;
+    if (!is_dead && !offer.may_be_displaced) offer.terms.reset();
     const bool needs_state = acknowledged.verdict == AckVerdict::recorded &&
                              (is_dead || acknowledged.may_have_ended) &&
                              (!offer.waits || auction::parent_in(offer.key));
@@ -74,7 +75,8 @@ void TaskService::on_acknowledged(auction::Acknowledged acknowledged, const Turn
             offer_lookups_[lookup] = acknowledged.call;
             return;
         }
-        acknowledged.verdict = AckVerdict::overloaded;
+        // An offer that waits is told of a dead letter anyway.
+        if (!offer.may_be_displaced || !offer.waits) acknowledged.verdict = AckVerdict::overloaded;
     }
     tell_acknowledged(acknowledged, info_of(acknowledged.task, TaskState::open), turn);
 }
@@ -83,6 +85,14 @@ void TaskService::on_offer_shown(CallId call, const auction::Shown& shown, const
     const auto offer = offers_.find(call);
     if (offer == offers_.end()) return;
     TaskInfo info = info_of(shown.task, TaskState::open);
+    if (std::exchange(offer->second.may_be_displaced, false)) {
+        if (!shown.by_majority && !offer->second.waits)
+            return tell_acknowledged({call, shown.task, auction::AckVerdict::unknown}, info, turn);
+        // If this node has ended the task, it was still alive when the offer joined it.
+        const bool was_dead = shown.view && shown.view->state == TaskState::dead &&
+                              shown.view->epoch.granter != gossip_.id();
+        if (!was_dead) offer->second.terms.reset();
+    }
     if (const auto terms = std::exchange(offer->second.terms, nullptr)) {
         const bool is_missing = terms->parent_life && !shown.view && shown.by_majority;
         if (!is_missing &&
@@ -117,9 +127,9 @@ void TaskService::apply_terms(CallId call, const OfferTerms& terms, const auctio
     } else {
         auction::TaskSpec spec = *terms.spec;
         spec.sources = letter.record.spec.sources;
-        const std::uint32_t life_max =
-            action == OfferAction::restart ? letter.epoch.next_life() : 0;
-        const auto offered = auctions_.offer(spec, call, turn.now, turn.out, life_max);
+        const auto offered = action == OfferAction::restart
+                                 ? auctions_.restart(letter, spec, call, turn.now, turn.out)
+                                 : auctions_.offer(spec, call, turn.now, turn.out, 0);
         if (offered.verdict != auction::OfferVerdict::taken) {
             on_acknowledged({call, shown.task, auction::AckVerdict::overloaded}, turn);
         }
