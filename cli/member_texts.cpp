@@ -159,7 +159,8 @@ std::string kept_text(const Value& status) {
 }
 
 std::string replica_text(const Value& status) {
-    if (!flag_at(status, "ready")) return "still loading from other nodes";
+    if (!flag_at(status, "ready") && text_at(status, "mode") != "draining")
+        return "still loading from other nodes";
     if (at(status, "as_of_ms").is_null()) return "may be stale; its age is unknown";
     const std::string age = age_text(status, "as_of_ms");
     return age == "now" ? "up to date" : "up to date as of " + age + " ago";

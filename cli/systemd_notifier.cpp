@@ -33,7 +33,8 @@ std::optional<std::chrono::microseconds> watchdog_period() {
 std::string service_status_line(const Status& status) {
     if (status.unreached) return "no other node can connect to this one; run starling doctor";
     if (status.needs_recovery) return "no quorum can return; run starling mesh recover";
-    if (!status.ready) return "joining the mesh";
+    if (!status.ready)
+        return status.mode == MemberMode::draining ? "leaving the mesh" : "joining the mesh";
     const bool has_quorum = status.voters_available >= status.voters_needed;
     return fmt::format("{}; members alive: {}; voters available: {} of {}",
                        has_quorum ? "ready" : "no quorum, run starling doctor", status.alive,

@@ -21,7 +21,8 @@ std::optional<Error> refusal_on_departure(const DepartureService& departure, Byt
     const bool stores_nothing = !may_change(request) || is_call<BackupPrepareAsk>(request) ||
                                 is_call<LeaveForeverAsk>(request) || is_call<LeaveAsk>(request) ||
                                 is_call<DrainAsk>(request) || is_call<StopAsk>(request);
-    if (departure.is_unconfirmed() && stores_nothing) return std::nullopt;
+    if (departure.is_unconfirmed() && stores_nothing && !is_call<ReadyAsk>(request))
+        return std::nullopt;
     return Error{ErrorCode::failed, "node_closed", "this node is leaving its mesh for ever",
                  "connect to another node", Changed::no};
 }

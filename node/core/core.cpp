@@ -487,7 +487,7 @@ bool NodeCore::is_memory_low() const {
 }
 
 bool NodeCore::ready() const {
-    return parts_->seems_ready() && !parts_->the<DepartureService>().is_closed();
+    return parts_->seems_ready();
 }
 
 }  // namespace starling::node

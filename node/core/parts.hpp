@@ -83,7 +83,8 @@ struct NodeCore::Parts final : AddressBook {
     // Readiness for operators and probes: a mesh that needs a recovery is not ready.
     [[nodiscard]] bool seems_ready() const {
         return ready && !the<RecoveryService>().is_pending() &&
-               !quorum.registers().needs_recovery() && !withholds_vote();
+               !quorum.registers().needs_recovery() && !withholds_vote() &&
+               !the<DepartureService>().is_closed();
     }
 
     // A voter that has just started does not vote until its peers have ruled out a disk rollback.

@@ -81,6 +81,22 @@ class Life(unittest.TestCase):
         self.assertEqual([each["id"] for each in left["tokens_kept"]], [token["id"]])
         self.assertEqual(token["state"], "active")
 
+    def test_an_unconfirmed_departure_fails_probes_and_ends_new_watches(self):
+        with Mesh(4) as mesh:
+            await_true(lambda: all(n.status()["voters_available"] == 3 for n in mesh.nodes))
+            (gone,) = (node for node in mesh.nodes if not node.status()["voter"])
+            for node in set(mesh.nodes) - {gone}:
+                node.signal(signal.SIGSTOP)
+            probe = UnixConnection(gone.socket, timeout=PATIENCE)
+            self.addCleanup(probe.close)
+            probe.request("POST", "/v1/leave/forever", json.dumps({"timeout_ms": 3000}))
+            self.assertIn(b"confirmed the departure", probe.getresponse().read())
+            probe.request("GET", "/readyz")
+            response = probe.getresponse()
+            self.assertEqual((response.status, response.read()), (503, b"leaving\n"))
+            with begin_watch(gone, "a/") as watch:
+                self.assertIn(b"node_closed", watch.read())
+
     def test_who_left_and_starts_again_is_alive_with_a_higher_boot(self):
         with Mesh(3) as mesh:
             node, other = mesh.nodes[2], mesh.nodes[0]

@@ -157,6 +157,8 @@ TEST_CASE("a node accepts no writes while its departure is unconfirmed", "[node]
     CHECK(mesh.error(leaver, WriteAsk{{WriteStep::set("after", Value(1))}}).name == "node_closed");
     CHECK(mesh.value(leaver, GetAsk{"before", {}}).entries.size() == 1);
     CHECK_FALSE(mesh.node(leaver).ready());
+    CHECK_FALSE(mesh.value(leaver, StatusAsk{}).ready);
+    CHECK(mesh.error(leaver, ReadyAsk{1s}).name == "node_closed");
     CHECK(mesh.error(leaver, LeaveForeverAsk{2min, true}).name == "invalid");
     mesh.value(leaver, DrainAsk{});
     SECTION("the call can be repeated") {

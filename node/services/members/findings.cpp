@@ -55,7 +55,7 @@ std::string respondents_text(const Examination& exam) {
 
 // Such a node cannot tell whether the other members are down, or only it is cut off.
 bool has_met_nobody(const Status& status) {
-    return !status.ready && status.links == 0;
+    return !status.ready && status.links == 0 && status.mode != MemberMode::draining;
 }
 
 constexpr const char* advice_before_joining =
@@ -95,7 +95,7 @@ Findings check_cluster_options(const Examination& exam) {
 Findings check_readiness(const Examination& exam) {
     const Status& status = exam.status;
     Findings found = check_cluster_options(exam);
-    if (!status.ready) {
+    if (!status.ready && (status.needs_recovery || status.mode != MemberMode::draining)) {
         found.push_back(
             finding_about(status.id, Severity::problem, "not_ready",
                           status.needs_recovery

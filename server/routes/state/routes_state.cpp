@@ -325,7 +325,9 @@ PagedStream::Fetch entry_pages(Node& node, const std::string& prefix,
                 page->more = page->more || !ready;
                 return take(pieces_of(std::move(*page)));
             }
-            node.when_ready(ready_within).then([=, &node](const Result<Status>&) {
+            node.when_ready(ready_within).then([=, &node](const Result<Status>& status) {
+                if (!status && status.error().name == "node_closed")
+                    return take(tl::unexpected<Error>(status.error()));
                 const auto listens = kept.lock();
                 if (listens && *listens) entry_pages(node, prefix, kept)(after, take);
             });
