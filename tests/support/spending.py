@@ -323,9 +323,9 @@ def ending(mesh, victim, peer):
     downs = await_true(lambda: ended_and_refused(peer, killed[0]), "the log to tell of the end")
     victim.start().wait_ready()
     mesh.wait_alive()
-    lost = next(at for at, reason in downs if reason == "1")
+    lost = next(at for at, reason in downs if reason == "lost")
     return {"ended_us": lost - killed[0],
-            "refused_us": next(at for at, reason in downs if reason == "2") - lost,
+            "refused_us": next(at for at, reason in downs if reason == "refused") - lost,
             "news": len(downs),
             "news_us": max(0.0, after["us"] - rest["us"]),
             "news_turns": max(0.0, after["turns"] - rest["turns"])}
@@ -334,7 +334,7 @@ def ending(mesh, victim, peer):
 def ended_and_refused(peer, since_us):
     """When its links ended since then, and why: nothing before it was refused a new one, too."""
     downs = [(at, fields[2]) for at, fields in peer.traced("node.link_down") if at >= since_us]
-    return downs if {"1", "2"} <= {reason for _, reason in downs} else None
+    return downs if {"lost", "refused"} <= {reason for _, reason in downs} else None
 
 
 def spending(node, client, seconds, act=lambda: None):
