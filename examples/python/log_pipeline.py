@@ -10,7 +10,10 @@ counts once, and each alarm is given once.
 
     syslog.raw ──parse──> syslog.parsed ──summarize──> syslog.summary ──detect──> syslog.alarm
 
-FILE has lines such as "web-1 ERROR disk full".
+FILE has lines such as "web-1 ERROR disk full". `starling dead ls` lists any other lines.
+
+The stages set `attempts=0`. A node cannot tell a kill from a crash that an event caused, so by
+default it dead-letters an event whose consumers died three times.
 """
 
 import asyncio
@@ -35,8 +38,12 @@ def with_errors(rules: Json | None) -> Json:
 
 
 async def parse(mesh: starling.Mesh) -> None:
-    @mesh.on("syslog.raw", group="parser", out="syslog.parsed", since="start")
+    @mesh.on(
+        "syslog.raw", group="parser", out="syslog.parsed", attempts=0, since="start"
+    )
     async def split(line: starling.Event[str]) -> Json:
+        if line.data.count(" ") < 2:
+            raise starling.Reject("expected HOST LEVEL TEXT")
         host, level, _ = line.data.split(" ", 2)
         return {"host": host, "level": level}
 
@@ -47,6 +54,7 @@ async def summarize(mesh: starling.Mesh) -> None:
         group="summarizer",
         out="syslog.summary",
         batch=50,
+        attempts=0,
         since="start",
     )
     async def count(lines: list[starling.Event[Json]]) -> Json:
@@ -71,7 +79,12 @@ async def detect(mesh: starling.Mesh) -> None:
         return [host for host, by in seen["alarms"].items() if by == summary.id]
 
     @mesh.on(
-        "syslog.summary", group="detector", out="syslog.alarm", batch=50, since="start"
+        "syslog.summary",
+        group="detector",
+        out="syslog.alarm",
+        batch=50,
+        attempts=0,
+        since="start",
     )
     async def look(summaries: list[starling.Event[Json]]) -> list[str] | None:
         return [host for each in summaries for host in await add(each)] or None

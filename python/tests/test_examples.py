@@ -120,6 +120,38 @@ def test_a_pipeline_counts_each_line_once_whoever_is_killed(
     assert sorted(alarms_in(seen)) == ["web-0", "web-1"]
 
 
+DIES_IN_ITS_HANDLER = """
+import os, runpy, sys, starling
+async def die(event):
+    os._exit(9)
+on = starling.Mesh.on
+starling.Mesh.on = lambda *args, **options: lambda handler: on(*args, **options)(die)
+del sys.argv[0]
+runpy.run_path(sys.argv[0])
+"""
+
+
+def test_a_pipeline_counts_a_line_whose_stages_die_repeatedly(tmp_path, monkeypatch):
+    log = tmp_path / "log"
+    log.write_text("web-1 malformed\nweb-1 ERROR disk full\n")
+    dying = [sys.executable, "-c", DIES_IN_ITS_HANDLER, str(EXAMPLES / "log_pipeline.py")]
+    with closing(PrivateMesh(1)) as mesh, closing(Programs("log_pipeline.py")) as pipeline:
+        for name, value in mesh.environment.items():
+            monkeypatch.setenv(name, value)
+        pipeline.feed(log)
+        for stage in ("parse", "summarize", "detect"):
+            for _ in range(3):
+                assert subprocess.run([*dying, stage], timeout=PATIENCE).returncode == 9
+            pipeline.start(stage)
+        with mesh.connect_sync("reader") as reader:
+            end = time.monotonic() + PATIENCE
+            while not (counted := reader.get("syslog/errors")):
+                assert time.monotonic() < end
+                time.sleep(0.05)
+        assert counted.value["errors"] == {"web-1": 1}
+        assert "expected HOST LEVEL TEXT" in mesh.run("dead", "ls").stdout
+
+
 def test_the_research_agent_survives_a_kill_and_flags_its_report_as_partial(
     dev: PrivateMesh,
 ) -> None:
