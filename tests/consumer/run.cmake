@@ -41,6 +41,17 @@ if(NOT build_type MATCHES "=Release$")
   message(FATAL_ERROR "a plain configure gives ${build_type}")
 endif()
 
+# A project that includes the sources can ask for the large units, as the embedding guide says.
+file(WRITE ${SCRATCH}/parent/CMakeLists.txt "cmake_minimum_required(VERSION 3.25)
+project(parent LANGUAGES CXX)
+set(STARLING_UNITY ON)
+add_subdirectory([[${source}]] starling)
+")
+run(${CMAKE_COMMAND} -S ${SCRATCH}/parent -B ${SCRATCH}/nested -DCMAKE_CXX_COMPILER=${COMPILER})
+if(NOT EXISTS ${SCRATCH}/nested/starling/units)
+  message(FATAL_ERROR "add_subdirectory ignores STARLING_UNITY")
+endif()
+
 consume(${BUILD})
 foreach(file IN ITEMS man/man1/starling.1 man/man1/starling-set.1
     bash-completion/completions/starling zsh/site-functions/_starling
