@@ -56,7 +56,7 @@ if(PROJECT_IS_TOP_LEVEL AND CMAKE_GENERATOR MATCHES Ninja)
   set(CMAKE_JOB_POOL_COMPILE starling_compilers)
   set(CMAKE_JOB_POOL_LINK starling_compilers)
 endif()
-if(STARLING_UNITY)
+if(STARLING_UNITY OR PROJECT_IS_TOP_LEVEL)
   # By default, GCC collects garbage whenever its heap has doubled. That wastes time on a small
   # heap, and memory on a large one.
   add_compile_options(
