@@ -15,6 +15,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <csignal>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <memory>
@@ -210,6 +211,11 @@ TEST_CASE("the program's limit of open files stays as it is", "[api][host]") {
 }
 
 TEST_CASE("a program without descriptors gets an error", "[api][host]") {
+    // The sanitizer opens a pipe to check the type of the exception that reports the failure.
+    if (::secure_getenv("STARLING_POINTER_CHECKS") != nullptr) {
+        WARN("skipped: pointer checks need descriptors");
+        return;
+    }
     const cli::TestPlace place;
     for (const std::size_t left : {0U, 1U, 5U, 20U, 30U}) {
         const Limit few(RLIMIT_NOFILE, open_descriptors() + left);

@@ -75,6 +75,9 @@ class SignalTest(MachineTest):
 
 
 class DescriptorTest(MachineTest):
+    # The sanitizer opens a pipe when it first checks a type, and without one it reports a valid
+    # object as invalid. The node first calls its DoorKeeper when no descriptor is left.
+    @unittest.skipIf(os.environ.get("STARLING_POINTER_CHECKS"), "pointer checks need descriptors")
     def test_a_node_without_descriptors_says_so_and_answers_again_later(self):
         node = self.home.start("ann", "--log-file", f"{self.home.path}/log", log="warn",
                                descriptors=64)

@@ -7,8 +7,10 @@ EXIT_CODE = 77  # the whole test was skipped
 
 # Each row has the name of a test in ctest, a part of the skip's message, and why CI accepts it.
 ALLOWED = [
+    ("api", "pointer checks need descriptors", "Every preset but asan-all runs it."),
     ("http_clients", "Go is not installed", "Four other clients send the same requests."),
     ("interface", "package prometheus", "It installs a server; scripts/test_hosts runs promtool."),
+    ("machine", "pointer checks need descriptors", "Every preset but asan-all runs it."),
     ("python_decoding", "needs the type statement", "scripts/newest_python runs it."),
     ("python_langgraph_saver", "STARLING_NIGHTLY=1", "scripts/newest_frameworks runs it."),
     ("python_langgraph_serve", "STARLING_NIGHTLY=1", "scripts/newest_frameworks runs it."),
