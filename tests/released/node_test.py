@@ -33,9 +33,12 @@ class NodeTest(unittest.TestCase):
 
     def test_everything_is_shown_as_it_was(self):
         last = []
+        # The node frees a deleted register five seconds after its start, so it is read first.
+        deleted = {"GET /v1/registers/gone": self.node.get("/v1/registers/gone"),
+                   "starling register get gone": self.node.told("register", "get", "gone")}
 
         def shown_again():               # a task that waits is offered once more first
-            last[:] = lacking(self.shown, answers(self.node))
+            last[:] = lacking(self.shown, answers(self.node) | deleted)
             return not last
         try:
             await_true(shown_again, "the same answers")
