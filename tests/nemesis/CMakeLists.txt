@@ -22,7 +22,7 @@ if(NOT BUILD_SHARED_LIBS)
   starling_label(cluster)
   add_dependencies(tests_cluster starling_next)
   set(slowdown 1)
-  if(STARLING_SANITIZE MATCHES thread)
+  if(STARLING_SANITIZE)
     set(slowdown 8)  # at the full rate, five such nodes overload two processors
   endif()
   starling_script_test(rolling_upgrade LABELS cluster TIMEOUT 300
