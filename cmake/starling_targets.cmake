@@ -216,6 +216,11 @@ function(starling_test name)
       list(FILTER worlds EXCLUDE REGEX "_test\\.cpp$")
       set_property(SOURCE ${worlds} PROPERTY COMPILE_OPTIONS -O1)
     endif()
+  elseif(NOT test_OPTIMIZED)
+    # In other builds, the worlds keep the level that the user chose.
+    set(plain ${test_SOURCES})
+    list(FILTER plain INCLUDE REGEX "_test\\.cpp$")
+    set_property(SOURCE ${plain} PROPERTY COMPILE_OPTIONS -O0)
   endif()
   target_link_libraries(${cases} PUBLIC tl::expected Catch2::Catch2WithMain ${test_LIBRARIES})
   # The cases come last, so that the linker keeps the optimized copy of each inline function.
