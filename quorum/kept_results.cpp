@@ -15,7 +15,7 @@ constexpr Duration kept_for = 2 * limits::operation_lifetime + std::chrono::seco
 
 std::string record_key_of(const std::string& name, const OpId& id) {
     const Hash256 hash = Hasher("starling/v1/result").add(name).add(id.stream).add(id.seq).finish();
-    return std::string(kept_result_prefix) + std::string(text_of(hash.view().first(16)));
+    return std::string(kept_result_prefix).append(text_of(hash.view().first(16)));
 }
 
 }  // namespace

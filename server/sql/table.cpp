@@ -112,8 +112,8 @@ std::string sql_comparable_time(std::string_view text) {
         return same;
     }
     const auto time = Timestamp::parse(text);
-    const auto ms = time ? time->utc_ms() : std::nullopt;
-    return ms ? sql_time_text(*ms) : same;
+    if (const auto ms = time ? time->utc_ms() : std::nullopt) same = sql_time_text(*ms);
+    return same;
 }
 
 void set_sql_result(sqlite3_context* result, SqlType type, const Value& value) {

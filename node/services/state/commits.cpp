@@ -14,7 +14,8 @@ namespace {
 // The store remembers an id with the keys of its write, and a retry may change other keys. So the
 // id has a section of its own, which changes nothing.
 crdt::Operation commit_marker(std::uint64_t version) {
-    auto marker = crdt::Operation::agree(std::string(quorum::slot_prefix) + "ids", version, {});
+    auto marker =
+        crdt::Operation::agree(std::string(quorum::slot_prefix).append("ids"), version, {});
     marker.verb = crdt::Verb::tell;
     return marker;
 }
