@@ -6,6 +6,7 @@
 #include "cli/terminal.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
+#include "server/documents/fields.hpp"
 #include "server/http/client.hpp"
 #include <starling/invitation.hpp>
 
@@ -73,6 +74,11 @@ Result<Exit> invite(const Invocation& call, Terminal& terminal) {
     const HttpClient client(*socket, call.timeout);
     const auto status = client.get("/v1/status");
     if (!status) return tl::unexpected(status.error());
+    if (!flag_at(*status, "ready") && text_at(*status, "mode") == "draining") {
+        return failure(ErrorCode::failed, "node_closed",
+                       "this node is leaving its mesh, so it cannot admit a new node",
+                       "run starling invite on another node");
+    }
     const auto mesh_file = running_mesh_file(client);
     if (!mesh_file) return tl::unexpected(mesh_file.error());
     const auto root_key = root_key_for(call, *mesh_file);

@@ -6,7 +6,7 @@ import sys
 import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
-from mesh import PATIENCE, Mesh, UnixConnection, ask, await_true, free_ports, must, say
+from mesh import PATIENCE, Mesh, UnixConnection, ask, await_true, free_ports, must, say, starling
 from rounds import alarms, wait_member
 
 BATCHES = 100                        # of 120 kB: a newcomer does not have them at once
@@ -81,7 +81,7 @@ class Life(unittest.TestCase):
         self.assertEqual([each["id"] for each in left["tokens_kept"]], [token["id"]])
         self.assertEqual(token["state"], "active")
 
-    def test_an_unconfirmed_departure_fails_probes_and_ends_new_watches(self):
+    def test_an_unconfirmed_departure_fails_probes_new_watches_and_invitations(self):
         with Mesh(4) as mesh:
             await_true(lambda: all(n.status()["voters_available"] == 3 for n in mesh.nodes))
             (gone,) = (node for node in mesh.nodes if not node.status()["voter"])
@@ -96,6 +96,10 @@ class Life(unittest.TestCase):
             self.assertEqual((response.status, response.read()), (503, b"leaving\n"))
             with begin_watch(gone, "a/") as watch:
                 self.assertIn(b"node_closed", watch.read())
+            invite = ["invite", "--root-key", mesh.root_key, "--for", "1s"]
+            code, line, error = starling(*invite, "--node", f"unix:{gone.socket}")
+            self.assertEqual((code, line), (3, ""))
+            self.assertIn("this node is leaving", error)
 
     def test_who_left_and_starts_again_is_alive_with_a_higher_boot(self):
         with Mesh(3) as mesh:
