@@ -53,10 +53,15 @@ class NightlyTest(unittest.TestCase):
             self.assertEqual(run_stages(0, {"a": 1}, a=steps), (True, ["passed, 2 seeds"]))
 
     def test_the_scripts_of_the_stages_exist(self):
-        programs = {step.split()[0] for stage in nightly.STAGES.values() for step in stage.steps
-                    if isinstance(step, str)}
-        for program in programs - {"ctest"}:
-            self.assertTrue(os.access(nightly.ROOT / program, os.X_OK), program)
+        for stage in nightly.STAGES.values():
+            built = set()  # other presets run this test without a release build
+            for program, *words in (step.split() for step in stage.steps if isinstance(step, str)):
+                if program == "scripts/build":
+                    built.update(f"build/{words[0]}/tests/{target}" for target in words[1:])
+                if program.startswith("build/"):
+                    self.assertIn(program, built)
+                elif program != "ctest":
+                    self.assertTrue(os.access(nightly.ROOT / program, os.X_OK), program)
 
 
 if __name__ == "__main__":
