@@ -63,7 +63,10 @@ async def test_the_same_id_is_one_message_and_other_content_is_refused(dev: Priv
         with pytest.raises(starling.IdDiffers):
             await eve.send("gil", "do not look", id="m-1")
         await fay.send("gil", "another sender's", id="m-1")
-        mail = (await eve.request("GET", "/v1/mail?agent=gil"))["items"]
+        # A send waits for two of the three nodes, and eve's node can be the third.
+        async with asyncio.timeout(15):
+            while len(mail := (await eve.request("GET", "/v1/mail?agent=gil"))["items"]) < 2:
+                await asyncio.sleep(0.01)
         assert sorted(each["text"] for each in mail) == ["another sender's", "look"]
 
 
