@@ -19,9 +19,10 @@ constexpr std::size_t event_size = 2'000;
 constexpr int full = 130;  // events that fill the log
 
 // A mesh of one with a log of 256 KiB for events.
-std::unique_ptr<Village> small_village() {
+std::unique_ptr<Village> small_village(Duration events_age = limits::events_kept) {
     auto village = std::make_unique<Village>(1);
     village->kill(0);
+    village->events_age = events_age;
     village->history_bytes = 1024 * 1024;
     village->start(0);
     REQUIRE(village->run_until([&] { return village->node(0).ready(); }));
@@ -96,7 +97,8 @@ TEST_CASE("a node that is still catching up keeps its unread messages", "[node][
 }
 
 TEST_CASE("a log that is full of unread messages stands still", "[node][keeper]") {
-    const auto village = small_village();
+    // With the short age and a slow disk, moved messages are old again before the last has moved.
+    const auto village = small_village(GENERATE(as<Duration>{}, 24h, 1ms));
     for (int i = 0; i < 2 * full; ++i) {
         const Publication letter{.type = mail_type("bob"),
                                  .data = std::string(event_size, 'x'),
@@ -106,7 +108,11 @@ TEST_CASE("a log that is full of unread messages stands still", "[node][keeper]"
         ask.options.agent = "ann";
         REQUIRE(village->ask<Written>(0, ask));
     }
+    village->reads_slowly = true;
     village->run(5s);
+    const std::size_t reads = village->fetched;
+    village->run(1s);
+    REQUIRE(village->fetched == reads);
     const auto before = events(*village, mail_type("bob"));
     CHECK(before.size() == 2 * full);
     village->run(20s);
