@@ -353,9 +353,9 @@ FrameVerdict NodeCore::open(const NodeId& from, const FrameHeader& header, ByteV
     if (!is_gossip(header.kind) && header.kind != Kind::blob_piece) {
         parts_->blobs.on_frame(from, body);
     }
-    const bool told =
-        STARLING_MUTANT(64, parts_->marks.is_vouched_for(), true) && !parts_->is_put_back;
-    const bool early = !told && asks_for_memory(header.kind);
+    const bool early =
+        asks_for_memory(header.kind) &&
+        (!STARLING_MUTANT(64, parts_->marks.request_vouching(), true) || parts_->is_put_back);
     if (early) STARLING_PROBE(asked_before_vouched_for);
     const FrameVerdict verdict =
         early ? FrameVerdict::handled : row->handle(*parts_, {from, header, now}, reader, out);

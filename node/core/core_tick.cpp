@@ -179,6 +179,7 @@ void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
     if (due) tell_even(now.boot_time, out);
     members.on_tick(turn(now, out));
     marks.on_tick(setup.key, links.linked(), now, out);
+    want_vouchers(now, out);
     want_receivers(now, out);
     links.on_tick(now, out);
     notices.on_tick(now.boot_time, out);

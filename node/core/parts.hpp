@@ -109,7 +109,9 @@ struct NodeCore::Parts final : AddressBook {
     void on_recalled(const NodeId& peer, const Recalled& recalled, Moment now, Effects& out);
     void salvage_votes(Moment now, Effects& out);
     void discard_votes(Effects& out);  // and grants: the disk counts as a lost one
+    [[nodiscard]] bool owes_mark(const NodeId& peer) const;
     void look_for_vouchers(Moment now, Effects& out);
+    void want_vouchers(Moment now, Effects& out);
     // Dials whoever this turn's frames are for.
     void want_receivers(Moment now, Effects& out);
     // core_levels.cpp

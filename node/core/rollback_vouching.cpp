@@ -40,29 +40,34 @@ void NodeCore::Parts::discard_votes(Effects& out) {
     touch();
 }
 
+bool NodeCore::Parts::owes_mark(const NodeId& peer) const {
+    return peer != self() && !marks.has_told(peer) && gossip.is_alive(peer);
+}
+
 // All voters and neighbours that seem to be there, once this node has met them again.
 void NodeCore::Parts::look_for_vouchers(Moment now, Effects& out) {
     if (is_put_back) salvage_votes(now, out);
     if (is_put_back || marks.is_vouched_for()) return;
-    const auto owes = [&](const NodeId& id) {
-        return id != self() && !marks.has_told(id) && gossip.is_alive(id);
-    };
+    const auto owes = [&](const NodeId& id) { return owes_mark(id); };
     const auto await_one_of = [&](std::span<const NodeId> nodes) {
         const auto found = std::ranges::find_if(nodes, owes);
         if (found != nodes.end()) awaited = *found;
         return found != nodes.end();
     };
-    if (withholds_vote()) {  // a voter that is not a neighbour responds only if it is dialled
-        for (const NodeId& voter : quorum.registers().voter_nodes()) {
-            if (owes(voter)) links.want(voter, now, out);
-        }
-    }
     // As long as one has not told, it does not matter whether others have.
     const bool is_open = (awaited && owes(*awaited)) || await_one_of(kept) ||
                          await_one_of(quorum.registers().voter_nodes()) ||
                          !gossip.joined(now.boot_time);
     marks.look(!is_open, now);
     if (marks.is_vouched_for()) touch();  // callers may be waiting for the node to be ready
+}
+
+// A voter that is not a neighbour responds only if it is dialled.
+void NodeCore::Parts::want_vouchers(Moment now, Effects& out) {
+    if (is_put_back || !(withholds_vote() || marks.is_vouching_requested())) return;
+    for (const NodeId& voter : quorum.registers().voter_nodes()) {
+        if (owes_mark(voter)) links.want(voter, now, out);
+    }
 }
 
 bool NodeCore::Parts::withholds_vote() const {

@@ -76,7 +76,7 @@ struct Cores {
     VoterClock& clock;
     MeshLevel& level;
     DepartedFloors& departed;
-    const Marks& marks;
+    Marks& marks;
     const DriverHealth& health;  // as of the start of the current turn
     const Verifier& verifier;
     const RecordSource& records;

@@ -58,6 +58,15 @@ public:
 
     [[nodiscard]] bool is_vouched_for() const { return vouched_for_; }
 
+    // The same, for work that waits until it is true. The node then dials the voters, which it
+    // does not do at every start, because a voter cannot stay connected to a whole large mesh.
+    [[nodiscard]] bool request_vouching() {
+        is_requested_ = true;
+        return vouched_for_;
+    }
+
+    [[nodiscard]] bool is_vouching_requested() const { return is_requested_ && !vouched_for_; }
+
     // It said in this boot what it remembers.
     [[nodiscard]] bool has_told(const NodeId& peer) const { return told_.contains(peer); }
 
@@ -88,6 +97,7 @@ private:
     std::uint64_t start_ = 0;
     std::uint64_t number_ = 0;
     bool vouched_for_ = false;
+    bool is_requested_ = false;
     bool due_ = false;                // there is something to mark
     std::optional<BootTime> marked_;  // when last
     std::set<NodeId> told_;           // who recalled in this boot

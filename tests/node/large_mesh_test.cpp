@@ -5,7 +5,9 @@
 #include "node/calls/events.hpp"
 #include "node/calls/limits.hpp"
 #include "node/calls/recovery.hpp"
+#include "node/calls/removals.hpp"
 #include "node/calls/state.hpp"
+#include "node/calls/work.hpp"
 #include "node/links/rollback_marks.hpp"
 #include "node/policy/policy.hpp"
 #include "tests/node/calling_village.hpp"
@@ -219,6 +221,50 @@ TEST_CASE("a reservation is found on a member whose first share has not replicat
     mesh.value(mesh.far, ReserveAsk{"credit", LimitAmount::whole(5), {.id = "order"}});
     CHECK(mesh.value(home, settling("order")).id == "order");
     CHECK(mesh.error(home, settling("other")).name == "reservation_missing");
+}
+
+TEST_CASE("a node that has just started dials the voters when it needs its share",
+          "[node][large_mesh]") {
+    Large mesh(20);
+    mesh.run(limits::recalled_within);
+    mesh.value(0, LimitSetAsk{"credit", LimitAmount::whole(100), {}});
+    const ReserveAsk order{"credit", LimitAmount::whole(5), {.id = "order"}};
+    REQUIRE_FALSE(mesh.value(home, order).refusal);
+    mesh.run(1s);
+    mesh.kill(home);
+    mesh.run(40s);  // the voters stop dialling it
+    mesh.start(home);
+    mesh.await_ready(home);
+    mesh.run(1s);
+    std::size_t linked = 0;
+    for (std::size_t voter = 0; voter < 5; ++voter) {
+        if (mesh.link_between(home, voter) != LinkId{}) ++linked;
+    }
+    REQUIRE(linked < 5);
+    const BootTime began = mesh.now().boot_time;
+    SECTION("for a reservation") {
+        CHECK_FALSE(mesh.value(home, ReserveAsk{"credit", LimitAmount::whole(5)}).refusal);
+    }
+    SECTION("for a reservation of another node") {
+        CHECK_FALSE(mesh.value(0, ReserveAsk{"credit", LimitAmount::whole(95)}).refusal);
+    }
+    SECTION("for a settlement") {
+        CHECK(mesh.result(0, settling("order")));
+    }
+    SECTION("to leave for ever") {
+        CHECK(mesh.result(home, LeaveForeverAsk{}));
+    }
+    CHECK(mesh.now().boot_time - began < 2s);
+}
+
+TEST_CASE("nodes that have just started dial the voters when they get tasks to store",
+          "[node][large_mesh]") {
+    Large mesh(20);
+    const BootTime began = mesh.now().boot_time;
+    for (int number = 0; number < 10; ++number) {
+        mesh.value(home, TaskOfferAsk{{.skill = "count", .payload = number}, false});
+    }
+    CHECK(mesh.now().boot_time - began < 1s);
 }
 
 TEST_CASE("no member counts a voter that is still copying as available", "[node][large_mesh]") {

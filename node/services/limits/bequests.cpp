@@ -79,7 +79,7 @@ std::optional<NodeId> Bequests::heir() const {
 bool Bequests::hand_over(const Turn& turn) {
     if (!transfers_.empty() || turn.now.boot_time < look_at_) return false;
     Keys keys = keys_to_hand_over();
-    const auto chosen = marks_.is_vouched_for() ? heir() : std::nullopt;
+    const auto chosen = marks_.request_vouching() ? heir() : std::nullopt;
     bool is_done = true;
     for (const std::string& limit : ledger_.limit_names()) {
         LimitAccount& account = *ledger_.find(limit);
@@ -121,7 +121,7 @@ LimitBequest Bequests::next_part(const std::string& limit, Transfer& transfer) {
 }
 
 void Bequests::on_tick(const Turn& turn) {
-    if (!marks_.is_vouched_for()) return;
+    if (transfers_.empty() || !marks_.request_vouching()) return;
     const BootTime now = turn.now.boot_time;
     std::size_t left = bequests_in_flight;
     for (auto each = transfers_.begin(); each != transfers_.end() && left > 0;) {
@@ -184,7 +184,7 @@ bool Bequests::is_void(const LimitBequest& bequest, const Turn& turn) {
 }
 
 void Bequests::on_bequest(const NodeId& from, const LimitBequest& bequest, const Turn& turn) {
-    if (from == gossip_.id() || !marks_.is_vouched_for() || !is_valid_bequest(bequest)) return;
+    if (from == gossip_.id() || !marks_.request_vouching() || !is_valid_bequest(bequest)) return;
     const LimitAccount* own = ledger_.find(bequest.limit);
     if (own != nullptr && own->share.is_frozen()) return;
     LimitInherited answer{bequest.serial};

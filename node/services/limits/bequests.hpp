@@ -54,7 +54,7 @@ private:
 
     const gossip::Gossip& gossip_;
     const quorum::Quorum& quorum_;
-    const Marks& marks_;
+    Marks& marks_;
     StrictRecords& records_;
     LimitLedger& ledger_;
     ShareKeeper& keeper_;

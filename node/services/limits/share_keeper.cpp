@@ -185,7 +185,7 @@ void ShareKeeper::on_call_ended(CallId call) {
 // ---- other nodes
 
 void ShareKeeper::on_inquiry(const NodeId& from, const LimitInquiry& inquiry, const Turn& turn) {
-    if (!marks_.is_vouched_for()) return;  // I4
+    if (!marks_.request_vouching()) return;  // I4
     const auto job = jobs_.find(inquiry.limit);
     // A release would void the draw that is in flight, and two nodes could do so in turn forever.
     if (!inquiry.releases || job == jobs_.end() || !job->second.is_changing) {
@@ -279,7 +279,7 @@ void ShareKeeper::on_tick(const Turn& turn) {
             return now >= waiter.deadline;
         });
         const bool is_ready = !job.is_working && now >= job.paused_until;
-        if (is_ready && marks_.is_vouched_for()) start(limit, job, turn);  // I4
+        if (is_ready && marks_.request_vouching()) start(limit, job, turn);  // I4
     }
     if (!marks_.is_vouched_for()) return;
     std::erase_if(jobs_, [now](const auto& each) {

@@ -153,7 +153,7 @@ private:
 
     const gossip::Gossip& gossip_;
     const quorum::Quorum& quorum_;
-    const Marks& marks_;
+    Marks& marks_;
     Boot boot_;
     StrictRecords& records_;
     LimitLedger& ledger_;
