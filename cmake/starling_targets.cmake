@@ -1,8 +1,8 @@
 include_guard()
 include(${CMAKE_CURRENT_LIST_DIR}/starling_tests.cmake)
 
-# How every target of the tree is compiled, and the components, library, program and tests made
-# of them.
+# How every target of the tree is compiled, and the components, library and program made of
+# them.
 
 if(PROJECT_IS_TOP_LEVEL)
   # ccache when it is there. Without the directory in its hash and with names from the root of the
@@ -38,7 +38,6 @@ endif()
 
 set(STARLING_UNITY_SOURCES 0 CACHE STRING
   "Sources per unit when STARLING_UNITY is on; 0 takes the units of cmake/starling_units.cmake")
-set(starling_test_unit_sources 24)
 
 include(${CMAKE_CURRENT_LIST_DIR}/starling_jobs.cmake)
 starling_core_count(starling_cores)
@@ -187,61 +186,6 @@ function(starling_program)
     # Relocating the sanitizers' tables would double the time of each command in a test.
     target_link_options(starling_program PRIVATE -no-pie)
   endif()
-endfunction()
-
-# starling_test(name SOURCES NAME_test.cpp ... COMPONENTS gossip ... [LIBRARIES rapidcheck ...]
-#               [LABELS unit] [TIMEOUT 120] [COST 120] [OPTIMIZED])
-# One program tests/<name> and one ctest entry; the components it names bring all they use.
-# OPTIMIZED is for a test that spends most of its time in its own code.
-function(starling_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 test
-    OPTIMIZED "TIMEOUT;COST" "SOURCES;COMPONENTS;LIBRARIES;LABELS")
-  if(NOT test_SOURCES)
-    return()
-  endif()
-  starling_objects(components ${test_COMPONENTS})
-  if(STARLING_MUTANTS)
-    list(APPEND test_SOURCES ${PROJECT_SOURCE_DIR}/tests/chosen_mutant.cpp)
-  endif()
-  set(cases ${name}_cases)
-  add_library(${cases} OBJECT ${test_SOURCES})
-  starling_compile(${cases})
-  set_target_properties(${cases} PROPERTIES UNITY_BUILD_BATCH_SIZE ${starling_test_unit_sources})
-  # What is tested is optimized; the test itself need only compile soon.
-  if(STARLING_SANITIZE OR CMAKE_BUILD_TYPE MATCHES "^Rel")
-    target_compile_options(${cases} PRIVATE $<IF:$<BOOL:${test_OPTIMIZED}>,-O1,-O0>)
-    if(NOT test_OPTIMIZED)
-      # The other sources are simulated worlds, whose loops run millions of times.
-      set(worlds ${test_SOURCES})
-      list(FILTER worlds EXCLUDE REGEX "_test\\.cpp$")
-      set_property(SOURCE ${worlds} PROPERTY COMPILE_OPTIONS -O1)
-    endif()
-  elseif(NOT test_OPTIMIZED)
-    # In other builds, the worlds keep the level that the user chose.
-    set(plain ${test_SOURCES})
-    list(FILTER plain INCLUDE REGEX "_test\\.cpp$")
-    set_property(SOURCE ${plain} PROPERTY COMPILE_OPTIONS -O0)
-  endif()
-  target_link_libraries(${cases} PUBLIC tl::expected Catch2::Catch2WithMain ${test_LIBRARIES})
-  # The cases come last, so that the linker keeps the optimized copy of each inline function.
-  add_executable(${name})
-  target_link_libraries(${name} PRIVATE ${components} ${cases})
-  set_target_properties(${name} PROPERTIES
-    RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
-  set(selection "")
-  if(STARLING_SANITIZE MATCHES address AND NOT STARLING_POINTER_CHECKS)
-    set(selection "~[bulk]~[.]")  # the presets release and asan-all run these cases
-  endif()
-  add_test(NAME ${name} COMMAND ${name} ${selection})
-  starling_test_properties(${name} "${test_LABELS}" "${test_TIMEOUT}")
-  if(test_COST)
-    set_tests_properties(${name} PROPERTIES COST ${test_COST})
-  endif()
-  get_test_property(${name} LABELS labels)
-  foreach(label IN LISTS labels)
-    starling_label(${label})
-    add_dependencies(tests_${label} ${name})
-  endforeach()
 endfunction()
 
 # starling_fuzz(name SOURCES NAME_fuzz.cpp ... COMPONENTS gossip ...): one program fuzz/<name> that

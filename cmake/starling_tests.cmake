@@ -93,3 +93,58 @@ function(starling_common_test_properties name labels timeout)
     LABELS "${labels}" TIMEOUT ${timeout} COST ${cost} ENVIRONMENT "${environment}"
     ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${starling_test_path} SKIP_RETURN_CODE 77)
 endfunction()
+
+# starling_test(name SOURCES NAME_test.cpp ... COMPONENTS gossip ... [LIBRARIES rapidcheck ...]
+#               [LABELS unit] [TIMEOUT 120] [COST 120] [OPTIMIZED])
+# One program tests/<name> and one ctest entry; the components it names bring all they use.
+# OPTIMIZED is for a test that spends most of its time in its own code.
+function(starling_test name)
+  cmake_parse_arguments(PARSE_ARGV 1 test
+    OPTIMIZED "TIMEOUT;COST" "SOURCES;COMPONENTS;LIBRARIES;LABELS")
+  if(NOT test_SOURCES)
+    return()
+  endif()
+  starling_objects(components ${test_COMPONENTS})
+  if(STARLING_MUTANTS)
+    list(APPEND test_SOURCES ${PROJECT_SOURCE_DIR}/tests/chosen_mutant.cpp)
+  endif()
+  set(cases ${name}_cases)
+  add_library(${cases} OBJECT ${test_SOURCES})
+  starling_compile(${cases})
+  set_target_properties(${cases} PROPERTIES UNITY_BUILD_BATCH_SIZE 24)
+  # What is tested is optimized; the test itself need only compile soon.
+  if(STARLING_SANITIZE OR CMAKE_BUILD_TYPE MATCHES "^Rel")
+    target_compile_options(${cases} PRIVATE $<IF:$<BOOL:${test_OPTIMIZED}>,-O1,-O0>)
+    if(NOT test_OPTIMIZED)
+      # The other sources are simulated worlds, whose loops run millions of times.
+      set(worlds ${test_SOURCES})
+      list(FILTER worlds EXCLUDE REGEX "_test\\.cpp$")
+      set_property(SOURCE ${worlds} PROPERTY COMPILE_OPTIONS -O1)
+    endif()
+  elseif(NOT test_OPTIMIZED)
+    # In other builds, the worlds keep the level that the user chose.
+    set(plain ${test_SOURCES})
+    list(FILTER plain INCLUDE REGEX "_test\\.cpp$")
+    set_property(SOURCE ${plain} PROPERTY COMPILE_OPTIONS -O0)
+  endif()
+  target_link_libraries(${cases} PUBLIC tl::expected Catch2::Catch2WithMain ${test_LIBRARIES})
+  # The cases come last, so that the linker keeps the optimized copy of each inline function.
+  add_executable(${name})
+  target_link_libraries(${name} PRIVATE ${components} ${cases})
+  set_target_properties(${name} PROPERTIES
+    RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
+  set(selection "")
+  if(STARLING_SANITIZE MATCHES address AND NOT STARLING_POINTER_CHECKS)
+    set(selection "~[bulk]~[.]")  # the presets release and asan-all run these cases
+  endif()
+  add_test(NAME ${name} COMMAND ${name} ${selection})
+  starling_test_properties(${name} "${test_LABELS}" "${test_TIMEOUT}")
+  if(test_COST)
+    set_tests_properties(${name} PROPERTIES COST ${test_COST})
+  endif()
+  get_test_property(${name} LABELS labels)
+  foreach(label IN LISTS labels)
+    starling_label(${label})
+    add_dependencies(tests_${label} ${name})
+  endforeach()
+endfunction()
