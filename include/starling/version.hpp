@@ -1,16 +1,13 @@
 // The version of Starling that a program was compiled with, and the one that it runs with.
+// The former is in the macros STARLING_VERSION_MAJOR, _MINOR, _PATCH and _TEXT.
 //
 // Thread safe.
 #pragma once
 
 #include <starling/export.hpp>
+#include <starling/version_macros.hpp>
 
 #include <string_view>
-
-#define STARLING_VERSION_MAJOR 0
-#define STARLING_VERSION_MINOR 2
-#define STARLING_VERSION_PATCH 0
-#define STARLING_VERSION_TEXT "0.2.0"
 
 namespace starling {
 

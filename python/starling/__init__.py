@@ -125,4 +125,5 @@ from .upgrades import UpgradeStatus as UpgradeStatus
 from .votes import VoteRequest as VoteRequest
 from .watches import LeaseInfo as LeaseInfo
 
-__version__ = "0.2.0"
+# The version of all of Starling: CMakeLists.txt and both pyproject.toml files read this line.
+__version__ = "0.3.0"

@@ -84,14 +84,12 @@ def test_a_new_agent_is_never_written_over_a_file(tmp_path: Path) -> None:
 
 
 def test_both_distributions_have_the_same_metadata() -> None:
-    import starling
-
     whole, client = (
         tomllib.loads((folder / "pyproject.toml").read_text())["project"]
         for folder in (ROOT, ROOT / "python")
     )
-    assert client.pop("dynamic") == ["version"]
-    assert whole == {**client, "version": starling.__version__, "readme": "python/README.md"}
+    assert client["dynamic"] == ["version"]
+    assert whole == {**client, "readme": "python/README.md"}
 
 
 def packages_in(text: str) -> set[str]:
