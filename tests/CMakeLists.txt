@@ -5,7 +5,7 @@ starling_label(unit)
 starling_label(sim)
 foreach(folder
     base contracts crdt gossip quorum auction scenarios node journal runtime api sim plans
-    server cli cluster handlers released services nemesis replay)
+    server cli cluster handlers released services nemesis replay readme)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder} ${folder}.dir)
   endif()
@@ -29,6 +29,8 @@ starling_script_test(build_jobs LABELS tree COMMAND ${CMAKE_COMMAND}
   -DSCRATCH=${CMAKE_CURRENT_BINARY_DIR}/jobs -P ${CMAKE_CURRENT_SOURCE_DIR}/jobs_test.cmake)
 starling_script_test(scripts LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/scripts_test.py)
+starling_script_test(publish LABELS tree
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/publish_test.py)
 starling_script_test(launcher LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/support/launch_test.py)
 starling_script_test(vocabulary LABELS cluster
