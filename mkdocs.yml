@@ -103,7 +103,9 @@ nav:
       - benchmarks.md
   - Internals:
       - internals/architecture.md
+      - internals/durable-task.md
       - internals/protocol.md
+      - internals/performance.md
       - internals/testing.md
       - internals/python-simulation.md
       - Design:
@@ -122,6 +124,10 @@ nav:
           - internals/design/output.md
           - internals/design/bids.md
           - internals/design/events.md
+          - internals/design/limits.md
+          - internals/design/conflicts.md
+          - internals/design/schedules.md
+          - internals/design/features.md
           - internals/design/causes.md
           - internals/design/contracts.md
           - internals/design/large-values.md
