@@ -1,4 +1,4 @@
-"""The checks of scripts/docs find stale pages, broken links and unlisted pages."""
+"""scripts/docs finds stale pages, broken links, unlisted pages and the adapters' names."""
 
 import sys
 import tempfile
@@ -7,7 +7,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parents[1] / "scripts"))
 
-from manual import links, main, markdown
+from manual import exports, links, main, markdown, python_page
+from manual.sources import SourceError
 
 
 class ManualChecks(unittest.TestCase):
@@ -49,6 +50,33 @@ class ManualChecks(unittest.TestCase):
     def test_help_text_is_not_read_as_markup(self):
         self.assertEqual(markdown.escape("a/** < `b/**`"), "a/\\*\\* &lt; `b/**`")
         self.assertNotIn("\n#", markdown.wrap("x" * markdown.WIDTH + " # a comment"))
+
+    def test_public_definitions_are_found_although_the_module_cannot_be_imported(self):
+        root = self.tree(
+            {
+                "p/__init__.py": "with needs():\n    from .a import B as A\n__all__ = ['A']\n",
+                "p/a.py": "from .b import B\n",
+                "p/b.py": "import absent\nclass B: ...\nasync def f(): ...\ndef _g(): ...\n",
+            }
+        )
+        self.assertEqual(list(exports.public_definitions(root, "p.b")), ["B", "f"])
+        found = exports.public_definitions(root, "p")
+        self.assertEqual({name: tree.name for name, tree in found.items()}, {"A": "B"})
+
+    def test_a_missing_module_or_exported_name_is_an_error(self):
+        root = self.tree({"p.py": "__all__ = ['gone']\n"})
+        with self.assertRaisesRegex(SourceError, "p exports gone"):
+            exports.public_definitions(root, "p")
+        with self.assertRaisesRegex(SourceError, "no module q"):
+            exports.public_definitions(root, "q")
+
+    def test_the_reference_has_the_adapters_without_importing_them(self):
+        text = "\n".join(python_page.adapter_blocks())
+        for name in ("langgraph.serve", "pydantic_ai.Durability", "openai_agents.tools"):
+            self.assertIn(f"### starling.{name}\n", text)
+        self.assertIn("Saver(\n    mesh: Mesh | SyncMesh,\n", text)
+        self.assertIn("| `keep` | How many checkpoints", text)
+        self.assertFalse(sys.modules.keys() & python_page.ADAPTERS.keys())
 
 
 if __name__ == "__main__":

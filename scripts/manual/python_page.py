@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from . import markdown as md
-from .sources import Program, python_package
+from .exports import public_definitions
+from .sources import ROOT, Program, python_package
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -27,7 +28,21 @@ SECTION = re.compile(r"(Args|Returns|Raises):\n")
 INTRODUCTION = """This page lists the public names of the `starling` package. The common calls
 come first. A `Duration` is a number of seconds or a `timedelta`. `SyncMesh` and `BlockingTask` have
 the methods of `Mesh` and `Task` without `await`. For examples, start with the
-[tutorial](../start.md) and the [guides](../README.md#guides)."""
+[tutorial](../start.md) and the [guides](../README.md#guides). Separate modules have the adapters
+for [LangGraph](#starlinglanggraph), [Pydantic AI](#starlingpydantic_ai),
+[OpenAI Agents](#starlingopenai_agents) and [A2A](#starlinga2a)."""
+
+# The adapters are read and not imported, because their frameworks need not be installed.
+ADAPTERS = {
+    "starling.langgraph": """This module needs `starling-mesh[langgraph]`. Its classes have the
+        methods of LangGraph's base classes. See [LangGraph](../guides/langgraph.md).""",
+    "starling.pydantic_ai": """This module needs `starling-mesh[pydantic-ai]`. See
+        [Pydantic AI and OpenAI Agents](../guides/frameworks.md).""",
+    "starling.openai_agents": """This module needs `starling-mesh[openai-agents]`. See
+        [Pydantic AI and OpenAI Agents](../guides/frameworks.md).""",
+    "starling.a2a": """These functions are for the workers behind an
+        [A2A gateway](../guides/a2a.md), and need no further package.""",
+}
 
 TESTING = """This module has the functions and the classes that follow, up to the exceptions.
 Its pytest fixture `starling_mesh` is a `PrivateMesh`. See
@@ -40,11 +55,13 @@ def definition(thing: Any) -> tuple[Any, list[str]]:
     return ast.parse(source).body[0], source.splitlines()
 
 
-def signature(function: Function) -> str:
+def signature(function: Function, constructs: str = "") -> str:
     parameters = re.sub(r"^self(, /)?(, )?", "", ast.unparse(function.args))
     parameters = re.sub(r"(?<=\S)=(?=\S)", " = ", parameters)
     start = f"{'async ' * isinstance(function, ast.AsyncFunctionDef)}def {function.name}("
     end = f") -> {ast.unparse(function.returns)}" if function.returns else ")"
+    if constructs:
+        start, end = f"{constructs}(", ")"
     if len(start + parameters + end) <= md.WIDTH:
         return start + parameters + end
     each = re.split(r", (?=\*|\w+:)", parameters)
@@ -64,11 +81,15 @@ def section(paragraph: str) -> str:
     return md.table(("Argument", "Description") if title == "Args" else ("Raises", "When"), rows)
 
 
+def docstring_blocks(tree: Function | ast.ClassDef) -> Iterator[str]:
+    for paragraph in (ast.get_docstring(tree) or "").split("\n\n"):
+        yield section(paragraph) if SECTION.match(paragraph) else md.prose(paragraph)
+
+
 def function_blocks(function: Function, heading: str) -> Iterator[str]:
     yield heading
     yield md.code("text", signature(function))
-    for paragraph in (ast.get_docstring(function) or "").split("\n\n"):
-        yield section(paragraph) if SECTION.match(paragraph) else md.prose(paragraph)
+    yield from docstring_blocks(function)
 
 
 def decorators(function: Function) -> set[str]:
@@ -175,6 +196,27 @@ def testing_blocks() -> Iterator[str]:
         yield from class_blocks(cls)
 
 
+def adapter_class_blocks(tree: ast.ClassDef, heading: str) -> Iterator[str]:
+    """The constructor only, because the methods are those that the framework calls."""
+    yield heading
+    for each in tree.body:
+        if isinstance(each, Function) and each.name == "__init__":
+            yield md.code("text", signature(each, constructs=tree.name))
+    yield f"Subclass of {', '.join(f'`{ast.unparse(base)}`' for base in tree.bases)}."
+    yield from docstring_blocks(tree)
+
+
+def adapter_blocks() -> Iterator[str]:
+    for module, introduction in ADAPTERS.items():
+        yield f"## {module}"
+        yield md.wrap(introduction)
+        for name, tree in public_definitions(ROOT / "python", module).items():
+            if isinstance(tree, ast.ClassDef):
+                yield from adapter_class_blocks(tree, f"### {module}.{name}")
+            else:
+                yield from function_blocks(tree, f"### {module}.{name}")
+
+
 def render(_: Program) -> str:
     public = [
         thing
@@ -189,5 +231,6 @@ def render(_: Program) -> str:
     for cls in sorted(classes, key=lambda each: rank(each.__name__, COMMON_CLASSES)):
         if cls not in exceptions:
             blocks += class_blocks(cls)
+    blocks += adapter_blocks()
     blocks += [*testing_blocks(), *exception_blocks(exceptions), *released_blocks()]
     return md.page("Python API", "the Python package", blocks)
