@@ -8,9 +8,13 @@ starling_test(released_layouts
   COMPONENTS node)
 
 if(TARGET starling_program)
-  foreach(topic node mesh policy services shared_check)
+  foreach(topic node mesh policy services)
     starling_script_test(released_${topic} LABELS cluster TIMEOUT 240
       COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${topic}_test.py)
+  endforeach()
+  foreach(release defe4e27 9372c7f2)
+    starling_script_test(released_work_${release} LABELS cluster TIMEOUT 240
+      COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/work_test.py ${release})
   endforeach()
   # It must read a deleted register before the node frees it, five seconds after its start.
   set_tests_properties(released_node PROPERTIES RUN_SERIAL ON COST 2000)

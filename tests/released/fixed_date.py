@@ -4,7 +4,7 @@ import subprocess
 import time
 from datetime import UTC, datetime
 
-DATE = datetime(2026, 12, 29, 22, 1, tzinfo=UTC)  # after the newest stored data was written
+DATE = datetime(2027, 1, 5, 0, 1, tzinfo=UTC)  # after the newest stored data was written
 
 # This library shifts only the wall clock. It allocates nothing, so sanitized programs can load it.
 SOURCE = """
@@ -20,10 +20,10 @@ int clock_gettime(clockid_t clock, struct timespec* now) {
 """
 
 
-def on_fixed_date(folder):
-    """Returns a command prefix. All processes that use it share a clock that starts at DATE."""
+def on_fixed_date(folder, date=DATE):
+    """Returns a command prefix. All processes that use it share a clock that starts at `date`."""
     library = os.path.join(folder, "fixed_date.so")
-    shift = round(DATE.timestamp() - time.time())
+    shift = round(date.timestamp() - time.time())
     subprocess.run(["cc", "-shared", "-fPIC", f"-DSHIFT={shift}", "-o", library, "-xc", "-"],
                    input=SOURCE, text=True, check=True)
     asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"

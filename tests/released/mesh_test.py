@@ -1,11 +1,10 @@
-"""The stored meshes of each release open and show everything, at once and a minute later.
+"""The stored meshes of the releases without levels show everything, at once and a minute later.
 
     mesh_test.py [--kills N] [--seed N] [--later SECONDS]
 
 Each mesh has three data directories, two of them from nodes that were killed. While the minute
 passes, each opens N more times from fresh copies: every node's first start is killed within 300 ms,
-and the second start shows everything. The directories lie beside the source tree, or in the folder
-that STARLING_SHARED names; without them the test is skipped.
+and the second start shows everything.
 """
 import argparse
 import contextlib
@@ -23,16 +22,16 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.path.insert(0, HERE)
 
 from asked import Kept, lacking  # noqa: E402  (the path above)
-from fixed_date import on_fixed_date  # noqa: E402
+from fixed_date import DATE, on_fixed_date  # noqa: E402
 from mesh import await_true, free_ports, must, say  # noqa: E402  (asked knows where it is)
 
-SHARED = os.environ.get("STARLING_SHARED", os.path.join(ROOT, os.pardir, "shared"))
-SKIPPED = 77
 FIRST_START = 0.3                    # seconds in which a kill comes
 # By release: the file that holds what a command printed then. The first one lists the keys.
 QUESTIONS = {
     "f58e42e": {"ls1.json": ["ls", ""], "tasks.json": ["task", "ls"], "dlq.json": ["dlq", "ls"],
-                "ship.json": ["decide", "show", "ship"]},
+                "ship.json": ["decide", "show", "ship"],
+                "leader.json": ["register", "get", "leader"],
+                "conf.json": ["register", "get", "conf"]},
     "6ab1d7b": {"ls.json": ["ls", ""], "tasks.json": ["task", "ls"], "dead.json": ["dead", "ls"],
                 "contracts.json": ["contract", "ls"], "groups.json": ["group", "ls"],
                 "history.json": ["history", "plan/0"], "policy.json": ["policy", "show"],
@@ -43,7 +42,7 @@ QUESTIONS = {
 
 
 def stored(release, name):
-    return os.path.join(SHARED, "data", f"mesh-{release}", name)
+    return os.path.join(HERE, f"mesh-{release}", name)
 
 
 def events_in(text):
@@ -55,12 +54,13 @@ def document(release, name):
         return events_in(file.read()) if name.endswith(".jsonl") else json.load(file)
 
 
-def moved_mesh(release, root):
+def moved_mesh(root):
     """The mesh file with addresses that are free now."""
-    mesh = document(release, "mesh.json")
+    path = os.path.join(root, "mesh.json")
+    with open(path, encoding="utf-8") as file:
+        mesh = json.load(file)
     for member, port in zip(mesh["members"], free_ports(len(mesh["members"])), strict=True):
         member["addresses"] = [f"127.0.0.1:{port}"]
-    path = os.path.join(root, "mesh.json")
     with open(path, "w", encoding="utf-8") as file:
         json.dump(mesh, file)
     return path
@@ -116,15 +116,17 @@ def kill_first_start(nodes, moments):
 
 
 @contextlib.contextmanager
-def opened(release, moments=()):
+def opened(release, moments=(), date=DATE):
     """Running nodes on fresh copies, after a first start that was killed at these moments."""
     root = tempfile.mkdtemp(prefix="starling-released-")
     nodes = [Kept(root, name) for name in ("n1", "n2", "n3")]
     try:
         with tarfile.open(stored(release, "nodes.tar.gz")) as archive:
             archive.extractall(root)
-        mesh = moved_mesh(release, root)
-        prefix = on_fixed_date(root)
+        if os.path.exists(stored(release, "mesh.json")):  # later archives include it
+            shutil.copyfile(stored(release, "mesh.json"), os.path.join(root, "mesh.json"))
+        mesh = moved_mesh(root)
+        prefix = on_fixed_date(root, date) if date else []
         for node in nodes:
             node.mesh_file, node.prefix = mesh, prefix
         if moments:
@@ -148,10 +150,7 @@ def main():
     words.add_argument("--seed", type=int, default=1)
     words.add_argument("--later", type=float, default=60)
     args = words.parse_args()
-    releases = [each for each in QUESTIONS if os.path.exists(stored(each, "nodes.tar.gz"))]
-    if not releases:
-        print(f"skipped: there is no stored mesh in {SHARED}")
-        return SKIPPED
+    releases = list(QUESTIONS)
     draw = random.Random(args.seed)
     with contextlib.ExitStack() as stack:
         meshes = {release: stack.enter_context(opened(release)) for release in releases}

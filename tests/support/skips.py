@@ -22,8 +22,6 @@ ALLOWED = [
 ]
 if not (Path(__file__).resolve().parents[3] / "shared/data").exists():
     ALLOWED += [
-        ("released_mesh", "there is no stored mesh", "The meshes are not in the repository."),
-        ("released_shared_check", "no stored mesh", "The meshes are not in the repository."),
         ("schema_suite", "there is no ", "The public suite is not in the repository."),
     ]
 

@@ -55,13 +55,11 @@ def test_a_node_joins_under_the_load_of_the_demo_and_runs_tasks(arm, network):
     assert state("dev-1")["from/arm"] == 0.1
 
 
-def test_the_stored_mesh_of_the_last_release_opens(arm, network):
-    check = ROOT.parent / "shared/data/mesh-defe4e27/check.py"
-    if not check.exists():
-        pytest.skip("there is no stored mesh")
+def test_the_stored_mesh_of_a_release_opens(arm, network):
     (host,) = network.add("a")
-    variables = {"STARLING": str(arm), "STARLING_PYTHON": str(ROOT / "python")}
-    assert "faults: none" in host.run(sys.executable, "-B", check, env=variables).stdout
+    # The mesh of 9372c7f2 has 1,500 queued tasks, which is many for an emulator.
+    check = [sys.executable, "-B", ROOT / "tests/released/work_test.py", "--real-date", "defe4e27"]
+    assert "defe4e27: passed" in host.run(*check, env={"STARLING_PROGRAM": str(arm)}).stdout
 
 
 def test_pip_installs_the_wheel_for_aarch64(program, tmp_path):
