@@ -2,7 +2,22 @@
 #include "node/calls/layouts.hpp"
 
 #include "base/hash.hpp"
-#include "node/core/requests.hpp"
+#include "gossip/authority.hpp"
+#include "node/calls/all_asks.hpp"
+#include "node/kit/mesh_level.hpp"
+#include "node/services/features/feature_records.hpp"
+#include "node/services/gates/gatekeeper.hpp"
+#include "node/services/groups/departed_floors.hpp"
+#include "node/services/groups/group_records.hpp"
+#include "node/services/ladder/escalation.hpp"
+#include "node/services/limits/limit_record.hpp"
+#include "node/services/limits/local_share.hpp"
+#include "node/services/owned/task_holds.hpp"
+#include "node/services/owned/task_locks.hpp"
+#include "node/services/questions/question_record.hpp"
+#include "node/services/schedules/schedule_record.hpp"
+#include "node/services/votes/vote_record.hpp"
+#include "quorum/intent.hpp"
 #include "runtime/backend/frame_socket.hpp"
 
 #include <catch2/catch.hpp>
@@ -26,7 +41,8 @@ using Words = std::vector<std::string>;
 
 using Records = std::tuple<FeatureDefinition, StoredFeature, GatekeeperRecord, LadderRecord,
                            LimitRecord, StoredShare, LevelRecord, QuestionRecord, ScheduleRecord,
-                           VoteRecord, GroupRecord, SlotRecord, gossip::Rotations>;
+                           VoteRecord, GroupRecord, SlotRecord, gossip::Rotations, DepartedPage,
+                           TaskHoldRecord, TaskLockRecord, quorum::Commit>;
 
 Words words_of(std::string text) {
     std::ranges::replace(text, ',', ' ');
@@ -222,6 +238,12 @@ TEST_CASE("a removed, moved, retyped or required new field is not an extension",
 TEST_CASE("a client sends the layout of its calls, so that older nodes refuse it", "[released]") {
     INFO("the computed layout must be the last one in node/calls/layouts.hpp");
     CHECK(current_layouts().call_layout == std::string(call_layouts.back()));
+}
+
+TEST_CASE("a node accepts the layout of every released client", "[released]") {
+    const std::set<std::string_view> accepted(call_layouts.begin(), call_layouts.end());
+    CHECK(accepted.contains("0d7d1191173e3c60"));  // defe4e27
+    CHECK(accepted.contains("04fcaeed4394f750"));  // 9372c7f2
 }
 
 template <class Record>
