@@ -5,6 +5,9 @@ include_guard()
 #
 # The label `clockless` marks a test whose result cannot depend on how fast it runs. scripts/test
 # runs those at the lowest priority, in the time that the other tests spend waiting.
+#
+# A test that needs more than the program gets the label `compiled`; scripts/test starts the others
+# first. The target tests_<label> builds what the tests with that label need.
 
 if(STARLING_BUILD_TESTS)
   # The shim of a version manager takes longer to start than Python itself.
@@ -18,51 +21,48 @@ if(STARLING_BUILD_TESTS)
     ${PROJECT_BINARY_DIR}/test_times)
 endif()
 
-# starling_label(label): the target tests_<label> builds every test program with this label.
-function(starling_label label)
-  if(NOT TARGET tests_${label})
-    add_custom_target(tests_${label})
-  endif()
-endfunction()
-
 # starling_script_test(name COMMAND python3 FILE.py ... [LABELS unit] [TIMEOUT 120]
-#                      [PROPERTIES name value ...])
+#                      [NEEDS target ...] [PROPERTIES name value ...])
+# NEEDS lists the targets that the test uses without naming them in its command.
 function(starling_script_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 test "" "TIMEOUT" "COMMAND;LABELS;PROPERTIES")
+  cmake_parse_arguments(PARSE_ARGV 1 test "" "TIMEOUT" "COMMAND;LABELS;NEEDS;PROPERTIES")
   list(POP_FRONT test_COMMAND program)
   if(TARGET ${program})
     set(program $<TARGET_FILE:${program}>)
   endif()
-  if(test_LABELS MATCHES "^(lint|sim|swarm|tree)$")
+  if(NOT test_LABELS)
+    set(test_LABELS unit)
+  elseif(test_LABELS MATCHES "^(lint|sim|swarm|tree)$")
     list(APPEND test_LABELS clockless)
   endif()
+  string(REGEX MATCHALL "TARGET_FILE:[^>]+" named "${program};${test_COMMAND}")
+  list(TRANSFORM named REPLACE TARGET_FILE: "")
+  list(REMOVE_ITEM named starling_program)
   add_test(NAME ${name} COMMAND ${starling_launcher} ${name} ${program} ${test_COMMAND})
-  starling_common_test_properties(${name} "${test_LABELS}" "${test_TIMEOUT}")
+  starling_test_properties(${name} "${test_LABELS}" "${test_TIMEOUT}" ${named} ${test_NEEDS})
   if(test_PROPERTIES)
     set_tests_properties(${name} PROPERTIES ${test_PROPERTIES})
   endif()
 endfunction()
 
-# Completes the test that runs the C++ target of the same name.
+# starling_test_properties(name labels timeout target...): the targets are those that the test needs
+# beside the program. `timeout` ends a test that hangs. It is given for a release build that has the
+# machine to itself.
 function(starling_test_properties name labels timeout)
-  # CMake has the property TEST_LAUNCHER only from version 3.29 on.
-  set_property(TARGET ${name} PROPERTY CROSSCOMPILING_EMULATOR ${starling_launcher} ${name})
-  if(NOT labels)
-    set(labels unit)
+  if(ARGN)
+    list(APPEND labels compiled)
   endif()
-  # The components below the runtime read no clock.
-  get_target_property(libraries ${name} LINK_LIBRARIES)
-  if(NOT starling_runtime IN_LIST libraries)
-    list(APPEND labels clockless)
-  endif()
-  starling_common_test_properties(${name} "${labels}" "${timeout}")
-endfunction()
-
-# `timeout` ends a test that hangs. It is given for a release build that has the machine to itself.
-function(starling_common_test_properties name labels timeout)
-  if(NOT labels)
-    set(labels unit)
-  endif()
+  foreach(label IN LISTS labels)
+    if(NOT TARGET tests_${label})
+      add_custom_target(tests_${label})
+      if(TARGET starling_program)
+        add_dependencies(tests_${label} starling_program)
+      endif()
+    endif()
+    if(ARGN)
+      add_dependencies(tests_${label} ${ARGN})
+    endif()
+  endforeach()
   if(NOT timeout)
     set(timeout 120)
   endif()
@@ -94,57 +94,129 @@ function(starling_common_test_properties name labels timeout)
     ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${starling_test_path} SKIP_RETURN_CODE 77)
 endfunction()
 
-# starling_test(name SOURCES NAME_test.cpp ... COMPONENTS gossip ... [LIBRARIES rapidcheck ...]
-#               [LABELS unit] [TIMEOUT 120] [COST 120] [OPTIMIZED])
-# One program tests/<name> and one ctest entry; the components it names bring all they use.
-# OPTIMIZED is for a test that spends most of its time in its own code.
-function(starling_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 test
-    OPTIMIZED "TIMEOUT;COST" "SOURCES;COMPONENTS;LIBRARIES;LABELS")
-  if(NOT test_SOURCES)
+# starling_test_objects(target level source...): compiles code of the tests at this level of
+# optimization. A build for debugging keeps the level that the user chose, unless this one is -O0.
+function(starling_test_objects target level)
+  add_library(${target} OBJECT ${ARGN})
+  starling_compile(${target})
+  if(level STREQUAL -O0 OR STARLING_SANITIZE OR CMAKE_BUILD_TYPE MATCHES "^Rel")
+    target_compile_options(${target} PRIVATE ${level})
+  endif()
+  target_link_libraries(${target} PUBLIC tl::expected Catch2::Catch2)
+  if(STARLING_UNITY)
+    # The other folders add their sources later.
+    cmake_language(EVAL CODE "cmake_language(DEFER DIRECTORY [[${PROJECT_SOURCE_DIR}]]
+      CALL starling_test_units ${target})")
+  endif()
+endfunction()
+
+# starling_test_units(target): replaces the sources by units that include them. CMake's own units
+# have absolute paths, so another clone would not find them in the compiler cache.
+function(starling_test_units target)
+  get_target_property(sources ${target} SOURCES)
+  get_target_property(folder ${target} SOURCE_DIR)
+  get_target_property(size ${target} STARLING_SOURCES_PER_UNIT)
+  if(NOT size)
+    list(LENGTH sources size)
+  endif()
+  set(units "")
+  set(index 0)
+  foreach(source IN LISTS sources)
+    cmake_path(ABSOLUTE_PATH source BASE_DIRECTORY ${folder} NORMALIZE)
+    cmake_path(RELATIVE_PATH source BASE_DIRECTORY ${PROJECT_SOURCE_DIR})
+    math(EXPR unit "${index} / ${size}")
+    math(EXPR index "${index} + 1")
+    string(APPEND text_${unit} "#include \"${source}\"\n")
+  endforeach()
+  foreach(number RANGE ${unit})
+    set(file ${PROJECT_BINARY_DIR}/test_units/${target}_${number}.cpp)
+    file(CONFIGURE OUTPUT ${file} CONTENT "${text_${number}}")
+    list(APPEND units ${file})
+  endforeach()
+  set_target_properties(${target} PROPERTIES SOURCES "${units}" UNITY_BUILD OFF)
+endfunction()
+
+# starling_test_world(name source...): a simulated world or a fake that test programs share. It is
+# optimized, because its loops run millions of times.
+function(starling_test_world name)
+  starling_test_objects(${name} -O1 ${ARGN})
+endfunction()
+
+# starling_test_program(name COMPONENTS gossip ... [WORLDS village ...] [LIBRARIES rapidcheck ...]
+#                       [SOURCES_PER_UNIT 30])
+# The Catch2 program tests/<name>, to which starling_test adds cases. The components bring all that
+# they use. With STARLING_UNITY its cases are one unit, unless SOURCES_PER_UNIT divides them.
+function(starling_test_program name)
+  cmake_parse_arguments(PARSE_ARGV 1 program "" SOURCES_PER_UNIT "COMPONENTS;WORLDS;LIBRARIES")
+  starling_objects(components ${program_COMPONENTS})
+  starling_test_objects(${name}_cases -O0)
+  target_link_libraries(${name}_cases PUBLIC Catch2::Catch2WithMain ${program_LIBRARIES})
+  if(program_SOURCES_PER_UNIT)
+    set_target_properties(${name}_cases PROPERTIES
+      STARLING_SOURCES_PER_UNIT ${program_SOURCES_PER_UNIT})
+  endif()
+  if(STARLING_MUTANTS)
+    target_sources(${name}_cases PRIVATE ${PROJECT_SOURCE_DIR}/tests/chosen_mutant.cpp)
+  endif()
+  add_executable(${name})
+  # The cases come last, so that the linker keeps the optimized copy of each inline function.
+  target_link_libraries(${name} PRIVATE
+    ${components} ${program_WORLDS} $<TARGET_NAME_IF_EXISTS:${name}_optimized> ${name}_cases)
+  set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
+endfunction()
+
+# starling_selection(out program source...): the filter of Catch2 for the cases in these sources.
+# The first test of a program instead gets every case that no later test selects, so a case cannot
+# be left out, wherever it is defined.
+function(starling_selection out program)
+  set(visible "~[.]")
+  if(STARLING_SANITIZE MATCHES address AND NOT STARLING_POINTER_CHECKS)
+    string(APPEND visible "~[bulk]")  # the presets release and asan-all run these cases
+  endif()
+  get_target_property(has_test ${program} STARLING_HAS_TEST)
+  if(NOT has_test)
+    set_target_properties(${program} PROPERTIES STARLING_HAS_TEST ON)
+    set(${out} "${visible}$<TARGET_PROPERTY:${program},STARLING_SELECTED>" PARENT_SCOPE)
     return()
   endif()
-  starling_objects(components ${test_COMPONENTS})
-  if(STARLING_MUTANTS)
-    list(APPEND test_SOURCES ${PROJECT_SOURCE_DIR}/tests/chosen_mutant.cpp)
-  endif()
-  set(cases ${name}_cases)
-  add_library(${cases} OBJECT ${test_SOURCES})
-  starling_compile(${cases})
-  set_target_properties(${cases} PROPERTIES UNITY_BUILD_BATCH_SIZE 24)
-  # What is tested is optimized; the test itself need only compile soon.
-  if(STARLING_SANITIZE OR CMAKE_BUILD_TYPE MATCHES "^Rel")
-    target_compile_options(${cases} PRIVATE $<IF:$<BOOL:${test_OPTIMIZED}>,-O1,-O0>)
-    if(NOT test_OPTIMIZED)
-      # The other sources are simulated worlds, whose loops run millions of times.
-      set(worlds ${test_SOURCES})
-      list(FILTER worlds EXCLUDE REGEX "_test\\.cpp$")
-      set_property(SOURCE ${worlds} PROPERTY COMPILE_OPTIONS -O1)
+  set(filters "")
+  list(FILTER ARGN INCLUDE REGEX "_test\\.cpp$")
+  foreach(source IN LISTS ARGN)
+    cmake_path(GET source STEM stem)
+    list(APPEND filters "[#${stem}]${visible}")
+    set_property(TARGET ${program} APPEND_STRING PROPERTY STARLING_SELECTED "~[#${stem}]")
+  endforeach()
+  list(JOIN filters , filters)
+  set(${out} "${filters}" PARENT_SCOPE)
+endfunction()
+
+# starling_test(name PROGRAM program SOURCES NAME_test.cpp ... [LABELS unit] [TIMEOUT 120]
+#               [COST 120] [OPTIMIZED])
+# Adds the sources to a program of tests/catch_programs.cmake, and runs their cases as one test.
+# OPTIMIZED is for cases that spend most of their time in their own code.
+function(starling_test name)
+  cmake_parse_arguments(PARSE_ARGV 1 test OPTIMIZED "PROGRAM;TIMEOUT;COST" "SOURCES;LABELS")
+  set(cases ${test_PROGRAM}_cases)
+  if(test_OPTIMIZED)
+    set(cases ${test_PROGRAM}_optimized)
+    if(NOT TARGET ${cases})
+      starling_test_objects(${cases} -O1)
     endif()
-  elseif(NOT test_OPTIMIZED)
-    # In other builds, the worlds keep the level that the user chose.
-    set(plain ${test_SOURCES})
-    list(FILTER plain INCLUDE REGEX "_test\\.cpp$")
-    set_property(SOURCE ${plain} PROPERTY COMPILE_OPTIONS -O0)
   endif()
-  target_link_libraries(${cases} PUBLIC tl::expected Catch2::Catch2WithMain ${test_LIBRARIES})
-  # The cases come last, so that the linker keeps the optimized copy of each inline function.
-  add_executable(${name})
-  target_link_libraries(${name} PRIVATE ${components} ${cases})
-  set_target_properties(${name} PROPERTIES
-    RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
-  set(selection "")
-  if(STARLING_SANITIZE MATCHES address AND NOT STARLING_POINTER_CHECKS)
-    set(selection "~[bulk]~[.]")  # the presets release and asan-all run these cases
+  target_sources(${cases} PRIVATE ${test_SOURCES})
+  if(NOT test_LABELS)
+    set(test_LABELS unit)
   endif()
-  add_test(NAME ${name} COMMAND ${name} ${selection})
-  starling_test_properties(${name} "${test_LABELS}" "${test_TIMEOUT}")
+  # The components below the runtime read no clock.
+  get_target_property(libraries ${test_PROGRAM} LINK_LIBRARIES)
+  if(NOT starling_runtime IN_LIST libraries)
+    list(APPEND test_LABELS clockless)
+  endif()
+  starling_selection(selection ${test_PROGRAM} ${test_SOURCES})
+  add_test(NAME ${name} COMMAND ${starling_launcher} ${name}
+    $<TARGET_FILE:${test_PROGRAM}> --filenames-as-tags ${selection})
+  starling_test_properties(${name} "${test_LABELS}" "${test_TIMEOUT}" ${test_PROGRAM})
   if(test_COST)
     set_tests_properties(${name} PROPERTIES COST ${test_COST})
   endif()
-  get_test_property(${name} LABELS labels)
-  foreach(label IN LISTS labels)
-    starling_label(${label})
-    add_dependencies(tests_${label} ${name})
-  endforeach()
 endfunction()

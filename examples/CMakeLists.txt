@@ -1,11 +1,18 @@
 # Each example is a program of its own that uses only the installed headers; each runs as a test.
-foreach(source share_state.cpp offer_work.cpp)
-  cmake_path(GET source STEM name)
+
+# starling_example(name source library...): the program examples/<name>.
+function(starling_example name source)
   add_executable(example_${name} ${source})
   set_target_properties(example_${name} PROPERTIES
     OUTPUT_NAME ${name} CXX_EXTENSIONS OFF RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/examples)
-  target_compile_options(example_${name} PRIVATE -Wall -Wextra -Wpedantic)
-  target_link_libraries(example_${name} PRIVATE starling::starling Threads::Threads)
+  # The library does the work, and optimizing an example would take longer than it runs.
+  target_compile_options(example_${name} PRIVATE -O0 -Wall -Wextra -Wpedantic)
+  target_link_libraries(example_${name} PRIVATE ${ARGN})
+endfunction()
+
+foreach(source share_state.cpp offer_work.cpp)
+  cmake_path(GET source STEM name)
+  starling_example(${name} ${source} starling::starling Threads::Threads)
   if(STARLING_BUILD_TESTS)
     starling_script_test(example_${name} LABELS cluster TIMEOUT 30 COMMAND ${CMAKE_COMMAND}
       -DEXAMPLE=$<TARGET_FILE:example_${name}>
@@ -18,14 +25,8 @@ endforeach()
 if(TARGET starling::sim)
   foreach(source sell_seats.cpp quote_prices.cpp)
     cmake_path(GET source STEM name)
-    add_executable(example_${name} ${source})
-    set_target_properties(example_${name} PROPERTIES OUTPUT_NAME ${name} CXX_EXTENSIONS OFF
-      RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/examples)
-    target_compile_options(example_${name} PRIVATE -Wall -Wextra -Wpedantic)
-    target_link_libraries(example_${name} PRIVATE starling::sim)
+    starling_example(${name} ${source} starling::sim)
     if(STARLING_BUILD_TESTS)
-      starling_label(sim)
-      add_dependencies(tests_sim example_${name})
       starling_script_test(example_${name} LABELS sim COMMAND example_${name})
     endif()
   endforeach()
@@ -35,13 +36,9 @@ if(TARGET starling::sim)
   target_include_directories(warehouse_floor PUBLIC ${PROJECT_SOURCE_DIR})
   target_compile_options(warehouse_floor PUBLIC -Wall -Wextra -Wpedantic)
   target_link_libraries(warehouse_floor PUBLIC starling::sim)
-  add_executable(example_warehouse warehouse/main.cpp)
-  set_target_properties(warehouse_floor example_warehouse PROPERTIES CXX_EXTENSIONS OFF)
-  set_target_properties(example_warehouse PROPERTIES OUTPUT_NAME warehouse
-    RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/examples)
-  target_link_libraries(example_warehouse PRIVATE warehouse_floor)
+  set_target_properties(warehouse_floor PROPERTIES CXX_EXTENSIONS OFF)
+  starling_example(warehouse warehouse/main.cpp warehouse_floor)
   if(STARLING_BUILD_TESTS)
-    add_dependencies(tests_sim example_warehouse)
     # The data set lies beside the source tree, if it is there at all.
     file(GLOB maze ${PROJECT_SOURCE_DIR}/../shared/data/lorr-multirobot)
     starling_script_test(example_warehouse LABELS sim COMMAND example_warehouse ${maze})
@@ -49,10 +46,7 @@ if(TARGET starling::sim)
 endif()
 
 if(TARGET warehouse_floor AND TARGET starling::server)
-  add_executable(example_warehouse_robot warehouse/real.cpp)
-  set_target_properties(example_warehouse_robot PROPERTIES OUTPUT_NAME warehouse_robot
-    CXX_EXTENSIONS OFF RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/examples)
-  target_link_libraries(example_warehouse_robot PRIVATE warehouse_floor starling::server)
+  starling_example(warehouse_robot warehouse/real.cpp warehouse_floor starling::server)
   if(STARLING_BUILD_TESTS AND TARGET starling_program)
     starling_script_test(example_warehouse_robot LABELS cluster
       COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tests/cli/embedded_test.py
@@ -61,11 +55,7 @@ if(TARGET warehouse_floor AND TARGET starling::server)
 endif()
 
 # This example needs a running node, so its test starts one.
-add_executable(example_connected_worker connected_worker.cpp)
-set_target_properties(example_connected_worker PROPERTIES OUTPUT_NAME connected_worker
-  CXX_EXTENSIONS OFF RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/examples)
-target_compile_options(example_connected_worker PRIVATE -Wall -Wextra -Wpedantic)
-target_link_libraries(example_connected_worker PRIVATE starling::starling Threads::Threads)
+starling_example(connected_worker connected_worker.cpp starling::starling Threads::Threads)
 if(STARLING_BUILD_TESTS AND TARGET starling_program)
   starling_script_test(example_connected_worker LABELS cluster
     COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tests/cli/connect_test.py

@@ -17,10 +17,8 @@ from collections.abc import Iterable
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PROGRAMS = (
     "auction",
-    "crdt_store",
-    "crdt_wire",
-    "gossip_parts",
-    "gossip_mesh",
+    "crdt_test",
+    "gossip_test",
     "journal",
     "quorum_test",
     "node_test",

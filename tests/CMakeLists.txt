@@ -1,8 +1,7 @@
-# One folder per component, each with its own list: starling_test(name SOURCES .. COMPONENTS ..).
+# One folder per component, each with its own list: starling_test(name PROGRAM .. SOURCES ..).
 # The binary folders get another name, so that a test may be called like its folder.
 starling_link_quickly()
-starling_label(unit)
-starling_label(sim)
+include(catch_programs.cmake)
 foreach(folder
     base contracts crdt gossip quorum auction scenarios node journal runtime api sim plans
     server cli cluster handlers released services nemesis replay readme)
@@ -21,6 +20,8 @@ starling_script_test(mutants_table LABELS tree
 starling_script_test(format LABELS tree COMMAND ${PROJECT_SOURCE_DIR}/scripts/format --check)
 starling_script_test(nightly_stages LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/nightly_test.py)
+starling_script_test(test_stages LABELS tree
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/stages_test.py)
 starling_script_test(manual_checks LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual_test.py)
 starling_script_test(comparisons LABELS tree
@@ -60,10 +61,11 @@ if(STARLING_INSTALL AND EXISTS ${PROJECT_SOURCE_DIR}/include/starling/starling.h
     set(consumer_flags -fsanitize=${STARLING_SANITIZE})
   endif()
   # The preset release alone can share its objects with the preset shared.
-  starling_script_test(consumer LABELS consumer TIMEOUT 1200 COMMAND ${CMAKE_COMMAND}
+  starling_script_test(consumer LABELS consumer TIMEOUT 1200
+    NEEDS starling starling_simulation starling_serving COMMAND ${CMAKE_COMMAND}
     -DBUILD=${PROJECT_BINARY_DIR} -DSCRATCH=${CMAKE_CURRENT_BINARY_DIR}/consumer
     -DCOMPILER=${CMAKE_CXX_COMPILER} -DFLAGS=${consumer_flags}
-    -DSHARED=${is_release_preset} -DCCACHE=${STARLING_CCACHE}
+    -DSHARED=${is_release_preset} -DCCACHE=${STARLING_CCACHE} -DUNITY=${STARLING_UNITY}
     -P ${CMAKE_CURRENT_SOURCE_DIR}/consumer/run.cmake)
 endif()
 

@@ -1,17 +1,12 @@
-set(cli_libraries cppzmq ${STARLING_MSGPACK} ${STARLING_HASHES} SQLite::SQLite3
-  Boost::program_options nlohmann_json::nlohmann_json fmt::fmt Threads::Threads PkgConfig::seccomp)
-
-starling_test(cli
+starling_test(cli PROGRAM cli_test
   SOURCES acp_test.cpp arguments_test.cpp bench_client_test.cpp bench_history_test.cpp
     catalogue_test.cpp commands_test.cpp follow_test.cpp http_server_test.cpp load_numbers_test.cpp
     load_source_test.cpp mcp_protocol_test.cpp programs_test.cpp results_test.cpp sim_child_test.cpp
     sim_commands_test.cpp sim_sweep_test.cpp simulate_test.cpp new_agent_test.cpp help_test.cpp
-    publish_test.cpp
-  COMPONENTS cli LIBRARIES ${cli_libraries})
+    publish_test.cpp)
 
-starling_test(cli_values
-  SOURCES round_trip_test.cpp values_test.cpp
-  COMPONENTS cli LIBRARIES ${cli_libraries} rapidcheck)
+starling_test(cli_values PROGRAM cli_test
+  SOURCES round_trip_test.cpp values_test.cpp)
 
 starling_script_test(everyday LABELS cluster TIMEOUT 60
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/everyday_test.py)

@@ -1,6 +1,7 @@
 # A program of somebody else's, built against an installed Starling, and one that simulates agents.
 cmake_minimum_required(VERSION 3.25)
 project(consumer LANGUAGES CXX)
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)  # with CMAKE_UNITY_BUILD, each target is one unit
 
 # Where a package is missing that Starling needs, a project that can do without Starling goes on.
 function(find_in_vain missing)

@@ -1,8 +1,9 @@
 # Installs the built tree into a scratch prefix, builds the consumer against it, and runs it.
 #   cmake -DBUILD=<built tree> -DSCRATCH=<folder> -DCOMPILER=<c++> -DFLAGS=<flags> [-DSHARED=ON]
-#     [-DCCACHE=<ccache>] -P run.cmake
+#     [-DCCACHE=<ccache>] [-DUNITY=ON] -P run.cmake
 # SHARED does the same once more with the preset shared.  Its sources compile as those of release,
 # so ccache has them, and the objects of the consumer stay: it is only linked again.
+# STARLING_TEST_SIZE=small in the environment leaves that out.
 file(REMOVE_RECURSE ${SCRATCH})
 get_filename_component(source ${CMAKE_CURRENT_LIST_DIR}/../.. ABSOLUTE)
 if(CCACHE)
@@ -25,7 +26,7 @@ function(consume tree)
   run(${CMAKE_COMMAND} --install ${tree} --prefix ${SCRATCH}/prefix)
   run(${CMAKE_COMMAND} -G Ninja -S ${CMAKE_CURRENT_LIST_DIR} -B ${SCRATCH}/build
     -DCMAKE_PREFIX_PATH=${SCRATCH}/prefix -DCMAKE_CXX_COMPILER=${COMPILER}
-    -DCMAKE_CXX_FLAGS=${FLAGS})
+    -DCMAKE_CXX_FLAGS=${FLAGS} -DCMAKE_UNITY_BUILD=${UNITY})
   run(${CMAKE_COMMAND} --build ${SCRATCH}/build)
   foreach(program consumer consumer_sim consumer_host consumer_server consumer_pkg_config
       consumer_released consumer_released_library consumer_released_test consumer_6ab1d7b)
@@ -60,7 +61,7 @@ foreach(file IN ITEMS man/man1/starling.1 man/man1/starling-set.1
     message(FATAL_ERROR "the installation has no share/${file}")
   endif()
 endforeach()
-if(SHARED)
+if(SHARED AND NOT "$ENV{STARLING_TEST_SIZE}" STREQUAL small)
   run(${CMAKE_COMMAND} -S ${source} --preset shared)
   # What is not built yet, the installation builds.
   file(GLOB built ${source}/build/shared/libstarling.*)

@@ -19,8 +19,6 @@ if(NOT BUILD_SHARED_LIBS)
   target_link_libraries(starling_next PRIVATE ${program_libraries})
   set_target_properties(starling_next PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
-  starling_label(cluster)
-  add_dependencies(tests_cluster starling_next)
   set(slowdown 1)
   if(STARLING_SANITIZE)
     set(slowdown 8)  # at the full rate, five such nodes overload two processors

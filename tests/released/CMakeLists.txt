@@ -1,11 +1,9 @@
 # What the released version sent and stored is read by this one.
-starling_test(released_frames
-  SOURCES frames_test.cpp ../node/village.cpp
-  COMPONENTS node)
+starling_test(released_frames PROGRAM released_test
+  SOURCES frames_test.cpp)
 
-starling_test(released_layouts
-  SOURCES layouts_test.cpp
-  COMPONENTS node)
+starling_test(released_layouts PROGRAM released_test
+  SOURCES layouts_test.cpp)
 
 if(TARGET starling_program)
   foreach(topic node mesh policy services)

@@ -1,4 +1,4 @@
-starling_test(sim_parts LABELS unit COMPONENTS sim SOURCES
+starling_test(sim_parts PROGRAM sim_test SOURCES
   act_clients_test.cpp
   agreement_clients_test.cpp
   checks_test.cpp
@@ -45,7 +45,7 @@ starling_test(sim_parts LABELS unit COMPONENTS sim SOURCES
   weather_test.cpp
   ballot_checks_test.cpp
   wire_checks_test.cpp)
-starling_test(sim_world LABELS sim COST 240 COMPONENTS sim SOURCES
+starling_test(sim_world PROGRAM sim_test LABELS sim COST 240 SOURCES
   adversary_test.cpp
   faults_test.cpp
   machine_world_test.cpp
@@ -56,9 +56,7 @@ starling_test(sim_world LABELS sim COST 240 COMPONENTS sim SOURCES
   world_test.cpp)
 
 # Agents, in simulated meshes and on real nodes.
-set(agents_libraries cppzmq ${STARLING_MSGPACK} ${STARLING_HASHES} SQLite::SQLite3
-  fmt::fmt Threads::Threads)
-starling_test(sim_agents LABELS sim COMPONENTS agents LIBRARIES ${agents_libraries} SOURCES
+starling_test(sim_agents PROGRAM agents_test LABELS sim SOURCES
   agents_causes_test.cpp
   agents_explore_test.cpp
   agents_gates_test.cpp
@@ -71,11 +69,7 @@ starling_test(sim_agents LABELS sim COMPONENTS agents LIBRARIES ${agents_librari
   agents_world_test.cpp)
 
 # Its one case fails, and must.
-add_executable(sim_agents_planted agents_planted_test.cpp)
-starling_compile(sim_agents_planted)
-starling_objects(agents_objects agents)
-target_link_libraries(sim_agents_planted PRIVATE
-  ${agents_objects} Catch2::Catch2WithMain ${agents_libraries})
-add_dependencies(tests_sim sim_agents_planted)
+starling_test_program(sim_agents_planted COMPONENTS agents LIBRARIES ${runtime_libraries})
+target_sources(sim_agents_planted_cases PRIVATE agents_planted_test.cpp)
 starling_script_test(sim_agents_planted LABELS sim COMMAND ${CMAKE_COMMAND}
   -DPROGRAM=$<TARGET_FILE:sim_agents_planted> -P ${CMAKE_CURRENT_SOURCE_DIR}/agents_planted.cmake)
