@@ -46,20 +46,23 @@ target_sources(starling_node PRIVATE
   client/vote_calls.cpp
   client/waits.cpp
   client/work_calls.cpp
-  core/call_effects.cpp
   core/call_steps.cpp
   core/core.cpp
   core/core_levels.cpp
   core/core_metrics.cpp
   core/core_removals.cpp
   core/core_tick.cpp
+  core/decision_requests.cpp
   core/folded_values.cpp
   core/frames.cpp
   core/large_requests.cpp
+  core/member_requests.cpp
   core/requests.cpp
   core/rollback_vouching.cpp
   core/step_request.cpp
+  core/task_requests.cpp
   core/token_requests.cpp
+  core/write_requests.cpp
   founding/founding.cpp
   kit/carried_causes.cpp
   kit/cause_log.cpp
@@ -101,6 +104,7 @@ target_sources(starling_node PRIVATE
   policy/storage_rules.cpp
   policy/vector_rule.cpp
   policy/voter_rules.cpp
+  services/agreement/agreement_answers.cpp
   services/agreement/agreement_service.cpp
   services/agreement/lease_holds.cpp
   services/agreement/watches.cpp
@@ -202,6 +206,7 @@ target_sources(starling_node PRIVATE
   services/members/agent_service.cpp
   services/members/departure_service.cpp
   services/members/doctor_service.cpp
+  services/members/ephemeral_rules.cpp
   services/members/ephemeral_service.cpp
   services/members/findings.cpp
   services/members/member_service.cpp

@@ -15,7 +15,9 @@ from tidy_table import BANS, LAYERS, LIBRARY, MAY_INCLUDE, PLACES, README_FOLDER
 
 LINES_MAX, COLUMNS_MAX, FUNCTION_MAX, MEDIAN_MAX = 500, 100, 70, 10
 PARAMETERS_MAX, NESTING_MAX, README_MAX, FRONT_README_MAX = 5, 4, 40, 200
-JSON_FILES_MAX, BEAST_FILES_MAX = 5, 1
+JSON_FILES_MAX, BEAST_FILES_MAX, SERVICES_MAX = 5, 1, 10
+# The sources of the unit `core` in cmake/starling_units.cmake, which call particular services.
+SERVICE_USERS = re.compile(r"node/core/(?:core\w*|rollback\w*|(?!large)\w+_requests)\.cpp")
 
 # ---------------------------------------------------------------- files
 CPP = {".hpp", ".cpp"}
@@ -139,6 +141,23 @@ def layer(files):
             used = layer_of(target)
             if used and used != own and used[0] == own[0] and used[1] >= own[1]:
                 yield file.name, line, f"{own[0]}/{own[2]} may not include {target}"
+
+
+@rule
+def service_header(files):
+    """An edit of a service's class must recompile only its folder and one unit of the core."""
+    services = {file.name for file in files if file.name.startswith("node/services/")
+                and re.search(r"(?:: public Service|class MemberService) \{", file.text)}
+    for file in files:
+        is_bound = file.is_cpp and file.folder in LIBRARY and not SERVICE_USERS.match(file.name)
+        for line, _, target in file.includes if is_bound else []:
+            if target in services and Path(target).parent != Path(file.name).parent:
+                yield file.name, line, f"only its folder and SERVICE_USERS may include {target}"
+    for file in files:
+        if file.is_cpp and SERVICE_USERS.match(file.name):
+            count = len(services & {target for _, _, target in file.includes})
+            if count > SERVICES_MAX:
+                yield file.name, 1, f"it includes {count} services, the limit is {SERVICES_MAX}"
 
 
 @rule

@@ -19,7 +19,7 @@ namespace starling::node {
 // Keep the layout of every release. After a change of a call, add or replace one unreleased layout.
 inline constexpr auto call_layouts = std::to_array<std::string_view>({
     "0d7d1191173e3c60",  // defe4e27
-    "04fcaeed4394f750",
+    "04fcaeed4394f750",  // 9372c7f2
 });
 
 }  // namespace starling::node

@@ -215,8 +215,6 @@ struct AgentsAsk {
 };
 
 // Every call of this file: what a node serves.
-using MemberAsks = std::tuple<StatusAsk, MembersAsk, MemberEventsAsk, LeaveAsk, AdmitAsk, MeshAsk,
-                              MetricsAsk, ReadyAsk, DrainAsk, StopAsk>;
 using AgentAsks = std::tuple<AgentAttachAsk, AgentsAsk>;
 
 }  // namespace starling::node

@@ -3,8 +3,7 @@
 // Included in node/core only. Not thread safe.
 #pragma once
 
-#include "node/core/parts.hpp"
-#include "node/services/tasks/task_values.hpp"
+#include "node/core/serving.hpp"
 
 #include <concepts>
 #include <string>
@@ -18,12 +17,9 @@ concept AmongAsks = (std::same_as<Ask, Asks> || ...);
 template <class Ask>
 [[nodiscard]] const std::string* acting_agent(const NodeCore::Parts& parts, const Ask& ask) {
     if constexpr (AmongAsks<Ask, TaskFinishAsk, TaskFailAsk>) {
-        const auto award = award_of(ask.award);
-        if (!award) return nullptr;
-        const auto server = parts.the<WorkerService>().slots().server_of(*award);
-        return server ? parts.the<AgentService>().agent_of(*server) : nullptr;
+        return reporting_agent(parts, ask.award);
     } else if constexpr (std::same_as<Ask, GroupReportAsk>) {
-        return parts.the<GroupService>().agent_of_delivery(ask.report.id);
+        return reporting_agent(parts, ask);
     } else if constexpr (requires { ask.options.agent; }) {
         return &ask.options.agent;
     } else if constexpr (std::same_as<Ask, TaskOfferAsk>) {

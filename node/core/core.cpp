@@ -11,6 +11,11 @@
 #include "node/kit/voting.hpp"
 #include "node/links/envelope.hpp"
 #include "node/links/messages.hpp"
+#include "node/services/members/departure_service.hpp"
+#include "node/services/members/member_service.hpp"
+#include "node/services/recovery/recovery_service.hpp"
+#include "node/services/state/state_service.hpp"
+#include "node/services/voters/voter_service.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -62,11 +67,6 @@ std::shared_ptr<NodeInterner> numbers_of(const Setup& setup) {
     return {setup.commons, &setup.commons->numbers};
 }
 
-template <class... S>
-std::tuple<S...> services_of(const Cores& cores, const std::tuple<S...>* /*list*/) {
-    return std::tuple<S...>(std::conditional_t<true, const Cores&, S>(cores)...);
-}
-
 }  // namespace
 
 NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const RecordSource& records,
@@ -99,13 +99,11 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
                 .may_have_forgotten = setup.journal != setup.certificate.journal,
                 .seats = seats_of(quorum.registers())},
                records, now),
-      members(gossip, setup.genesis, quorum.registers()),
+      members(std::make_unique<MemberService>(gossip, setup.genesis, quorum.registers())),
       blobs(records, gossip, setup.boot, now.boot_time),
-      services(
-          services_of(Cores{setup,    gossip,    links,  store,    quorum,  auctions, rules, hooks,
-                            calls,    decisions, causes, step_ids, blobs,   permits,  clock, level,
-                            departed, marks,     health, verifier, records, now},
-                      static_cast<Services*>(nullptr))),
+      services(Cores{setup,    gossip,    links,  store,    quorum,  auctions, rules, hooks,
+                     calls,    decisions, causes, step_ids, blobs,   permits,  clock, level,
+                     departed, marks,     health, verifier, records, now}),
       quota(setup.random_seed) {
     level.learn(level.record(), out);  // the mesh file or the release may be new
     // What the table kept over a restart is no change: tell it once.
@@ -134,6 +132,11 @@ std::optional<Route> NodeCore::Parts::route_to(const NodeId& peer) const {
     return Route{contact->certificate.curve, contact->addresses};
 }
 
+bool NodeCore::Parts::seems_ready() const {
+    return ready && !the<RecoveryService>().is_pending() && !quorum.registers().needs_recovery() &&
+           !withholds_vote() && !the<DepartureService>().is_closed();
+}
+
 NodeFacts NodeCore::Parts::facts(BootTime now) const {
     return {setup.boot,
             setup.name,
@@ -157,7 +160,7 @@ void NodeCore::Parts::settle(Moment now, Effects& out) {
     if (!gossip.has_news() && !links.has_changes() && overlay == gossip.overlay_changes()) return;
     services_touched = true;
     for (const auto& certificate : gossip.take_certificates()) {
-        members.on_certified(certificate->node, turn(now, out));
+        members->on_certified(certificate->node, turn(now, out));
         out.admit(certificate->node, certificate->curve);
         out.trace(Event::certificate_learned, certificate->node.prefix(),
                   certificate->curve.prefix());
@@ -178,10 +181,10 @@ void NodeCore::Parts::on_member_changes(Moment now, Effects& out) {
     if (changes.empty()) return;
     for (const gossip::MemberChange& change : changes) {
         on_member_change(change, now, out);
-        each_service([&](auto& service) { service.on_member(change, turn(now, out)); });
+        for (const auto& service : services) service->on_member(change, turn(now, out));
     }
     tell_reachable();
-    members.on_changes(changes, turn(now, out));
+    members->on_changes(changes, turn(now, out));
 }
 
 void NodeCore::Parts::on_member_change(const gossip::MemberChange& change, Moment now,
@@ -296,8 +299,8 @@ void NodeCore::Parts::trace_health(const DriverHealth& now, Effects& out) const 
 void NodeCore::Parts::settle_refusals() {
     // Records of tasks are taken by a slow disk too: where few nodes are left, late is better than
     // never.  So they are by a node that finishes its work.
-    const bool full = health.is_disk_low() || members.is_leaving();
-    const bool is_draining = STARLING_MUTANT(180, members.is_draining(), false);
+    const bool full = health.is_disk_low() || members->is_leaving();
+    const bool is_draining = STARLING_MUTANT(180, members->is_draining(), false);
     const bool busy = full || health.is_degraded() || is_draining;
     if (std::pair(full, busy) == refused) return;
     refused = {full, busy};
@@ -409,12 +412,12 @@ void NodeCore::on_call_ended(CallId call) {
 }
 
 void NodeCore::Parts::end_call(CallId call) {
-    members.on_call_ended(call);
+    members->on_call_ended(call);
     decisions.on_call_ended(call);
     call_steps.on_call_ended(call);
     step_ids.on_call_ended(call);
     blobs.answers.on_call_ended(call);
-    each_service([&](auto& service) { service.on_call_ended(call); });
+    for (const auto& service : services) service->on_call_ended(call);
     std::erase_if(early_offers, [&](const auto& offer) { return offer.first == call; });
 }
 
@@ -422,9 +425,9 @@ void NodeCore::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> reco
                           Effects& out) {
     parts_->touch();
     bool taken = parts_->blobs.store.on_fetched(tag, records, out);
-    parts_->each_service([&](auto& service) {
-        taken = taken || service.on_fetched(tag, records, parts_->turn(now, out));
-    });
+    for (const auto& service : parts_->services) {
+        taken = taken || service->on_fetched(tag, records, parts_->turn(now, out));
+    }
     if (!taken) {
         std::vector<ByteView> values;
         for (const FetchedRecord& record : records) values.emplace_back(record.value);

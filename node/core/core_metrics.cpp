@@ -1,6 +1,9 @@
 // The metrics of the cores and the services.
 #include "node/core/parts.hpp"
 #include "node/kit/latency.hpp"
+#include "node/services/agreement/agreement_service.hpp"
+#include "node/services/state/state_service.hpp"
+#include "node/services/tasks/task_service.hpp"
 
 #include <cstdint>
 #include <map>
@@ -65,7 +68,7 @@ void NodeCore::Parts::fill_metrics(Metrics& answer) const {
                          histogram_of("worker_wait", the<TaskService>().queue_counts()),
                          histogram_of("auction", the<TaskService>().auction_counts())};
     decisions.measure(answer, done.reassigned);
-    each_service([&](const auto& service) { service.measure(answer); });
+    for (const auto& service : services) service->measure(answer);
 }
 
 }  // namespace starling::node

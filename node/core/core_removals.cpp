@@ -3,6 +3,7 @@
 #include "base/mutant.hpp"
 #include "node/core/core.hpp"
 #include "node/core/parts.hpp"
+#include "node/services/members/departure_service.hpp"
 
 namespace starling::node {
 

@@ -5,6 +5,8 @@
 #include "node/core/low_disk.hpp"
 #include "node/core/parts.hpp"
 #include "node/core/requests.hpp"
+#include "node/services/members/member_service.hpp"
+#include "node/services/tasks/task_service.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -79,12 +81,12 @@ void NodeCore::Parts::tick_services(Moment now, Effects& out) {
         blobs.on_tick(turn(now, out));
         quorum.on_tick(now, out);
         auctions.on_tick(now, out);
-        each_service([&](auto& service) { service.on_tick(turn(now, out)); });
+        for (const auto& service : services) service->on_tick(turn(now, out));
         if (round == call_rounds || !settle_calls(now, out)) break;
     }
     settle_voters(now, out);
-    if (members.next_deadline()) members.tell_ready(facts(now.boot_time), turn(now, out));
-    if (members.is_draining()) members.tell_drained(is_busy(), turn(now, out));
+    if (members->next_deadline()) members->tell_ready(facts(now.boot_time), turn(now, out));
+    if (members->is_draining()) members->tell_drained(is_busy(), turn(now, out));
 }
 
 bool NodeCore::Parts::settle_calls(Moment now, Effects& out) {
@@ -103,7 +105,7 @@ bool NodeCore::Parts::settle_calls(Moment now, Effects& out) {
 
 bool NodeCore::Parts::is_busy() const {
     bool busy = blobs.writes.count() > 0;
-    each_service([&](const auto& service) { busy = busy || service.is_busy(); });
+    for (const auto& service : services) busy = busy || service->is_busy();
     return busy;
 }
 
@@ -124,9 +126,9 @@ std::optional<BootTime> NodeCore::Parts::services_deadline() const {
     std::optional<BootTime> next = store.next_deadline();
     next = earlier(next, quorum.next_deadline());
     next = earlier(next, auctions.next_deadline());
-    next = earlier(next, members.next_deadline());
+    next = earlier(next, members->next_deadline());
     next = earlier(next, blobs.next_deadline());
-    each_service([&](const auto& service) { next = earlier(next, service.next_deadline()); });
+    for (const auto& service : services) next = earlier(next, service->next_deadline());
     return next;
 }
 
@@ -177,7 +179,7 @@ void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
     store.seal(out);
     if (due) direct_writes.on_tick(now, out);
     if (due) tell_even(now.boot_time, out);
-    members.on_tick(turn(now, out));
+    members->on_tick(turn(now, out));
     marks.on_tick(setup.key, links.linked(), now, out);
     want_vouchers(now, out);
     want_receivers(now, out);

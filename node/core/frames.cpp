@@ -1,10 +1,12 @@
 #include "node/core/frames.hpp"
 
+#include "base/assert.hpp"
+#include "node/core/parts.hpp"
 #include "node/links/messages.hpp"
 
 #include <algorithm>
 #include <array>
-#include <tuple>
+#include <vector>
 
 namespace starling::node {
 namespace {
@@ -401,43 +403,56 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     row<auction::LogGiven, on_log_given>("log_given"),
 });
 
-template <class S, class M>
-FrameVerdict to_service(Parts& parts, const Arrival& arrival, const M& message, Effects& out) {
-    parts.the<S>().on(arrival.from, message, parts.turn(arrival.now, out));
-    return FrameVerdict::handled;
+// The rows of the cores and of the services. An index by kind finds each in one step.
+struct FrameTable {
+    struct Entry {
+        const FrameRow* row = nullptr;
+        std::size_t service = 0;
+        const ServedFrame* served = nullptr;  // null if a core handles the frame
+    };
+
+    FrameTable();
+
+    std::vector<FrameRow> rows{core_rows.begin(), core_rows.end()};
+    std::array<Entry, 256> by_kind{};
+};
+
+const FrameTable& frame_table() {
+    static const FrameTable table;
+    return table;
 }
 
-template <class S, class... M>
-constexpr auto rows_of(const std::tuple<M...>* /*frames*/) {
-    return std::array<FrameRow, sizeof...(M)>{row<M, to_service<S, M>>(M::name, M::body_bytes)...};
+FrameVerdict to_service(Parts& parts, const Arrival& arrival, Reader& body, Effects& out) {
+    const auto& entry = frame_table().by_kind[static_cast<std::uint8_t>(arrival.header.kind)];
+    const bool is_decoded = entry.served->deliver(parts.services[entry.service], arrival.from, body,
+                                                  parts.turn(arrival.now, out));
+    return is_decoded ? FrameVerdict::handled : FrameVerdict::malformed;
 }
 
-template <class... S>
-constexpr auto joined(const std::tuple<S...>* /*services*/) {
-    constexpr std::size_t count =
-        core_rows.size() + (std::tuple_size_v<typename S::Frames> + ... + 0);
-    std::array<FrameRow, count> all{};
-    auto end = std::ranges::copy(core_rows, all.begin()).out;
-    const auto add = [&](const auto& rows) { end = std::ranges::copy(rows, end).out; };
-    (add(rows_of<S>(static_cast<const typename S::Frames*>(nullptr))), ...);
-    std::ranges::sort(all, {}, &FrameRow::kind);
-    return all;
+FrameTable::FrameTable() {
+    const auto types = Services::types();
+    for (std::size_t service = 0; service < types.size(); ++service) {
+        for (const ServedFrame& frame : types[service]->frames) {
+            rows.push_back({frame.kind, frame.name, frame.body_bytes, to_service});
+            by_kind[static_cast<std::uint8_t>(frame.kind)] = {nullptr, service, &frame};
+        }
+    }
+    std::ranges::sort(rows, {}, &FrameRow::kind);
+    for (const FrameRow& row : rows) {
+        Entry& entry = by_kind[static_cast<std::uint8_t>(row.kind)];
+        STARLING_ASSERT(entry.row == nullptr);  // no two frames have the same kind
+        entry.row = &row;
+    }
 }
-
-constexpr auto frame_table = joined(static_cast<const Services*>(nullptr));
-
-static_assert(std::ranges::adjacent_find(frame_table, {}, &FrameRow::kind) == frame_table.end(),
-              "two frames have one number");
 
 }  // namespace
 
 std::span<const FrameRow> frame_rows() {
-    return frame_table;
+    return frame_table().rows;
 }
 
 const FrameRow* row_of(Kind kind) {
-    const auto* found = std::ranges::lower_bound(frame_table, kind, {}, &FrameRow::kind);
-    return found == frame_table.end() || found->kind != kind ? nullptr : found;
+    return frame_table().by_kind[static_cast<std::uint8_t>(kind)].row;
 }
 
 }  // namespace starling::node

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/codec.hpp"
-#include "node/core/parts.hpp"
+#include "node/core/core.hpp"
 #include "node/links/envelope.hpp"
 
 #include <cstddef>

@@ -25,18 +25,23 @@
 #include "node/links/quota.hpp"
 #include "node/links/removal_notices.hpp"
 #include "node/links/rollback_marks.hpp"
+#include "node/policy/standing_rules.hpp"
+#include "node/services/gates/permits.hpp"
 #include "node/services/groups/departed_floors.hpp"
-#include "node/services/members/member_service.hpp"
 #include "quorum/quorum.hpp"
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 namespace starling::node {
+
+class MemberService;
+struct NodeFacts;
 
 struct NodeCore::Parts final : AddressBook {
     Parts(Setup setup_in, const Verifier& verifier_in, const RecordSource& records, Moment now,
@@ -50,25 +55,15 @@ struct NodeCore::Parts final : AddressBook {
 
     [[nodiscard]] const NodeId& self() const { return gossip.id(); }
 
-    // One of `services`.
+    // One of `services`. The caller includes the header of that service.
     template <class S>
     [[nodiscard]] S& the() {
-        return std::get<S>(services);
+        return services.the<S>();
     }
 
     template <class S>
     [[nodiscard]] const S& the() const {
-        return std::get<S>(services);
-    }
-
-    template <class Do>
-    void each_service(const Do& act) {
-        std::apply([&](auto&... each) { (act(each), ...); }, services);
-    }
-
-    template <class Do>
-    void each_service(const Do& act) const {
-        std::apply([&](const auto&... each) { (act(each), ...); }, services);
+        return services.the<S>();
     }
 
     // Something reached this node that may concern services: they get a tick at the end of the
@@ -81,11 +76,7 @@ struct NodeCore::Parts final : AddressBook {
     [[nodiscard]] NodeFacts facts(BootTime now) const;
 
     // Readiness for operators and probes: a mesh that needs a recovery is not ready.
-    [[nodiscard]] bool seems_ready() const {
-        return ready && !the<RecoveryService>().is_pending() &&
-               !quorum.registers().needs_recovery() && !withholds_vote() &&
-               !the<DepartureService>().is_closed();
-    }
+    [[nodiscard]] bool seems_ready() const;
 
     // A voter that has just started does not vote until its peers have ruled out a disk rollback.
     [[nodiscard]] bool withholds_vote() const;
@@ -165,7 +156,7 @@ struct NodeCore::Parts final : AddressBook {
     StandingRules rules;  // of the mesh
     quorum::Quorum quorum;
     auction::Auctions auctions;
-    MemberService members;
+    std::unique_ptr<MemberService> members;
     WriteHooks hooks;
     ServiceCalls calls;
     DecisionMetrics decisions;

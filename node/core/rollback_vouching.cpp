@@ -1,5 +1,7 @@
 // What peers remember of each other's disks, said and heard (node/links/rollback_marks.hpp).
 #include "node/core/parts.hpp"
+#include "node/services/recovery/recovery_service.hpp"
+#include "node/services/voters/voter_service.hpp"
 
 #include <algorithm>
 #include <span>

@@ -3,6 +3,7 @@
 // Pure functions, thread safe.
 #pragma once
 
+#include "node/calls/all_asks.hpp"
 #include "node/core/parts.hpp"
 #include "node/kit/reserved.hpp"
 

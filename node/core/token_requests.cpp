@@ -3,9 +3,16 @@
 #include "node/calls/call.hpp"
 #include "node/core/requests.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/services/consults/handler_service.hpp"
+#include "node/services/features/feature_service.hpp"
+#include "node/services/groups/group_service.hpp"
+#include "node/services/groups/mail_service.hpp"
+#include "node/services/members/agent_service.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "node/services/tasks/worker_bids.hpp"
+#include "node/services/tasks/worker_service.hpp"
 #include "node/services/tokens/call_rights.hpp"
+#include "node/services/tokens/token_service.hpp"
 
 #include <algorithm>
 #include <memory>

@@ -9,9 +9,13 @@
 #include "quorum/electorate.hpp"
 
 #include <cstddef>
+#include <string_view>
 #include <vector>
 
 namespace starling::node {
+
+// The key of this node's own farewell in Table::meta.
+inline constexpr std::string_view farewell_key = "farewell";
 
 [[nodiscard]] bool goes_for_ever(const gossip::Gossip& gossip, const NodeId& node);
 

@@ -1,5 +1,6 @@
 #include "node/kit/reserved.hpp"
 
+#include "base/ids.hpp"
 #include "crdt/operation.hpp"
 
 #include <algorithm>
@@ -32,6 +33,14 @@ bool is_group_name(std::string_view name) {
     constexpr std::size_t group_name_bytes = 200;
     return name.size() <= group_name_bytes && crdt::is_key(name) &&
            name.find('/') == std::string_view::npos;
+}
+
+bool is_question_of_wait(std::string_view id) {
+    constexpr std::size_t task_end = 5 + 2 * TaskId::size;
+    const std::size_t dash = id.rfind('-');
+    return id.starts_with("task-") && dash > task_end + 1 && id[task_end] == '-' &&
+           id.size() - dash - 1 == wait_suffix_digits &&
+           id.find_first_not_of("0123456789abcdef-", 5) == std::string_view::npos;
 }
 
 }  // namespace starling::node

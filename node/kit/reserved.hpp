@@ -7,6 +7,7 @@
 // Constants and pure functions, thread safe.
 #pragma once
 
+#include <cstddef>
 #include <string_view>
 
 namespace starling::node {
@@ -35,5 +36,11 @@ inline constexpr std::string_view mesh_agent = "starling";
 
 // Whether the name can be part of a group's keys: 1 to 200 bytes, without slashes.
 [[nodiscard]] bool is_group_name(std::string_view name);
+
+// The id of a question that a task's wait asks ends with this many hexadecimal digits.
+inline constexpr std::size_t wait_suffix_digits = 16;
+
+// A client that took such an id first could answer in the place of the person.
+[[nodiscard]] bool is_question_of_wait(std::string_view id);
 
 }  // namespace starling::node

@@ -1,19 +1,20 @@
 // A service answers local programs, hears frames of other nodes and waits for time.  It is a class
-// of its own and a line in node/core/services.hpp:
+// of its own, a line at the end of its source (service_type.hpp) and a name in
+// node/core/services.hpp:
 //
-//   class SeenService : public Service {
+//   class SeenService final : public Service {
 //   public:
 //       using Asks = std::tuple<SeenAsk>;  // void on(CallId call, const SeenAsk& ask, const Turn&)
 //       using Frames = std::tuple<Seen>;   // void on(const NodeId& from, const Seen& seen, ..)
 //       explicit SeenService(const Cores& cores);
-//       void on_tick(const Turn& turn);    // whatever it needs of the functions below
+//       void on_tick(const Turn& turn) override;  // whatever it needs of the functions below
 //   };
 //
 // Invariants:
 //   I1  After each input of the node, but for bare heartbeats and tables of members, every service
 //       gets a tick; else when its deadline is due.  A tick may come early, or for nothing.
-//   I2  Services do not know each other. A service uses a lower one through Cores::calls. Requests
-//       that need the whole node are handled in node/core/requests.cpp.
+//   I2  No service holds another one. A service uses a lower one through Cores::calls or a hook.
+//       Requests that need several services have their handlers in node/core/serving.hpp.
 //
 // Not thread safe.
 #pragma once
@@ -89,33 +90,35 @@ public:
     using Asks = std::tuple<>;
     using Frames = std::tuple<>;  // each with a kind, a name and body_bytes
 
+    Service() = default;
+    virtual ~Service() = default;
+    Service(const Service&) = delete;  // hooks and callbacks refer to a service
+    Service& operator=(const Service&) = delete;
+
     // Another node came, went, or is doubted.
-    static void on_member(const gossip::MemberChange& /*change*/, const Turn& /*turn*/) {}
+    virtual void on_member(const gossip::MemberChange& /*change*/, const Turn& /*turn*/) {}
 
     // The caller is gone: its streams and waits end without an answer.
-    static void on_call_ended(CallId /*call*/) {}
+    virtual void on_call_ended(CallId /*call*/) {}
 
     // Records that a service asked for; false: not this one.
-    static bool on_fetched(std::uint64_t /*tag*/, std::span<const FetchedRecord> /*records*/,
-                           const Turn& /*turn*/) {
+    virtual bool on_fetched(std::uint64_t /*tag*/, std::span<const FetchedRecord> /*records*/,
+                            const Turn& /*turn*/) {
         return false;
     }
 
-    static void on_tick(const Turn& /*turn*/) {}
+    virtual void on_tick(const Turn& /*turn*/) {}
 
-    [[nodiscard]] static std::optional<BootTime> next_deadline() { return std::nullopt; }
+    [[nodiscard]] virtual std::optional<BootTime> next_deadline() const { return std::nullopt; }
 
     // The node is about to stop: what was taken on is finished, and nothing new begins.
-    static void drain() {}
+    virtual void drain() {}
 
     // Whether something that was taken on is still to be finished.
-    [[nodiscard]] static bool is_busy() { return false; }
+    [[nodiscard]] virtual bool is_busy() const { return false; }
 
     // Adds its numbers for monitoring.
-    static void measure(Metrics& /*metrics*/) {}
-
-protected:
-    ~Service() = default;
+    virtual void measure(Metrics& /*metrics*/) const {}
 };
 
 }  // namespace starling::node

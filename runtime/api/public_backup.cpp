@@ -1,8 +1,8 @@
 // Reading a backup, exporting its keys, and making it the journal of a data directory.
 #include "base/stored.hpp"
 #include "node/calls/recovery.hpp"
+#include "node/kit/departures.hpp"
 #include "node/kit/mesh_level.hpp"
-#include "node/services/members/departure_service.hpp"
 #include "node/services/state/key_export.hpp"
 #include "runtime/identity/identity.hpp"
 #include "runtime/identity/key_file.hpp"

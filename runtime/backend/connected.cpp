@@ -1,6 +1,6 @@
 // The backend of connect(): a node in another process, reached over one connection.
 #include "node/client/questions.hpp"
-#include "node/core/call_effects.hpp"
+#include "node/core/requests.hpp"
 #include "runtime/backend/backend.hpp"
 #include "runtime/backend/frame_socket.hpp"
 #include "runtime/backend/handshake.hpp"

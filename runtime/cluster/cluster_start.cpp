@@ -1,6 +1,6 @@
 #include "runtime/cluster/cluster_start.hpp"
 
-#include "node/services/members/ephemeral_service.hpp"
+#include "node/services/members/ephemeral_rules.hpp"
 #include "runtime/cluster/enrolment.hpp"
 #include "runtime/cluster/placement.hpp"
 #include "runtime/driver/own_address.hpp"

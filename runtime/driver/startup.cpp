@@ -4,7 +4,7 @@
 #include "base/limits.hpp"
 #include "base/via_address.hpp"
 #include "gossip/claim.hpp"
-#include "node/services/members/ephemeral_service.hpp"
+#include "node/services/members/ephemeral_rules.hpp"
 #include "runtime/driver/peer_file.hpp"
 #include "runtime/identity/key_file.hpp"
 #include "runtime/os/address.hpp"

@@ -1,6 +1,6 @@
 #include "sim/checks/upgrade_check.hpp"
 
-#include "node/services/members/upgrade_service.hpp"
+#include "node/services/members/upgrade_frames.hpp"
 
 #include <algorithm>
 #include <bit>

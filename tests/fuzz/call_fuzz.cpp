@@ -3,7 +3,7 @@
 // The call is checked against the rights of a token and then served by a one-node mesh in memory.
 // With --seeds=DIR the target writes two requests of each kind there and exits.
 #include "base/assert.hpp"
-#include "node/core/requests.hpp"
+#include "node/calls/all_asks.hpp"
 #include "node/services/tokens/call_rights.hpp"
 #include "tests/node/village.hpp"
 

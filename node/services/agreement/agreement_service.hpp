@@ -23,7 +23,7 @@
 
 namespace starling::node {
 
-class AgreementService : public Service {
+class AgreementService final : public Service {
 public:
     using Asks = AgreementAsks;
 
@@ -71,13 +71,13 @@ public:
         list(call, ask.query, quorum::Holding::decision, turn, ask.all);
     }
 
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
     // Answers what has ended since the last call.
-    void on_tick(const Turn& turn);
+    void on_tick(const Turn& turn) override;
 
     // The quorum has deadlines of its own.
-    [[nodiscard]] std::optional<BootTime> next_deadline() const {
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override {
         return earlier(holds_.next_deadline(), lookouts_.next_deadline());
     }
 
@@ -113,25 +113,5 @@ private:
     std::map<CallId, Asked> asked_;
     std::vector<std::uint64_t> latency_ = std::vector<std::uint64_t>(16);
 };
-
-// Whether the answer shows what is there, instead of an error.
-[[nodiscard]] bool shows_contents(const quorum::CallEnded& ended);
-
-// The answer about a lease to a program of node `self`.
-[[nodiscard]] LeaseAnswer lease_answer(const quorum::CallEnded& ended, const NodeId& self,
-                                       BootTime now);
-
-// Whether it may go better a moment later.
-[[nodiscard]] bool may_pass(quorum::Reason reason);
-
-// Zero for an empty text.  session_malformed.
-[[nodiscard]] Result<quorum::SessionId> session_of(const std::string& text);
-
-// The error for a lease duration that is out of range.
-[[nodiscard]] std::optional<Error> fault_in_term(const std::string& lease, Duration term);
-
-// The error of a reason, for a call about `name`.
-[[nodiscard]] Error error_of(quorum::Reason reason, quorum::Outcome outcome,
-                             const std::string& name, const quorum::Registers& registers);
 
 }  // namespace starling::node

@@ -3,7 +3,7 @@
 #include "base/hash.hpp"
 #include "base/limits.hpp"
 #include "base/stored.hpp"
-#include "node/services/agreement/agreement_service.hpp"
+#include "node/services/agreement/agreement_answers.hpp"
 
 #include <algorithm>
 #include <string>

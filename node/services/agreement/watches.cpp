@@ -2,7 +2,7 @@
 
 #include "base/limits.hpp"
 #include "node/kit/public_values.hpp"
-#include "node/services/agreement/agreement_service.hpp"
+#include "node/services/agreement/agreement_answers.hpp"
 
 namespace starling::node {
 namespace {

@@ -4,6 +4,7 @@
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
 #include "base/value_codec.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/step_context.hpp"
 #include "node/services/asking/ask_reasons.hpp"
 #include "node/services/asking/merging.hpp"
@@ -464,5 +465,7 @@ void AskService::close(Asking& asking, bool cancels) {
     timers_.clear(call);
     asks_.erase(call);
 }
+
+STARLING_REGISTER_SERVICE(AskService)
 
 }  // namespace starling::node

@@ -30,16 +30,13 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <utility>
 #include <vector>
 
 namespace starling::node {
 
-class AskService : public Service {
+class AskService final : public Service {
 public:
-    using Asks = std::tuple<OneAnswerAsk, AllAnswersAsk>;
-
     static constexpr std::size_t open_max = 4096;
     static constexpr std::size_t agents_max = 256;
     static constexpr std::size_t answers_bytes_max = 4 * 1024 * 1024;  // of one ask_all
@@ -52,10 +49,10 @@ public:
             const Turn& turn);
     void on(CallId call, const AllAnswersAsk& ask, std::optional<Duration> allowed,
             const Turn& turn);
-    void on_call_ended(CallId call);
-    void on_tick(const Turn& turn);
+    void on_call_ended(CallId call) override;
+    void on_tick(const Turn& turn) override;
 
-    [[nodiscard]] std::optional<BootTime> next_deadline() const { return timers_.next(); }
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override { return timers_.next(); }
 
 private:
     using PartId = std::pair<CallId, std::size_t>;  // the ask, and the place among its parts

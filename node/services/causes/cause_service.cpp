@@ -5,6 +5,7 @@
 #include "base/mutant.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
 
 #include <algorithm>
@@ -333,5 +334,7 @@ std::optional<BootTime> CauseService::next_deadline() const {
     for (const auto& [call, query] : queries_) next = earlier(next, query.survey.next_deadline());
     return next;
 }
+
+STARLING_REGISTER_SERVICE(CauseService)
 
 }  // namespace starling::node

@@ -34,7 +34,7 @@
 
 namespace starling::node {
 
-class CauseService : public Service {
+class CauseService final : public Service {
 public:
     using Asks = std::tuple<TraceBeginAsk, WhyAsk, CauseMapAsk, AuditAsk>;
     using Frames = std::tuple<StepsWanted, StepsGiven, StepsCopied>;
@@ -57,10 +57,11 @@ public:
     void on(const NodeId& from, const StepsGiven& given, const Turn& turn);
     void on(const NodeId& from, const StepsCopied& copied, const Turn& turn);
 
-    void on_call_ended(CallId call);
-    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_call_ended(CallId call) override;
+    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
+                    const Turn& turn) override;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
     // Stores the buffered steps at once, as before the node stops.
     void flush(const Turn& turn);

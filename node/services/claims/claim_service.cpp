@@ -1,6 +1,7 @@
 #include "node/services/claims/claim_service.hpp"
 
 #include "base/mutant.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/services/agreement/lock_ids.hpp"
 #include "node/services/claims/claims.hpp"
 
@@ -351,5 +352,7 @@ void ClaimService::refuse(const Job& job, const Error& error, const Turn& turn,
     }
     on_call_ended(*job.caller);
 }
+
+STARLING_REGISTER_SERVICE(ClaimService)
 
 }  // namespace starling::node

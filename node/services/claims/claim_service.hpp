@@ -30,7 +30,7 @@
 
 namespace starling::node {
 
-class ClaimService : public Service {
+class ClaimService final : public Service {
 public:
     using Asks = std::tuple<ClaimAsk, ClaimAddAsk, ClaimEndAsk, ClaimListAsk>;
 
@@ -41,10 +41,10 @@ public:
     void on(CallId call, const ClaimAddAsk& ask, const Turn& turn);
     void on(CallId call, const ClaimEndAsk& ask, const Turn& turn);
     void on(CallId call, const ClaimListAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
     // Starts the next change of the record.
-    void on_tick(const Turn& turn);
+    void on_tick(const Turn& turn) override;
 
 private:
     enum class Stage : std::uint8_t { leasing, queued, held };

@@ -2,6 +2,7 @@
 
 #include "base/hash.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
 
 #include <algorithm>
@@ -185,5 +186,7 @@ std::optional<BootTime> ConsultService::next_deadline() const {
     }
     return next;
 }
+
+STARLING_REGISTER_SERVICE(ConsultService)
 
 }  // namespace starling::node

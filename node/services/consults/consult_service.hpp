@@ -27,7 +27,7 @@
 
 namespace starling::node {
 
-class ConsultService : public Service {
+class ConsultService final : public Service {
 public:
     using Asks = std::tuple<ConsultAsk>;
     using Frames = std::tuple<HandlerFound, ConsultReplied>;
@@ -38,10 +38,10 @@ public:
     void on(const NodeId& from, const HandlerFound& found, const Turn& turn);
     void on(const NodeId& from, const ConsultReplied& reply, const Turn& turn);
 
-    void on_member(const gossip::MemberChange& change, const Turn& turn);
-    void on_call_ended(CallId call);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_member(const gossip::MemberChange& change, const Turn& turn) override;
+    void on_call_ended(CallId call) override;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     struct Request {

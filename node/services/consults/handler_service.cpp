@@ -4,6 +4,7 @@
 #include "node/calls/members.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
 
 #include <algorithm>
@@ -276,5 +277,7 @@ std::optional<BootTime> HandlerService::next_deadline() const {
     }
     return next;
 }
+
+STARLING_REGISTER_SERVICE(HandlerService)
 
 }  // namespace starling::node

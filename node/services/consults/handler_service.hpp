@@ -30,7 +30,7 @@
 
 namespace starling::node {
 
-class HandlerService : public Service {
+class HandlerService final : public Service {
 public:
     using Asks = std::tuple<ConsultServeAsk, ConsultAnswerAsk, ConsultDrainAsk>;
     using Frames = std::tuple<HandlerSought, ConsultOpened, ConsultPolled, ConsultClosed>;
@@ -57,10 +57,10 @@ public:
         return found == requests_.end() ? nullptr : &found->second.frame.handler.agent;
     }
 
-    void on_member(const gossip::MemberChange& change, const Turn& turn);
-    void on_call_ended(CallId call);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_member(const gossip::MemberChange& change, const Turn& turn) override;
+    void on_call_ended(CallId call) override;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     struct Handler {

@@ -3,6 +3,7 @@
 #include "base/fetch_tags.hpp"
 #include "base/mutant.hpp"
 #include "node/kit/far_members.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/undecodable.hpp"
 
 #include <algorithm>
@@ -237,5 +238,7 @@ std::optional<BootTime> EventExchange::next_deadline() const {
     if (asking_) return asking_->until;
     return store_.event_gaps().empty() ? std::nullopt : std::optional(rests_);
 }
+
+STARLING_REGISTER_SERVICE(EventExchange)
 
 }  // namespace starling::node

@@ -67,7 +67,7 @@ struct EventsGiven {
     static bool decode(Reader& in, EventsGiven& out);
 };
 
-class EventExchange : public Service {
+class EventExchange final : public Service {
 public:
     using Frames = std::tuple<EventsWanted, EventsGiven>;
 
@@ -82,9 +82,10 @@ public:
 
     void on(const NodeId& from, const EventsWanted& wanted, const Turn& turn);
     void on(const NodeId& from, const EventsGiven& given, const Turn& turn);
-    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
+                    const Turn& turn) override;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     struct Asking {

@@ -4,6 +4,7 @@
 #include "base/characters.hpp"
 #include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/policy/event_patterns.hpp"
 #include "node/services/events/event_values.hpp"
@@ -206,5 +207,7 @@ std::optional<BootTime> EventService::next_deadline() const {
 void EventService::measure(Metrics& metrics) const {
     metrics.gauges.push_back({"events_kept_bytes", store_.events().bytes()});
 }
+
+STARLING_REGISTER_SERVICE(EventService)
 
 }  // namespace starling::node

@@ -34,7 +34,7 @@
 
 namespace starling::node {
 
-class EventService : public Service {
+class EventService final : public Service {
 public:
     using Asks = std::tuple<EventsAsk>;
 
@@ -50,11 +50,12 @@ public:
     }
 
     void on(CallId call, const EventsAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
-    void on_tick(const Turn& turn);
-    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
-    void measure(Metrics& metrics) const;
+    void on_call_ended(CallId call) override;
+    void on_tick(const Turn& turn) override;
+    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
+                    const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
+    void measure(Metrics& metrics) const override;
 
 private:
     struct Reader {

@@ -1,5 +1,7 @@
 #include "node/services/features/feature_service.hpp"
 
+#include "node/kit/service_type.hpp"
+
 namespace starling::node {
 
 void FeatureService::on(CallId call, const FeatureServeAsk& ask, const Turn& turn) {
@@ -85,5 +87,7 @@ void FeatureService::measure(Metrics& metrics) const {
                                                      {"feature_computations", jobs_.computations()},
                                                      {"feature_failures", jobs_.failures()}});
 }
+
+STARLING_REGISTER_SERVICE(FeatureService)
 
 }  // namespace starling::node

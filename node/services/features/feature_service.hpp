@@ -22,7 +22,7 @@
 
 namespace starling::node {
 
-class FeatureService : public Service {
+class FeatureService final : public Service {
 public:
     using Asks = std::tuple<FeatureServeAsk, FeatureReportAsk, FeatureDrainAsk, FeatureGetAsk,
                             FeatureListAsk, FeatureValuesAsk, FeatureRemoveAsk>;
@@ -41,7 +41,7 @@ public:
     void on(CallId call, const FeatureListAsk& ask, const Turn& turn);
     void on(CallId call, const FeatureValuesAsk& ask, const Turn& turn);
     void on(CallId call, const FeatureRemoveAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
     // Null unless the computation runs here.
     [[nodiscard]] const std::string* agent_of(const std::string& computation) const {
@@ -52,16 +52,16 @@ public:
     void on(const NodeId& from, const FeatureWanted& wanted, const Turn& turn);
     void on(const NodeId& from, const FeatureTold& told, const Turn& turn);
     void on(const NodeId& from, const FeatureClock& clock, const Turn& turn);
-    void on_member(const gossip::MemberChange& change, const Turn& turn);
+    void on_member(const gossip::MemberChange& change, const Turn& turn) override;
 
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
-    void drain() { servers_.drain_all(); }
+    void drain() override { servers_.drain_all(); }
 
-    [[nodiscard]] bool is_busy() const { return jobs_.is_busy(); }
+    [[nodiscard]] bool is_busy() const override { return jobs_.is_busy(); }
 
-    void measure(Metrics& metrics) const;
+    void measure(Metrics& metrics) const override;
 
 private:
     FeatureStore store_;

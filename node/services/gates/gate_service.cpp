@@ -1,6 +1,7 @@
 #include "node/services/gates/gate_service.hpp"
 
 #include "base/hash.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "quorum/quorum.hpp"
 
@@ -117,5 +118,7 @@ std::optional<BootTime> GateService::next_deadline() const {
     }
     return next;
 }
+
+STARLING_REGISTER_SERVICE(GateService)
 
 }  // namespace starling::node

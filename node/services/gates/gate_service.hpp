@@ -28,7 +28,7 @@
 
 namespace starling::node {
 
-class GateService : public Service {
+class GateService final : public Service {
 public:
     using Asks = std::tuple<SkillPauseAsk, SkillResumeAsk, SkillPausesAsk>;
     using Frames = std::tuple<PermitsWanted, PermitsGiven>;
@@ -50,8 +50,8 @@ public:
     void on(const NodeId& from, const PermitsWanted& wanted, const Turn& turn);
     void on(const NodeId& from, const PermitsGiven& given, const Turn& turn);
 
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     void follow_policy(const Turn& turn);

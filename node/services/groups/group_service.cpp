@@ -6,6 +6,7 @@
 #include "node/kit/latency.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/policy/event_patterns.hpp"
@@ -431,5 +432,7 @@ std::optional<BootTime> GroupService::next_deadline() const {
     for (const Seeing& seeing : seeing_) next = earlier(next, seeing.until);
     return earlier(earlier(next, inheritance_.next_deadline()), shares_.next_deadline());
 }
+
+STARLING_REGISTER_SERVICE(GroupService)
 
 }  // namespace starling::node

@@ -35,7 +35,7 @@
 
 namespace starling::node {
 
-class GroupService : public Service {
+class GroupService final : public Service {
 public:
     using Asks =
         std::tuple<GroupServeAsk, GroupReportAsk, GroupDrainAsk, GroupResetAsk, GroupRemoveAsk,
@@ -43,8 +43,6 @@ public:
     using Frames = std::tuple<ConsumersCutOff, GroupLogWanted, GroupLogGiven>;
 
     explicit GroupService(const Cores& cores);
-    GroupService(const GroupService&) = delete;  // its parts and hooks refer to it
-    GroupService& operator=(const GroupService&) = delete;
 
     void on(CallId call, const GroupServeAsk& ask, const Turn& turn);
     void on(CallId call, const GroupReportAsk& ask, const Turn& turn);
@@ -55,7 +53,7 @@ public:
     void on(CallId call, const DeadEventAsk& ask, const Turn& turn);
     void on(CallId call, const GroupFinishAsk& ask, const Turn& turn);
     void on(CallId call, const GroupSeenAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
     // Null if this node has no such delivery or consumer.
     [[nodiscard]] const std::string* agent_of_delivery(const std::string& id) const;
@@ -71,23 +69,24 @@ public:
 
     void on(const NodeId& from, const GroupLogGiven& given, const Turn& turn);
 
-    void on_member(const gossip::MemberChange& change, const Turn& turn) {
+    void on_member(const gossip::MemberChange& change, const Turn& turn) override {
         liveness_.on_member(change, turn.now.boot_time);
         shares_.wake_all();
     }
 
     // Deliveries in flight are finished and committed; other nodes get the rest.
-    void drain() { context_.is_draining = true; }
+    void drain() override { context_.is_draining = true; }
 
-    [[nodiscard]] bool is_busy() const {
+    [[nodiscard]] bool is_busy() const override {
         return std::ranges::any_of(shares_.awake(),
                                    [](const auto& each) { return each.second->is_busy(); });
     }
 
-    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
-    void measure(Metrics& metrics) const;
+    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
+                    const Turn& turn) override;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
+    void measure(Metrics& metrics) const override;
 
 private:
     // A call that waits until groups have acknowledged an event.

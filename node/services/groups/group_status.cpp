@@ -4,6 +4,7 @@
 #include "base/fetch_tags.hpp"
 #include "crdt/twin_events.hpp"
 #include "node/blobs/blobs.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
@@ -178,5 +179,7 @@ void SurveyService::look(std::uint64_t number, const crdt::StoredEvent& event, M
     if (reading.survey.look(event, wait_of(event.type, number, event.time.ms(), now)))
         reading.first_open = std::min(reading.first_open, number);
 }
+
+STARLING_REGISTER_SERVICE(SurveyService)
 
 }  // namespace starling::node

@@ -25,7 +25,7 @@
 
 namespace starling::node {
 
-class SurveyService : public Service {
+class SurveyService final : public Service {
 public:
     using Asks = std::tuple<GroupsAsk, DeadEventsAsk>;
 
@@ -39,9 +39,10 @@ public:
 
     void on(CallId call, const GroupsAsk& ask, const Turn& turn);
     void on(CallId call, const DeadEventsAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
-    void on_tick(const Turn& turn);
-    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
+    void on_call_ended(CallId call) override;
+    void on_tick(const Turn& turn) override;
+    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
+                    const Turn& turn) override;
 
 private:
     struct Asked {

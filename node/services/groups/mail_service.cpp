@@ -3,6 +3,7 @@
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/step_context.hpp"
 #include "node/services/groups/mail.hpp"
 
@@ -382,5 +383,7 @@ void MailService::commit_read(CallId call, const StoredMail& message,
     };
     commits_.add({call, message, {.reply = reply}, false, then});
 }
+
+STARLING_REGISTER_SERVICE(MailService)
 
 }  // namespace starling::node

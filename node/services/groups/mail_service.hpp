@@ -33,7 +33,7 @@
 
 namespace starling::node {
 
-class MailService : public Service {
+class MailService final : public Service {
 public:
     using Asks = std::tuple<MailSendAsk, MailFindAsk, MailListAsk, MailReceiveAsk, MailReportAsk,
                             MailReadAsk>;
@@ -48,31 +48,31 @@ public:
           commits_(cores, index_),
           expiry_(cores, index_) {}
 
-    MailService(const MailService&) = delete;
-    MailService& operator=(const MailService&) = delete;
-
     void on(CallId call, const MailSendAsk& ask, const Turn& turn);
     void on(CallId call, const MailFindAsk& ask, const Turn& turn);
     void on(CallId call, const MailListAsk& ask, const Turn& turn);
     void on(CallId call, const MailReceiveAsk& ask, const Turn& turn);
     void on(CallId call, const MailReportAsk& ask, const Turn& turn);
     void on(CallId call, const MailReadAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
     // Whether MailDelivery::work names a message to another agent.
     [[nodiscard]] static bool is_foreign_delivery(const std::string& work,
                                                   const std::string& agent);
 
-    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn) {
+    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
+                    const Turn& turn) override {
         return index_.on_fetched(tag, records, turn);
     }
 
-    void on_tick(const Turn& turn) {
+    void on_tick(const Turn& turn) override {
         commits_.on_tick(turn);
         expiry_.on_tick(turn);
     }
 
-    [[nodiscard]] std::optional<BootTime> next_deadline() const { return commits_.next_deadline(); }
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override {
+        return commits_.next_deadline();
+    }
 
 private:
     struct Reader {

@@ -1,5 +1,7 @@
 #include "node/services/groups/seen_by_service.hpp"
 
+#include "node/kit/service_type.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -52,5 +54,7 @@ void SeenByService::await(CallId call, GroupSeenAsk seen, const Written& written
 void SeenByService::on_call_ended(CallId call) {
     if (const auto inner = inner_.extract(call)) calls_.end(inner.mapped());
 }
+
+STARLING_REGISTER_SERVICE(SeenByService)
 
 }  // namespace starling::node

@@ -14,12 +14,12 @@
 
 namespace starling::node {
 
-class SeenByService : public Service {
+class SeenByService final : public Service {
 public:
     explicit SeenByService(const Cores& cores) : calls_(cores.calls) {}
 
     void write(CallId call, const WriteAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
 private:
     void await(CallId call, GroupSeenAsk seen, const Written& written);

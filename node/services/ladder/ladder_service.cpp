@@ -1,6 +1,7 @@
 #include "node/services/ladder/ladder_service.hpp"
 
 #include "crdt/store.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
 
@@ -268,5 +269,7 @@ void LadderService::measure(Metrics& metrics) const {
     });
     metrics.gauges.push_back({"conflicts_escalated", static_cast<std::uint64_t>(open)});
 }
+
+STARLING_REGISTER_SERVICE(LadderService)
 
 }  // namespace starling::node

@@ -33,7 +33,7 @@
 
 namespace starling::node {
 
-class LadderService : public Service {
+class LadderService final : public Service {
 public:
     using Asks = std::tuple<EscalationsAsk, ConflictResolveAsk>;
 
@@ -43,12 +43,12 @@ public:
     void on(CallId call, const EscalationsAsk& ask, const Turn& turn);
     void on(CallId call, const ConflictResolveAsk& ask, const Turn& turn);
 
-    void on_call_ended(CallId call) { resolving_.erase(call); }
+    void on_call_ended(CallId call) override { resolving_.erase(call); }
 
-    void on_member(const gossip::MemberChange& change, const Turn& turn);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
-    void measure(Metrics& metrics) const;
+    void on_member(const gossip::MemberChange& change, const Turn& turn) override;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
+    void measure(Metrics& metrics) const override;
 
 private:
     enum class Step : std::uint8_t { none, open, take_over, run, decide, supersede, write, close };

@@ -2,6 +2,7 @@
 
 #include "base/characters.hpp"
 #include "node/kit/far_members.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/limits/limit_errors.hpp"
@@ -311,5 +312,7 @@ void LimitService::measure(Metrics& metrics) const {
     metrics.counters.push_back({"reservation_conflicts", ledger_.conflicts()});
     metrics.gauges.push_back({"reservations_stored", ledger_.bookings().size()});
 }
+
+STARLING_REGISTER_SERVICE(LimitService)
 
 }  // namespace starling::node

@@ -32,7 +32,7 @@
 
 namespace starling::node {
 
-class LimitService : public Service {
+class LimitService final : public Service {
 public:
     using Asks = std::tuple<LimitSetAsk, LimitShowAsk, LimitListAsk, LimitRemoveAsk,
                             LimitReconcileAsk, ReserveAsk, SettleAsk>;
@@ -40,8 +40,6 @@ public:
                               LimitInherited>;
 
     explicit LimitService(const Cores& cores);
-    LimitService(const LimitService&) = delete;  // its hook refers to it
-    LimitService& operator=(const LimitService&) = delete;
 
     void on(CallId call, const LimitSetAsk& ask, const Turn& turn) { admin_.set(call, ask, turn); }
 
@@ -64,7 +62,7 @@ public:
     void on(CallId call, const ReserveAsk& ask, const Turn& turn);
     void on(CallId call, const SettleAsk& ask, const Turn& turn);
 
-    void on_call_ended(CallId call) { keeper_.on_call_ended(call); }
+    void on_call_ended(CallId call) override { keeper_.on_call_ended(call); }
 
     void on(const NodeId& from, const LimitInquiry& inquiry, const Turn& turn);
     void on(const NodeId& from, const LimitReport& report, const Turn& turn);
@@ -76,14 +74,14 @@ public:
         bequests_.on_inherited(from, inherited, turn);
     }
 
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
-    void drain() { keeper_.drain(); }
+    void drain() override { keeper_.drain(); }
 
-    [[nodiscard]] bool is_busy() const { return keeper_.is_busy(); }
+    [[nodiscard]] bool is_busy() const override { return keeper_.is_busy(); }
 
-    void measure(Metrics& metrics) const;
+    void measure(Metrics& metrics) const override;
 
     // Adds the limits that a clock has moved into the future, for `starling doctor`.
     void find_ahead(std::vector<Finding>& found, const Turn& turn);

@@ -5,6 +5,7 @@
 #include "node/calls/causes.hpp"
 #include "node/calls/questions.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/groups/group_survey.hpp"
 #include "node/services/limits/limit_record.hpp"
@@ -255,5 +256,7 @@ std::optional<BootTime> FindService::next_deadline() const {
     for (const auto& [call, find] : finds_) next = earlier(next, find.until);
     return next;
 }
+
+STARLING_REGISTER_SERVICE(FindService)
 
 }  // namespace starling::node

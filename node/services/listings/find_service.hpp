@@ -36,7 +36,7 @@ struct MatchCollector {
     [[nodiscard]] bool is_in(std::string_view name) const;
 };
 
-class FindService : public Service {
+class FindService final : public Service {
 public:
     using Asks = std::tuple<FindAsk>;
 
@@ -47,9 +47,9 @@ public:
         : store_(cores.store), gossip_(cores.gossip), rules_(cores.rules), calls_(cores.calls) {}
 
     void on(CallId call, const FindAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_call_ended(CallId call) override;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     struct Find {

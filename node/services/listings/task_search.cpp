@@ -2,6 +2,7 @@
 
 #include "auction/auctions.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/services/tasks/task_values.hpp"
 
 #include <algorithm>
@@ -229,5 +230,7 @@ std::optional<BootTime> TaskSearchService::next_deadline() const {
         next = earlier(next, search.survey.next_deadline());
     return next;
 }
+
+STARLING_REGISTER_SERVICE(TaskSearchService)
 
 }  // namespace starling::node

@@ -51,7 +51,7 @@ struct TasksFound {
     STARLING_FIELDS(round, result)
 };
 
-class TaskSearchService : public Service {
+class TaskSearchService final : public Service {
 public:
     using Asks = std::tuple<TaskSearchAsk>;
     using Frames = std::tuple<TasksSought, TasksFound>;
@@ -62,13 +62,13 @@ public:
     explicit TaskSearchService(const Cores& cores);
 
     void on(CallId call, const TaskSearchAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
     void on(const NodeId& from, const TasksSought& sought, const Turn& turn);
     void on(const NodeId& from, const TasksFound& found, const Turn& turn);
 
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     struct Search {

@@ -5,6 +5,7 @@
 #include "crdt/stamped_id.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/services/marks/mark_numbers.hpp"
 
 #include <algorithm>
@@ -185,5 +186,7 @@ bool MarkService::gather(const std::string& prefix, Sums& sums, const Turn& turn
     }
     return false;
 }
+
+STARLING_REGISTER_SERVICE(MarkService)
 
 }  // namespace starling::node

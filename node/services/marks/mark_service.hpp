@@ -23,7 +23,7 @@
 
 namespace starling::node {
 
-class MarkService : public Service {
+class MarkService final : public Service {
 public:
     using Asks = std::tuple<MarkAddAsk, MarkListAsk>;
 

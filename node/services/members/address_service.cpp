@@ -2,6 +2,7 @@
 
 #include "base/limits.hpp"
 #include "node/kit/api_endpoint.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/links/links.hpp"
 
 #include <algorithm>
@@ -48,5 +49,7 @@ void AddressService::on(CallId call, const PeerHintAsk& ask, const Turn& turn) {
     }
     turn.out.answer(call, Ok{Done{}});
 }
+
+STARLING_REGISTER_SERVICE(AddressService)
 
 }  // namespace starling::node

@@ -11,7 +11,7 @@
 
 namespace starling::node {
 
-class AddressService : public Service {
+class AddressService final : public Service {
 public:
     using Asks = AddressAsks;
 

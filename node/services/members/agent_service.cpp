@@ -3,6 +3,7 @@
 #include "auction/auctions.hpp"
 #include "auction/bidding/bid_values.hpp"
 #include "base/limits.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
 
 #include <algorithm>
@@ -234,5 +235,7 @@ std::optional<BootTime> AgentService::next_deadline() const {
         next = earlier(next, survey.members.next_deadline());
     return next;
 }
+
+STARLING_REGISTER_SERVICE(AgentService)
 
 }  // namespace starling::node

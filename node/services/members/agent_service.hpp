@@ -56,7 +56,7 @@ struct AgentsTold {
     static bool decode(Reader& in, AgentsTold& told);
 };
 
-class AgentService : public Service {
+class AgentService final : public Service {
 public:
     using Asks = AgentAsks;
     using Frames = std::tuple<AgentsAsked, AgentsTold>;
@@ -66,13 +66,11 @@ public:
     static constexpr Duration answer_within = std::chrono::seconds{1};
 
     explicit AgentService(const Cores& cores);
-    AgentService(const AgentService&) = delete;  // the node's Activity refers to it
-    AgentService& operator=(const AgentService&) = delete;
 
     void on(CallId call, const AgentAttachAsk& ask, const Turn& turn);
     void on(CallId call, const AgentsAsk& ask, const Turn& turn);
     void on_serving(CallId call, const WorkerOptions& options);
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
     // Null unless this call attaches an agent or serves skills.
     [[nodiscard]] const std::string* agent_of(CallId call) const {
@@ -83,8 +81,8 @@ public:
     void on(const NodeId& from, const AgentsAsked& asked, const Turn& turn) const;
     void on(const NodeId& from, const AgentsTold& told, const Turn& turn);
 
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     struct Attached {

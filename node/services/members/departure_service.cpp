@@ -6,6 +6,7 @@
 #include "node/kit/departures.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/position.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/write_hook.hpp"
 #include "quorum/quorum.hpp"
 
@@ -239,5 +240,7 @@ std::optional<BootTime> DepartureService::next_deadline() const {
     if (stage_ == Stage::reservations || stage_ == Stage::unconfirmed) return repeat_;
     return stage_ == Stage::farewell ? std::min(until_, repeat_) : until_;
 }
+
+STARLING_REGISTER_SERVICE(DepartureService)
 
 }  // namespace starling::node

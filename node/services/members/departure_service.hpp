@@ -24,15 +24,11 @@
 #include <cstdint>
 #include <optional>
 #include <set>
-#include <string_view>
 #include <tuple>
 
 namespace starling::node {
 
-// The key of the farewell in Table::meta.
-inline constexpr std::string_view farewell_key = "farewell";
-
-class DepartureService : public Service {
+class DepartureService final : public Service {
 public:
     using Asks = std::tuple<LeaveForeverAsk>;
 
@@ -40,10 +36,10 @@ public:
 
     void on(CallId call, const LeaveForeverAsk& ask, const Turn& turn);
 
-    void on_call_ended(CallId call) { callers_.erase(call); }
+    void on_call_ended(CallId call) override { callers_.erase(call); }
 
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
     // I2.  The node also keeps running meanwhile, so that its owner can get the response.
     [[nodiscard]] bool is_closed() const { return stage_ >= Stage::reservations; }

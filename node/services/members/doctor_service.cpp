@@ -1,6 +1,7 @@
 #include "node/services/members/doctor_service.hpp"
 
 #include "node/calls/members.hpp"
+#include "node/kit/service_type.hpp"
 #include "quorum/quorum.hpp"
 #include <starling/version.hpp>
 
@@ -169,5 +170,7 @@ std::optional<BootTime> DoctorService::next_deadline() const {
     }
     return next;
 }
+
+STARLING_REGISTER_SERVICE(DoctorService)
 
 }  // namespace starling::node

@@ -41,9 +41,9 @@ struct Checkup {
     STARLING_FIELDS(round, sent_ms, vitals)
 };
 
-class DoctorService : public Service {
+class DoctorService final : public Service {
 public:
-    using Asks = std::tuple<DiagnoseAsk, ApiCertificateAsk, ClusterOptionsAsk>;
+    using Asks = std::tuple<ApiCertificateAsk, ClusterOptionsAsk>;
     using Frames = std::tuple<Checkup>;
 
     // When this node last logged that a member uses another protocol version.
@@ -67,9 +67,9 @@ public:
     void on(CallId call, const ApiCertificateAsk& ask, const Turn& turn);
     void on(CallId call, const ClusterOptionsAsk& ask, const Turn& turn);
     void on(const NodeId& from, const Checkup& checkup, const Turn& turn);
-    void on_call_ended(CallId call);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_call_ended(CallId call) override;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     struct Round {

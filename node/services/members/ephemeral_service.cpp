@@ -1,8 +1,7 @@
 #include "node/services/members/ephemeral_service.hpp"
 
-#include "base/stored.hpp"
 #include "node/calls/removals.hpp"
-#include "node/kit/mesh_level.hpp"
+#include "node/kit/service_type.hpp"
 #include "quorum/quorum.hpp"
 
 #include <algorithm>
@@ -10,47 +9,11 @@
 namespace starling::node {
 namespace {
 
-constexpr Duration ephemeral_min = std::chrono::seconds{1};
-constexpr Duration ephemeral_max =
-    std::chrono::hours{12};  // the claim of a dead member lasts a day
 constexpr Duration gone_look_period = std::chrono::milliseconds{500};
 constexpr Duration gone_look_gap = std::chrono::seconds{3};  // then this process has stood still
 constexpr Duration time_for_farewell = std::chrono::seconds{2};
 
-bool has_seat_or_founded(const Setup& setup, const RecordSource& records) {
-    const NodeId self = setup.key.id();
-    if (quorum::Electorate(setup.genesis.voters).seat_of(self) != nullptr) return true;
-    const ByteView key = view_of(quorum::electorate_key);
-    const auto stored = records.read(Table::meta, key);
-    Decoder decoder;
-    return stored &&
-           loaded_record<quorum::Electorate>(decoder, Table::meta, key, *stored).seat_of(self) !=
-               nullptr;
-}
-
 }  // namespace
-
-Error ephemeral_voter_refusal() {
-    return {ErrorCode::conflict, "voter_needed",
-            "a founder or a voter of the mesh cannot be ephemeral",
-            "use --ephemeral for a node that joins an existing mesh", Changed::no};
-}
-
-std::optional<Error> fault_in_ephemeral(Duration time) {
-    if (time == Duration{} || (time >= ephemeral_min && time <= ephemeral_max)) return std::nullopt;
-    return Error{ErrorCode::invalid, "invalid", "--ephemeral must be from 1s to 12h",
-                 "choose a time that is longer than any partition of this node", Changed::no};
-}
-
-std::optional<Error> ephemeral_refusal(const Setup& setup, const RecordSource& records) {
-    if (!setup.is_ephemeral()) return std::nullopt;
-    if (has_seat_or_founded(setup, records)) return ephemeral_voter_refusal();
-    if (MeshLevel(setup.levels, setup.level, records).current() >= level_14) return std::nullopt;
-    return Error{ErrorCode::conflict, "upgrade_needed",
-                 "an ephemeral node needs protocol level 14, which this mesh has not reached",
-                 "run this node without --ephemeral until starling upgrade finish has succeeded",
-                 Changed::no};
-}
 
 EphemeralService::EphemeralService(const Cores& cores)
     : gossip_(cores.gossip), quorum_(cores.quorum), verifier_(cores.verifier), calls_(cores.calls) {
@@ -114,5 +77,7 @@ std::optional<BootTime> EphemeralService::next_deadline() const {
     if (gone_.empty() || quorum_.registers().acceptor() == nullptr) return std::nullopt;
     return looked_ + gone_look_period;
 }
+
+STARLING_REGISTER_SERVICE(EphemeralService)
 
 }  // namespace starling::node

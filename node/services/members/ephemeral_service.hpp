@@ -4,9 +4,8 @@
 // Invariants:
 //   I1  The voter has seen the node gone for the node's whole time, while it ran and reached a
 //       quorum without a break. A minority therefore never removes the other side of a partition.
-//   I2  A node that has voted, or that founded the mesh, never becomes ephemeral.
 //
-// Errors: invalid, voter_needed, upgrade_needed. Not thread safe.
+// Not thread safe.
 #pragma once
 
 #include "node/calls/members.hpp"
@@ -17,23 +16,16 @@
 
 namespace starling::node {
 
-[[nodiscard]] std::optional<Error> fault_in_ephemeral(Duration time);
-[[nodiscard]] Error ephemeral_voter_refusal();
-
-// I2. Why a node with these records must not start with Setup::ephemeral.
-[[nodiscard]] std::optional<Error> ephemeral_refusal(const Setup& setup,
-                                                     const RecordSource& records);
-
-class EphemeralService : public Service {
+class EphemeralService final : public Service {
 public:
     explicit EphemeralService(const Cores& cores);
 
     // REQUIRES: this node is ephemeral.
     void stop(CallId call, const StopAsk& ask);
 
-    void on_member(const gossip::MemberChange& change, const Turn& turn);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_member(const gossip::MemberChange& change, const Turn& turn) override;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     void note_gone(const NodeId& node, BootTime now);

@@ -5,6 +5,7 @@
 #include "node/kit/departures.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/position.hpp"
+#include "node/kit/service_type.hpp"
 #include "quorum/quorum.hpp"
 
 #include <algorithm>
@@ -283,5 +284,7 @@ void RemovalService::measure(Metrics& metrics) const {
         {{"members_removed", gossip_.revocations().removals().size()},
          {"voters_removed", removed_voters(gossip_, quorum_.registers().electorate())}});
 }
+
+STARLING_REGISTER_SERVICE(RemovalService)
 
 }  // namespace starling::node

@@ -23,7 +23,7 @@
 
 namespace starling::node {
 
-class RemovalService : public Service {
+class RemovalService final : public Service {
 public:
     using Asks = std::tuple<AuthorityAsk, RemoveMemberAsk, RotateAuthorityAsk>;
     using Frames = std::tuple<gossip::RevocationNews, gossip::RemovalNotice>;
@@ -35,11 +35,11 @@ public:
     void on(CallId call, const RotateAuthorityAsk& ask, const Turn& turn);
     void on(const NodeId& from, const gossip::RevocationNews& news, const Turn& turn);
 
-    void on_call_ended(CallId call) { waiting_.erase(call); }
+    void on_call_ended(CallId call) override { waiting_.erase(call); }
 
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
-    void measure(Metrics& metrics) const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
+    void measure(Metrics& metrics) const override;
 
 private:
     struct Waiting {

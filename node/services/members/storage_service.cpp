@@ -4,6 +4,7 @@
 #include "base/buggify.hpp"
 #include "crdt/store.hpp"
 #include "node/blobs/blobs.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "quorum/quorum.hpp"
@@ -146,5 +147,7 @@ void StorageService::measure(Metrics& metrics) const {
     add(metrics.gauges, "pool_refusing", &PoolUse::is_refusing);
     add(metrics.counters, "pool_evicted", &PoolUse::evicted);
 }
+
+STARLING_REGISTER_SERVICE(StorageService)
 
 }  // namespace starling::node

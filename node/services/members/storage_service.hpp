@@ -12,14 +12,12 @@
 
 namespace starling::node {
 
-class StorageService : public Service {
+class StorageService final : public Service {
 public:
     explicit StorageService(const Cores& cores);
-    StorageService(const StorageService&) = delete;  // its hooks refer to it
-    StorageService& operator=(const StorageService&) = delete;
 
-    void on_tick(const Turn& turn);
-    void measure(Metrics& metrics) const;
+    void on_tick(const Turn& turn) override;
+    void measure(Metrics& metrics) const override;
 
 private:
     [[nodiscard]] PoolUse registers() const;

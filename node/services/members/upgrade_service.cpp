@@ -1,6 +1,7 @@
 #include "node/services/members/upgrade_service.hpp"
 
 #include "base/mutant.hpp"
+#include "node/kit/service_type.hpp"
 #include "quorum/quorum.hpp"
 
 #include <algorithm>
@@ -271,5 +272,7 @@ std::optional<BootTime> UpgradeService::next_deadline() const {
 void UpgradeService::measure(Metrics& metrics) const {
     metrics.gauges.push_back({"mesh_level", level_.current()});
 }
+
+STARLING_REGISTER_SERVICE(UpgradeService)
 
 }  // namespace starling::node

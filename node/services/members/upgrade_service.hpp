@@ -12,36 +12,23 @@
 // Errors: see include/starling/upgrade.hpp. Not thread safe.
 #pragma once
 
-#include "base/kinds.hpp"
 #include "node/calls/upgrade.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/strict_records.hpp"
+#include "node/services/members/upgrade_frames.hpp"
 
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
-#include <string_view>
 #include <tuple>
 #include <vector>
 
 namespace starling::node {
 
-// The request to confirm `record.next`, or the response.
-struct LevelCheck {
-    static constexpr Kind kind = Kind::level_check;
-    static constexpr std::string_view name = "level_check";
-    static constexpr std::size_t body_bytes = 256;
-
-    LevelRecord record{};       // as the sender knows it
-    std::uint8_t required = 0;  // by the journal of the responder; 0 in a request
-
-    STARLING_FIELDS(record, required)
-};
-
-class UpgradeService : public Service {
+class UpgradeService final : public Service {
 public:
     using Asks = std::tuple<UpgradeStatusAsk, UpgradeFinishAsk, UpgradeCancelAsk>;
     using Frames = std::tuple<LevelCheck>;
@@ -53,11 +40,11 @@ public:
     void on(CallId call, const UpgradeCancelAsk& ask, const Turn& turn);
     void on(const NodeId& from, const LevelCheck& check, const Turn& turn);
 
-    void on_call_ended(CallId call) { finishes_.erase(call); }
+    void on_call_ended(CallId call) override { finishes_.erase(call); }
 
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
-    void measure(Metrics& metrics) const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
+    void measure(Metrics& metrics) const override;
 
 private:
     using MemberViews = std::vector<gossip::MemberView>;

@@ -3,6 +3,7 @@
 #include "auction/auctions.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/step_context.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/services/steps/run_steps.hpp"
@@ -197,5 +198,7 @@ void EmitService::on_tick(const Turn& turn) {
 std::optional<BootTime> EmitService::next_deadline() const {
     return runs_.empty() && wishes_.empty() ? std::nullopt : std::optional(sweeps_at_);
 }
+
+STARLING_REGISTER_SERVICE(EmitService)
 
 }  // namespace starling::node

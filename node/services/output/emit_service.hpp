@@ -23,7 +23,7 @@
 
 namespace starling::node {
 
-class EmitService : public Service {
+class EmitService final : public Service {
 public:
     using Asks = std::tuple<EmitAsk>;
     using Frames = std::tuple<OutputWanted>;
@@ -32,8 +32,8 @@ public:
 
     void on(CallId call, const EmitAsk& ask, const Turn& turn);
     void on(const NodeId& from, const OutputWanted& frame, const Turn& turn);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
     // I1. The core calls this before it serves any other request of a run.
     template <class Ask>

@@ -3,6 +3,7 @@
 #include "auction/auctions.hpp"
 #include "base/characters.hpp"
 #include "node/kit/mesh_level.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "quorum/quorum.hpp"
 
@@ -262,5 +263,7 @@ void OutputService::on_tick(const Turn& turn) {
     while (const auto number = timers_.take_due(now)) advance(*number, followed_[*number], turn);
     for (const auto& [node, frame] : std::exchange(wishes_, {})) turn.out.send(node, frame);
 }
+
+STARLING_REGISTER_SERVICE(OutputService)
 
 }  // namespace starling::node

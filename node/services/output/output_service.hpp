@@ -25,7 +25,7 @@
 
 namespace starling::node {
 
-class OutputService : public Service {
+class OutputService final : public Service {
 public:
     using Asks = std::tuple<OutputAsk>;
     using Frames = std::tuple<OutputGiven>;
@@ -37,10 +37,10 @@ public:
 
     void on(CallId call, const OutputAsk& ask, const Turn& turn);
     void on(const NodeId& from, const OutputGiven& frame, const Turn& turn);
-    void on_call_ended(CallId call);
-    void on_tick(const Turn& turn);
+    void on_call_ended(CallId call) override;
+    void on_tick(const Turn& turn) override;
 
-    [[nodiscard]] std::optional<BootTime> next_deadline() const { return timers_.next(); }
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override { return timers_.next(); }
 
 private:
     static constexpr BootTime never = BootTime::max();

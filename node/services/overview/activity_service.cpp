@@ -4,6 +4,7 @@
 #include "crdt/store.hpp"
 #include "node/calls/members.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/state/state_values.hpp"
@@ -122,5 +123,7 @@ void ActivityService::on(const NodeId& from, const ActivityWanted& wanted, const
         later.out.send(from, report);
     });
 }
+
+STARLING_REGISTER_SERVICE(ActivityService)
 
 }  // namespace starling::node

@@ -18,18 +18,16 @@
 
 namespace starling::node {
 
-class ActivityService : public Service {
+class ActivityService final : public Service {
 public:
     using Frames = std::tuple<ActivityWanted>;
 
     static constexpr std::size_t linked_max = 12;  // members, of a mesh whose links are reported
 
     explicit ActivityService(const Cores& cores);
-    ActivityService(const ActivityService&) = delete;  // its hook refers to it
-    ActivityService& operator=(const ActivityService&) = delete;
 
     void on(const NodeId& from, const ActivityWanted& wanted, const Turn& turn);
-    void on_tick(const Turn& turn);
+    void on_tick(const Turn& turn) override;
 
 private:
     void count_change(const crdt::Change& change, const Turn& turn);

@@ -5,6 +5,7 @@
 #include "base/mutant.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/token_grant.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/services/groups/group_records.hpp"
@@ -232,5 +233,7 @@ std::optional<BootTime> FeedService::next_deadline() const {
     for (const auto& [call, viewer] : viewers_) next = earlier(next, viewer.beat_at);
     return next;
 }
+
+STARLING_REGISTER_SERVICE(FeedService)
 
 }  // namespace starling::node

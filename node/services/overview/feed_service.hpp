@@ -27,7 +27,7 @@
 
 namespace starling::node {
 
-class FeedService : public Service {
+class FeedService final : public Service {
 public:
     using Asks = std::tuple<FeedAsk>;
     using Frames = std::tuple<FeedPulse>;
@@ -39,15 +39,13 @@ public:
     static constexpr std::size_t names_max = 10;
 
     explicit FeedService(const Cores& cores);
-    FeedService(const FeedService&) = delete;  // its hook refers to it
-    FeedService& operator=(const FeedService&) = delete;
 
     void on(CallId call, const FeedAsk& ask, const Turn& turn);
     void on(const NodeId& from, const FeedPulse& pulse, const Turn& turn);
-    void on_member(const gossip::MemberChange& change, const Turn& turn);
-    void on_call_ended(CallId call);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_member(const gossip::MemberChange& change, const Turn& turn) override;
+    void on_call_ended(CallId call) override;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     using Topics = std::bitset<feed_topic_names.size()>;

@@ -3,6 +3,7 @@
 #include "node/calls/groups.hpp"
 #include "node/calls/questions.hpp"
 #include "node/calls/state.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/groups/group_survey.hpp"
 #include "node/services/overview/event_lag.hpp"
@@ -200,5 +201,7 @@ std::optional<BootTime> OverviewService::next_deadline() const {
         next = earlier(next, round.awaits_members ? round.members.next_deadline() : round.ends);
     return next;
 }
+
+STARLING_REGISTER_SERVICE(OverviewService)
 
 }  // namespace starling::node

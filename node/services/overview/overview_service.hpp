@@ -29,7 +29,7 @@
 
 namespace starling::node {
 
-class OverviewService : public Service {
+class OverviewService final : public Service {
 public:
     using Asks = std::tuple<OverviewAsk>;
     using Frames = std::tuple<ActivityReport>;
@@ -48,9 +48,9 @@ public:
 
     void on(CallId call, const OverviewAsk& ask, const Turn& turn);
     void on(const NodeId& from, const ActivityReport& report, const Turn& turn);
-    void on_call_ended(CallId call);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_call_ended(CallId call) override;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     struct Round {

@@ -6,6 +6,7 @@
 #include "base/value_codec.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/mesh_level.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "quorum/record.hpp"
 
@@ -317,5 +318,7 @@ HumanQuestion QuestionService::shown(QuestionRecord record, const Turn& turn) {
     }
     return question;
 }
+
+STARLING_REGISTER_SERVICE(QuestionService)
 
 }  // namespace starling::node

@@ -34,7 +34,7 @@
 
 namespace starling::node {
 
-class QuestionService : public Service {
+class QuestionService final : public Service {
 public:
     using Asks = std::tuple<QuestionOpenAsk, QuestionWaitAsk, QuestionAnswerAsk,
                             QuestionWithdrawAsk, QuestionFindAsk, QuestionListAsk>;
@@ -47,10 +47,10 @@ public:
     void on(CallId call, const QuestionWithdrawAsk& ask, const Turn& turn);
     void on(CallId call, const QuestionFindAsk& ask, const Turn& turn);
     void on(CallId call, const QuestionListAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     using Edit = std::function<std::optional<Error>(QuestionRecord& record, const Turn& turn)>;

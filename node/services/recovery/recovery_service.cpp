@@ -5,6 +5,7 @@
 #include "base/stored.hpp"
 #include "crdt/store.hpp"
 #include "node/calls/agreement.hpp"
+#include "node/kit/service_type.hpp"
 #include "quorum/quorum.hpp"
 
 #include <algorithm>
@@ -274,5 +275,7 @@ void RecoveryService::measure(Metrics& metrics) const {
     metrics.gauges.push_back({"needs_recovery", quorum_.registers().needs_recovery() ? 1U : 0U});
     metrics.gauges.push_back({"salvaged_records", salvage_.size()});
 }
+
+STARLING_REGISTER_SERVICE(RecoveryService)
 
 }  // namespace starling::node

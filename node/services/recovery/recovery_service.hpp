@@ -32,7 +32,7 @@
 
 namespace starling::node {
 
-class RecoveryService : public Service {
+class RecoveryService final : public Service {
 public:
     using Asks = std::tuple<RecoverAsk, BackupPrepareAsk>;
     using Frames = std::tuple<SalvageWanted, SalvageGiven>;
@@ -54,15 +54,16 @@ public:
 
     void on(CallId call, const RecoverAsk& ask, const Turn& turn);
     void on(CallId call, const BackupPrepareAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
     void on(const NodeId& from, const SalvageWanted& wanted, const Turn& turn);
     void on(const NodeId& from, const SalvageGiven& given, const Turn& turn);
-    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
+    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
+                    const Turn& turn) override;
 
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
-    void measure(Metrics& metrics) const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
+    void measure(Metrics& metrics) const override;
 
 private:
     void end_restore(Effects& out);

@@ -5,6 +5,7 @@
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/key_records.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/state/state_values.hpp"
 
@@ -162,5 +163,7 @@ void ScanService::on(CallId call, const ScanAsk& ask, const Turn& turn) {
     if (level && store_.has_caught_up()) page.as_of = turn.now.boot_time - *level;
     turn.out.answer(call, Ok{std::move(page)});
 }
+
+STARLING_REGISTER_SERVICE(ScanService)
 
 }  // namespace starling::node

@@ -13,7 +13,7 @@
 
 namespace starling::node {
 
-class ScanService : public Service {
+class ScanService final : public Service {
 public:
     using Asks = std::tuple<ScanAsk>;
 

@@ -5,6 +5,7 @@
 #include "base/hash.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/schedule_times.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/step_ids.hpp"
 #include "node/policy/standing_rules.hpp"
 
@@ -225,5 +226,7 @@ void ScheduleService::edit(const std::string& name, Edit change, Then then, cons
     };
     records_.change(name, std::move(apply), std::move(respond), turn);
 }
+
+STARLING_REGISTER_SERVICE(ScheduleService)
 
 }  // namespace starling::node

@@ -34,7 +34,7 @@
 
 namespace starling::node {
 
-class ScheduleService : public Service {
+class ScheduleService final : public Service {
 public:
     using Asks = std::tuple<ScheduleSetAsk, ScheduleFindAsk, ScheduleListAsk, SchedulePauseAsk,
                             ScheduleRunAsk, ScheduleRemoveAsk>;
@@ -50,13 +50,13 @@ public:
     void on(CallId call, const ScheduleRemoveAsk& ask, const Turn& turn);
     void on(const NodeId& from, const VoterTime& frame, const Turn& turn);
 
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
     // Adds the schedules that a clock has moved into the future, for `starling doctor`.
     void find_ahead(std::vector<Finding>& found, const Turn& turn) const;
 
-    void drain() { is_draining_ = true; }
+    void drain() override { is_draining_ = true; }
 
 private:
     using Edit = std::function<std::optional<Error>(ScheduleRecord& record)>;

@@ -1,6 +1,7 @@
 #include "node/services/search/search_service.hpp"
 
 #include "base/packed_vectors.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/services/state/state_values.hpp"
 
@@ -298,5 +299,7 @@ void SearchService::measure(Metrics& metrics) const {
     metrics.gauges.push_back({"search_vectors", vectors});
     metrics.gauges.push_back({"search_vectors_unlinked", unlinked});
 }
+
+STARLING_REGISTER_SERVICE(SearchService)
 
 }  // namespace starling::node

@@ -29,17 +29,17 @@
 
 namespace starling::node {
 
-class SearchService : public Service {
+class SearchService final : public Service {
 public:
     using Asks = std::tuple<SearchAsk>;
 
     explicit SearchService(const Cores& cores);
 
     void on(CallId call, const SearchAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
-    void measure(Metrics& metrics) const;
+    void on_call_ended(CallId call) override;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
+    void measure(Metrics& metrics) const override;
 
 private:
     struct Indexed {

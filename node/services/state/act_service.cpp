@@ -3,6 +3,7 @@
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
 #include "node/kit/carried_causes.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/step_ids.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/agreement/lock_ids.hpp"
@@ -385,5 +386,7 @@ void ActService::on_end_written(const Ending& ending, Result<Written> written, c
     calls_.ask(LeaseReleaseAsk{act_lease(name.first), ending.fence, act_released_within},
                [respond](const Result<LeaseAnswer>&, const Turn& at) { respond(at); });
 }
+
+STARLING_REGISTER_SERVICE(ActService)
 
 }  // namespace starling::node

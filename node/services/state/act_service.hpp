@@ -34,7 +34,7 @@
 
 namespace starling::node {
 
-class ActService : public Service {
+class ActService final : public Service {
 public:
     using Asks = std::tuple<ActAsk, ActEndAsk>;
 
@@ -50,7 +50,7 @@ public:
 
     void on(CallId call, const ActAsk& ask, const Turn& turn);
     void on(CallId call, const ActEndAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
 private:
     using Name = std::pair<std::string, std::string>;  // the key, and the id of the act

@@ -2,6 +2,7 @@
 
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/policy/contracts.hpp"
 
 #include <algorithm>
@@ -145,5 +146,7 @@ void ContractService::on(CallId call, const ContractListAsk& ask, const Turn& tu
     };
     gather(call, contracts_under(""), {}, take);
 }
+
+STARLING_REGISTER_SERVICE(ContractService)
 
 }  // namespace starling::node

@@ -20,7 +20,7 @@
 
 namespace starling::node {
 
-class ContractService : public Service {
+class ContractService final : public Service {
 public:
     using Asks = std::tuple<ContractPushAsk, ContractFindAsk, ContractListAsk>;
 

@@ -6,6 +6,7 @@
 #include "crdt/store.hpp"
 #include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/services/state/state_values.hpp"
 #include "quorum/record.hpp"
 
@@ -272,5 +273,7 @@ HistoryPage HistoryService::Reading::page() const {
     }
     return page;
 }
+
+STARLING_REGISTER_SERVICE(HistoryService)
 
 }  // namespace starling::node

@@ -29,7 +29,7 @@
 
 namespace starling::node {
 
-class HistoryService : public Service {
+class HistoryService final : public Service {
 public:
     using Asks = std::tuple<HistoryAsk>;
 
@@ -39,13 +39,14 @@ public:
     explicit HistoryService(const Cores& cores);
 
     void on(CallId call, const HistoryAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
     // Makes the index if the journal has none.
-    void on_tick(const Turn& turn);
+    void on_tick(const Turn& turn) override;
 
     // False when the tag is not of this service.
-    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
+    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
+                    const Turn& turn) override;
 
 private:
     enum class Index : std::uint8_t { missing, growing, whole };

@@ -9,6 +9,7 @@
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/services/state/shared_errors.hpp"
 #include "node/services/state/state_operations.hpp"
 #include "node/services/state/state_values.hpp"
@@ -487,5 +488,7 @@ void StateService::give_up_copies(const Turn& turn) {
         return true;
     });
 }
+
+STARLING_REGISTER_SERVICE(StateService)
 
 }  // namespace starling::node

@@ -45,7 +45,7 @@
 
 namespace starling::node {
 
-class StateService : public Service {
+class StateService final : public Service {
 public:
     using Asks = std::tuple<WriteAsk, GetAsk, LatestAsk, ListAsk, WatchAsk, ContestsAsk,
                             PolicyCheckAsk, PrefixesAsk, KeyRuleAsk, GetManyAsk>;
@@ -78,9 +78,9 @@ public:
     void on(CallId call, const PrefixesAsk& ask, const Turn& turn);  // state_prefixes.cpp
     void on(CallId call, const KeyRuleAsk& ask, const Turn& turn);
     void on(CallId call, const GetManyAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
-    [[nodiscard]] bool is_busy() const { return transactions_.is_busy(); }
+    [[nodiscard]] bool is_busy() const override { return transactions_.is_busy(); }
 
     template <class Frame>
     void on(const NodeId& from, const Frame& frame, const Turn& turn) {
@@ -88,7 +88,7 @@ public:
         volatile_.on(from, frame, turn);
     }
 
-    void on_member(const gossip::MemberChange& change, const Turn& /*turn*/) {
+    void on_member(const gossip::MemberChange& change, const Turn& /*turn*/) override {
         volatile_.on_member(change);
     }
 
@@ -97,9 +97,9 @@ public:
     [[nodiscard]] BlobWrites::Needs prepare(const WriteAsk& ask, bool may_store, const Turn& turn);
 
     // Tells watchers and waiting writers what the store did since the last call.
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
-    void measure(Metrics& metrics) const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
+    void measure(Metrics& metrics) const override;
 
     // Whether rules say who may change what under the key, or what its value looks like.
     [[nodiscard]] bool has_rules(std::string_view key, const Turn& turn) {

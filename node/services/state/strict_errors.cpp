@@ -1,5 +1,5 @@
 // Strict keys: the errors of writes that the voters refused or did not decide.
-#include "node/services/agreement/agreement_service.hpp"
+#include "node/services/agreement/agreement_answers.hpp"
 #include "node/services/state/state_values.hpp"
 #include "node/services/state/strict_keys.hpp"
 

@@ -9,7 +9,7 @@
 #include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
-#include "node/services/agreement/agreement_service.hpp"
+#include "node/services/agreement/agreement_answers.hpp"
 #include "node/services/state/expiry.hpp"
 #include "node/services/state/state_operations.hpp"
 #include "node/services/state/strict_edits.hpp"

@@ -1,7 +1,7 @@
 #include "node/services/state/transactions.hpp"
 
 #include "base/mutant.hpp"
-#include "node/services/agreement/agreement_service.hpp"
+#include "node/services/agreement/agreement_answers.hpp"
 #include "node/services/state/strict_edits.hpp"
 #include "node/services/state/transaction_rules.hpp"
 #include <starling/transaction.hpp>

@@ -6,6 +6,7 @@
 #include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/policy/conflicts.hpp"
 #include "node/services/state/state_values.hpp"
 
@@ -182,5 +183,7 @@ void TransferService::on_written(CallId call, const Result<Written>& written, co
     }
     advance(call, import, turn);
 }
+
+STARLING_REGISTER_SERVICE(TransferService)
 
 }  // namespace starling::node

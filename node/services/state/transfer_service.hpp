@@ -23,7 +23,7 @@
 
 namespace starling::node {
 
-class TransferService : public Service {
+class TransferService final : public Service {
 public:
     using Asks = std::tuple<ExportAsk, ImportAsk>;
 
@@ -33,7 +33,7 @@ public:
     void on(CallId call, const ExportAsk& ask, const Turn& turn);
     void on(CallId call, const ImportAsk& ask, const Turn& turn);
 
-    void on_call_ended(CallId call) { imports_.erase(call); }
+    void on_call_ended(CallId call) override { imports_.erase(call); }
 
 private:
     struct Import {

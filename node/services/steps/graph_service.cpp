@@ -1,6 +1,7 @@
 #include "node/services/steps/graph_service.hpp"
 
 #include "node/calls/listings.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/services/tasks/log_values.hpp"
 #include "node/services/tasks/task_values.hpp"
 
@@ -144,5 +145,7 @@ void GraphService::give_up(CallId call, Error error, const Turn& turn) {
     if (requeues_.extract(call).mapped().requeued.count > 0) error.changed = Changed::yes;
     turn.out.answer(call, Failed{std::move(error)});
 }
+
+STARLING_REGISTER_SERVICE(GraphService)
 
 }  // namespace starling::node

@@ -24,7 +24,7 @@
 
 namespace starling::node {
 
-class GraphService : public Service {
+class GraphService final : public Service {
 public:
     using Asks = std::tuple<GraphRequeueAsk>;
     using Offer = std::function<void(const TaskOfferAsk& ask, const Turn& turn)>;
@@ -36,7 +36,7 @@ public:
 
     void on(CallId call, const GraphRequeueAsk& ask, const Turn& turn);
 
-    void on_call_ended(CallId call) { offers_.erase(call); }
+    void on_call_ended(CallId call) override { offers_.erase(call); }
 
 private:
     struct Offering {

@@ -2,6 +2,7 @@
 
 #include "base/characters.hpp"
 #include "node/kit/mesh_level.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/services/steps/choice_rules.hpp"
 #include "node/services/steps/suspension.hpp"
@@ -470,5 +471,7 @@ std::optional<BootTime> StepService::next_deadline() const {
     return earlier(earlier(timers_.next(), timeouts_.next()),
                    earlier(duties_.next_deadline(), owned));
 }
+
+STARLING_REGISTER_SERVICE(StepService)
 
 }  // namespace starling::node

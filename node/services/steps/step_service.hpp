@@ -33,10 +33,10 @@
 
 namespace starling::node {
 
-class StepService : public Service {
+class StepService final : public Service {
 public:
-    using Asks = std::tuple<StepRecordAsk, TaskSaveAsk, WaitOpenAsk, WaitsAwaitAsk, TaskSuspendAsk,
-                            CallsBeginAsk, TaskLocksAsk>;
+    using Asks = std::tuple<StepRecordAsk, TaskSaveAsk, WaitOpenAsk, WaitsAwaitAsk, CallsBeginAsk,
+                            TaskLocksAsk>;
 
     // Gets the waits on which the run is to be suspended: none if it is over.
     using Suspend = std::function<void(const auction::Award& award,
@@ -62,18 +62,19 @@ public:
     // I5. `then` gets null if the run is over, and a turn with the context of this one.
     void when_ready(RunSteps& run, std::function<void(RunSteps* run, const Turn& turn)> then,
                     const Turn& turn);
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
     void on(CallId call, const TaskLocksAsk& ask, const Turn& turn) {
         owned_.list_locks(call, ask, turn);
     }
 
-    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn) {
+    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
+                    const Turn& turn) override {
         return probes_.events.on_fetched(tag, records, turn);
     }
 
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     // A step of a run, which may be over by the time this is used.

@@ -78,14 +78,6 @@ std::string question_prefix_of(const auction::Parent& task) {
     return "task-" + task.task.hex() + '-' + std::to_string(task.life) + '-';
 }
 
-bool is_question_of_wait(std::string_view id) {
-    constexpr std::size_t task_end = 5 + 2 * TaskId::size;
-    const std::size_t dash = id.rfind('-');
-    return id.starts_with("task-") && dash > task_end + 1 && id[task_end] == '-' &&
-           id.size() - dash - 1 == wait_suffix_digits &&
-           id.find_first_not_of("0123456789abcdef-", 5) == std::string_view::npos;
-}
-
 WaitProbes::WaitProbes(const Cores& cores)
     : events(cores),
       auctions_(cores.auctions),

@@ -69,9 +69,5 @@ private:
 
 // The ids of the questions that one life of a task asks begin with this.
 [[nodiscard]] std::string question_prefix_of(const auction::Parent& task);
-inline constexpr std::size_t wait_suffix_digits = 16;
-
-// A client that took such an id first could answer in the place of the person.
-[[nodiscard]] bool is_question_of_wait(std::string_view id);
 
 }  // namespace starling::node

@@ -1,6 +1,7 @@
 #include "node/services/tasks/deadline_service.hpp"
 
 #include "auction/auctions.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/voter_clock.hpp"
 #include "quorum/quorum.hpp"
 
@@ -44,5 +45,7 @@ std::optional<BootTime> DeadlineService::next_deadline() const {
     if (last <= read_at_ + deadline_near) return std::nullopt;
     return read_at_;
 }
+
+STARLING_REGISTER_SERVICE(DeadlineService)
 
 }  // namespace starling::node

@@ -16,7 +16,7 @@
 
 namespace starling::node {
 
-class DeadlineService : public Service {
+class DeadlineService final : public Service {
 public:
     explicit DeadlineService(const Cores& cores)
         : auctions_(cores.auctions),
@@ -24,8 +24,8 @@ public:
           clock_(cores.clock),
           read_at_(cores.now.boot_time) {}
 
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     void on_reading(std::uint64_t now_ms, BootTime now);

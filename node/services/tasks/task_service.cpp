@@ -7,6 +7,7 @@
 #include "node/kit/departures.hpp"
 #include "node/kit/latency.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/services/tasks/task_steps.hpp"
 #include "node/services/tasks/task_values.hpp"
 
@@ -449,5 +450,7 @@ void TaskService::tell_listed(const Turn& turn) {
         lists_.erase(found);
     }
 }
+
+STARLING_REGISTER_SERVICE(TaskService)
 
 }  // namespace starling::node

@@ -40,7 +40,7 @@
 
 namespace starling::node {
 
-class TaskService : public Service {
+class TaskService final : public Service {
 public:
     using Asks = TaskAsks;
 
@@ -70,12 +70,12 @@ public:
     void on(CallId call, const OutputPlaceAsk& ask, const Turn& turn);
     void on(CallId call, const TaskStepAsk& ask, const Turn& turn);
     void on(CallId call, const SubtaskResumeAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
     // Tells programs what the auctions did since the last call.
-    void on_tick(const Turn& turn);
+    void on_tick(const Turn& turn) override;
 
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
     // From the acknowledgement to the first award.
     [[nodiscard]] const std::vector<std::uint64_t>& award_counts() const { return awards_; }

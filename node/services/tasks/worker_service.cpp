@@ -8,6 +8,7 @@
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/services/tasks/log_values.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "node/services/tasks/worker_bids.hpp"
@@ -421,5 +422,7 @@ void WorkerService::tell_stop(CallId server, const auction::Award& award, TaskSt
     told.stop = why;
     turn.out.stream(server, Ok{std::move(told)}, Gate::open);
 }
+
+STARLING_REGISTER_SERVICE(WorkerService)
 
 }  // namespace starling::node

@@ -37,7 +37,7 @@
 
 namespace starling::node {
 
-class WorkerService : public Service {
+class WorkerService final : public Service {
 public:
     using Asks = WorkerAsks;
 
@@ -67,7 +67,7 @@ public:
     void on(CallId call, const SlotLendAsk& ask, const Turn& turn);
     void on(CallId call, const PermitYieldAsk& ask, const Turn& turn);
     // The tasks of a serve call that has ended are handed back at the next tick.
-    void on_call_ended(CallId call);
+    void on_call_ended(CallId call) override;
 
     // These end the run and answer the call (worker_waits.cpp). REQUIRES: `waits` is not empty.
     void suspend(CallId call, const auction::Award& award, std::vector<auction::Wait> waits,
@@ -80,7 +80,7 @@ public:
                                                        const Value& result) const;
 
     // A task runs here, or its result is not accepted yet.
-    [[nodiscard]] bool is_busy() const;
+    [[nodiscard]] bool is_busy() const override;
 
     [[nodiscard]] bool has_run_of(const TaskId& task) const {
         return slots_.server_of(task).has_value();
@@ -94,8 +94,8 @@ public:
     // reserve in which it can use the outcome. Empty if it has no deadline, or does not run here.
     [[nodiscard]] std::optional<Duration> budget_under(const std::string& task, BootTime now) const;
 
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     struct Finish {

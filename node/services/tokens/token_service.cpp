@@ -3,6 +3,7 @@
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
 #include "crdt/store.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/voter_clock.hpp"
 #include "node/kit/write_hook.hpp"
 
@@ -280,5 +281,7 @@ void TokenService::measure(Metrics& metrics) const {
                           {{"tokens_active", active}, {"tokens_expiring", expiring}});
     metrics.counters.push_back({"token_refusals", refusals_});
 }
+
+STARLING_REGISTER_SERVICE(TokenService)
 
 }  // namespace starling::node

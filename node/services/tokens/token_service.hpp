@@ -27,26 +27,24 @@
 
 namespace starling::node {
 
-class TokenService : public Service {
+class TokenService final : public Service {
 public:
     using Asks =
         std::tuple<TokenCreateAsk, TokenRecordAsk, TokenListAsk, TokenRevokeAsk, TokenUseAsk>;
 
     explicit TokenService(const Cores& cores);
-    TokenService(const TokenService&) = delete;  // its hook refers to it
-    TokenService& operator=(const TokenService&) = delete;
 
     void on(CallId call, const TokenCreateAsk& ask, const Turn& turn);
     void on(CallId call, const TokenRecordAsk& ask, const Turn& turn);
     void on(CallId call, const TokenListAsk& ask, const Turn& turn);
     void on(CallId call, const TokenRevokeAsk& ask, const Turn& turn);
     void on(CallId call, const TokenUseAsk& ask, const Turn& turn);
-    void on_call_ended(CallId call);
-    void on_tick(const Turn& turn);
+    void on_call_ended(CallId call) override;
+    void on_tick(const Turn& turn) override;
 
-    [[nodiscard]] std::optional<BootTime> next_deadline() const { return check_at_; }
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override { return check_at_; }
 
-    void measure(Metrics& metrics) const;
+    void measure(Metrics& metrics) const override;
 
     // The token for which a call is made, if it is in use and still valid.
     [[nodiscard]] Result<TokenInfo> bearer(const std::string& id, const Turn& turn) const;

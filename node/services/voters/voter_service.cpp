@@ -4,6 +4,7 @@
 #include "base/limits.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/inputs.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/voting.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "quorum/quorum.hpp"
@@ -228,5 +229,7 @@ void VoterService::measure(Metrics& metrics) const {
                                                  {"voters_needed", registers.needed()},
                                                  {"task_tombstones", auctions_.tombstones()}});
 }
+
+STARLING_REGISTER_SERVICE(VoterService)
 
 }  // namespace starling::node

@@ -34,7 +34,7 @@ namespace starling::node {
 
 [[nodiscard]] auction::Seats seats_of(const quorum::Registers& registers);
 
-class VoterService : public Service {
+class VoterService final : public Service {
 public:
     explicit VoterService(const Cores& cores);
 
@@ -47,12 +47,12 @@ public:
     // Drains the node, which stays busy while the other voters need it.
     void stop(CallId call, const StopAsk& ask, const Turn& turn);
 
-    [[nodiscard]] bool is_busy() const { return stopping_ && stopping_->is_needed(); }
+    [[nodiscard]] bool is_busy() const override { return stopping_ && stopping_->is_needed(); }
 
-    void on_member(const gossip::MemberChange& change, const Turn& turn);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
-    void measure(Metrics& metrics) const;
+    void on_member(const gossip::MemberChange& change, const Turn& turn) override;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
+    void measure(Metrics& metrics) const override;
 
 private:
     void compare_electorates(const Turn& turn);

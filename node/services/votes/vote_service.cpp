@@ -3,6 +3,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "node/kit/decision_metrics.hpp"
+#include "node/kit/service_type.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/agreement/lock_ids.hpp"
@@ -271,5 +272,7 @@ std::optional<BootTime> VoteService::next_deadline() const {
     return earlier(records_.next_deadline(),
                    earlier(coordinator_.next_deadline(), deadlines_.next()));
 }
+
+STARLING_REGISTER_SERVICE(VoteService)
 
 }  // namespace starling::node

@@ -28,7 +28,7 @@
 
 namespace starling::node {
 
-class VoteService : public Service {
+class VoteService final : public Service {
 public:
     using Asks = std::tuple<VoteAsk>;
 
@@ -43,13 +43,13 @@ public:
 
     [[nodiscard]] bool has_vote(const std::string& id) const { return index_.contains(id); }
 
-    void on_member(const gossip::MemberChange& change, const Turn& /*turn*/) {
+    void on_member(const gossip::MemberChange& change, const Turn& /*turn*/) override {
         coordinator_.on_member(change.node);
     }
 
-    void on_call_ended(CallId call);
-    void on_tick(const Turn& turn);
-    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void on_call_ended(CallId call) override;
+    void on_tick(const Turn& turn) override;
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
     struct Caller {

@@ -1,0 +1,99 @@
+// The requests about this node as a whole: its status, its diagnosis and its shutdown.
+#include "node/core/requests.hpp"
+#include "node/core/serving.hpp"
+#include "node/services/causes/cause_service.hpp"
+#include "node/services/limits/limit_service.hpp"
+#include "node/services/members/departure_service.hpp"
+#include "node/services/members/doctor_service.hpp"
+#include "node/services/members/ephemeral_service.hpp"
+#include "node/services/members/member_service.hpp"
+#include "node/services/schedules/schedule_service.hpp"
+#include "node/services/voters/voter_service.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace starling::node {
+namespace {
+
+constexpr Duration longest_wait = std::chrono::hours{24};
+
+}  // namespace
+
+void on(const Serving& request, const MembersAsk& ask) {
+    request.parts.members->on(request.call, ask, request.turn);
+}
+
+void on(const Serving& request, const MemberEventsAsk& ask) {
+    request.parts.members->on(request.call, ask, request.turn);
+}
+
+void on(const Serving& request, const AdmitAsk& ask) {
+    request.parts.members->on(request.call, ask, request.turn);
+}
+
+void on(const Serving& request, const StatusAsk&) {
+    const auto& [parts, call, turn] = request;
+    turn.out.answer(call, Ok{parts.members->status(parts.facts(turn.now.boot_time), turn)});
+}
+
+void on(const Serving& request, const ReadyAsk& ask) {
+    const BootTime now = request.turn.now.boot_time;
+    request.parts.members->wait_for_ready(request.call, now + std::min(ask.timeout, longest_wait));
+}
+
+void on(const Serving& request, const MeshAsk& ask) {
+    request.parts.members->describe_mesh(request.call, ask, request.parts.level.current(),
+                                         request.turn);
+}
+
+void on(const Serving& request, const LeaveAsk& ask) {
+    request.parts.auctions.drain(request.turn.now, request.turn.out);
+    request.parts.the<CauseService>().flush(request.turn);
+    request.parts.members->on(request.call, ask, request.turn);
+}
+
+void on(const Serving& request, const DrainAsk&) {
+    for (const auto& service : request.parts.services) service->drain();
+    request.parts.members->drain(request.call, request.turn);
+    request.parts.settle_refusals();
+}
+
+void on(const Serving& request, const StopAsk& ask) {
+    const auto& [parts, call, turn] = request;
+    if (parts.setup.is_ephemeral()) return parts.the<EphemeralService>().stop(call, ask);
+    parts.the<VoterService>().stop(call, ask, turn);
+}
+
+void on(const Serving& request, const MetricsAsk&) {
+    Metrics answer;
+    request.parts.fill_metrics(answer);
+    answer.gauges.insert(answer.gauges.end(),
+                         {{"ready", request.parts.seems_ready() ? 1U : 0U},
+                          {"unreached", request.parts.gossip.is_unreached() ? 1U : 0U},
+                          {"clock_seconds", wall_ms(request.turn.now.wall) / 1000}});
+    request.turn.out.answer(request.call, Ok{std::move(answer)});
+}
+
+void on(const Serving& request, const DiagnoseAsk&) {
+    const auto& [parts, call, turn] = request;
+    std::vector<Finding> ahead;
+    parts.the<ScheduleService>().find_ahead(ahead, turn);
+    parts.the<LimitService>().find_ahead(ahead, turn);
+    parts.the<DoctorService>().diagnose(call, parts.differing, std::move(ahead), turn);
+}
+
+std::optional<Error> refusal_on_departure(const NodeCore::Parts& parts, ByteView request) {
+    const auto& departure = parts.the<DepartureService>();
+    if (!departure.is_closed()) return std::nullopt;
+    const bool stores_nothing = !may_change(request) || is_call<BackupPrepareAsk>(request) ||
+                                is_call<LeaveForeverAsk>(request) || is_call<LeaveAsk>(request) ||
+                                is_call<DrainAsk>(request) || is_call<StopAsk>(request);
+    if (departure.is_unconfirmed() && stores_nothing && !is_call<ReadyAsk>(request))
+        return std::nullopt;
+    return Error{ErrorCode::failed, "node_closed", "this node is leaving its mesh for ever",
+                 "connect to another node", Changed::no};
+}
+
+}  // namespace starling::node

@@ -1,0 +1,97 @@
+// The handlers of the requests that need several services or the whole node, and whatever else
+// requests.cpp needs from a service. requests.cpp itself includes no service.
+//
+// A request with an overload of on() comes here. Any other goes to the service that lists it.
+//
+// Included in node/core only. Not thread safe.
+#pragma once
+
+#include "node/calls/all_asks.hpp"
+#include "node/core/parts.hpp"
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+namespace starling::node {
+
+// One call with everything its handler may need.
+struct Serving {
+    NodeCore::Parts& parts;
+    CallId call;
+    const Turn& turn;
+};
+
+void refuse_with(const Serving& request, const Error& error);
+void refuse(const Serving& request, std::string name, std::string message, std::string hint);
+
+// ---- member_requests.cpp
+
+void on(const Serving& request, const MembersAsk& ask);
+void on(const Serving& request, const MemberEventsAsk& ask);
+void on(const Serving& request, const AdmitAsk& ask);
+void on(const Serving& request, const StatusAsk& ask);
+void on(const Serving& request, const ReadyAsk& ask);
+void on(const Serving& request, const MeshAsk& ask);
+void on(const Serving& request, const LeaveAsk& ask);
+void on(const Serving& request, const DrainAsk& ask);
+void on(const Serving& request, const StopAsk& ask);
+void on(const Serving& request, const MetricsAsk& ask);
+void on(const Serving& request, const DiagnoseAsk& ask);
+
+// Error node_closed. After an unconfirmed farewell, a node serves what stores nothing.
+[[nodiscard]] std::optional<Error> refusal_on_departure(const NodeCore::Parts& parts,
+                                                        ByteView request);
+
+// ---- decision_requests.cpp
+
+void on(const Serving& request, const DecideProposeAsk& ask);
+void on(const Serving& request, const QuestionOpenAsk& ask);
+void on(const Serving& request, const DecideShowAsk& ask);
+void on(const Serving& request, const DecideListAsk& ask);
+void on(const Serving& request, const DecideVoteAsk& ask);
+
+// ---- write_requests.cpp
+
+void on(const Serving& request, const WriteAsk& ask);
+void on(const Serving& request, const GroupReportAsk& ask);
+void on(const Serving& request, const RegisterCasAsk& ask);
+
+[[nodiscard]] bool uses_disk(const Serving& request, const WriteAsk& ask);
+[[nodiscard]] BlobWrites::Prepare preparation_of(NodeCore::Parts& parts,
+                                                 std::shared_ptr<WriteAsk> held);
+
+// Null if this node has no such delivery.
+[[nodiscard]] const std::string* reporting_agent(const NodeCore::Parts& parts,
+                                                 const GroupReportAsk& ask);
+
+// ---- task_requests.cpp
+
+void on(const Serving& request, const OneAnswerAsk& ask);
+void on(const Serving& request, const AllAnswersAsk& ask);
+void on(const Serving& request, const SubtaskResumeAsk& ask);
+void on(const Serving& request, const TaskOfferAsk& ask);
+void on(const Serving& request, const TaskSuspendAsk& ask);
+void on(const Serving& request, const TaskFinishAsk& ask);
+void on(const Serving& request, const TaskFailAsk& ask);
+void on(const Serving& request, const TaskFailAndPauseAsk& ask);
+void on(const Serving& request, const TaskDeclineAsk& ask);
+void on(const Serving& request, const DeadLetterRequeueAsk& ask);
+void on(const Serving& request, const TaskServeAsk& ask);
+
+// Serves a client's report once the settlements of its task are done.
+void serve_report(const Serving& request, TaskFinishAsk ask);
+void serve_report(const Serving& request, TaskFailAsk ask);
+
+// A run's output must enter its log before the run's other requests, which are those with choices.
+template <class Ask>
+void write_output_before(const Serving& request, const Ask& ask);
+
+// Drops the derived ids of the tasks that no longer run at this node.
+void forget_ended_steps(NodeCore::Parts& parts);
+
+// Null if this node has no such run.
+[[nodiscard]] const std::string* reporting_agent(const NodeCore::Parts& parts, const Award& named);
+
+}  // namespace starling::node

@@ -1,0 +1,190 @@
+// The requests about tasks that need several services: offers, suspensions and the end of a run.
+#include "node/core/serving.hpp"
+#include "node/services/asking/ask_service.hpp"
+#include "node/services/members/agent_service.hpp"
+#include "node/services/output/emit_service.hpp"
+#include "node/services/steps/graph_service.hpp"
+#include "node/services/steps/step_service.hpp"
+#include "node/services/tasks/task_budget.hpp"
+#include "node/services/tasks/task_service.hpp"
+#include "node/services/tasks/task_values.hpp"
+#include "node/services/tasks/worker_service.hpp"
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace starling::node {
+namespace {
+
+std::optional<Duration> budget_under(const Serving& request, const std::string& task) {
+    return request.parts.the<WorkerService>().budget_under(task, request.turn.now.boot_time);
+}
+
+// A node that has not met the others would name itself as the only custodian: offers wait for that.
+void offer_when_ready(const Serving& request, const TaskOfferAsk& ask) {
+    if (request.parts.ready) {
+        request.parts.the<TaskService>().on(request.call, ask, request.turn);
+    } else if (request.parts.early_offers.size() < limits::list_entries) {
+        request.parts.early_offers.emplace_back(request.call, ask);
+    } else {
+        request.turn.out.answer(
+            request.call, Failed{Error{ErrorCode::overloaded, "not_ready",
+                                       "this node has not connected to its mesh yet",
+                                       "wait until it is ready, then offer again", Changed::no}});
+    }
+}
+
+void offer_within_budget(const Serving& request, const TaskOfferAsk& ask) {
+    const Duration deadline = deadline_within(ask.task, budget_under(request, ask.task.within));
+    if (deadline == ask.task.deadline) return offer_when_ready(request, ask);
+    TaskOfferAsk bounded = ask;
+    bounded.task.deadline = deadline;
+    offer_when_ready(request, bounded);
+}
+
+template <class Ask>
+void end_without_result(const Serving& request, const Ask& ask, const FailureTrace& where) {
+    request.parts.the<StepService>().prepare_end(ask.award, ask.choices, where, request.turn);
+    request.parts.the<WorkerService>().on(request.call, ask, request.turn);
+}
+
+// A report that may end a task waits for the task's settlements.
+template <class Ask>
+void report_when_settled(const Serving& request, Ask ask) {
+    request.parts.the<EmitService>().precede(ask, request.turn);
+    StepService& steps = request.parts.the<StepService>();
+    RunSteps* run = steps.end_blocks(ask.award, ask.choices, request.turn);
+    if (run == nullptr) return on(request, std::as_const(ask));
+    auto report = [parts = &request.parts, call = request.call, held = std::move(ask)](
+                      RunSteps* /*run*/, const Turn& later) {
+        on(Serving{*parts, call, later}, held);
+    };
+    steps.when_ready(*run, std::move(report), request.turn);
+}
+
+}  // namespace
+
+void on(const Serving& request, const OneAnswerAsk& ask) {
+    const auto allowed = budget_under(request, ask.options.parent);
+    request.parts.the<AskService>().on(request.call, ask, allowed, request.turn);
+}
+
+void on(const Serving& request, const AllAnswersAsk& ask) {
+    const auto allowed = budget_under(request, ask.options.parent);
+    request.parts.the<AskService>().on(request.call, ask, allowed, request.turn);
+}
+
+void on(const Serving& request, const SubtaskResumeAsk& ask) {
+    SubtaskResumeAsk bounded = ask;
+    if (auto& task = bounded.offer)
+        task->deadline = deadline_within(*task, budget_under(request, task->within));
+    request.parts.the<TaskService>().on(request.call, bounded, request.turn);
+}
+
+void on(const Serving& request, const TaskOfferAsk& ask) {
+    if (ask.task.after.empty()) return offer_within_budget(request, ask);
+    const Turn& turn = request.turn;
+    auto offer = [parts = &request.parts, call = request.call,
+                  context = turn.context == nullptr ? CallContext() : *turn.context](
+                     const TaskOfferAsk& found, const Turn& later) {
+        const Turn in_context{later.links, later.neighbours, later.now, later.out, &context};
+        offer_within_budget({*parts, call, in_context}, found);
+    };
+    request.parts.the<GraphService>().find_predecessors(request.call, ask, std::move(offer), turn);
+}
+
+// A wait that came with the call and is refused ends the attempt, because its caller has left it.
+void on(const Serving& request, const TaskSuspendAsk& ask) {
+    const auto suspend = [parts = &request.parts, call = request.call,
+                          opens = ask.wait.has_value()](const auction::Award& award,
+                                                        Result<std::vector<auction::Wait>> waits,
+                                                        const Turn& turn) {
+        WorkerService& workers = parts->the<WorkerService>();
+        const bool ends = !waits && (opens || waits.error().name == "deadlock");
+        if (ends) return workers.refuse_run(call, award, waits.error(), turn);
+        if (!waits) return turn.out.answer(call, Failed{waits.error()});
+        if (waits->empty()) return workers.end_attempt_late(call, award, turn);
+        workers.suspend(call, award, std::move(*waits), turn);
+    };
+    request.parts.the<StepService>().prepare(request.call, ask, suspend, request.turn);
+}
+
+// An accepted result ends the task, so its last choices matter only if it may be rejected.
+void on(const Serving& request, const TaskFinishAsk& ask) {
+    const auto& [parts, call, turn] = request;
+    WorkerService& workers = parts.the<WorkerService>();
+    if (const auto award = award_of(ask.award); award && ask.choices) {
+        if (workers.fault_in_result(*award, ask.result)) {
+            parts.the<StepService>().prepare_end(ask.award, ask.choices, FailureTrace{}, turn);
+        } else if (parts.auctions.has_check(*award)) {
+            parts.the<StepService>().prepare_end(ask.award, ask.choices, {}, turn);
+        }
+    }
+    workers.on(call, ask, turn);
+}
+
+// A task may be postponed any number of times, so those tracebacks would fill its log.
+void on(const Serving& request, const TaskFailAsk& ask) {
+    end_without_result(request, ask, ask.retry_after ? FailureTrace{ask.where.escaped} : ask.where);
+}
+
+void on(const Serving& request, const TaskFailAndPauseAsk& ask) {
+    end_without_result(request, ask, {ask.where.escaped});
+}
+
+void on(const Serving& request, const TaskDeclineAsk& ask) {
+    end_without_result(request, ask, {});
+}
+
+void on(const Serving& request, const DeadLetterRequeueAsk& ask) {
+    const auto& [parts, call, turn] = request;
+    const auto fault =
+        ask.from_step.empty() ? std::nullopt : parts.level.refusal(level_14, parts.gossip);
+    if (fault) return refuse_with(request, *fault);
+    parts.the<TaskService>().on(call, ask, turn);
+}
+
+void on(const Serving& request, const TaskServeAsk& ask) {
+    WorkerService& workers = request.parts.the<WorkerService>();
+    workers.on(request.call, ask, request.turn);
+    if (!workers.is_serving(request.call)) return;  // refused
+    request.parts.the<AgentService>().on_serving(request.call, ask.options);
+}
+
+void serve_report(const Serving& request, TaskFinishAsk ask) {
+    report_when_settled(request, std::move(ask));
+}
+
+void serve_report(const Serving& request, TaskFailAsk ask) {
+    report_when_settled(request, std::move(ask));
+}
+
+template <class Ask>
+void write_output_before(const Serving& request, const Ask& ask) {
+    request.parts.the<EmitService>().precede(ask, request.turn);
+}
+
+template void write_output_before(const Serving&, const CallsBeginAsk&);
+template void write_output_before(const Serving&, const StepRecordAsk&);
+template void write_output_before(const Serving&, const TaskSaveAsk&);
+template void write_output_before(const Serving&, const WaitOpenAsk&);
+template void write_output_before(const Serving&, const WaitsAwaitAsk&);
+template void write_output_before(const Serving&, const TaskSuspendAsk&);
+template void write_output_before(const Serving&, const TaskFailAndPauseAsk&);
+template void write_output_before(const Serving&, const TaskDeclineAsk&);
+
+void forget_ended_steps(NodeCore::Parts& parts) {
+    const WorkerService& workers = parts.the<WorkerService>();
+    parts.step_ids.trim([&](const TaskId& task) { return workers.has_run_of(task); });
+}
+
+const std::string* reporting_agent(const NodeCore::Parts& parts, const Award& named) {
+    const auto award = award_of(named);
+    if (!award) return nullptr;
+    const auto server = parts.the<WorkerService>().slots().server_of(*award);
+    return server ? parts.the<AgentService>().agent_of(*server) : nullptr;
+}
+
+}  // namespace starling::node

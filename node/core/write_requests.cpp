@@ -1,0 +1,63 @@
+// The writes and reports whose service or checks depend on their contents.
+#include "node/core/serving.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/services/agreement/agreement_service.hpp"
+#include "node/services/events/event_identity.hpp"
+#include "node/services/groups/group_service.hpp"
+#include "node/services/groups/seen_by_service.hpp"
+#include "node/services/state/state_service.hpp"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+namespace starling::node {
+
+void on(const Serving& request, const WriteAsk& ask) {
+    const auto& [parts, call, turn] = request;
+    if (!ask.options.seen_by.empty()) return parts.the<SeenByService>().write(call, ask, turn);
+    if (!is_sourced_event(ask)) return parts.the<StateService>().on(call, ask, turn);
+    auto id = sourced_id(ask, parts.store, turn.now);
+    if (!id) return turn.out.answer(call, Failed{id.error()});
+    WriteAsk sourced = ask;
+    sourced.options.id = std::move(*id);
+    parts.the<StateService>().on(call, sourced, turn);
+}
+
+// An output or a reply is stored inside an event, which takes one more level than the value has.
+void on(const Serving& request, const GroupReportAsk& ask) {
+    const auto fault = detail::fault_in(Value::List{ask.report.output.value_or(Value())});
+    if (fault && fault->name == "value_too_deep") {
+        return refuse(request, fault->name, "the output has more than 14 levels of lists and maps",
+                      fault->hint);
+    }
+    request.parts.the<GroupService>().on(request.call, ask, request.turn);
+}
+
+// A register under a strict prefix is the record itself.
+void on(const Serving& request, const RegisterCasAsk& ask) {
+    if (request.parts.the<StateService>().has_rules(ask.name, request.turn)) {
+        return refuse(request, "strict_key",
+                      "'" + ask.name + "' is a record that the policy protects",
+                      "change it with starling set or starling update");
+    }
+    request.parts.the<AgreementService>().on(request.call, ask, request.turn);
+}
+
+bool uses_disk(const Serving& request, const WriteAsk& ask) {
+    // With seen_by, the write comes again as the call of a service.
+    return ask.options.seen_by.empty() &&
+           request.parts.the<StateService>().uses_disk(ask, request.turn);
+}
+
+BlobWrites::Prepare preparation_of(NodeCore::Parts& parts, std::shared_ptr<WriteAsk> held) {
+    return [&parts, held = std::move(held)](bool may_store, const Turn& later) {
+        return parts.the<StateService>().prepare(*held, may_store, later);
+    };
+}
+
+const std::string* reporting_agent(const NodeCore::Parts& parts, const GroupReportAsk& ask) {
+    return parts.the<GroupService>().agent_of_delivery(ask.report.id);
+}
+
+}  // namespace starling::node
