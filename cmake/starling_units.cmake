@@ -1,79 +1,131 @@
-# Which sources are compiled together when STARLING_UNITY is on.
+# Which sources are compiled together when STARLING_UNITY is on, and how well each is optimized.
 #
-# Every unit instantiates the templates of its headers again, which takes 5 to 20 seconds, so small
-# units make a cold build slow. Large units need much memory, and make every edit slow. The limits
-# are 90 processor seconds and 2 GiB for a unit; bench/cold_build measures each one.
+# Every unit instantiates the templates of its headers again, which takes 3 to 10 seconds, so small
+# units make a cold build slow. Large units need much memory, and make the edit of a header slow. A
+# unit needs at most 2 GiB, and bench/cold_build measures each one.
 #
 # Units follow folders and not counts of files, so that a new file changes only one of them.
 
-# starling_unit(component name [WARM|COLD] prefix...): compiles as one unit those remaining sources
-# of the component whose path from its folder starts with a prefix, which is a regular expression.
-# A source that no unit takes is compiled alone.
+set(STARLING_LOOSE "" CACHE STRING
+  "Sources or folders to leave out of their units, so that an edit compiles only the edited file")
+
+# starling_unit_level(level source...): how well the sources of a unit are optimized.
 #
-# WARM (-O1) compiles about a quarter faster, and is for code in which a busy node spends little
-# time. COLD (-Og) takes about half as long, and is for code that only translates or starts up.
-# Name such units last: the linker keeps the first copy of an inline function.
-function(starling_unit component name)
-  cmake_parse_arguments(PARSE_ARGV 2 unit "WARM;COLD" "" "")
+#   HOT    -O2  Or the level of the build type. The inner loops of a busy node are here.
+#   WARM   -O1  It compiles a quarter faster, and runs a tenth more instructions.
+#   COOL   -O1  The same, but with sanitizers it is not optimized, because tests hardly use it.
+#   COLD   -Og  The code only translates or starts up.
+function(starling_unit_level level)
+  if(STARLING_SANITIZE AND NOT STARLING_FUZZ AND level MATCHES "COOL|COLD")
+    set(options -O0)
+  else()
+    # Below -O2, GCC takes the values of many std::optional for uninitialized.
+    set(quiet $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
+    set(HOT "")
+    set(WARM -O1 ${quiet})
+    set(COOL ${WARM})
+    set(COLD -Og ${quiet})
+    set(options "$<$<CONFIG:Release,RelWithDebInfo>:${${level}}>")
+  endif()
+  set_source_files_properties(${ARGN} PROPERTIES COMPILE_OPTIONS "${options}")
+  if(NOT level MATCHES "WARM|COOL")
+    set_source_files_properties(${ARGN} PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
+  endif()
+endfunction()
+
+# starling_unit(component name level prefix...): compiles as one unit those remaining sources of the
+# component whose path from its folder starts with a prefix, which is a regular expression. A source
+# that no unit takes is compiled alone.
+#
+# Name the better optimized units first: the linker keeps the first copy of an inline function.
+function(starling_unit component name level)
   set(target starling_${component})
   if(NOT TARGET ${target})
     return()
   endif()
-  list(JOIN unit_UNPARSED_ARGUMENTS "|" prefixes)
+  list(JOIN ARGN "|" prefixes)
   get_target_property(sources ${target} SOURCES)
+  get_property(taken GLOBAL PROPERTY STARLING_IN_UNITS)
   set(text "")
+  set(loose "")
   foreach(source IN LISTS sources)
     cmake_path(RELATIVE_PATH source BASE_DIRECTORY ${PROJECT_SOURCE_DIR} OUTPUT_VARIABLE path)
-    if(path MATCHES "^${component}/(${prefixes})" AND path MATCHES "\\.cpp$")
+    if(NOT path MATCHES "^${component}/(${prefixes})" OR NOT path MATCHES "\\.cpp$"
+        OR source IN_LIST taken)
+      continue()
+    endif()
+    list(REMOVE_ITEM sources ${source})
+    starling_is_loose(is_loose ${path})
+    if(is_loose)
+      list(APPEND loose ${source})
+    else()
       # With a relative path, the unit has the same hash in the compiler cache in every clone.
       string(APPEND text "#include \"${path}\"\n")
-      list(REMOVE_ITEM sources ${source})
     endif()
   endforeach()
-  if(NOT text)
+  if(NOT text AND NOT loose)
     message(FATAL_ERROR "No source of ${component} is left for the unit ${name}: ${prefixes}")
   endif()
   set(file ${PROJECT_BINARY_DIR}/units/${component}_${name}.cpp)
   file(CONFIGURE OUTPUT ${file} CONTENT "${text}")
-  set_target_properties(${target} PROPERTIES SOURCES "${sources};${file}" UNITY_BUILD OFF)
-  if((unit_WARM OR unit_COLD) AND STARLING_SANITIZE AND NOT STARLING_FUZZ)
-    # Optimizing instrumented code takes longer than the tests spend in these units.
-    set_source_files_properties(${file} PROPERTIES COMPILE_OPTIONS -O0)
-  elseif(unit_WARM OR unit_COLD)
-    # At these levels, GCC takes the values of many std::optional for uninitialized.
-    set(options $<IF:$<BOOL:${unit_WARM}>,-O1,-Og>
-      $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
-    set_source_files_properties(${file} PROPERTIES
-      COMPILE_OPTIONS "$<$<CONFIG:Release,RelWithDebInfo>:${options}>")
-  endif()
+  list(APPEND sources ${file} ${loose})
+  set_property(GLOBAL APPEND PROPERTY STARLING_IN_UNITS ${loose})
+  set_target_properties(${target} PROPERTIES SOURCES "${sources}" UNITY_BUILD OFF)
+  starling_unit_level(${level} ${file} ${loose})
 endfunction()
 
-# A component that is not named here is one unit.
-starling_unit(auction announcing announcer/ auctions "bidding/(market|quote)" listing/ledger)
-starling_unit(auction rest .)
+# starling_is_loose(out path): whether STARLING_LOOSE names this source or a folder above it.
+function(starling_is_loose out path)
+  set(${out} OFF PARENT_SCOPE)
+  foreach(entry IN LISTS STARLING_LOOSE)
+    cmake_path(IS_PREFIX entry ${path} NORMALIZE is_inside)
+    if(is_inside)
+      set(${out} ON PARENT_SCOPE)
+    endif()
+  endforeach()
+endfunction()
 
-starling_unit(node core "core/(core|frames|rollback)")
-starling_unit(node kit kit/ policy/ links/ blobs/ calls/ services/limits/
-  "client/(questions|state_|event_)")
-starling_unit(node transactions "services/state/(abandoned|commits|intent|transaction)"
-  services/output/)
-starling_unit(node state "services/(state|marks|search|scan|causes)/")
-starling_unit(node events "services/(events|groups|agreement)/")
-starling_unit(node tasks "services/(tasks|steps|gates)/")
-starling_unit(node requests WARM core/)
-starling_unit(node client WARM client/)
-starling_unit(node decisions WARM "services/(asking|consults|features|ladder|questions|votes)/")
-starling_unit(node rest WARM .)
+foreach(entry IN LISTS STARLING_LOOSE)
+  if(IS_ABSOLUTE ${entry} OR NOT EXISTS ${PROJECT_SOURCE_DIR}/${entry})
+    message(FATAL_ERROR
+      "Invalid STARLING_LOOSE: ${entry}, expected a source or folder such as node/services/votes")
+  endif()
+endforeach()
 
-starling_unit(runtime driver api/ backend/ driver/ json/ os/ transport/)
+starling_unit(base values HOT "[^/]+$")
+starling_unit(base schema WARM .)
+starling_unit(crdt all HOT .)
+starling_unit(gossip all HOT .)
+starling_unit(quorum all WARM .)
+starling_unit(journal all HOT .)
+
+starling_unit(auction announcing WARM announcer/ auctions "bidding/(market|quote)" listing/ledger)
+starling_unit(auction rest WARM .)
+
+# The first unit is the only one of node/core that includes services. It is compiled again after an
+# edit of their headers, so the tables of requests and frames are in another one.
+starling_unit(node core WARM "core/(core|rollback|(member|decision|write|task|token)_requests)")
+starling_unit(node tables WARM core/)
+starling_unit(node kit WARM kit/ links/ blobs/ calls/)
+starling_unit(node state WARM services/state/)
+starling_unit(node groups WARM services/groups/)
+starling_unit(node tasks WARM "services/(tasks|gates)/")
+starling_unit(node steps WARM "services/(steps|owned|output|events)/")
+starling_unit(node agreement WARM "services/(agreement|limits|causes|voters)/")
+starling_unit(node client COOL client/ policy/)
+starling_unit(node decisions COOL "services/(asking|consults|features|ladder|questions|votes)/")
+starling_unit(node members COOL "services/(members|overview|recovery)/" founding/)
+starling_unit(node rest COOL .)
+
+starling_unit(runtime driver WARM api/ backend/ driver/ json/ os/ transport/)
 starling_unit(runtime rest COLD .)
 
-starling_unit(sim world world/ network/ disk/ checks/)
-starling_unit(sim bank WARM "clients/(bank|gate|large|output|schedule)")
-starling_unit(sim clients WARM clients/)
+starling_unit(sim world WARM world/ network/ disk/ checks/)
+starling_unit(sim bank COOL "clients/(bank|gate|large|output|schedule)")
+starling_unit(sim clients COOL clients/)
 starling_unit(sim rest COLD .)
 
-starling_unit(server http http/ common/ sql/ documents/
+starling_unit(server http WARM http/ common/ sql/ documents/
   routes/requests/ "routes/.*(cloud_events|key_record_json|portable_cursor|route_scopes)"
   "routes/(.*/)?routes(\\.|_(state|events|groups|tasks|steps|output))")
 starling_unit(server rest COLD .)
@@ -81,6 +133,14 @@ starling_unit(server rest COLD .)
 starling_unit(cli commands COLD commands/ causes/ inbox/ task_steps/ transfer/ help/ "[^/]+$")
 starling_unit(cli sim_serve COLD sim_serve/)
 starling_unit(cli rest COLD .)
+
+# The headers of the cores take a quarter of the time of a small unit, so the node's units share them
+# precompiled. A parent project keeps its own flags and compiler cache, which may not allow that.
+if(PROJECT_IS_TOP_LEVEL AND CMAKE_BUILD_TYPE MATCHES "^Rel" AND NOT STARLING_SANITIZE)
+  target_compile_options(starling_node PRIVATE -O1)  # it must have the level of its users
+  # With quotes, CMake leaves the path relative, and clones share the result in the compiler cache.
+  target_precompile_headers(starling_node PRIVATE [["node/core/precompiled.hpp"]])
+endif()
 
 # Clang 14 cannot compile a coroutine with the sanitizer's check of indirect calls.
 if(STARLING_FUZZ)
