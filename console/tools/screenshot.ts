@@ -6,7 +6,7 @@ async function main(link: string, path: string) {
   const executablePath = process.env.CHROMIUM ?? "/usr/bin/chromium";
   const browser = await chromium.launch({ executablePath, args: ["--no-sandbox"] });
   try {
-    const page = await browser.newPage({ viewport: { width: 1440, height: 984 } });
+    const page = await browser.newPage({ viewport: { width: 1440, height: 1132 } });
     await page.goto(link);
     await page.locator(".gauge").first().waitFor();
     await page.waitForTimeout(1000); // The page chooses the window of a young mesh.
