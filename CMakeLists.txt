@@ -6,13 +6,10 @@ if(SKBUILD)
   include(cmake/starling_pip.cmake)
   starling_require_compiler()
 endif()
-# The version is written in the Python package, which must also work without a build.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS python/starling/__init__.py)
-file(STRINGS python/starling/__init__.py starling_version REGEX "^__version__ = ")
-string(REGEX MATCH "[0-9]+\\.[0-9]+\\.[0-9]+" starling_version "${starling_version}")
+include(cmake/starling_version.cmake)
+starling_version(starling_version)
 project(starling VERSION ${starling_version} LANGUAGES CXX
   DESCRIPTION "Decentralized peer-to-peer agent runtime")
-configure_file(cmake/version_macros.hpp.in include/starling/version_macros.hpp @ONLY)
 
 # Without a build type the compiler would not optimize: a program many times slower.
 get_property(starling_multi_config GLOBAL PROPERTY GENERATOR_IS_MULTI_CONFIG)

@@ -20,8 +20,8 @@ install(CODE "
   endif()")
 
 install(TARGETS starling EXPORT starlingTargets)
-install(DIRECTORY include/starling ${PROJECT_BINARY_DIR}/include/starling
-  DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} FILES_MATCHING PATTERN "*.hpp")
+install(DIRECTORY include/starling DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}
+  FILES_MATCHING PATTERN "*.hpp")
 if(TARGET starling_program)
   install(TARGETS starling_program)
   # Man pages and completions: the program makes them from its table of commands.

@@ -81,8 +81,7 @@ function(starling_compile target)
     CXX_EXTENSIONS OFF POSITION_INDEPENDENT_CODE ON
     CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON
     UNITY_BUILD ${STARLING_UNITY} UNITY_BUILD_BATCH_SIZE ${STARLING_UNITY_SOURCES})
-  target_include_directories(${target} PRIVATE
-    ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include ${PROJECT_BINARY_DIR}/include)
+  target_include_directories(${target} PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
   target_compile_options(${target} PRIVATE
     -ffp-contract=off -fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=
     -fmacro-prefix-map=../../=       # the same folder, after ccache has made the paths relative
@@ -150,7 +149,6 @@ function(starling_library)
   target_compile_features(starling PUBLIC cxx_std_20)
   target_include_directories(starling PUBLIC
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>
-    $<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/include>
     $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
   target_link_libraries(starling PUBLIC tl::expected PRIVATE ${STARLING_PRIVATE_DEPENDENCIES})
 endfunction()

@@ -41,7 +41,7 @@ set(snippet_folders "$<TARGET_PROPERTY:Catch2::Catch2,INTERFACE_INCLUDE_DIRECTOR
 list(JOIN snippet_folders "$<SEMICOLON>" snippet_folders)
 starling_script_test(cpp_snippets LABELS consumer clockless
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/snippets.py ${CMAKE_CXX_COMPILER}
-    "$<JOIN:${snippet_folders},:>" ${PROJECT_BINARY_DIR}/include)
+    "$<JOIN:${snippet_folders},:>")
 if(TARGET starling_program)
   starling_script_test(manual LABELS cluster
     COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/scripts/docs --check)

@@ -30,6 +30,7 @@ class Publish(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.write("python/starling/__init__.py", '__version__ = "1.2.3"\n')
+        self.write("include/starling/version.hpp", '#define STARLING_VERSION_TEXT "1.2.3"\n')
         self.write("CHANGELOG.md", "# Changelog\n\n## 1.2.3\n\n## 1.2.2\n")
         self.write("scripts/gh", GH.format(root=self.root)).chmod(0o755)
         for name in "publish", "usage.sh":
@@ -94,6 +95,10 @@ class Publish(unittest.TestCase):
             self.assert_refused("so use v1.2.3", "--check", tag)
         self.assert_refused("name one tag")
         self.assert_refused("unknown argument --dry", "--dry", "v1.2.3")
+
+    def test_a_header_with_another_version_is_refused(self):
+        self.write("include/starling/version.hpp", '#define STARLING_VERSION_TEXT "1.2.2"\n')
+        self.assert_refused("does not have 1.2.3", "--check", "v1.2.3")
 
     def test_a_version_that_the_changelog_has_not_released_is_refused(self):
         for heading in "1.2.3 (unreleased)", "1.2.2", "1.2.30":

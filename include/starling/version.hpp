@@ -1,17 +1,21 @@
 // The version of Starling that a program was compiled with, and the one that it runs with.
-// The former is in the macros STARLING_VERSION_MAJOR, _MINOR, _PATCH and _TEXT.
 //
 // Thread safe.
 #pragma once
 
 #include <starling/export.hpp>
-#include <starling/version_macros.hpp>
 
 #include <string_view>
 
+// CMake writes these lines (cmake/starling_version.cmake).
+#define STARLING_VERSION_MAJOR 0
+#define STARLING_VERSION_MINOR 3
+#define STARLING_VERSION_PATCH 0
+#define STARLING_VERSION_TEXT "0.3.0"
+
 namespace starling {
 
-// The version of the library that runs, such as "0.2.0".
+// The version of the library that runs, such as "1.2.3".
 [[nodiscard]] STARLING_EXPORT std::string_view version();
 
 // The highest protocol level that this library supports (starling/upgrade.hpp).

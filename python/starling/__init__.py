@@ -125,5 +125,5 @@ from .upgrades import UpgradeStatus as UpgradeStatus
 from .votes import VoteRequest as VoteRequest
 from .watches import LeaseInfo as LeaseInfo
 
-# The version of all of Starling: CMakeLists.txt and both pyproject.toml files read this line.
+# The version of all of Starling: CMake and both pyproject.toml files read this line.
 __version__ = "0.3.0"
