@@ -6,6 +6,7 @@ import subprocess
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 ROOT = Path(__file__).resolve().parents[1]
 TOOLS = ("apt-get", "sudo", "micromamba", "npm", "python3")
@@ -79,6 +80,29 @@ class Scripts(unittest.TestCase):
             cache.write_text(f"CMAKE_HOME_DIRECTORY:INTERNAL={sources}\n")
             self.assertEqual(self.run_script("build", "release").returncode, 0)
             self.assertEqual("--fresh" in self.calls.read_text(), is_fresh)
+
+    def test_edited_sources_are_loose_unless_they_are_many_or_the_user_chooses(self):
+        self.fake("cmake", "echo '  \"release\" - Optimized build'")
+        for count, chosen, loose in (
+            (2, {}, "1.cpp;2.cpp"),
+            (9, {}, ""),
+            (2, {"STARLING_LOOSE": "node/kit sim"}, "node/kit;sim"),
+            (2, {"STARLING_LOOSE": ""}, ""),
+        ):
+            self.fake("git", f'[ "$1" != diff ] || seq -f %g.cpp {count}')
+            with self.subTest(loose), mock.patch.dict(os.environ):
+                os.environ.pop("STARLING_LOOSE", None)
+                os.environ.update(chosen)
+                self.assertEqual(self.run_script("build", "--program").returncode, 0)
+                self.assertIn(f"-DSTARLING_LOOSE={loose}\n", self.calls.read_text())
+                self.calls.unlink()
+
+    def test_the_demo_refuses_a_program_that_is_missing_instead_of_building_one(self):
+        with mock.patch.dict(os.environ, STARLING_PROGRAM="/nowhere/starling"):
+            done = self.run_script("demo")
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("not an executable file: /nowhere/starling", done.stderr)
+        self.assert_nothing_happened()
 
 
 if __name__ == "__main__":
