@@ -19,8 +19,11 @@ namespace starling {
 // The level of a journal or a mesh file that names none. Earlier protocols had no levels.
 inline constexpr std::uint8_t first_level = 13;
 
-// The level of the changes since defe4e27.
+// The level of release 0.2.0.
 inline constexpr std::uint8_t level_14 = 14;
+
+// The level of the changes since release 0.2.0.
+inline constexpr std::uint8_t level_15 = 15;
 
 // The lowest level that this release speaks.
 inline constexpr std::uint8_t protocol = first_level;

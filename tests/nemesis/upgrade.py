@@ -98,18 +98,19 @@ class Rollout:
         return bool(status["ready"]) and status["voters_available"] == len(NODES)
 
 
-def call_that_needs(new: Path) -> list[str]:
-    """A command that the mesh refuses until the upgrade to this program has finished."""
+def calls_that_need(new: Path) -> list[list[str]]:
+    """Commands that the mesh refuses until the upgrade to this program has finished."""
     if new.name == "starling_next":
-        return ["mark", "trail"]
-    return ["task", "offer", "unserved", "1", "--no-quorum"]
+        return [["mark", "trail"]]
+    return []  # no request needs level 15 yet
 
 
 async def upgrade(cluster: Releases, rollout: Rollout, order: list[int], *programs: Path) -> None:
     old, new = programs
     for node in order[:-1]:
         await rollout.restart(node, new)
-    await rollout.expect_refusal(order[0], "upgrade_needed", *call_that_needs(new))
+    for call in calls_that_need(new):
+        await rollout.expect_refusal(order[0], "upgrade_needed", *call)
     await rollout.expect_refusal(order[0], "upgrade_blocked", "upgrade", "finish")
     await rollout.restart(order[-1], new)
     await rollout.restart(order[0], old)
@@ -136,7 +137,8 @@ async def exercise(cluster: Releases, run: Run, old: Path, new: Path, pause: flo
             await load.finish(lambda: checks.quick_violations(run.history))
             of_upgrade = rollout.errors_of("5 upgrades, a rollback, its upgrade and the finish")
         for node in NODES:
-            await cluster.ask(node, *call_that_needs(new))
+            for call in calls_that_need(new):
+                await cluster.ask(node, *call)
         cluster.replace(order[0], old)
         cluster.start(order[0])
         if (code := cluster.exit_code(order[0])) != NOT_PERMITTED:
