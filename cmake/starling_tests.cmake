@@ -7,9 +7,11 @@ include_guard()
 # runs those at the lowest priority, in the time that the other tests spend waiting.
 #
 # A test that needs more than the program gets the label `compiled`; scripts/test starts the others
-# first. The target tests_<label> builds what the tests with that label need.
+# first. The target tests_<label> builds what the tests with that label need, and tests_default
+# what those without the label `gate` need.
 
 if(STARLING_BUILD_TESTS)
+  include(${PROJECT_SOURCE_DIR}/tests/gate_only.cmake)
   # The shim of a version manager takes longer to start than Python itself.
   execute_process(COMMAND ${Python3_EXECUTABLE} -c "import sys; print(sys.executable, end='')"
     OUTPUT_VARIABLE Python3_EXECUTABLE COMMAND_ERROR_IS_FATAL ANY)
@@ -52,7 +54,13 @@ function(starling_test_properties name labels timeout)
   if(ARGN)
     list(APPEND labels compiled)
   endif()
-  foreach(label IN LISTS labels)
+  if(name IN_LIST starling_gate_only)
+    list(APPEND labels gate)
+    set(groups ${labels})
+  else()
+    set(groups ${labels} default)
+  endif()
+  foreach(label IN LISTS groups)
     if(NOT TARGET tests_${label})
       add_custom_target(tests_${label})
       if(TARGET starling_program)

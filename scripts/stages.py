@@ -85,6 +85,9 @@ class Run:
             for stage in self.foreground:
                 self._in_foreground(stage)
             self._prioritize_sessions(0)  # other work on the machine must not starve the rest
+            for session in list(self.sessions):
+                with suppress(OSError):  # only root may raise the priority of a process
+                    os.setpriority(os.PRIO_PGRP, session, 0)
             for stage, output in zip(self.background, outputs, strict=True):
                 if stage.started:
                     print(f"\n== {stage.name} (in the background)\n{output}", end="", flush=True)
@@ -132,7 +135,6 @@ class Run:
         try:
             if not stage.wait_for_others():
                 return ""
-            # A process cannot raise its priority again, but its session's can be raised.
             is_alone = self.foreground[-1].ended.is_set()
             with self.lock:
                 if self.stopped.is_set():

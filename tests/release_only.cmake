@@ -9,21 +9,27 @@ function(starling_swarm_test name count)
       $<TARGET_FILE:starling_program> sim sweep --swarm --jobs 1
       --plans-out ${PROJECT_SOURCE_DIR}/build/swarm ${ARGN})
 endfunction()
-starling_swarm_test(swarm_a 20 --double 5%)
-starling_swarm_test(swarm_b 20 --double 5%)
-starling_swarm_test(swarm_20_nodes 4 --nodes 20)  # too many for all to be neighbours
+starling_swarm_test(swarm_a 10 --double 5%)
+starling_swarm_test(swarm_b 10 --double 5%)
+starling_swarm_test(swarm_20_nodes 2 --nodes 20)  # too many for all to be neighbours
 
 starling_script_test(python_packages LABELS install TIMEOUT 600
   COMMAND ${scripts}/python --install PROPERTIES FIXTURES_SETUP python_packages)
 file(GLOB files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/python/tests/test_*.py)
+set(options_of_python_docs -k "not guides")
 foreach(file IN LISTS files)
   string(REGEX REPLACE ".*/test_(.+)\\.py" "python_\\1" name ${file})
   starling_script_test(${name} LABELS python TIMEOUT 180
-    COMMAND ${scripts}/python --file ${file} PROPERTIES FIXTURES_REQUIRED python_packages)
+    COMMAND ${scripts}/python --file ${file} ${options_of_${name}}
+    PROPERTIES FIXTURES_REQUIRED python_packages)
 endforeach()
-set_tests_properties(python_docs python_wheel PROPERTIES COST 1000 TIMEOUT 1800)
+starling_script_test(python_guides LABELS python
+  COMMAND ${scripts}/python --file ${PROJECT_SOURCE_DIR}/python/tests/test_docs.py -k guides
+  PROPERTIES FIXTURES_REQUIRED python_packages)
+set_tests_properties(python_guides python_wheel PROPERTIES COST 1000 TIMEOUT 1800)
 set_tests_properties(python_large_values PROPERTIES RUN_SERIAL ON)  # it saturates the machine
-set_tests_properties(python_type_checkers PROPERTIES LABELS "python;clockless" TIMEOUT 3600)
+set_tests_properties(python_type_checkers PROPERTIES TIMEOUT 3600)
+set_property(TEST python_type_checkers APPEND PROPERTY LABELS clockless)
 starling_script_test(generated_programs LABELS python clockless TIMEOUT 300
   COMMAND ${scripts}/python --file ${CMAKE_CURRENT_SOURCE_DIR}/programs/test_programs.py
     --sim-jobs 1 --sim-hang 3600

@@ -23,6 +23,8 @@ import urllib.error
 import urllib.parse
 import urllib.request
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
+from effort import sized
 from openapi_check import OpenApi
 
 PROGRAM = os.environ["STARLING_PROGRAM"]
@@ -462,6 +464,8 @@ def mismatches(ask):
 
 def clients(folder):
     found = {"curl": by_curl, "http.client": by_http_client, "urllib": by_urllib}
+    if sized(False, small=True):  # Go compiles its library, and Node.js starts for each request
+        return found
     if shutil.which("node"):
         # Node.js would parse these certificates at each of its starts, and no request uses TLS.
         os.environ.pop("NODE_EXTRA_CA_CERTS", None)

@@ -3,13 +3,21 @@
 #     [-DCCACHE=<ccache>] [-DUNITY=ON] -P run.cmake
 # SHARED does the same once more with the preset shared.  Its sources compile as those of release,
 # so ccache has them, and the objects of the consumer stay: it is only linked again.
-# STARLING_TEST_SIZE=small in the environment leaves that out.
+# STARLING_TEST_SIZE=small in the environment builds only the first program, and only once.
 file(REMOVE_RECURSE ${SCRATCH})
 get_filename_component(source ${CMAKE_CURRENT_LIST_DIR}/../.. ABSOLUTE)
 if(CCACHE)
   set(ENV{CMAKE_CXX_COMPILER_LAUNCHER} ${CCACHE})
   set(ENV{CCACHE_BASEDIR} ${source})
   set(ENV{CCACHE_NOHASHDIR} 1)
+endif()
+
+set(programs consumer consumer_sim consumer_host consumer_server consumer_pkg_config
+  consumer_released consumer_released_library consumer_released_test consumer_6ab1d7b)
+if("$ENV{STARLING_TEST_SIZE}" STREQUAL small)
+  set(programs consumer)
+  set(targets --target ${programs})
+  set(SHARED OFF)
 endif()
 
 function(run)
@@ -27,9 +35,8 @@ function(consume tree)
   run(${CMAKE_COMMAND} -G Ninja -S ${CMAKE_CURRENT_LIST_DIR} -B ${SCRATCH}/build
     -DCMAKE_PREFIX_PATH=${SCRATCH}/prefix -DCMAKE_CXX_COMPILER=${COMPILER}
     -DCMAKE_CXX_FLAGS=${FLAGS} -DCMAKE_UNITY_BUILD=${UNITY})
-  run(${CMAKE_COMMAND} --build ${SCRATCH}/build)
-  foreach(program consumer consumer_sim consumer_host consumer_server consumer_pkg_config
-      consumer_released consumer_released_library consumer_released_test consumer_6ab1d7b)
+  run(${CMAKE_COMMAND} --build ${SCRATCH}/build ${targets})
+  foreach(program IN LISTS programs)
     run(${SCRATCH}/build/${program})
   endforeach()
 endfunction()
@@ -61,7 +68,7 @@ foreach(file IN ITEMS man/man1/starling.1 man/man1/starling-set.1
     message(FATAL_ERROR "the installation has no share/${file}")
   endif()
 endforeach()
-if(SHARED AND NOT "$ENV{STARLING_TEST_SIZE}" STREQUAL small)
+if(SHARED)
   run(${CMAKE_COMMAND} -S ${source} --preset shared)
   # What is not built yet, the installation builds.
   file(GLOB built ${source}/build/shared/libstarling.*)
