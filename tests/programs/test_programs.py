@@ -7,17 +7,11 @@ Each seed is another program with its own faults. PROGRAM_SERIES names another s
 
 import os
 import random
-import sys
-from pathlib import Path
 
 import starling
 from books import Books, audit
 from program import Author
 from starling.testing import simulate
-
-sys.path.append(str(Path(__file__).parents[1] / "support"))
-
-from effort import sized
 
 FAULTS = ("kill", "pause-agent", "crash", "pause", "partition", "delay")
 ANY_FAULT = (*FAULTS, "crash-all", "partition-all")
@@ -44,16 +38,16 @@ async def run_program(sim, nodes, label):
     assert not flaws, f"the books differ: {flaws}"
 
 
-@simulate(seeds=sized(15, small=2), faults=FAULTS, policy=POLICY)
+@simulate(seeds=15, faults=FAULTS, policy=POLICY)
 async def test_three_nodes_with_a_quorum(sim):
     await run_program(sim, 3, "quorum")
 
 
-@simulate(seeds=sized(40, small=5), faults=ANY_FAULT, policy=POLICY)
+@simulate(seeds=40, faults=ANY_FAULT, policy=POLICY)
 async def test_three_nodes(sim):
     await run_program(sim, 3, "")
 
 
-@simulate(seeds=sized(15, small=2), nodes=12, faults=ANY_FAULT, policy=POLICY)
+@simulate(seeds=15, nodes=12, faults=ANY_FAULT, policy=POLICY)
 async def test_twelve_nodes(sim):
     await run_program(sim, 12, "twelve")
