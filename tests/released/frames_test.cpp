@@ -1,9 +1,11 @@
 // Frames that the released version sent still say the same to this one.
 #include "node/core/frames.hpp"
 
+#include "auction/bidding/demand.hpp"
 #include "auction/messages/log_messages.hpp"
 #include "auction/messages/messages.hpp"
 #include "auction/messages/quote_messages.hpp"
+#include "auction/messages/seat_messages.hpp"
 #include "crdt/messages.hpp"
 #include "crdt/snapshot.hpp"
 #include "gossip/messages.hpp"
@@ -17,8 +19,11 @@
 #include "node/services/features/feature_frames.hpp"
 #include "node/services/gates/permit_frames.hpp"
 #include "node/services/groups/consumer_liveness.hpp"
+#include "node/services/groups/group_logs.hpp"
 #include "node/services/limits/limit_frames.hpp"
 #include "node/services/listings/task_search.hpp"
+#include "node/services/members/agent_service.hpp"
+#include "node/services/members/doctor_service.hpp"
 #include "node/services/members/upgrade_service.hpp"
 #include "node/services/output/output.hpp"
 #include "node/services/overview/overview_frames.hpp"
