@@ -9,9 +9,9 @@ function(starling_swarm_test name count)
       $<TARGET_FILE:starling_program> sim sweep --swarm --jobs 1
       --plans-out ${PROJECT_SOURCE_DIR}/build/swarm ${ARGN})
 endfunction()
-starling_swarm_test(swarm_a 10 --double 5%)
-starling_swarm_test(swarm_b 10 --double 5%)
-starling_swarm_test(swarm_20_nodes 2 --nodes 20)  # too many for all to be neighbours
+starling_swarm_test(swarm_a 20 --double 5%)
+starling_swarm_test(swarm_b 20 --double 5%)
+starling_swarm_test(swarm_20_nodes 4 --nodes 20)  # too many for all to be neighbours
 
 starling_script_test(python_packages LABELS install TIMEOUT 600
   COMMAND ${scripts}/python --install PROPERTIES FIXTURES_SETUP python_packages)
