@@ -104,6 +104,7 @@ function(starling_component name folder)
   endforeach()
   list(REMOVE_DUPLICATES closure)
   set_property(GLOBAL PROPERTY STARLING_CLOSURE_${name} "${closure}")
+  set_property(GLOBAL PROPERTY STARLING_FOLDER_${name} ${folder})
 
   add_library(${target} OBJECT)
   starling_compile(${target})
@@ -180,6 +181,8 @@ function(starling_program)
   set_target_properties(starling_program PROPERTIES
     OUTPUT_NAME starling INSTALL_RPATH "\$ORIGIN/${libraries_from_programs}")
   starling_compile(starling_program)
+  # CMake's own units have absolute paths, so another clone would miss them in the compiler cache.
+  set_target_properties(starling_program PROPERTIES UNITY_BUILD OFF)
   # A shared library hides what the simulator is made of, so the program brings its own objects.
   starling_objects(optimized runtime)
   # The linker keeps the first copy of an inline function, so the fully optimized code comes first.

@@ -45,12 +45,13 @@ function(starling_unit component name level)
   endif()
   list(JOIN ARGN "|" prefixes)
   get_target_property(sources ${target} SOURCES)
+  get_property(folder GLOBAL PROPERTY STARLING_FOLDER_${component})
   get_property(taken GLOBAL PROPERTY STARLING_IN_UNITS)
   set(text "")
   set(loose "")
   foreach(source IN LISTS sources)
     cmake_path(RELATIVE_PATH source BASE_DIRECTORY ${PROJECT_SOURCE_DIR} OUTPUT_VARIABLE path)
-    if(NOT path MATCHES "^${component}/(${prefixes})" OR NOT path MATCHES "\\.cpp$"
+    if(NOT path MATCHES "^${folder}/(${prefixes})" OR NOT path MATCHES "\\.cpp$"
         OR source IN_LIST taken)
       continue()
     endif()
@@ -121,9 +122,11 @@ starling_unit(runtime driver WARM api/ backend/ driver/ json/ os/ transport/)
 starling_unit(runtime rest COLD .)
 
 starling_unit(sim world WARM world/ network/ disk/ checks/)
-starling_unit(sim bank COOL "clients/(bank|gate|large|output|schedule)")
-starling_unit(sim clients COOL clients/)
+starling_unit(sim bank COLD "clients/(bank|gate|large|output|schedule)")
+starling_unit(sim clients COLD clients/)
 starling_unit(sim rest COLD .)
+starling_unit(agents stage WARM stage)  # it has another class of the name World
+starling_unit(agents rest WARM .)
 
 starling_unit(server http WARM http/ common/ sql/ documents/
   routes/requests/ "routes/.*(cloud_events|key_record_json|portable_cursor|route_scopes)"
@@ -134,9 +137,10 @@ starling_unit(cli commands COLD commands/ causes/ inbox/ task_steps/ transfer/ h
 starling_unit(cli sim_serve COLD sim_serve/)
 starling_unit(cli rest COLD .)
 
-# The headers of the cores take a quarter of the time of a small unit, so the node's units share them
-# precompiled. A parent project keeps its own flags and compiler cache, which may not allow that.
-if(PROJECT_IS_TOP_LEVEL AND CMAKE_BUILD_TYPE MATCHES "^Rel" AND NOT STARLING_SANITIZE)
+# The headers of the cores take a quarter of the time of a small unit, so the node's units share a
+# precompiled copy. The flags and the compiler cache of a parent project may not allow that.
+if(PROJECT_IS_TOP_LEVEL AND CMAKE_BUILD_TYPE MATCHES "^Rel" AND NOT STARLING_SANITIZE
+    AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   target_compile_options(starling_node PRIVATE -O1)  # it must have the level of its users
   # With quotes, CMake leaves the path relative, and clones share the result in the compiler cache.
   target_precompile_headers(starling_node PRIVATE [["node/core/precompiled.hpp"]])

@@ -1,6 +1,6 @@
 # The version is written in the Python package, which must know it without a build. So must the
-# public headers, and CMake therefore keeps the macros of version.hpp equal to it. After a change of
-# the version, configure once and commit both files.
+# public headers, so CMake keeps the macros of include/starling/version.hpp equal to it. After a
+# change of the version, configure once and commit both files.
 function(starling_version out)
   set(package ${CMAKE_CURRENT_SOURCE_DIR}/python/starling/__init__.py)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${package})
