@@ -9,6 +9,14 @@
 set(STARLING_LOOSE "" CACHE STRING
   "Sources or folders to leave out of their units, so that an edit compiles only the edited file")
 
+# Below -O2, these analyses take 7% of GCC's time and gain little. It then also takes the values of
+# many std::optional for uninitialized.
+set(starling_quick_options "")
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+  set(starling_quick_options
+    -fno-ipa-modref -fno-ipa-reference -fno-thread-jumps -fno-tree-pta -Wno-maybe-uninitialized)
+endif()
+
 # starling_unit_level(level source...): how well the sources of a unit are optimized.
 #
 #   HOT    -O2  Or the level of the build type. The inner loops of a busy node are here.
@@ -19,12 +27,10 @@ function(starling_unit_level level)
   if(STARLING_SANITIZE AND NOT STARLING_FUZZ AND level MATCHES "COOL|COLD")
     set(options -O0)
   else()
-    # Below -O2, GCC takes the values of many std::optional for uninitialized.
-    set(quiet $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
     set(HOT "")
-    set(WARM -O1 ${quiet})
+    set(WARM -O1 ${starling_quick_options})
     set(COOL ${WARM})
-    set(COLD -Og ${quiet})
+    set(COLD -Og ${starling_quick_options})
     set(options "$<$<CONFIG:Release,RelWithDebInfo>:${${level}}>")
   endif()
   set_source_files_properties(${ARGN} PROPERTIES COMPILE_OPTIONS "${options}")
@@ -122,8 +128,7 @@ starling_unit(runtime driver WARM api/ backend/ driver/ json/ os/ transport/)
 starling_unit(runtime rest COLD .)
 
 starling_unit(sim world WARM world/ network/ disk/ checks/)
-starling_unit(sim bank COLD "clients/(bank|gate|large|output|schedule)")
-starling_unit(sim clients COLD clients/)
+starling_unit(sim reports COLD plan/ report/ shrink/ "clients/(bank|gate|large|output|schedule)")
 starling_unit(sim rest COLD .)
 starling_unit(agents stage WARM stage)  # it has another class of the name World
 starling_unit(agents rest WARM .)
@@ -141,7 +146,7 @@ starling_unit(cli rest COLD .)
 # precompiled copy. The flags and the compiler cache of a parent project may not allow that.
 if(PROJECT_IS_TOP_LEVEL AND CMAKE_BUILD_TYPE MATCHES "^Rel" AND NOT STARLING_SANITIZE
     AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
-  target_compile_options(starling_node PRIVATE -O1)  # it must have the level of its users
+  target_compile_options(starling_node PRIVATE -O1 ${starling_quick_options})  # as its users have
   # With quotes, CMake leaves the path relative, and clones share the result in the compiler cache.
   target_precompile_headers(starling_node PRIVATE [["node/core/precompiled.hpp"]])
 endif()
