@@ -23,8 +23,8 @@ bool is_piece_list(ByteView result) {
 }
 
 Bytes PieceList::encoded() const {
-    Bytes list(list_mark.begin(), list_mark.end());
-    list.resize(list_head_bytes);
+    Bytes list(list_head_bytes);
+    std::ranges::copy(list_mark, list.begin());
     store_u64(std::span(list).last<8>(), bytes);
     for (const Hash256& piece : pieces) std::ranges::copy(piece.bytes, std::back_inserter(list));
     return list;
