@@ -109,7 +109,9 @@ starling_unit(journal all HOT .)
 starling_unit(auction announcing WARM announcer/ auctions "bidding/(market|quote)" listing/ledger)
 starling_unit(auction rest WARM .)
 
-# The first unit is the only one of node/core that includes services. It is compiled again after an
+starling_unit(node queues HOT
+  "services/groups/(slot_queue|checkpoints|group_(feed|partition|deliveries|share\\.))")
+# The next unit is the only one of node/core that includes services. It is compiled again after an
 # edit of their headers, so the tables of requests and frames are in another one.
 starling_unit(node core WARM "core/(core|rollback|(member|decision|write|task|token)_requests)")
 starling_unit(node tables WARM core/)
@@ -146,9 +148,10 @@ starling_unit(cli rest COLD .)
 # precompiled copy. The flags and the compiler cache of a parent project may not allow that.
 if(PROJECT_IS_TOP_LEVEL AND CMAKE_BUILD_TYPE MATCHES "^Rel" AND NOT STARLING_SANITIZE
     AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
-  target_compile_options(starling_node PRIVATE -O1 ${starling_quick_options})  # as its users have
   # With quotes, CMake leaves the path relative, and clones share the result in the compiler cache.
   target_precompile_headers(starling_node PRIVATE [["node/core/precompiled.hpp"]])
+  # The header must be compiled with the same options as the units that use it.
+  starling_unit_level(WARM ${PROJECT_BINARY_DIR}/CMakeFiles/starling_node.dir/cmake_pch.hxx.cxx)
 endif()
 
 # Clang 14 cannot compile a coroutine with the sanitizer's check of indirect calls.
