@@ -46,10 +46,6 @@ public:
         for (std::size_t index = count; index-- > 0;) services_[index] = all[index]->make(cores);
     }
 
-    ~ServiceSet() {
-        for (auto& service : services_) service.reset();
-    }
-
     template <class S>
     [[nodiscard]] S& the() const {
         constexpr std::array is_wanted{std::same_as<S, All>...};

@@ -1,6 +1,7 @@
 #include "node/core/token_requests.hpp"
 
 #include "node/calls/call.hpp"
+#include "node/calls/questions.hpp"
 #include "node/core/requests.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/consults/handler_service.hpp"

@@ -2,6 +2,7 @@
 
 #include "base/limits.hpp"
 #include "base/rng.hpp"
+#include "node/calls/all_asks.hpp"
 #include "node/core/frames.hpp"
 #include "node/links/envelope.hpp"
 #include "tests/node/village.hpp"

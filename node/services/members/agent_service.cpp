@@ -12,7 +12,7 @@
 namespace starling::node {
 namespace {
 
-std::size_t size_of(const AttachedAgent& agent) {
+std::size_t listed_agent_bytes(const AttachedAgent& agent) {
     std::size_t size = agent.agent.size() + agent.node.size() + agent.session.size() + 16;
     for (const std::string& skill : agent.skills) size += skill.size() + 4;
     Bytes workers;
@@ -147,7 +147,7 @@ AgentsTold AgentService::told_here(BootTime now) const {
         std::stable_sort(
             agent.workers.begin(), agent.workers.end(),
             [](const WorkerInfo& a, const WorkerInfo& b) { return a.skill < b.skill; });
-        size += size_of(agent);
+        size += listed_agent_bytes(agent);
         told.partial = told.partial || size > told_bytes;
         if (!told.partial) told.agents.push_back(std::move(agent));
     }
@@ -205,7 +205,7 @@ AgentPage AgentService::page_of(const Survey& survey) {
     page.more = survey.more;
     std::size_t size = 0;
     for (const auto& [node, told] : survey.told) {
-        for (const AttachedAgent& agent : told.agents) size += size_of(agent);
+        for (const AttachedAgent& agent : told.agents) size += listed_agent_bytes(agent);
         const std::size_t count = page.agents.size() + told.agents.size();
         if (size > limits::page_bytes || count > limits::page_items) {
             page.more = true;

@@ -2,6 +2,7 @@
 #include "base/hash.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/mesh_level.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/kit/voter_clock.hpp"
 #include "node/services/steps/step_service.hpp"
 #include "node/services/steps/wait_release.hpp"
