@@ -5,15 +5,10 @@ include(${CMAKE_CURRENT_LIST_DIR}/starling_tests.cmake)
 # them.
 
 if(PROJECT_IS_TOP_LEVEL)
-  # ccache when it is there. Without the directory in its hash and with names from the root of the
-  # tree, every build directory and every clone shares hits.
-  # The depend mode spares the run of the preprocessor, and the sloppiness admits the precompiled
-  # header. It is safe, because that mode hashes whole files, and no source reads the time.
   find_program(STARLING_CCACHE ccache)
   if(STARLING_CCACHE AND "${CMAKE_CXX_COMPILER_LAUNCHER}" MATCHES "^$|ccache$")
-    set(CMAKE_CXX_COMPILER_LAUNCHER
-      env CCACHE_NOHASHDIR=1 CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_DEPEND=1
-      CCACHE_SLOPPINESS=pch_defines,time_macros ${STARLING_CCACHE})
+    set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}
+      sh ${CMAKE_CURRENT_LIST_DIR}/with_ccache.sh ${STARLING_CCACHE})
   endif()
 endif()
 
