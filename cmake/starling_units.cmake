@@ -93,9 +93,10 @@ function(starling_is_loose out path)
 endfunction()
 
 foreach(entry IN LISTS STARLING_LOOSE)
-  if(IS_ABSOLUTE ${entry} OR NOT EXISTS ${PROJECT_SOURCE_DIR}/${entry})
-    message(FATAL_ERROR
-      "Invalid STARLING_LOOSE: ${entry}, expected a source or folder such as node/services/votes")
+  file(GLOB_RECURSE inside "${PROJECT_SOURCE_DIR}/${entry}/*.cpp")
+  if(NOT inside AND NOT (entry MATCHES "\\.cpp$" AND EXISTS ${PROJECT_SOURCE_DIR}/${entry}))
+    message(FATAL_ERROR "Invalid STARLING_LOOSE: ${entry}, expected the relative path of a .cpp "
+      "file or of a folder with such files, for example node/services/votes")
   endif()
 endforeach()
 

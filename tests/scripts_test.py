@@ -104,6 +104,26 @@ class Scripts(unittest.TestCase):
         self.assertIn("not an executable file: /nowhere/starling", done.stderr)
         self.assert_nothing_happened()
 
+    def test_the_demo_refuses_a_program_that_is_not_starling(self):
+        with mock.patch.dict(os.environ, STARLING_PROGRAM="true"):
+            done = self.run_script("demo")
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("is not the starling program", done.stderr)
+
+    def test_the_demo_hides_the_variables_of_the_user_from_its_commands(self):
+        record = f'env | grep ^STARLING_ >> "{self.calls}"; exit 1'
+        self.fake("starling", f'[ "$1" != version ] || exec echo starling 1.2.3\n{record}')
+        with mock.patch.dict(os.environ, STARLING_PROGRAM="starling", STARLING_NODE="live"):
+            self.assertIn("the mesh did not start", self.run_script("demo").stderr)
+        self.assertIn("starling dev", self.calls.read_text())
+        self.assertNotIn("STARLING_NODE", self.calls.read_text())
+
+    def test_an_outdated_precompiled_header_is_gone_before_ccache_runs(self):
+        header = self.copy / "pch.hxx.gch"
+        header.touch()
+        launcher = ["sh", ROOT / "cmake/with_ccache.sh"]
+        self.assertEqual(subprocess.call([*launcher, "test", "!", "-e", header]), 0)
+
 
 if __name__ == "__main__":
     unittest.main()

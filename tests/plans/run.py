@@ -38,7 +38,8 @@ def main():
         broken, expected = broken_by(plan), expected_of(plan)
         fine = bool(expected) and expected <= broken if must_fail else not broken
         wrong += not fine
-        print(f"{plan.name}: {'fine' if fine else 'WRONG'}, broke {sorted(broken) or 'nothing'}")
+        verdict = "WRONG" if not fine else "fine, as intended it" if must_fail else "fine, it"
+        print(f"{plan.name}: {verdict} broke {sorted(broken) or 'nothing'}")
     if not plans:
         sys.exit("no plans")
     return 1 if wrong else 0
