@@ -76,7 +76,8 @@ class Quick(unittest.TestCase):
             path = self.copy / "tests" / name
             path.parent.mkdir()
             path.write_text("import os; print('testing', os.environ['STARLING_PROGRAM'])")
-        (self.copy / "tests/finished").symlink_to(sys.executable)
+        (self.copy / "tests/finished").write_text("#!/bin/sh\necho starling 1.2.3\n")
+        (self.copy / "tests/finished").chmod(0o755)
         return subprocess.run(
             [sys.executable, "../scripts/test", "quick"], cwd=self.copy / "tests",
             env=os.environ | {"STARLING_PROGRAM": program}, capture_output=True, text=True)
@@ -85,6 +86,11 @@ class Quick(unittest.TestCase):
         done = self.quick("./finished")
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertEqual(done.stdout.count(f"testing {self.copy}/tests/finished\n"), 2)
+
+    def test_a_program_that_is_not_starling_is_refused(self):
+        done = self.quick(sys.executable)
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("is not the starling program", done.stderr)
 
     def test_a_missing_program_is_refused_by_name(self):
         done = self.quick("./absent")
