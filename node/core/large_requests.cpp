@@ -66,8 +66,14 @@ Result<Value> LargeRequest::store(Governed what, const std::string& name, Bytes 
 
 std::optional<Error> LargeRequest::cut_value_of_key(const std::string& key, Value& value) {
     const Policy& policy = parts_.rules.policy();
-    if (key.starts_with(reserved_prefix) || policy.is_strict(key)) {
-        return fault_in_small_value(key, value, "in a strict key");
+    switch (policy.storage_of(key)) {
+        case KeyStorage::strict:
+            return fault_in_small_value(key, value, "in a strict key");
+        case KeyStorage::transient:
+            return std::nullopt;  // VolatileKeys names its own, lower limit
+        case KeyStorage::memory:
+        case KeyStorage::disk:
+            break;
     }
     if (policy.conflict_rule(key).reads_values()) {
         return fault_in_small_value(key, value, "in a key whose conflict rule reads its values");

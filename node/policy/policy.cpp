@@ -46,27 +46,23 @@ const Policy::Records* Policy::records_of(std::string_view key) const {
     return nullptr;
 }
 
-bool Policy::is_strict(std::string_view key) const {
-    if (key.starts_with(reserved_prefix)) return true;
+KeyStorage Policy::storage_of(std::string_view key) const {
+    if (key.starts_with(reserved_prefix)) return KeyStorage::strict;
     const Records* records = records_of(key);
-    return records != nullptr && records->strict;
-}
-
-bool Policy::is_on_disk(std::string_view key) const {
-    const Records* records = records_of(key);
-    if (records != nullptr && records->is_volatile) return false;
-    if (records != nullptr && records->on_disk) return *records->on_disk;
-    return key.starts_with("langgraph/threads/") &&
-           (records == nullptr || !records->needs_values());
+    if (records != nullptr) {
+        if (records->strict) return KeyStorage::strict;
+        if (records->is_volatile) return KeyStorage::transient;
+        if (records->on_disk) return *records->on_disk ? KeyStorage::disk : KeyStorage::memory;
+        if (records->needs_values()) return KeyStorage::memory;
+    }
+    return key.starts_with("langgraph/threads/") ? KeyStorage::disk : KeyStorage::memory;
 }
 
 std::vector<std::string> Policy::changed_kinds(const Policy& other) const {
     std::vector<std::string> changed;
     for (const Policy* one : {this, &other}) {
         for (const auto& [prefix, rules] : one->records_) {
-            const bool is_same = is_strict(prefix) == other.is_strict(prefix) &&
-                                 is_volatile(prefix) == other.is_volatile(prefix);
-            if (is_same) continue;
+            if (show_same_values(storage_of(prefix), other.storage_of(prefix))) continue;
             if (std::ranges::find(changed, prefix) == changed.end()) changed.push_back(prefix);
         }
     }

@@ -35,6 +35,7 @@
 #include "base/protocol.hpp"
 #include "node/policy/conflicts.hpp"
 #include "node/policy/contracts.hpp"
+#include "node/policy/key_storage.hpp"
 #include "node/policy/skill_limits.hpp"
 #include "node/policy/storage_rules.hpp"
 #include "node/policy/vector_rule.hpp"
@@ -88,12 +89,8 @@ public:
     // The lowest protocol level at which every node knows all of its fields.
     [[nodiscard]] std::uint8_t level() const { return level_; }
 
-    [[nodiscard]] bool is_strict(std::string_view key) const;
-
-    [[nodiscard]] bool is_volatile(std::string_view key) const {
-        const Records* records = has_volatile_ ? records_of(key) : nullptr;
-        return records != nullptr && records->is_volatile && !is_strict(key);
-    }
+    // LangGraph's threads are on the disk unless a rule says otherwise.
+    [[nodiscard]] KeyStorage storage_of(std::string_view key) const;
 
     // The prefix of the rule that applies to the key.
     [[nodiscard]] std::optional<std::string> prefix_of(std::string_view key) const;
@@ -103,9 +100,6 @@ public:
         const Records* records = records_of(key);
         return records == nullptr ? std::nullopt : records->ttl;
     }
-
-    // LangGraph's threads are on the disk unless a rule says otherwise.
-    [[nodiscard]] bool is_on_disk(std::string_view key) const;
 
     // Null: the key has no vector rule.
     [[nodiscard]] const VectorRule* vector_of(std::string_view key) const {
@@ -117,7 +111,7 @@ public:
         return vector_prefixes_;
     }
 
-    // Whether both strict and shared keys can begin with this prefix.
+    // Whether the keys that begin with this prefix can differ in being strict, shared or volatile.
     [[nodiscard]] bool has_kinds_under(std::string_view prefix) const;
 
     // The agents that the key's `defer` rules let go first.
@@ -231,7 +225,6 @@ private:
     std::map<std::string, std::vector<std::string>, std::less<>> speakers_;  // by agent: its nodes
     std::optional<std::vector<std::string>> may_apply_;
     std::vector<std::string> vector_prefixes_;
-    bool has_volatile_ = false;
     VoterRules voters_;
     StorageRules storage_;
     std::uint8_t level_ = first_level;

@@ -312,7 +312,7 @@ private:
         policy_.level_ = level_14;
         if (flag == nullptr) return fault(where, "expected true or false");
         if (!*flag) return;
-        records.is_volatile = policy_.has_volatile_ = true;
+        records.is_volatile = true;
         if (!fields.contains("ttl")) fault(where, R"(requires a "ttl", such as "2s")");
         for (const std::string other : {"strict", "conflicts", "vector", "storage"}) {
             const auto found = fields.find(other);

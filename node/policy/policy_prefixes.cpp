@@ -17,10 +17,10 @@ std::optional<std::string> Policy::prefix_of(std::string_view key) const {
 bool Policy::has_kinds_under(std::string_view prefix) const {
     if (prefix.starts_with(reserved_prefix)) return false;
     if (reserved_prefix.starts_with(prefix)) return true;
-    const bool strict = is_strict(prefix);
+    const KeyStorage kind = storage_of(prefix);
     for (auto each = records_.upper_bound(prefix); each != records_.end(); ++each) {
         if (!each->first.starts_with(prefix)) break;
-        if (each->second.strict != strict) return true;
+        if (!show_same_values(storage_of(each->first), kind)) return true;
     }
     return false;
 }

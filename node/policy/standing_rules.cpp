@@ -60,7 +60,7 @@ std::optional<Error> StandingRules::undecodable_policy() const {
 
 bool StandingRules::guard(std::string_view key) const {
     if (key == policy_key) return true;
-    if (!policy_.is_strict(key)) return false;
+    if (!needs_voters(policy_.storage_of(key))) return false;
     return policy_.has_owners(key) || policy_.contract_of(Governed::records, key) != nullptr;
 }
 

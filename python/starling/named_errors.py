@@ -195,6 +195,10 @@ class ConditionMalformed(Invalid):
     """The condition is not valid."""
 
 
+class VolatileKey(Invalid):
+    """A volatile key is in memory only and cannot be committed together with a checkpoint."""
+
+
 class StrictKey(Invalid):
     """A strict key holds a single value and cannot be written together with other keys."""
 

@@ -312,9 +312,10 @@ TEST_CASE("the longest prefix says whether a key is strict", "[node][policy]") {
                                                           {"a/b/c", Map{{"strict", true}}}}}});
     REQUIRE(policy);
     for (const char* key : {"a/x", "a/bb", "a/b/c", "a/b/cd", "starling/policy"}) {
-        CHECK(policy->is_strict(key));
+        CHECK(needs_voters(policy->storage_of(key)));
     }
-    for (const char* key : {"a/b/x", "b/a/x", "a", "starling"}) CHECK_FALSE(policy->is_strict(key));
+    for (const char* key : {"a/b/x", "b/a/x", "a", "starling"})
+        CHECK_FALSE(needs_voters(policy->storage_of(key)));
 }
 
 TEST_CASE("a strict value comes behind what its writer had seen, or says so", "[node][strict]") {

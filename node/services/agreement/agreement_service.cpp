@@ -275,8 +275,9 @@ void AgreementService::answer_list(const quorum::CallEnded& ended, const Asked& 
     NamePage page{ended.page.names, ended.page.last, ended.page.more};
     if (asked.lists == quorum::Holding::value) {
         rules_.refresh(store_, turn.out);
-        std::erase_if(page.names,
-                      [&](const auto& name) { return rules_.policy().is_strict(name); });
+        std::erase_if(page.names, [&](const auto& name) {
+            return needs_voters(rules_.policy().storage_of(name));
+        });
     }
     turn.out.answer(ended.call, Ok{std::move(page)});
 }

@@ -35,7 +35,7 @@ const GatheredStep* cause_with_agent(const GatheredSteps& all, StepId cause) {
 
 // Counters and sets merge concurrent writes by themselves.
 bool has_rule_for_writers(std::string_view key, const Policy& policy, const crdt::Values& values) {
-    if (key.starts_with(reserved_prefix) || policy.is_strict(key) || policy.has_owners(key)) {
+    if (needs_voters(policy.storage_of(key)) || policy.has_owners(key)) {
         return true;
     }
     const ConflictRule rule = policy.conflict_rule(key);

@@ -33,6 +33,27 @@ bool takes_a_value(const std::string& key, crdt::Store& store, Effects& out) {
            std::ranges::find(views, crdt::Type::lww, &crdt::View::type) != views.end();
 }
 
+// A commit reaches the other nodes as one write of the shared store.
+std::optional<Error> fault_in_storage(const std::string& key, const Policy& policy) {
+    const auto refusal = [&](const std::string& kind, std::string hint) {
+        return Error{ErrorCode::invalid, kind + "_key",
+                     "'" + key + "' is a " + kind +
+                         " key and cannot be committed together with a checkpoint",
+                     std::move(hint), Changed::no};
+    };
+    switch (policy.storage_of(key)) {
+        case KeyStorage::memory:
+        case KeyStorage::disk:
+            return std::nullopt;
+        case KeyStorage::strict:
+            return refusal("strict",
+                           "update it separately, with the event id as the idempotency key");
+        case KeyStorage::transient:
+            return refusal("volatile", "write it with the client's own set");
+    }
+    return std::nullopt;
+}
+
 }  // namespace
 
 std::optional<Error> fault_in_sets(const Value& sets, const std::string& agent,
@@ -49,12 +70,7 @@ std::optional<Error> fault_in_sets(const Value& sets, const std::string& agent,
     }
     for (const auto& [key, value] : *values) {
         if (auto fine = crdt::checked(crdt::Operation::assign(key, {})); !fine) return fine.error();
-        if (rules.policy().is_strict(key)) {
-            return Error{
-                ErrorCode::invalid, "strict_key",
-                "'" + key + "' is a strict key and cannot be committed together with a checkpoint",
-                "update it separately, with the event id as the idempotency key", Changed::no};
-        }
+        if (auto fault = fault_in_storage(key, rules.policy())) return fault;
         if (!takes_a_value(key, store, out)) {
             return Error{ErrorCode::invalid, "type_mismatch",
                          "'" + key + "' does not hold a plain value", "use another key",

@@ -35,7 +35,7 @@ std::string next_generation(const std::string& stem, std::string_view last) {
 }  // namespace
 
 std::optional<LocalConflict> LadderService::conflict_at(const std::string& key, const Turn& turn) {
-    if (rules_.policy().is_strict(key)) return std::nullopt;
+    if (needs_voters(rules_.policy().storage_of(key))) return std::nullopt;
     for (crdt::View& view : store_.read(key, turn.out)) {
         if (view.type != crdt::Type::lww || !view.conflicted) continue;
         return local_conflict_of(std::move(view), rules_.policy().conflict_rule(key));

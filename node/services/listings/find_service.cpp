@@ -47,7 +47,8 @@ void find_keys(MatchCollector& found, const crdt::Values& values, const Policy& 
     const auto add = [&](std::string_view key) {
         if (key.starts_with(reserved_prefix) || !found.is_in(key)) return true;
         const std::string name(key);
-        has_room = found.add({MatchKind::key, name, name, policy.is_strict(key) ? "strict" : ""});
+        has_room = found.add(
+            {MatchKind::key, name, name, needs_voters(policy.storage_of(key)) ? "strict" : ""});
         return has_room;
     };
     walk.each(found.text, {}, add);

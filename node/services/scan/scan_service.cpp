@@ -56,7 +56,8 @@ public:
           policy_(policy),
           now_(now),
           now_ms_(wall_ms(now)),
-          may_be_strict_(policy.has_kinds_under(ask.prefix) || policy.is_strict(ask.prefix)) {}
+          is_mixed_(policy.has_kinds_under(ask.prefix)),
+          of_prefix_(policy.storage_of(ask.prefix)) {}
 
     ScanPage build() && {
         seek_ = std::max(ask_.from, ask_.prefix);
@@ -107,7 +108,8 @@ private:
 
     [[nodiscard]] bool is_packable(const crdt::Glance& glance) const {
         return glance.row != nullptr && crdt::is_register(glance.type) &&
-               !(may_be_strict_ && policy_.is_strict(glance.key)) &&
+               is_shown(is_mixed_ ? policy_.storage_of(glance.key) : of_prefix_, glance.type,
+                        false) &&
                !(ask_.with_values && has_blob_marker(glance.row->value));
     }
 
@@ -145,7 +147,8 @@ private:
     const Policy& policy_;
     WallTime now_;
     std::uint64_t now_ms_;
-    bool may_be_strict_;
+    bool is_mixed_;
+    KeyStorage of_prefix_;
     ScanPage page_;
     std::optional<std::string> seek_;
     std::string_view visited_;

@@ -27,7 +27,15 @@ std::optional<BlobRef> short_blob_in(const Bytes& value) {
 }  // namespace
 
 bool DiskValues::is_on_disk(std::string_view key) const {
-    return rules_.policy().is_on_disk(key) && level_.current() >= level_14;
+    switch (rules_.policy().storage_of(key)) {
+        case KeyStorage::disk:
+            return level_.current() >= level_14;
+        case KeyStorage::memory:
+        case KeyStorage::strict:
+        case KeyStorage::transient:
+            return false;
+    }
+    return false;
 }
 
 bool DiskValues::concerns(const WriteStep& step, Effects& out) {

@@ -104,8 +104,8 @@ std::vector<crdt::View> KeyExport::views_of(const std::string& key, WallTime now
 
 std::vector<KeyRecord> KeyExport::records_in(const crdt::SlotKey& slot, WallTime now) const {
     std::vector<KeyRecord> records;
-    const bool is_strict = policy_.is_strict(slot.key);
-    if (is_strict != (slot.type == crdt::Type::agreed)) return records;
+    const KeyStorage storage = policy_.storage_of(slot.key);
+    if (!is_shown(storage, slot.type, false)) return records;
     if (slot.type == crdt::Type::set) {
         const crdt::Slot rows = values_.slot(slot);
         const crdt::Row& newest = *std::ranges::max_element(rows, {}, &crdt::Row::time);
@@ -130,7 +130,7 @@ std::vector<KeyRecord> KeyExport::records_in(const crdt::SlotKey& slot, WallTime
     const auto is_live = [&](const crdt::Row& row) {
         return !crdt::has_expired(row.expires_ms, wall_ms(now));
     };
-    if (!is_strict && first && first->type != slot.type &&
+    if (!needs_voters(storage) && first && first->type != slot.type &&
         std::ranges::any_of(values_.slot(*first), is_live)) {
         for (KeyRecord& each : records) each.concurrent = true;
     }

@@ -1,6 +1,7 @@
 #include "node/services/state/key_walk.hpp"
 
 #include "node/kit/reserved.hpp"
+#include "node/services/state/state_values.hpp"
 #include "quorum/record.hpp"
 
 #include <algorithm>
@@ -21,7 +22,7 @@ bool has_agreed_value(ByteView record) {
 bool KeyWalk::each(std::string_view prefix, std::string from,
                    const std::function<bool(std::string_view key)>& visit) {
     const bool is_mixed = policy.has_kinds_under(prefix);
-    const bool is_all_strict = policy.is_strict(prefix);
+    const KeyStorage of_prefix = policy.storage_of(prefix);
     bool ran_out = false;
     bool resumes = false;
     std::string_view visited;
@@ -37,8 +38,8 @@ bool KeyWalk::each(std::string_view prefix, std::string from,
             resumes = true;
             return false;
         }
-        const bool is_strict = is_mixed ? policy.is_strict(key) : is_all_strict;
-        if (key == visited || is_strict != is_agreed) return true;
+        const KeyStorage storage = is_mixed ? policy.storage_of(key) : of_prefix;
+        if (key == visited || !is_shown(storage, type, false)) return true;
         if (is_agreed && !has_agreed_value(record)) return true;
         visited = key;
         return visit(key);

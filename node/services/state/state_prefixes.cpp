@@ -56,8 +56,8 @@ void count_prefixes(std::vector<KeyPrefix>& prefixes, KeyWalk walk, bool is_comp
         const auto count = [&](std::string_view /*key*/) { return ++each.keys > 0; };
         each.exact = walk.each(each.prefix, {}, count) && is_complete;
         each.keys = std::max<std::uint64_t>(each.keys, 1);
-        each.strict = walk.policy.is_strict(each.prefix);
-        each.is_volatile = walk.policy.is_volatile(each.prefix);
+        each.strict = needs_voters(walk.policy.storage_of(each.prefix));
+        each.is_volatile = !is_persistent(walk.policy.storage_of(each.prefix));
         left += walk.budget;
     }
 }
@@ -172,7 +172,7 @@ void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
     for (auto each = all.lower_bound({start, crdt::Type::any}); each != all.end(); ++each) {
         const auto& [key, type] = *each;
         if (!key.starts_with(ask.prefix)) break;
-        if (key == ask.after || rules.is_strict(key)) continue;
+        if (key == ask.after || needs_voters(rules.storage_of(key))) continue;
         if (rules.conflict_rule(key).merge == Merge::latest) continue;
         const bool is_full = page.contests.size() >= max || bytes > limits::page_bytes;
         page.more = is_full && key != page.last;  // the cursor cannot point between types of a key
@@ -236,7 +236,7 @@ void StateService::on(CallId call, const KeyRuleAsk& ask, const Turn& turn) {
     const std::string* contract = rules.contract_of(Governed::records, key);
     KeyRule rule{.key = key,
                  .prefix = rules.prefix_of(key),
-                 .strict = rules.is_strict(key),
+                 .strict = needs_voters(rules.storage_of(key)),
                  .owner = conflicts.owner,
                  .field_owners = std::move(field_owners),
                  .contract = contract == nullptr ? "" : *contract,
@@ -247,7 +247,7 @@ void StateService::on(CallId call, const KeyRuleAsk& ask, const Turn& turn) {
                  .escalate = conflicts.escalate,
                  .defers_to = rules.deferred_to(key),
                  .ttl = rules.ttl_of(key).value_or(Duration{0}),
-                 .is_volatile = rules.is_volatile(key)};
+                 .is_volatile = !is_persistent(rules.storage_of(key))};
     if (const VectorRule* vector = rules.vector_of(key)) rule.vector = vector->value();
     if (conflicts.merge == Merge::owner) rule.preferred = {conflicts.winner};
     turn.out.answer(call, Ok{std::move(rule)});

@@ -63,7 +63,7 @@ std::optional<Error> option_without_effect(const WriteStep& step, const WriteAsk
                      Changed::no};
     }
     if (step.action == WriteAction::put && step.type == KeyType::multi_value &&
-        rules.is_strict(step.key)) {
+        needs_voters(rules.storage_of(step.key))) {
         return Error{ErrorCode::invalid, "type_mismatch",
                      "type mv has no effect on the strict key '" + step.key + "'",
                      "omit the type: a strict key has no concurrent values", Changed::no};
@@ -118,7 +118,7 @@ std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& t
             if (auto fault = fault_in_event(hooks_, step, agent)) return fault;
             continue;
         }
-        if (rules.is_strict(step.key)) continue;
+        if (needs_voters(rules.storage_of(step.key))) continue;
         if (auto fault = rules_.foreign_write(step.key, agent)) return fault;
         if (step.action < WriteAction::begin) continue;
         return Error{ErrorCode::invalid, "key_not_strict",
@@ -183,7 +183,9 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
             after = view.key;
             if (has_only_acts(view)) continue;
             // A node wrote it before the rule had reached it. Without the rule, it shows again.
-            if (policy(turn).is_volatile(view.key) && !next->is_strict(view.key)) continue;
+            if (!is_persistent(policy(turn).storage_of(view.key)) &&
+                !needs_voters(next->storage_of(view.key)))
+                continue;
             return Error{ErrorCode::conflict, "prefix_in_use",
                          "'" + view.key + "' has a value: '" + prefix +
                              "' cannot change between strict, shared and volatile",

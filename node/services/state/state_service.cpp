@@ -73,9 +73,10 @@ bool keep_only_acts(crdt::View& view) {
 
 std::vector<crdt::View> StateService::read(const std::string& key, const Turn& turn) {
     const Policy& rules = policy(turn);
-    if (rules.is_volatile(key)) return volatile_.read(key, turn.now.boot_time);
+    const KeyStorage storage = rules.storage_of(key);
+    if (!is_persistent(storage)) return volatile_.read(key, turn.now.boot_time);
     const std::uint64_t now_ms = wall_ms(turn.now.wall);
-    auto views = settled(store_.read(key, turn.out, rules.is_strict(key) ? 0 : now_ms), rules);
+    auto views = settled(store_.read(key, turn.out, needs_voters(storage) ? 0 : now_ms), rules);
     std::erase_if(views, [&](const crdt::View& view) { return !is_shown(rules, view); });
     const bool is_over = !views.empty() && crdt::has_expired(views.front().expires_ms, now_ms);
     if (is_over && !keep_only_acts(views.front())) views.clear();
@@ -98,7 +99,7 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
         return on(call, WriteAsk{std::move(*rounded), ask.options, ask.is_transaction}, turn);
     if (ask.is_transaction) return transactions_.write(call, ask, turn);
     const auto is_strict = [&](const WriteStep& step) {
-        return !publishes(step) && rules.is_strict(step.key);
+        return !publishes(step) && needs_voters(rules.storage_of(step.key));
     };
     if (std::ranges::any_of(ask.steps, is_strict)) {
         WriteAsk strict = ask;
@@ -319,7 +320,7 @@ void StateService::on(CallId call, const GetAsk& ask, const Turn& turn) {
 }
 
 void StateService::on(CallId call, const LatestAsk& ask, const Turn& turn) {
-    if (policy(turn).is_strict(ask.key)) return strict_.read(call, ask, turn);
+    if (needs_voters(policy(turn).storage_of(ask.key))) return strict_.read(call, ask, turn);
     turn.out.answer(call,
                     Failed{Error{ErrorCode::invalid, "key_not_strict",
                                  "'" + ask.key +

@@ -43,15 +43,28 @@ template <class Shown>
 inline constexpr std::uint64_t volatile_counters = crdt::counter_max / 2 + 1;
 
 // Under a strict prefix only agreed values count, under a volatile one only volatile values, and
-// elsewhere all others. Of a view or a change.
+// elsewhere all others.
+[[nodiscard]] constexpr bool is_shown(KeyStorage storage, crdt::Type type, bool is_volatile) {
+    switch (storage) {
+        case KeyStorage::memory:
+        case KeyStorage::disk:
+            return !is_volatile && type != crdt::Type::agreed;
+        case KeyStorage::strict:
+            return type == crdt::Type::agreed;
+        case KeyStorage::transient:
+            return is_volatile;
+    }
+    return false;
+}
+
+// The same for a view or a change.
 template <class Shown>
 [[nodiscard]] bool is_shown(const Policy& policy, const Shown& shown) {
     bool is_volatile = false;
     if constexpr (requires { shown.version.counter; }) {
         is_volatile = shown.version.counter >= volatile_counters;
     }
-    if (policy.is_volatile(shown.key) != is_volatile) return false;
-    return policy.is_strict(shown.key) == (shown.type == crdt::Type::agreed);
+    return is_shown(policy.storage_of(shown.key), shown.type, is_volatile);
 }
 
 // Applies the conflict rule of the key. False: the view stays as it is.

@@ -401,7 +401,7 @@ bool StrictKeys::is_live(const std::string& key, Effects& out) {
 void StrictKeys::look_after_copies(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     for (const std::string& name : quorum_.take_accepted()) {
-        if (rules_.policy().is_strict(name)) on_copy(name, now);
+        if (needs_voters(rules_.policy().storage_of(name))) on_copy(name, now);
     }
     for (std::size_t looks = 0; looks < looks_per_turn;) {
         const auto name = accepted_.take_due(now);

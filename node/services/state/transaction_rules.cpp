@@ -75,7 +75,7 @@ std::optional<Error> fault_in_keys(const std::vector<std::string>& keys, const P
             return refused_transaction("invalid", "'" + key + "' is reserved",
                                        "use keys outside starling/");
         }
-        if (!policy.is_strict(key)) {
+        if (!needs_voters(policy.storage_of(key))) {
             return refused_transaction(
                 "key_not_strict",
                 "'" + key +

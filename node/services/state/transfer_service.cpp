@@ -135,7 +135,7 @@ std::vector<WriteStep> TransferService::steps_for(const KeyRecord& record, Impor
     };
     if (record.concurrent) return counted(progress.concurrent);
     if (crdt::has_expired(record.expires_ms, wall_ms(now))) return counted(progress.expired);
-    const bool is_strict = rules_.policy().is_strict(record.key);
+    const bool is_strict = needs_voters(rules_.policy().storage_of(record.key));
     if (record.type == KeyType::strict && !is_strict) {
         progress.refusal = imported_key_not_strict(record.key);
         return {};

@@ -59,14 +59,16 @@ bool is_sound_row(const VolatileRow& row) {
 
 bool VolatileKeys::concerns(const WriteAsk& ask) const {
     return std::ranges::any_of(ask.steps, [&](const WriteStep& step) {
-        return step.action != WriteAction::publish && rules_.policy().is_volatile(step.key);
+        return step.action != WriteAction::publish &&
+               !is_persistent(rules_.policy().storage_of(step.key));
     });
 }
 
 std::optional<Error> VolatileKeys::refusal_of(const WriteAsk& ask) const {
     std::size_t added = 0;
     for (const WriteStep& step : ask.steps) {
-        if (step.action == WriteAction::publish || !rules_.policy().is_volatile(step.key)) {
+        if (step.action == WriteAction::publish ||
+            is_persistent(rules_.policy().storage_of(step.key))) {
             return Error{ErrorCode::invalid, "invalid",
                          "a write of volatile keys cannot include '" + step.key + "'",
                          "write the volatile keys separately", Changed::no};
@@ -231,8 +233,9 @@ std::vector<crdt::View> VolatileKeys::merged(std::vector<crdt::View> stored, con
 
 void VolatileKeys::on(const NodeId& from, const VolatileRows& frame, const Turn& turn) {
     Inflow& inflow = inflows_[from];
-    const bool lacks_rule = std::ranges::any_of(
-        frame.rows, [&](const VolatileRow& row) { return !rules_.policy().is_volatile(row.key); });
+    const bool lacks_rule = std::ranges::any_of(frame.rows, [&](const VolatileRow& row) {
+        return is_persistent(rules_.policy().storage_of(row.key));
+    });
     // The report of a gap can be lost too, so it stands until the sender starts again from 1.
     const bool has_gap = inflow.has_missed || frame.sequence != inflow.sequence + 1;
     inflow = {frame.sequence, lacks_rule || (has_gap && frame.sequence != 1)};
@@ -241,7 +244,7 @@ void VolatileKeys::on(const NodeId& from, const VolatileRows& frame, const Turn&
         turn.out.send(from, VolatileAck{frame.sequence, inflow.has_missed});
     }
     for (VolatileRow row : frame.rows) {
-        if (!rules_.policy().is_volatile(row.key) || !is_sound_row(row)) continue;
+        if (is_persistent(rules_.policy().storage_of(row.key)) || !is_sound_row(row)) continue;
         const auto known = table_.find(row.key);
         if (known == table_.end() && table_.size() >= volatile_rows_max) {
             if (turn.now.boot_time < warn_at_) continue;
@@ -326,7 +329,7 @@ void VolatileKeys::send_owed(const NodeId& node, VolatilePeer& peer, const Turn&
 void VolatileKeys::follow_policy(BootTime now) {
     if (std::exchange(policy_version_, rules_.version()) == rules_.version()) return;
     for (const auto& [key, held] : table_) {
-        if (!rules_.policy().is_volatile(key)) expiries_.set(key, now);
+        if (is_persistent(rules_.policy().storage_of(key))) expiries_.set(key, now);
     }
 }
 
