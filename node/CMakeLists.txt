@@ -46,6 +46,7 @@ target_sources(starling_node PRIVATE
   client/vote_calls.cpp
   client/waits.cpp
   client/work_calls.cpp
+  core/admission.cpp
   core/call_steps.cpp
   core/core.cpp
   core/core_levels.cpp

@@ -58,25 +58,29 @@ struct RegisterGetAsk {
 };
 
 struct RegisterCasAsk {
-    static constexpr Call call{151, Effect::kept};
+    static constexpr Call call{151, Effect::kept, Repeat::again, Values::small, Causes::response};
     using Answer = RegisterState;
 
     std::string name;
     std::optional<Value> value;  // nothing: remove
     CasOptions options{};
 
+    Footprint footprint() const {
+        return {Target::record(name), value ? Growth::memory : Growth::shrinks, Actor::none()};
+    }
     STARLING_FIELDS(name, value, options)
 };
 
 // Asks for the end of an operation whose outcome was unknown; it is final then.
 struct RegisterSettleAsk {
-    static constexpr Call call{152, Effect::some};
+    static constexpr Call call{152, Effect::some, Repeat::again, Values::small, Causes::none};
     using Answer = RegisterState;
 
     std::string name;
     std::string operation;
     Duration timeout{};
 
+    Footprint footprint() const { return {Target::record(name), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(name, operation, timeout)
 };
 
@@ -100,7 +104,7 @@ struct LeaseAnswer {
 };
 
 struct LeaseAcquireAsk {
-    static constexpr Call call{153, Effect::kept};
+    static constexpr Call call{153, Effect::kept, Repeat::again, Values::small, Causes::none};
     using Answer = LeaseAnswer;
 
     std::string name;
@@ -110,11 +114,12 @@ struct LeaseAcquireAsk {
     Duration wait{};
     std::string session{};  // empty: the node makes one for this call
 
+    Footprint footprint() const { return {Target::record(name), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(name, holder, term, timeout, wait, session)
 };
 
 struct LeaseRenewAsk {
-    static constexpr Call call{154, Effect::some};
+    static constexpr Call call{154, Effect::some, Repeat::again, Values::small, Causes::none};
     using Answer = LeaseAnswer;
 
     std::string name;
@@ -122,17 +127,19 @@ struct LeaseRenewAsk {
     Duration term{};
     Duration timeout{};
 
+    Footprint footprint() const { return {Target::record(name), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(name, fence, term, timeout)
 };
 
 struct LeaseReleaseAsk {
-    static constexpr Call call{155, Effect::some};
+    static constexpr Call call{155, Effect::some, Repeat::again, Values::small, Causes::none};
     using Answer = LeaseAnswer;
 
     std::string name;
     std::uint64_t fence = 0;
     Duration timeout{};
 
+    Footprint footprint() const { return {Target::record(name), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(name, fence, timeout)
 };
 
@@ -149,12 +156,13 @@ struct LeaseShowAsk {
 // Holds it until the call ends.  A stream of LeaseAnswers: at the grant and after each renewal; the
 // last one is not `mine`, or an error.
 struct LeaseHoldAsk {
-    static constexpr Call call{160, Effect::kept};
+    static constexpr Call call{160, Effect::kept, Repeat::again, Values::small, Causes::none};
     using Answer = LeaseAnswer;
 
     std::string name;
     LeaseOptions options;
 
+    Footprint footprint() const { return {Target::record(name), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(name, options)
 };
 
@@ -211,23 +219,29 @@ struct DecideListAsk {
 // ---- decisions: answered with a Decision
 
 struct DecideProposeAsk {
-    static constexpr Call call{157, Effect::kept};
+    static constexpr Call call{157, Effect::kept, Repeat::again, Values::small, Causes::response};
     using Answer = Decision;
 
     Proposal proposal;  // without electors: the voters of the mesh
     Duration timeout{};
 
+    Footprint footprint() const {
+        return {Target::record(proposal.name), Growth::steady, Actor::none()};
+    }
     STARLING_FIELDS(proposal, timeout)
 };
 
 struct DecideVoteAsk {
-    static constexpr Call call{158, Effect::some};
+    static constexpr Call call{158, Effect::some, Repeat::again, Values::small, Causes::response};
     using Answer = Decision;
 
     std::string name;
     Ballot ballot;
     Duration timeout{};
 
+    Footprint footprint() const {
+        return {Target::record(name), Growth::steady, Actor::agent(ballot.agent)};
+    }
     STARLING_FIELDS(name, ballot, timeout)
 };
 

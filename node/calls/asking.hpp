@@ -30,7 +30,7 @@ STARLING_DESCRIBE(AskAllResult, answers, missing, wanted, partial, reason, value
 namespace starling::node {
 
 struct OneAnswerAsk {
-    static constexpr Call call{295, Effect::kept};
+    static constexpr Call call{295, Effect::kept, Repeat::again, Values::large, Causes::carried};
     static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = AskResult;
 
@@ -38,11 +38,16 @@ struct OneAnswerAsk {
     Value payload{};
     AskOptions options{};
 
+    Footprint footprint() const {
+        return {Target::none(), Growth::steady, Actor::agent(options.agent)};
+    }
+
+    std::string& trace_field() { return options.trace; }
     STARLING_FIELDS(skill, payload, options)
 };
 
 struct AllAnswersAsk {
-    static constexpr Call call{296, Effect::kept};
+    static constexpr Call call{296, Effect::kept, Repeat::again, Values::large, Causes::carried};
     static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = AskAllResult;
 
@@ -50,6 +55,11 @@ struct AllAnswersAsk {
     Value payload{};
     AskAllOptions options{};
 
+    Footprint footprint() const {
+        return {Target::none(), Growth::steady, Actor::agent(options.agent)};
+    }
+
+    std::string& trace_field() { return options.trace; }
     STARLING_FIELDS(skill, payload, options)
 };
 

@@ -17,12 +17,14 @@
 // Pure functions and values, thread safe.
 #pragma once
 
+#include "base/assert.hpp"
 #include "base/bytes.hpp"
 #include "base/codec.hpp"
 #include "base/effects.hpp"
 #include "base/fields.hpp"
 #include "base/ids.hpp"
 #include "base/moment.hpp"
+#include "node/calls/footprint.hpp"
 #include <starling/error.hpp>
 #include <starling/trace.hpp>
 
@@ -55,13 +57,93 @@ enum class Effect : std::uint8_t {
     kept,  // it begins something that needs room on the disk: refused when that is low
 };
 
-// Stands in each ask, with the type of its answer:
+// What happens when a step makes a request, fails, and is retried. tests/combinations has a row
+// for each request that is `once` or `again`.
+enum class Repeat : std::uint8_t {
+    once,       // It takes effect once for all tries of the step.
+    again,      // It happens again, as every read does.
+    worker,     // A worker or consumer reports on work that the node has given it.
+    operator_,  // An operator or a person sends it, and it sets a state instead of adding to one.
+    shutdown,   // It belongs to stopping this node, and stores nothing that could be left behind.
+};
+
+// Whether the request may hold values above 64 KiB (node/core/large_requests.hpp).
+enum class Values : std::uint8_t { small, large };
+
+// How the request enters the answer to "why did this happen" (node/core/call_steps.hpp).
+enum class Causes : std::uint8_t {
+    none,      // It does not, or its service knows the cause from earlier requests.
+    carried,   // The node puts the cause into the field that trace_field() returns.
+    response,  // The node records a step when the response is a success.
+};
+
+// Declares a request. Its struct also names the type of its response, and has a footprint() if it
+// has an effect (node/calls/footprint.hpp):
 //
 //   static constexpr Call call{141, Effect::none};  using Answer = EntryPage;
 struct Call {
-    std::uint16_t number = 0;  // 128 to 510
-    Effect effect{};
+    consteval Call(std::uint16_t call_number, Effect call_effect, Repeat in_retry, Values sizes,
+                   Causes tracing)
+        : number(call_number),
+          effect(call_effect),
+          repeat(in_retry),
+          values(sizes),
+          causes(tracing) {}
+
+    // Only a plain read may omit the other properties.
+    consteval Call(std::uint16_t call_number, Effect call_effect)
+        : Call(call_number, call_effect, Repeat::again, Values::small, Causes::none) {
+        STARLING_ASSERT(call_effect == Effect::none);
+    }
+
+    std::uint16_t number;  // 128 to 510
+    Effect effect;
+    Repeat repeat;
+    Values values;
+    Causes causes;
 };
+
+// Where a request is made, as far as its node can tell. The calls of a group's handler, and of a run
+// without a quorum, are those of a client.
+enum class Place : std::uint8_t {
+    client,
+    step,
+    leaving_node,  // It has sent its farewell, which the mesh has not confirmed.
+};
+
+enum class Admission : std::uint8_t {
+    served,
+    served_in_step,  // The node first derives the request's id from the step, if it has one.
+    node_closed,     // The node refuses it with this error.
+};
+
+// A new place or kind of request does not compile until it has a verdict here.
+[[nodiscard]] constexpr Admission admission_of(const Call& call, Place place) {
+    if (place == Place::leaving_node && call.effect == Effect::none) return Admission::served;
+    bool has_id = false;
+    bool outlives_node = true;
+    switch (call.repeat) {
+        case Repeat::once:
+        case Repeat::again:
+            has_id = true;
+            break;
+        case Repeat::worker:
+        case Repeat::operator_:
+            break;
+        case Repeat::shutdown:
+            outlives_node = false;
+            break;
+    }
+    switch (place) {
+        case Place::client:
+            return Admission::served;
+        case Place::step:
+            return has_id ? Admission::served_in_step : Admission::served;
+        case Place::leaving_node:
+            break;
+    }
+    return outlives_node ? Admission::node_closed : Admission::served;
+}
 
 // ---- framing
 

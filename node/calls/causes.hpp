@@ -37,12 +37,13 @@ STARLING_DESCRIBE(AuditReport, node, batches, chains, steps, steps_since_ms, ste
 namespace starling::node {
 
 struct TraceBeginAsk {
-    static constexpr Call call{360, Effect::none};
+    static constexpr Call call{360, Effect::none, Repeat::again, Values::small, Causes::carried};
     using Answer = TraceContext;
 
     TraceStart start;
     std::string step{};  // its id, if an HTTP client has chosen one; a repetition is harmless
 
+    std::string& trace_field() { return start.trace; }
     STARLING_FIELDS(start, step)
 };
 

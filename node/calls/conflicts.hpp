@@ -39,12 +39,13 @@ struct EscalationsAsk {
 };
 
 struct ConflictResolveAsk {
-    static constexpr Call call{261, Effect::kept};
+    static constexpr Call call{261, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = Written;
 
     std::string key;
     ConflictChoice choice{};
 
+    Footprint footprint() const { return {Target::record(key), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(key, choice)
 };
 

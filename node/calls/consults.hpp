@@ -70,7 +70,7 @@ struct ConsultServeAsk {
 };
 
 struct ConsultAnswerAsk {
-    static constexpr Call call{257, Effect::some};
+    static constexpr Call call{257, Effect::some, Repeat::worker, Values::small, Causes::none};
     static constexpr std::size_t value_max = 80 * 1024;
     using Answer = Done;
 
@@ -79,16 +79,18 @@ struct ConsultAnswerAsk {
     bool failed = false;
     std::string reason{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(id, value, failed, reason)
 };
 
 struct ConsultDrainAsk {
-    static constexpr Call call{258, Effect::some};
+    static constexpr Call call{258, Effect::some, Repeat::worker, Values::small, Causes::none};
     using Answer = Done;
 
     std::string session;
     std::string topic;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(session, topic)
 };
 

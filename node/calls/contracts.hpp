@@ -18,12 +18,15 @@ STARLING_DESCRIBE(ContractPage, contracts, last, more)
 namespace starling::node {
 
 struct ContractPushAsk {
-    static constexpr Call call{211, Effect::kept};
+    static constexpr Call call{211, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = ContractPushed;
 
     ContractDraft draft;
     WriteOptions options{};
 
+    Footprint footprint() const {
+        return {Target::none(), Growth::steady, Actor::agent(options.agent)};
+    }
     STARLING_FIELDS(draft, options)
 };
 

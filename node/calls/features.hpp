@@ -32,22 +32,24 @@ namespace starling::node {
 
 // A stream.
 struct FeatureServeAsk {
-    static constexpr Call call{305, Effect::kept};
+    static constexpr Call call{305, Effect::kept, Repeat::worker, Values::small, Causes::none};
     using Answer = FeatureWork;
 
     FeatureServer server;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(server)
 };
 
 struct FeatureReportAsk {
-    static constexpr Call call{306, Effect::some};
+    static constexpr Call call{306, Effect::some, Repeat::worker, Values::small, Causes::none};
     using Answer = FeatureReport;
 
     std::string computation;
     std::optional<Value> value;  // nothing: it failed
     std::string reason{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(computation, value, reason)
 };
 
@@ -62,11 +64,12 @@ struct FeatureDrainAsk {
 };
 
 struct FeatureGetAsk {
-    static constexpr Call call{308, Effect::none};
+    static constexpr Call call{308, Effect::none, Repeat::again, Values::small, Causes::carried};
     using Answer = FeatureValue;
 
     FeatureQuery query;
 
+    std::string& trace_field() { return query.trace; }
     STARLING_FIELDS(query)
 };
 
@@ -90,12 +93,13 @@ struct FeatureValuesAsk {
 };
 
 struct FeatureRemoveAsk {
-    static constexpr Call call{311, Effect::some};
+    static constexpr Call call{311, Effect::some, Repeat::operator_, Values::small, Causes::none};
     using Answer = FeatureRemoved;
 
     std::string name;
     std::optional<std::string> subject{};  // nothing: the definition and all values
 
+    Footprint footprint() const { return {Target::record(name), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(name, subject)
 };
 

@@ -41,67 +41,79 @@ struct GroupServeAsk {
 
     GroupOptions options;
 
+    Footprint footprint() const {
+        return {Target::none(), Growth::steady, Actor::server(options.agent)};
+    }
     STARLING_FIELDS(options)
 };
 
 struct GroupReportAsk {
-    static constexpr Call call{148, Effect::some};
+    static constexpr Call call{148, Effect::some, Repeat::worker, Values::small, Causes::none};
     using Answer = WorkReported;
 
     WorkReport report;
 
+    Footprint footprint() const {
+        const bool fails = report.end == WorkEnd::failed || report.end == WorkEnd::reject;
+        return {Target::none(), Growth::steady, Actor::of_delivery(report.id, fails)};
+    }
     STARLING_FIELDS(report)
 };
 
 struct GroupDrainAsk {
-    static constexpr Call call{215, Effect::some};
+    static constexpr Call call{215, Effect::some, Repeat::worker, Values::small, Causes::none};
     using Answer = GroupChanged;
 
     std::string consumer;
     std::string group{};  // empty: any
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(consumer, group)
 };
 
 struct GroupRemoveAsk {
-    static constexpr Call call{216, Effect::some};
+    static constexpr Call call{216, Effect::some, Repeat::operator_, Values::small, Causes::none};
     using Answer = GroupChanged;
 
     std::string group;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(group)
 };
 
 // Requeues or discards one dead letter.
 struct DeadEventAsk {
-    static constexpr Call call{217, Effect::kept};
+    static constexpr Call call{217, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = GroupChanged;
 
     std::string group;
     std::string place;  // of the event, in this node's log
     bool requeue = true;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(group, place, requeue)
 };
 
 // The group begins anew, with events published since then.  Answered with a GroupChanged.
 struct GroupResetAsk {
-    static constexpr Call call{161, Effect::kept};
+    static constexpr Call call{161, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = GroupChanged;
 
     std::string group;
     std::uint64_t since_ms = 0;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(group, since_ms)
 };
 
 // Its rejected events are handled again.  Answered with a GroupChanged.
 struct GroupRequeueAsk {
-    static constexpr Call call{162, Effect::kept};
+    static constexpr Call call{162, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = GroupChanged;
 
     std::string group;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(group)
 };
 
@@ -121,13 +133,14 @@ struct GroupSeenAsk {
 // An event that counts as handled, whoever has it in hand.  A group that is not there is made, and
 // begins with all events.  Answered with a GroupChanged.
 struct GroupFinishAsk {
-    static constexpr Call call{163, Effect::kept};
+    static constexpr Call call{163, Effect::kept, Repeat::worker, Values::small, Causes::none};
     using Answer = GroupChanged;
 
     std::string group;
     std::string type;   // of the group
     std::string place;  // of the event, in this node's log
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(group, type, place)
 };
 

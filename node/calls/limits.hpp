@@ -37,13 +37,14 @@ STARLING_DESCRIBE(ReconcileOptions, stopped, timeout)
 namespace starling::node {
 
 struct LimitSetAsk {
-    static constexpr Call call{275, Effect::kept};
+    static constexpr Call call{275, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = LimitState;
 
     std::string name;
     LimitAmount amount{};
     LimitOptions options{};
 
+    Footprint footprint() const { return {Target::record(name), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(name, amount, options)
 };
 
@@ -68,17 +69,18 @@ struct LimitListAsk {
 };
 
 struct LimitRemoveAsk {
-    static constexpr Call call{278, Effect::some};
+    static constexpr Call call{278, Effect::some, Repeat::operator_, Values::small, Causes::none};
     using Answer = Done;
 
     std::string name;
     Duration timeout{};
 
+    Footprint footprint() const { return {Target::record(name), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(name, timeout)
 };
 
 struct LimitReconcileAsk {
-    static constexpr Call call{279, Effect::kept};
+    static constexpr Call call{279, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = LimitState;
 
     std::string name;
@@ -86,17 +88,21 @@ struct LimitReconcileAsk {
     LimitAmount spent{};
     ReconcileOptions options{};
 
+    Footprint footprint() const { return {Target::record(name), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(name, node, spent, options)
 };
 
 struct ReserveAsk {
-    static constexpr Call call{280, Effect::kept};
+    static constexpr Call call{280, Effect::kept, Repeat::again, Values::small, Causes::response};
     using Answer = ReserveOutcome;
 
     std::string limit;
     LimitAmount amount{};
     ReserveOptions options{};
 
+    Footprint footprint() const {
+        return {Target::none(), Growth::steady, Actor::agent(options.agent)};
+    }
     STARLING_FIELDS(limit, amount, options)
 };
 
@@ -118,12 +124,13 @@ struct Settlement {
 };
 
 struct SettleAsk {
-    static constexpr Call call{281, Effect::some};
+    static constexpr Call call{281, Effect::some, Repeat::once, Values::small, Causes::response};
     using Answer = Reservation;
 
     Settlement settlement;
     SettleOptions options{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(settlement, options)
 };
 

@@ -56,53 +56,62 @@ using ClaimAnswer = LockAnswer<ClaimState>;
 
 // A stream (starling/lock.hpp).
 struct ActAsk {
-    static constexpr Call call{195, Effect::kept};
+    static constexpr Call call{195, Effect::kept, Repeat::again, Values::small, Causes::carried};
     using Answer = ActAnswer;
 
     std::string key;
     ActOptions options{};
 
+    Footprint footprint() const {
+        return {Target::record(key), Growth::steady, Actor::agent(options.agent)};
+    }
+
+    std::string& trace_field() { return options.trace; }
     STARLING_FIELDS(key, options)
 };
 
 struct ActEndAsk {
-    static constexpr Call call{196, Effect::kept};
+    static constexpr Call call{196, Effect::kept, Repeat::once, Values::small, Causes::none};
     using Answer = Written;
 
     std::string key;
     std::string id;
     ActEnd end{};
 
+    Footprint footprint() const { return {Target::record(key), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(key, id, end)
 };
 
 // A stream (starling/lock.hpp).
 struct ClaimAsk {
-    static constexpr Call call{197, Effect::kept};
+    static constexpr Call call{197, Effect::kept, Repeat::again, Values::small, Causes::response};
     using Answer = ClaimAnswer;
 
     Claim wish;
     ClaimOptions options{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(wish, options)
 };
 
 // The caller holds the lease of the claim.
 struct ClaimAddAsk {
-    static constexpr Call call{198, Effect::kept};
+    static constexpr Call call{198, Effect::kept, Repeat::again, Values::small, Causes::response};
     using Answer = ClaimAnswer;
 
     Claim wish;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(wish)
 };
 
 struct ClaimEndAsk {
-    static constexpr Call call{199, Effect::some};
+    static constexpr Call call{199, Effect::some, Repeat::again, Values::small, Causes::response};
     using Answer = Written;
 
     std::string id;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(id)
 };
 

@@ -28,13 +28,18 @@ STARLING_DESCRIBE(MailReport, end, reply, reason, after)
 namespace starling::node {
 
 struct MailSendAsk {
-    static constexpr Call call{205, Effect::kept};
+    static constexpr Call call{205, Effect::kept, Repeat::once, Values::large, Causes::carried};
     static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = Published;
 
     Letter letter;
     WriteOptions options{};
 
+    Footprint footprint() const {
+        return {Target::none(), Growth::steady, Actor::agent(options.agent)};
+    }
+
+    std::string& trace_field() { return options.trace; }
     STARLING_FIELDS(letter, options)
 };
 
@@ -69,23 +74,25 @@ struct MailReceiveAsk {
 
 // Ends a delivery.
 struct MailReportAsk {
-    static constexpr Call call{209, Effect::some};
+    static constexpr Call call{209, Effect::some, Repeat::worker, Values::small, Causes::none};
     using Answer = WorkReported;
 
     std::string work;
     MailReport report{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(work, report)
 };
 
 // Acknowledges a message by its id.
 struct MailReadAsk {
-    static constexpr Call call{210, Effect::kept};
+    static constexpr Call call{210, Effect::kept, Repeat::worker, Values::small, Causes::response};
     using Answer = Mail;
 
     MailName name;
     std::optional<Value> reply{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(name, reply)
 };
 

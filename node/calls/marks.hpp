@@ -20,13 +20,14 @@ STARLING_DESCRIBE(MarkList, items, more)
 namespace starling::node {
 
 struct MarkAddAsk {
-    static constexpr Call call{500, Effect::kept};
+    static constexpr Call call{500, Effect::kept, Repeat::once, Values::small, Causes::none};
     using Answer = MarkStrength;
 
     std::string key;
     double amount = 1;
     MarkOptions options{};
 
+    Footprint footprint() const { return {Target::record(key), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(key, amount, options)
 };
 

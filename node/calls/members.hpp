@@ -103,8 +103,10 @@ struct MemberEventsAsk {
 // Says goodbye.  Answered with Done once enough others know, or when the deadline of a leave
 // passed.
 struct LeaveAsk {
-    static constexpr Call call{131, Effect::some};
+    static constexpr Call call{131, Effect::some, Repeat::shutdown, Values::small, Causes::none};
     using Answer = Done;
+
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
 
     STARLING_NO_FIELDS
 };
@@ -119,12 +121,13 @@ struct AdmitAnswer {
 // Spreads a certificate that the root key signed.  Answered with AdmitAnswer once it is durable
 // here.
 struct AdmitAsk {
-    static constexpr Call call{132, Effect::some};
+    static constexpr Call call{132, Effect::some, Repeat::operator_, Values::small, Causes::none};
     using Answer = AdmitAnswer;
 
     Bytes certificate;                   // canonical bytes with the root's signature
     std::vector<std::string> addresses;  // where the newcomer will listen; may be empty
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(certificate, addresses)
 };
 
@@ -157,8 +160,10 @@ struct MeshAsk {
 // Takes no new work: the others see this node as draining.  Answered with Done once nothing that
 // was taken on is left to do; see Service::is_busy.
 struct DrainAsk {
-    static constexpr Call call{139, Effect::some};
+    static constexpr Call call{139, Effect::some, Repeat::shutdown, Values::small, Causes::none};
     using Answer = Done;
+
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
 
     STARLING_NO_FIELDS
 };
@@ -166,11 +171,12 @@ struct DrainAsk {
 // The same for a node that stops after `within` at the latest. A voter also waits for the handover
 // of seats (node/services/voters/stopping_voter.hpp), and an ephemeral node leaves for ever.
 struct StopAsk {
-    static constexpr Call call{490, Effect::some};
+    static constexpr Call call{490, Effect::some, Repeat::shutdown, Values::small, Causes::none};
     using Answer = Done;
 
     Duration within{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(within)
 };
 

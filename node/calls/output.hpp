@@ -23,11 +23,12 @@ STARLING_DESCRIBE(OutputPage, items, last, ended)
 namespace starling::node {
 
 struct EmitAsk {
-    static constexpr Call call{401, Effect::some};
+    static constexpr Call call{401, Effect::some, Repeat::worker, Values::small, Causes::none};
     using Answer = EmitReports;
 
     std::vector<Emission> runs;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(runs)
 };
 

@@ -20,23 +20,27 @@ STARLING_DESCRIBE(ResumedSkill, skill, was_paused)
 namespace starling::node {
 
 struct SkillPauseAsk {
-    static constexpr Call call{440, Effect::some};
+    static constexpr Call call{440, Effect::some, Repeat::operator_, Values::small, Causes::none};
     using Answer = SkillPause;
 
     std::string skill;
     PauseOptions options{};
     bool only_extends = false;  // a pause that ends later remains
 
+    Footprint footprint() const {
+        return {Target::none(), Growth::steady, Actor::agent(options.agent)};
+    }
     STARLING_FIELDS(skill, options, only_extends)
 };
 
 struct SkillResumeAsk {
-    static constexpr Call call{441, Effect::some};
+    static constexpr Call call{441, Effect::some, Repeat::operator_, Values::small, Causes::none};
     using Answer = ResumedSkill;
 
     std::string skill;
     Duration timeout = std::chrono::seconds{4};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(skill, timeout)
 };
 

@@ -34,12 +34,15 @@ namespace starling::node {
 
 // Answered with the question as it stands, which may have ended if its id was used before.
 struct QuestionOpenAsk {
-    static constexpr Call call{218, Effect::kept};
+    static constexpr Call call{218, Effect::kept, Repeat::once, Values::small, Causes::none};
     using Answer = HumanQuestion;
 
     QuestionRequest request;
     std::string traceparent{};  // from a service; a client passes its cause in the context
 
+    Footprint footprint() const {
+        return {Target::none(), Growth::steady, Actor::agent(request.agent)};
+    }
     STARLING_FIELDS(request, traceparent)
 };
 
@@ -54,23 +57,27 @@ struct QuestionWaitAsk {
 };
 
 struct QuestionAnswerAsk {
-    static constexpr Call call{220, Effect::kept};
+    static constexpr Call call{220, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = HumanQuestion;
 
     std::string id;
     QuestionReply reply{};
 
+    Footprint footprint() const {
+        return {Target::none(), Growth::steady, Actor::agent(reply.agent)};
+    }
     STARLING_FIELDS(id, reply)
 };
 
 struct QuestionWithdrawAsk {
-    static constexpr Call call{221, Effect::some};
+    static constexpr Call call{221, Effect::some, Repeat::again, Values::small, Causes::none};
     using Answer = HumanQuestion;
 
     std::string id;
     std::string agent{};
     std::string reason{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(id, agent, reason)
 };
 

@@ -21,11 +21,12 @@ STARLING_DESCRIBE(RecoveryReport, recovered, voters, voters_lost, survivors, reg
 namespace starling::node {
 
 struct RecoverAsk {
-    static constexpr Call call{320, Effect::kept};
+    static constexpr Call call{320, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = RecoveryReport;
 
     bool force = false;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(force)
 };
 
@@ -38,8 +39,10 @@ struct BackupPrepared {
 // Copies the agreed data of the voters into this node's journal. A stream of one item: the data
 // stays there until the call ends.
 struct BackupPrepareAsk {
-    static constexpr Call call{321, Effect::some};
+    static constexpr Call call{321, Effect::some, Repeat::shutdown, Values::small, Causes::none};
     using Answer = BackupPrepared;
+
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
 
     STARLING_NO_FIELDS
 };

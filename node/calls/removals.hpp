@@ -24,33 +24,36 @@ struct AuthorityAsk {
 };
 
 struct RemoveMemberAsk {
-    static constexpr Call call{328, Effect::some};
+    static constexpr Call call{328, Effect::some, Repeat::operator_, Values::small, Causes::none};
     using Answer = MemberRemoval;
 
     Bytes removal;  // a gossip::Removal
     RemovalOptions options{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(removal, options)
 };
 
 struct RotateAuthorityAsk {
-    static constexpr Call call{329, Effect::kept};
+    static constexpr Call call{329, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = MeshAuthority;
 
     Bytes rotation;  // a gossip::Rotation
     Duration timeout = std::chrono::seconds{4};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(rotation, timeout)
 };
 
 // Answered once another member has stored this node's removal.
 struct LeaveForeverAsk {
-    static constexpr Call call{330, Effect::some};
+    static constexpr Call call{330, Effect::some, Repeat::shutdown, Values::small, Causes::none};
     using Answer = Done;
 
     Duration timeout = std::chrono::minutes{2};
     bool keep_tokens = false;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS_LATER((timeout), keep_tokens)
 };
 

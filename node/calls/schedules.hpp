@@ -30,11 +30,12 @@ namespace starling::node {
 inline constexpr std::string_view schedule_prefix = "starling/schedule/";
 
 struct ScheduleSetAsk {
-    static constexpr Call call{460, Effect::kept};
+    static constexpr Call call{460, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = ScheduleInfo;
 
     ScheduleSpec spec;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(spec)
 };
 
@@ -58,30 +59,33 @@ struct ScheduleListAsk {
 };
 
 struct SchedulePauseAsk {
-    static constexpr Call call{463, Effect::some};
+    static constexpr Call call{463, Effect::some, Repeat::operator_, Values::small, Causes::none};
     using Answer = ScheduleInfo;
 
     std::string name;
     bool paused = true;  // false: resume it
 
+    Footprint footprint() const { return {Target::record(name), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(name, paused)
 };
 
 struct ScheduleRunAsk {
-    static constexpr Call call{464, Effect::kept};
+    static constexpr Call call{464, Effect::kept, Repeat::once, Values::small, Causes::none};
     using Answer = TaskInfo;
 
     std::string name;
 
+    Footprint footprint() const { return {Target::record(name), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(name)
 };
 
 struct ScheduleRemoveAsk {
-    static constexpr Call call{465, Effect::some};
+    static constexpr Call call{465, Effect::some, Repeat::operator_, Values::small, Causes::none};
     using Answer = Done;
 
     std::string name;
 
+    Footprint footprint() const { return {Target::record(name), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(name)
 };
 

@@ -48,10 +48,25 @@ STARLING_DESCRIBE(HistoryPage, changes, last, more, since_ms)
 
 namespace starling::node {
 
+[[nodiscard]] inline Growth growth_of(const std::vector<WriteStep>& steps) {
+    Growth growth = Growth::shrinks;
+    for (const WriteStep& step : steps) {
+        const WriteAction action = step.action;
+        if (step.only_checks || action == WriteAction::erase || action == WriteAction::remove)
+            continue;
+        if (action == WriteAction::put || action == WriteAction::add ||
+            action == WriteAction::patch || action == WriteAction::insert) {
+            return Growth::memory;
+        }
+        growth = Growth::steady;  // Events are on the disk.
+    }
+    return growth;
+}
+
 // All steps or none.  Answered with Written once the write is durable here and on copies - 1
 // further nodes.
 struct WriteAsk {
-    static constexpr Call call{140, Effect::kept};
+    static constexpr Call call{140, Effect::kept, Repeat::once, Values::large, Causes::carried};
     static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = Written;
 
@@ -59,6 +74,11 @@ struct WriteAsk {
     WriteOptions options{};
     bool is_transaction = false;  // starling/transaction.hpp
 
+    Footprint footprint() const {
+        return {Target::keys(steps), growth_of(steps), Actor::agent(options.agent)};
+    }
+
+    std::string& trace_field() { return options.trace; }
     STARLING_FIELDS_LATER((steps, options), is_transaction)
 };
 

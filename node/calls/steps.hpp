@@ -35,7 +35,7 @@ STARLING_DESCRIBE(RequeuedTasks, tasks, count)
 namespace starling::node {
 
 struct CallsBeginAsk {
-    static constexpr Call call{487, Effect::kept};
+    static constexpr Call call{487, Effect::kept, Repeat::worker, Values::large, Causes::none};
     static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = BeginReport;
 
@@ -44,11 +44,12 @@ struct CallsBeginAsk {
     std::vector<TaskWait> waits{};
     RunChoices choices{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(award, steps, waits, choices)
 };
 
 struct StepRecordAsk {
-    static constexpr Call call{480, Effect::kept};
+    static constexpr Call call{480, Effect::kept, Repeat::worker, Values::small, Causes::none};
     static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = TaskReport;
 
@@ -58,11 +59,12 @@ struct StepRecordAsk {
     std::optional<RunChoices> choices{};
     Duration took{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS_LATER((award, step, value), choices, took)
 };
 
 struct TaskSaveAsk {
-    static constexpr Call call{481, Effect::kept};
+    static constexpr Call call{481, Effect::kept, Repeat::worker, Values::small, Causes::none};
     static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = TaskReport;
 
@@ -70,11 +72,12 @@ struct TaskSaveAsk {
     Value value;
     std::optional<RunChoices> choices{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS_LATER((award, value), choices)
 };
 
 struct WaitOpenAsk {
-    static constexpr Call call{482, Effect::kept};
+    static constexpr Call call{482, Effect::kept, Repeat::worker, Values::large, Causes::none};
     static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = WaitReport;
 
@@ -82,11 +85,12 @@ struct WaitOpenAsk {
     TaskWait wait;
     std::optional<RunChoices> choices{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS_LATER((award, wait), choices)
 };
 
 struct WaitsAwaitAsk {
-    static constexpr Call call{483, Effect::some};
+    static constexpr Call call{483, Effect::some, Repeat::worker, Values::small, Causes::none};
     using Answer = WaitReport;
 
     Award award;
@@ -94,12 +98,13 @@ struct WaitsAwaitAsk {
     AwaitOptions options{};
     std::optional<RunChoices> choices{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS_LATER((award, names, options), choices)
 };
 
 // With `wait`, that is opened first and counts as one of `names`.
 struct TaskSuspendAsk {
-    static constexpr Call call{484, Effect::some};
+    static constexpr Call call{484, Effect::some, Repeat::worker, Values::large, Causes::none};
     static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = TaskReport;
 
@@ -108,16 +113,18 @@ struct TaskSuspendAsk {
     std::optional<TaskWait> wait{};
     std::optional<RunChoices> choices{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS_LATER((award, names, wait), choices)
 };
 
 struct GraphRequeueAsk {
-    static constexpr Call call{485, Effect::kept};
+    static constexpr Call call{485, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = RequeuedTasks;
 
     std::string task;
     std::string from_step{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS_LATER((task), from_step)
 };
 

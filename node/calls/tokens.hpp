@@ -67,20 +67,22 @@ inline constexpr std::string_view console_read_scope = "console:read";
                                   std::string_view what);
 
 struct TokenCreateAsk {
-    static constexpr Call call{338, Effect::kept};
+    static constexpr Call call{338, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = CreatedToken;
 
     TokenSpec spec;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(spec)
 };
 
 struct TokenRecordAsk {
-    static constexpr Call call{339, Effect::kept};
+    static constexpr Call call{339, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = TokenInfo;
 
     std::string grant;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(grant)
 };
 
@@ -95,11 +97,12 @@ struct TokenListAsk {
 
 // A low disk does not refuse it.
 struct TokenRevokeAsk {
-    static constexpr Call call{341, Effect::some};
+    static constexpr Call call{341, Effect::some, Repeat::operator_, Values::small, Causes::none};
     using Answer = TokenInfo;
 
     std::string id;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(id)
 };
 

@@ -32,13 +32,14 @@ struct ExportAsk {
 };
 
 struct ImportAsk {
-    static constexpr Call call{350, Effect::kept};
+    static constexpr Call call{350, Effect::kept, Repeat::operator_, Values::large, Causes::none};
     static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = ImportProgress;
 
     std::vector<KeyRecord> records;
     ExistingKeys existing{};
 
+    Footprint footprint() const { return {Target::none(), Growth::memory, Actor::none()}; }
     STARLING_FIELDS(records, existing)
 };
 

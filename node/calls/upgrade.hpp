@@ -24,20 +24,22 @@ struct UpgradeStatusAsk {
 };
 
 struct UpgradeFinishAsk {
-    static constexpr Call call{507, Effect::kept};
+    static constexpr Call call{507, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = UpgradeStatus;
 
     UpgradeOptions options{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(options)
 };
 
 struct UpgradeCancelAsk {
-    static constexpr Call call{508, Effect::some};
+    static constexpr Call call{508, Effect::some, Repeat::operator_, Values::small, Causes::none};
     using Answer = UpgradeStatus;
 
     Duration timeout = std::chrono::seconds{4};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(timeout)
 };
 

@@ -21,11 +21,16 @@ inline constexpr std::string_view vote_topic = "vote";
 
 // Answered once, when the vote has closed. After it has opened, it waits through any outage.
 struct VoteAsk {
-    static constexpr Call call{230, Effect::kept};
+    static constexpr Call call{230, Effect::kept, Repeat::again, Values::small, Causes::carried};
     using Answer = Decision;
 
     Motion motion;
 
+    Footprint footprint() const {
+        return {Target::vote(motion.id), Growth::steady, Actor::agent(motion.agent)};
+    }
+
+    std::string& trace_field() { return motion.trace; }
     STARLING_FIELDS(motion)
 };
 

@@ -82,7 +82,7 @@ namespace starling::node {
 // Answered with a TaskInfo when it is acknowledged, and with a second one when it is finished if
 // the program waits.
 struct TaskOfferAsk {
-    static constexpr Call call{170, Effect::kept};
+    static constexpr Call call{170, Effect::kept, Repeat::once, Values::large, Causes::carried};
     static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = TaskInfo;
 
@@ -92,6 +92,13 @@ struct TaskOfferAsk {
     bool transient = false;  // part of an ask: it is cancelled instead of dead-lettered
     bool spares_steps = false;  // it does not retry another agent's dead letter that has steps
 
+    Footprint footprint() const {
+        // A running task may wait for the tasks that it offers.
+        return {Target::task(task.key), task.within.empty() ? Growth::memory : Growth::steady,
+                Actor::agent(task.agent)};
+    }
+
+    std::string& trace_field() { return task.trace; }
     STARLING_FIELDS_LATER((task, wait, wait_for, transient), spares_steps)
 };
 
@@ -117,7 +124,7 @@ struct TaskShowAsk {
 
 // Answered with a TaskInfo.
 struct TaskCancelAsk {
-    static constexpr Call call{173, Effect::some};
+    static constexpr Call call{173, Effect::some, Repeat::again, Values::small, Causes::response};
     using Answer = TaskInfo;
 
     std::string task;
@@ -125,6 +132,7 @@ struct TaskCancelAsk {
     bool shelves =
         false;  // a subtask keeps its payload and steps, so that its parent can resume it
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS_LATER((task, reason), shelves)
 };
 
@@ -182,12 +190,15 @@ struct TaskServeAsk {
 
     WorkerOptions options;
 
+    Footprint footprint() const {
+        return {Target::none(), Growth::steady, Actor::server(options.agent)};
+    }
     STARLING_FIELDS(options)
 };
 
 // Finish, fail and progress are answered with a TaskReport.
 struct TaskFinishAsk {
-    static constexpr Call call{175, Effect::some};
+    static constexpr Call call{175, Effect::some, Repeat::worker, Values::small, Causes::none};
     static constexpr std::size_t value_max = limits::long_result_value_bytes;
     using Answer = TaskReport;
 
@@ -195,11 +206,14 @@ struct TaskFinishAsk {
     Value result;
     std::optional<RunChoices> choices{};
 
+    Footprint footprint() const {
+        return {Target::none(), Growth::steady, Actor::of_run(award, false)};
+    }
     STARLING_FIELDS_LATER((award, result), choices)
 };
 
 struct TaskFailAsk {
-    static constexpr Call call{176, Effect::some};
+    static constexpr Call call{176, Effect::some, Repeat::worker, Values::small, Causes::none};
     using Answer = TaskReport;
 
     Award award;
@@ -209,11 +223,14 @@ struct TaskFailAsk {
     std::optional<RunChoices> choices{};
     FailureTrace where{};
 
+    Footprint footprint() const {
+        return {Target::none(), Growth::steady, Actor::of_run(award, true)};
+    }
     STARLING_FIELDS_LATER((award, reason, retry, retry_after), choices, where)
 };
 
 struct TaskFailAndPauseAsk {
-    static constexpr Call call{443, Effect::some};
+    static constexpr Call call{443, Effect::some, Repeat::worker, Values::small, Causes::none};
     using Answer = TaskReport;
 
     Award award;
@@ -222,16 +239,18 @@ struct TaskFailAndPauseAsk {
     std::optional<RunChoices> choices{};
     FailureTrace where{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS_LATER((award, reason, duration), choices, where)
 };
 
 struct TaskProgressAsk {
-    static constexpr Call call{177, Effect::some};
+    static constexpr Call call{177, Effect::some, Repeat::worker, Values::small, Causes::none};
     using Answer = TaskReport;
 
     Award award;
     std::string note;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(award, note)
 };
 
@@ -258,32 +277,35 @@ struct DeadLetterShowAsk {
 
 // Tries a dead letter again.  Answered with a TaskInfo when that is acknowledged.
 struct DeadLetterRequeueAsk {
-    static constexpr Call call{180, Effect::kept};
+    static constexpr Call call{180, Effect::kept, Repeat::operator_, Values::small, Causes::none};
     using Answer = TaskInfo;
 
     std::string task;
     std::string from_step{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS_LATER((task), from_step)
 };
 
 // Answered with a TaskInfo.
 struct DeadLetterDropAsk {
-    static constexpr Call call{181, Effect::some};
+    static constexpr Call call{181, Effect::some, Repeat::operator_, Values::small, Causes::none};
     using Answer = TaskInfo;
 
     std::string task;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(task)
 };
 
 struct BidsAsk {
-    static constexpr Call call{182, Effect::none};
+    static constexpr Call call{182, Effect::none, Repeat::again, Values::large, Causes::carried};
     static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = BidTable;
 
     TaskOffer task;
 
+    std::string& trace_field() { return task.trace; }
     STARLING_FIELDS(task)
 };
 
@@ -308,42 +330,46 @@ struct BidAnswersAsk {
 };
 
 struct TaskDeclineAsk {
-    static constexpr Call call{184, Effect::some};
+    static constexpr Call call{184, Effect::some, Repeat::worker, Values::small, Causes::none};
     using Answer = TaskReport;
 
     Award award;
     std::string reason;
     std::optional<RunChoices> choices{};
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS_LATER((award, reason), choices)
 };
 
 struct PermitYieldAsk {
-    static constexpr Call call{444, Effect::some};
+    static constexpr Call call{444, Effect::some, Repeat::worker, Values::small, Causes::none};
     using Answer = TaskReport;
 
     Award award;
     bool yields = true;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(award, yields)
 };
 
 struct TaskHandBackAsk {
-    static constexpr Call call{185, Effect::some};
+    static constexpr Call call{185, Effect::some, Repeat::worker, Values::small, Causes::none};
     using Answer = TaskReport;
 
     Award award;
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(award)
 };
 
 struct WorkersDrainAsk {
-    static constexpr Call call{186, Effect::some};
+    static constexpr Call call{186, Effect::some, Repeat::worker, Values::small, Causes::none};
     using Answer = TaskReport;
 
     std::string session;
     std::string skill{};  // empty: all of the session's workers
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(session, skill)
 };
 
@@ -386,13 +412,14 @@ struct TaskPeekAsk {
 // Between services: a parent takes up a subtask that it has offered before, which is requeued if
 // necessary. Errors key_differs and task_not_found: a new subtask must replace it.
 struct SubtaskResumeAsk {
-    static constexpr Call call{445, Effect::kept};
+    static constexpr Call call{445, Effect::kept, Repeat::worker, Values::small, Causes::none};
     using Answer = TaskInfo;
 
     TaskId task;
     std::uint32_t parent_life = 0;
     std::optional<TaskOffer> offer{};  // as the parent would make it now
 
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS(task, parent_life, offer)
 };
 

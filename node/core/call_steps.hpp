@@ -12,14 +12,11 @@
 #pragma once
 
 #include "node/calls/agreement.hpp"
-#include "node/calls/asking.hpp"
 #include "node/calls/causes.hpp"
-#include "node/calls/features.hpp"
 #include "node/calls/limits.hpp"
 #include "node/calls/locks.hpp"
 #include "node/calls/mail.hpp"
 #include "node/calls/state.hpp"
-#include "node/calls/votes.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/cause_log.hpp"
@@ -35,16 +32,11 @@ concept OneOfAsks = (std::same_as<Ask, Asks> || ...);
 
 template <class Ask>
 void adopt_cause(Ask& ask, const Turn& turn) {
-    if constexpr (OneOfAsks<Ask, WriteAsk, MailSendAsk, ActAsk, OneAnswerAsk, AllAnswersAsk>) {
-        adopt_cause_of_call(ask.options.trace, turn);
-    } else if constexpr (OneOfAsks<Ask, TaskOfferAsk, BidsAsk>) {
-        adopt_cause_of_call(ask.task.trace, turn);
-    } else if constexpr (std::same_as<Ask, VoteAsk>) {
-        adopt_cause_of_call(ask.motion.trace, turn);
-    } else if constexpr (std::same_as<Ask, FeatureGetAsk>) {
-        adopt_cause_of_call(ask.query.trace, turn);
-    } else if constexpr (std::same_as<Ask, TraceBeginAsk>) {
-        if (ask.start.trace.empty()) ask.start.trace = traceparent_of(cause_of_call(turn));
+    std::string& trace = ask.trace_field();
+    if constexpr (std::same_as<Ask, TraceBeginAsk>) {
+        if (trace.empty()) trace = traceparent_of(cause_of_call(turn));
+    } else {
+        adopt_cause_of_call(trace, turn);
     }
 }
 

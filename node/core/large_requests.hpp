@@ -33,14 +33,14 @@ public:
     // The request, whose large values may be stand-ins until take(). Nothing: it is malformed.
     template <class Ask>
     [[nodiscard]] std::optional<Ask> decode(ByteView bytes) {
-        if constexpr (requires(Ask & ask) { cut(ask); }) bytes = folded_.fold(bytes);
+        if constexpr (Ask::call.values == Values::large) bytes = folded_.fold(bytes);
         return request_from<Ask>(parts_.decoder, bytes);
     }
 
     // `bytes` is the encoded request.
     template <class Ask>
     [[nodiscard]] std::optional<Error> take(Ask& ask, ByteView bytes) {
-        if constexpr (requires { cut(ask); }) {
+        if constexpr (Ask::call.values == Values::large) {
             // The node adds attributes to a message, so a shorter call may need a blob too.
             if (bytes.size() > limits::value_bytes / 2) {
                 if (auto fault = cut(ask)) return fault;

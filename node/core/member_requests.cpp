@@ -1,6 +1,6 @@
 // The requests about this node as a whole: its status, its diagnosis and its shutdown.
-#include "node/core/requests.hpp"
 #include "node/core/serving.hpp"
+#include "node/kit/step_context.hpp"
 #include "node/services/causes/cause_service.hpp"
 #include "node/services/limits/limit_service.hpp"
 #include "node/services/members/departure_service.hpp"
@@ -84,16 +84,11 @@ void on(const Serving& request, const DiagnoseAsk&) {
     parts.the<DoctorService>().diagnose(call, parts.differing, std::move(ahead), turn);
 }
 
-std::optional<Error> refusal_on_departure(const NodeCore::Parts& parts, ByteView request) {
-    const auto& departure = parts.the<DepartureService>();
-    if (!departure.is_closed()) return std::nullopt;
-    const bool stores_nothing = !may_change(request) || is_call<BackupPrepareAsk>(request) ||
-                                is_call<LeaveForeverAsk>(request) || is_call<LeaveAsk>(request) ||
-                                is_call<DrainAsk>(request) || is_call<StopAsk>(request);
-    if (departure.is_unconfirmed() && stores_nothing && !is_call<ReadyAsk>(request))
-        return std::nullopt;
-    return Error{ErrorCode::failed, "node_closed", "this node is leaving its mesh for ever",
-                 "connect to another node", Changed::no};
+std::optional<Place> place_of(const Serving& request) {
+    const auto& departure = request.parts.the<DepartureService>();
+    if (!departure.is_closed()) return step_of_call(request.turn) ? Place::step : Place::client;
+    if (departure.is_unconfirmed()) return Place::leaving_node;
+    return std::nullopt;
 }
 
 }  // namespace starling::node

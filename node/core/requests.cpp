@@ -1,11 +1,8 @@
 #include "node/core/requests.hpp"
 
 #include "base/assert.hpp"
-#include "node/core/agent_actions.hpp"
+#include "node/core/admission.hpp"
 #include "node/core/large_requests.hpp"
-#include "node/core/low_disk.hpp"
-#include "node/core/low_memory.hpp"
-#include "node/core/service_keys.hpp"
 #include "node/core/serving.hpp"
 #include "node/core/step_request.hpp"
 #include "node/core/token_requests.hpp"
@@ -27,19 +24,15 @@ void refuse_as_malformed(const Serving& request) {
            "use a client of the same version as the node");
 }
 
-void refuse_reserved_key(const Serving& request, std::string_view key) {
-    refuse(request, "invalid", "cannot change '" + std::string(key) + "': the key is reserved",
-           "use a name outside starling/, or the commands of the service that owns it");
-}
-
-void refuse_for_memory(const Serving& request) {
-    const std::uint64_t setting = request.parts.rules.policy().storage().memory;
-    refuse_with(request, refusal_on_low_memory(request.parts.health, setting));
+void refuse_as_closed(const Serving& request) {
+    refuse_with(request,
+                {ErrorCode::failed, "node_closed", "this node is leaving its mesh for ever",
+                 "connect to another node", Changed::no});
 }
 
 struct RequestRow {
-    Call call;
-    void (*serve)(const Serving& request, ByteView bytes, LargeRequest& large) = nullptr;
+    Call call{0, Effect::none};
+    void (*serve)(const Serving& request, ByteView bytes, Admission admission) = nullptr;
     void (*serve_internal)(const Serving& request,
                            const void* ask) = nullptr;  // if the core has it
     // The handler of the service that lists the request, if one does.
@@ -87,7 +80,7 @@ void hold(const Serving& request, Ask ask, const std::vector<BlobRef>& blobs) {
 // A write waits until its large values are copied, and behind earlier writes of its keys that wait.
 template <class Ask>
 void serve_in_order(const Serving& request, Ask& ask, const std::vector<BlobRef>& blobs) {
-    if constexpr (AmongAsks<Ask, TaskFinishAsk, TaskFailAsk>) {
+    if constexpr (OneOfAsks<Ask, TaskFinishAsk, TaskFailAsk>) {
         serve_report(request, std::move(ask));
     } else if constexpr (requires { outline_of(ask); }) {
         bool waits = !blobs.empty();
@@ -101,31 +94,46 @@ void serve_in_order(const Serving& request, Ask& ask, const std::vector<BlobRef>
     }
 }
 
-// This is compiled once for each of 160 calls, so whatever they share belongs outside it.
 template <class Ask>
-void decode_and_serve(const Serving& request, ByteView bytes, LargeRequest& large) {
-    auto ask = large.decode<Ask>(bytes);
-    if (!ask) return refuse_as_malformed(request);
-    if (const std::string_view key = service_key_in(*ask); !key.empty()) {
-        return refuse_reserved_key(request, key);
+Footprint footprint_of(const Ask& ask) {
+    if constexpr (Ask::call.effect != Effect::none || requires { ask.footprint(); }) {
+        return ask.footprint();
+    } else {
+        return {Target::none(), Growth::steady, Actor::none()};
     }
-    if (needs_peer<Ask>(request.parts.store) && request.parts.may_reuse_boot(request.turn))
-        return refuse_with(request, refusal_on_lost_journal());
-    const bool needs_room = Ask::call.effect == Effect::kept || bytes.size() > limits::frame_bytes;
-    if (needs_room && request.parts.health.is_disk_low()) {
-        const auto refusal = refusal_on_low_disk(request.parts.health, only_deletes(*ask));
-        if (refusal) return refuse_with(request, *refusal);
-    }
-    if (request.parts.is_memory_low && adds_to_memory(*ask)) return refuse_for_memory(request);
-    if (const auto fault = large.take(*ask, bytes)) return refuse_with(request, *fault);
-    if constexpr (requires(StepRequest & in_step) { in_step.identify(*ask); }) {
+}
+
+template <class Ask>
+concept IdentifiedInStep = requires(StepRequest& in_step, Ask& ask) {
+    in_step.identify(ask);
+};
+
+template <class Ask>
+void identify_in_step(const Serving& request, Ask& ask) {
+    // The services of these two derive the id, because the requests have no field for one.
+    static_assert(Ask::call.repeat != Repeat::once || IdentifiedInStep<Ask> ||
+                  OneOfAsks<Ask, ActEndAsk, ScheduleRunAsk>);
+    if constexpr (IdentifiedInStep<Ask>) {
+        static_assert(admission_of(Ask::call, Place::step) == Admission::served_in_step);
         if (const auto step = step_of_call(request.turn)) {
-            StepRequest(request.parts.step_ids, request.call, *step).identify(*ask);
+            StepRequest(request.parts.step_ids, request.call, *step).identify(ask);
         }
     }
-    count_action(request.parts, *ask, request.turn.now.boot_time);
-    adopt_cause(*ask, request.turn);
-    if constexpr (requires { request.parts.call_steps.expect(request.call, *ask, request.turn); }) {
+}
+
+// This is compiled once for each of 170 calls, so whatever they share belongs outside it.
+template <class Ask>
+void decode_and_serve(const Serving& request, ByteView bytes, Admission admission) {
+    LargeRequest large(request.parts, request.turn);
+    auto ask = large.decode<Ask>(bytes);
+    if (!ask) return refuse_as_malformed(request);
+    if (const auto fault = refusal_at_entry(request, Ask::call, footprint_of(*ask), bytes.size()))
+        return refuse_with(request, *fault);
+    if (const auto fault = large.take(*ask, bytes)) return refuse_with(request, *fault);
+    if (admission == Admission::served_in_step) identify_in_step(request, *ask);
+    count_action(request, Ask::call, footprint_of(*ask).actor);
+    if constexpr (Ask::call.causes == Causes::carried) adopt_cause(*ask, request.turn);
+    if constexpr (Ask::call.causes == Causes::response) {
         request.parts.call_steps.expect(request.call, *ask, request.turn);
     }
     serve_in_order(request, *ask, large.blobs());
@@ -215,16 +223,18 @@ void serve(Parts& parts, CallId call, ByteView bytes, const Turn& turn) {
                "use a client of the same version as the node");
         return;
     }
-    if (const auto refusal = refusal_on_departure(parts, bytes))
-        return refuse_with(request, *refusal);
+    const auto place = place_of(request);
+    // A client that waits until the node is ready would wait in vain.
+    const bool is_closed = !place || (place == Place::leaving_node && is_call<ReadyAsk>(bytes));
+    const auto admission = is_closed ? Admission::node_closed : admission_of(found->call, *place);
+    if (admission == Admission::node_closed) return refuse_as_closed(request);
     for (const GatedCall& gated : parts.setup.levels.calls) {
         if (gated.number != found->call.number) continue;
         if (auto refusal = parts.level.refusal(gated.level, parts.gossip)) {
             return turn.out.answer(call, Failed{std::move(*refusal)});
         }
     }
-    LargeRequest large(parts, in_context);
-    found->serve(request, bytes, large);
+    found->serve(request, bytes, admission);
 }
 
 void serve(Parts& parts, const ServiceCalls::Step& step, const Turn& turn) {

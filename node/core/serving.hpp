@@ -40,9 +40,8 @@ void on(const Serving& request, const StopAsk& ask);
 void on(const Serving& request, const MetricsAsk& ask);
 void on(const Serving& request, const DiagnoseAsk& ask);
 
-// Error node_closed. After an unconfirmed farewell, a node serves what stores nothing.
-[[nodiscard]] std::optional<Error> refusal_on_departure(const NodeCore::Parts& parts,
-                                                        ByteView request);
+// Nothing if the node serves no request, because it is leaving its mesh for ever.
+[[nodiscard]] std::optional<Place> place_of(const Serving& request);
 
 // ---- decision_requests.cpp
 
@@ -63,8 +62,8 @@ void on(const Serving& request, const RegisterCasAsk& ask);
                                                  std::shared_ptr<WriteAsk> held);
 
 // Null if this node has no such delivery.
-[[nodiscard]] const std::string* reporting_agent(const NodeCore::Parts& parts,
-                                                 const GroupReportAsk& ask);
+[[nodiscard]] const std::string* agent_of_delivery(const NodeCore::Parts& parts,
+                                                   const std::string& id);
 
 // ---- task_requests.cpp
 
@@ -92,6 +91,6 @@ void write_output_before(const Serving& request, const Ask& ask);
 void forget_ended_steps(NodeCore::Parts& parts);
 
 // Null if this node has no such run.
-[[nodiscard]] const std::string* reporting_agent(const NodeCore::Parts& parts, const Award& named);
+[[nodiscard]] const std::string* agent_of_run(const NodeCore::Parts& parts, const Award& named);
 
 }  // namespace starling::node

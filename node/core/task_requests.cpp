@@ -180,7 +180,7 @@ void forget_ended_steps(NodeCore::Parts& parts) {
     parts.step_ids.trim([&](const TaskId& task) { return workers.has_run_of(task); });
 }
 
-const std::string* reporting_agent(const NodeCore::Parts& parts, const Award& named) {
+const std::string* agent_of_run(const NodeCore::Parts& parts, const Award& named) {
     const auto award = award_of(named);
     if (!award) return nullptr;
     const auto server = parts.the<WorkerService>().slots().server_of(*award);

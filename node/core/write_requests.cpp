@@ -56,8 +56,8 @@ BlobWrites::Prepare preparation_of(NodeCore::Parts& parts, std::shared_ptr<Write
     };
 }
 
-const std::string* reporting_agent(const NodeCore::Parts& parts, const GroupReportAsk& ask) {
-    return parts.the<GroupService>().agent_of_delivery(ask.report.id);
+const std::string* agent_of_delivery(const NodeCore::Parts& parts, const std::string& id) {
+    return parts.the<GroupService>().agent_of_delivery(id);
 }
 
 }  // namespace starling::node
