@@ -137,7 +137,7 @@ starling_unit(agents stage WARM stage)  # it has another class of the name World
 starling_unit(agents rest WARM .)
 
 starling_unit(server http WARM http/ common/ sql/ documents/
-  routes/requests/ "routes/.*(cloud_events|key_record_json|portable_cursor|route_scopes)"
+  routes/requests/ "routes/.*(cloud_events|key_record_json|portable_cursor)"
   "routes/(.*/)?routes(\\.|_(state|events|groups|tasks|steps|output))")
 starling_unit(server rest COLD .)
 

@@ -39,7 +39,6 @@ target_sources(starling_server PRIVATE
   routes/access/console_secrets.cpp
   routes/access/port.cpp
   routes/access/remote_access.cpp
-  routes/access/route_scopes.cpp
   routes/access/routes_connect.cpp
   routes/access/routes_endpoints.cpp
   routes/access/routes_tokens.cpp
@@ -122,10 +121,8 @@ target_sources(starling_server PRIVATE
 
 # The schemas of the responses are text, which routes/openapi/response_schemas.cpp reads.
 file(READ routes/openapi/schemas.txt schemas_text)
-file(READ routes/openapi/responses.txt responses_text)
 configure_file(routes/openapi/response_texts.cpp.in response_texts.cpp @ONLY)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS
-  routes/openapi/schemas.txt routes/openapi/responses.txt)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS routes/openapi/schemas.txt)
 # A unit of its own, so that a change of the text does not recompile the server.
 set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/response_texts.cpp
   TARGET_DIRECTORY starling_server PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

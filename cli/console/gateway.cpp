@@ -10,7 +10,6 @@
 #include "server/http/remote_mesh.hpp"
 #include "server/routes/access/console_access.hpp"
 #include "server/routes/access/port.hpp"
-#include "server/routes/access/route_scopes.hpp"
 #include "server/routes/requests/fields.hpp"
 
 #include <fmt/format.h>
@@ -160,7 +159,7 @@ Result<Value> create_console_token(const HttpClient& client, const ConsoleViewer
 // A local node checks the token itself (I1).
 std::optional<Error> ConsoleGateway::refusal_of(const Route& route,
                                                 const HttpRequest& request) const {
-    if (access_of(route).kind == RouteAccess::open) return std::nullopt;
+    if (route.access.kind == RouteAccess::open) return std::nullopt;
     const std::string_view token = bearer_token(request);
     if (!is_remote_ && token.starts_with(node::access_token_prefix)) return std::nullopt;
     const auto viewer = sessions_.find(token);

@@ -182,24 +182,28 @@ std::vector<Route> Supervisor::routes() {
     return {
         {"GET",
          "/healthz",
+         local_route,
+         "string",
          "200 while the mesh runs",
          [](const Served&, const HttpRequest&, const Exchange& to) {
              to.reply({200, "text/plain", "ok\n", {}});
          },
          {},
          Answer::text},
-        {"GET", "/v1/dev/nodes", "names, processes, sockets",
+        {"GET", "/v1/dev/nodes", local_route, "object", "names, processes, sockets",
          [this](const Served&, const HttpRequest&, const Exchange& to) {
              to.reply(Value(document()));
          }},
         {"POST",
          "/v1/dev/restart/{node}",
+         local_route,
+         "object",
          "kills a node with SIGKILL and restarts it",
          [this](const Served&, const HttpRequest& request, const Exchange& to) {
              restart(request, to);
          },
          {{"after_ms", "how long the node stays offline", Field::duration}}},
-        {"POST", "/v1/dev/stop", "stops all nodes and this process",
+        {"POST", "/v1/dev/stop", local_route, "object", "stops all nodes and this process",
          [this](const Served&, const HttpRequest&, const Exchange& to) {
              is_stopping_ = true;
              to.reply(Value(Value::Map{}));

@@ -82,7 +82,7 @@ def test_every_route_refuses_wrong_expired_revoked_and_narrow_tokens(mesh: Token
         return response.status, json.load(response)["name"]
 
     for route, operation in operations():
-        assert "security" in operation, f"{route} has no row in routes/access/route_scopes.cpp"
+        assert "security" in operation, route
         if route == "POST /v1/console/login":  # only for browsers on the node's machine
             assert refusal(mesh.client(""), route) == (403, "origin_refused")
             continue

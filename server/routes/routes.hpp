@@ -9,6 +9,7 @@
 // inside Node::poll, which that thread calls.
 #pragma once
 
+#include "node/calls/tokens.hpp"
 #include "server/http/server.hpp"
 #include "server/routes/access/console_secrets.hpp"
 #include "server/routes/deciding/held_acts.hpp"
@@ -77,12 +78,38 @@ struct Served {
     operator Node&() const { return *node; }  // NOLINT(google-explicit-constructor)
 };
 
+namespace scope = node::scope;
+
+// Which access tokens may use a route. The server refuses others before it reads their request. The
+// node then checks each call that the route makes: its keys, its agent and its handles.
+struct RouteAccess {
+    enum Kind : std::uint8_t {
+        local,   // It acts on the node's machine, and accepts no access token.
+        open,    // It needs no token.
+        scoped,  // It needs one of `scopes`, or admin.
+    };
+
+    Kind kind = local;
+    node::Scopes scopes = 0;
+};
+
+inline constexpr RouteAccess local_route{RouteAccess::local};
+inline constexpr RouteAccess open_route{RouteAccess::open};
+
+[[nodiscard]] constexpr RouteAccess needs(node::Scopes one_of) {
+    return {RouteAccess::scoped, one_of};
+}
+
 struct Route {
     using Handler = std::function<void(const Served& served, const HttpRequest& request,
                                        const Exchange& exchange)>;
 
     std::string_view method;
     std::string_view path;  // "/v1/leases/{lease}/renew": at most one name, which may hold slashes
+    RouteAccess access;
+    // A line "[STATUS] TYPE [DESCRIPTION]" for each response but errors. The status is 200 by
+    // default, and the types are in openapi/schemas.txt.
+    std::string_view responses;
     std::string_view summary;
     Handler handler;
     std::vector<Field> fields{};

@@ -27,7 +27,7 @@ class OpenApi:
                        for path, methods in document["paths"].items()
                        for method, operation in methods.items()}
         for route, responses in self.routes.items():
-            assert {"101", "200"} & set(responses), f"routes/openapi/responses.txt lacks {route}"
+            assert {"101", "200"} & set(responses), f"{route} has no successful response"
         for each in objects_in(document):
             self.resolved(each)
             assert each.get("type") != "integer" or each["format"] == "int64", each

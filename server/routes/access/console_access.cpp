@@ -2,7 +2,6 @@
 
 #include "server/common/words.hpp"
 #include "server/http/headers.hpp"
-#include "server/routes/access/route_scopes.hpp"
 
 #include <fmt/format.h>
 
@@ -69,8 +68,7 @@ std::optional<Error> refusal_of_origin(const HttpRequest& request) {
 
 std::optional<Error> refusal_for_console(const Route& route, bool read_only) {
     const std::string name = fmt::format("{} {}", route.method, route.path);
-    const bool reads = route.method == "GET" &&
-                       (access_of(route).scopes & node::scope::read) != 0 &&
+    const bool reads = route.method == "GET" && (route.access.scopes & node::scope::read) != 0 &&
                        std::ranges::find(gets_with_effects, name) == gets_with_effects.end();
     if (name == "POST /v1/sql") return std::nullopt;  // it only reads
     const bool acts = std::ranges::find(console_action_routes, name) != console_action_routes.end();

@@ -4,7 +4,6 @@
 #include "server/common/json.hpp"
 #include "server/routes/access/console_access.hpp"
 #include "server/routes/access/port.hpp"
-#include "server/routes/access/route_scopes.hpp"
 #include "server/routes/requests/fields.hpp"
 #include <starling/mail.hpp>
 #include <starling/token.hpp>
@@ -40,7 +39,7 @@ std::optional<Error> refusal_of_route(const Route& route, const HttpRequest& req
     if (follows_own_mail(route, request, token)) {
         return node::missing_scope(token, node::scope::work, "waiting for messages");
     }
-    const RouteAccess access = access_of(route);
+    const RouteAccess access = route.access;
     const std::string name = fmt::format("{} {}", route.method, route.path);
     if (access.kind == RouteAccess::scoped) return node::missing_scope(token, access.scopes, name);
     return Error{ErrorCode::invalid, "scope_missing", name + " is not available with a token",
@@ -172,7 +171,7 @@ void dispatch_remote(const Served& served, const HttpRequest& request, const Exc
         return exchange.fail(*foreign);
     }
     const Route* route = route_of(routes(), request);
-    if (route != nullptr && access_of(*route).kind == RouteAccess::open) {
+    if (route != nullptr && route->access.kind == RouteAccess::open) {
         return dispatch(routes(), served, request, exchange);
     }
     const std::string token(bearer_token(request));
@@ -198,7 +197,7 @@ void dispatch_on_port(const Served& served, const std::string& port_token,
     const auto refusal = refusal_on_port(request, port_token);
     if (!refusal) return dispatch(routes(), served, request, exchange);
     const Route* route = route_of(routes(), request);
-    const bool is_open = route != nullptr && access_of(*route).kind == RouteAccess::open;
+    const bool is_open = route != nullptr && route->access.kind == RouteAccess::open;
     if (is_open || bearer_token(request).starts_with(node::access_token_prefix)) {
         return dispatch_remote(served, request, exchange);
     }

@@ -26,6 +26,8 @@ void connect_client(Node& node, const HttpRequest& request, const Exchange& exch
 const std::vector<Route> connect_route_table{
     {"POST",
      "/v1/connect",
+     local_route,
+     "101 none The frames of the C++ library follow.",
      "upgrades the connection to the binary protocol of starling::connect() in C++",
      connect_client,
      {{"layout", "identifies the client library's encoding of calls", Field::text,

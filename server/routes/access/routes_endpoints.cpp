@@ -75,6 +75,8 @@ void list_endpoints(Node& node, const HttpRequest& request, const Exchange& exch
 const std::vector<Route> endpoint_route_table{
     {"GET",
      "/v1/endpoints",
+     needs(scope::any),
+     "Endpoints",
      "lists the nodes that serve remote clients: this one first, then the live ones",
      list_endpoints,
      {{"max", "maximum number of nodes (default 7); 0 for a heartbeat", Field::number}}},

@@ -72,6 +72,8 @@ void get_own_token(const Served& served, const HttpRequest&, const Exchange& exc
 const std::vector<Route> token_route_table{
     {"POST",
      "/v1/tokens",
+     needs(scope::admin),
+     "CreatedToken|AccessToken",
      "creates an access token, or records one that was signed elsewhere",
      post_token,
      {{"agent", "the agent that the token's holder acts as"},
@@ -82,11 +84,15 @@ const std::vector<Route> token_route_table{
        "signed"}}},
     {"GET",
      "/v1/tokens",
+     needs(scope::admin),
+     "AccessTokenPage",
      "lists access tokens without their secrets, paginated",
      get_tokens,
      {{"after", "pagination cursor: the `last` of the previous page"}}},
-    {"DELETE", "/v1/tokens/{token}", "revokes the access token with this id", delete_token},
-    {"GET", "/v1/token", "describes the access token of this request", get_own_token},
+    {"DELETE", "/v1/tokens/{token}", needs(scope::admin), "AccessToken",
+     "revokes the access token with this id", delete_token},
+    {"GET", "/v1/token", needs(scope::any), "AccessToken",
+     "describes the access token of this request", get_own_token},
 };
 
 }  // namespace

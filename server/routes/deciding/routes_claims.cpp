@@ -88,6 +88,8 @@ void get_claims(Node& node, const HttpRequest& request, const Exchange& exchange
 const std::vector<Route> claim_route_table{
     {"GET",
      "/v1/claims",
+     needs(scope::read | scope::work),
+     "ClaimList",
      "lists claims",
      get_claims,
      {{"of", "only claims that cover this name"},
@@ -95,6 +97,8 @@ const std::vector<Route> claim_route_table{
       {"against", "only claims that forbid the holder of this claim to change the name"}}},
     {"POST",
      "/v1/claims/{claim}/hold",
+     needs(scope::work),
+     "ClaimStream",
      "claims all patterns or none while the connection is open; the client chooses a unique id",
      hold_claim,
      {{"patterns", "names, or FOLDER/** for a directory tree", Field::texts, Field::required},
@@ -109,6 +113,8 @@ const std::vector<Route> claim_route_table{
      Answer::events},
     {"POST",
      "/v1/claims",
+     needs(scope::work),
+     "Claim",
      "claims all patterns or none, for the holder of the lease claim/ID",
      add_claim,
      {{"id", "32 random hexadecimal digits", Field::text, Field::required},
@@ -118,7 +124,8 @@ const std::vector<Route> claim_route_table{
       {"in", "the project that the paths belong to"},
       {"under", "the id of the parent claim"}},
      Answer::late},
-    {"DELETE", "/v1/claims/{claim}", "releases a claim", remove_claim},
+    {"DELETE", "/v1/claims/{claim}", needs(scope::work), "Written", "releases a claim",
+     remove_claim},
 };
 
 }  // namespace

@@ -82,6 +82,8 @@ void put_to_vote(Node& node, const HttpRequest& request, const Exchange& exchang
 const std::vector<Route> vote_route_table{
     {"POST",
      "/v1/votes",
+     needs(scope::work),
+     "Decision",
      "asks electors to vote, and responds when the vote has closed",
      put_to_vote,
      {{"question", "the question, as display text", Field::text, Field::required},

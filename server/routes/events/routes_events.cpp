@@ -250,6 +250,8 @@ std::vector<Field> query_fields_and(std::vector<Field> more) {
 const std::vector<Route> event_route_table{
     {"POST",
      "/v1/events",
+     needs(scope::events),
+     "Published|PublishedBatch",
      "publishes an event; also accepts a CloudEvent as JSON or with ce- headers",
      publish_event,
      {{"type", "the event type, such as log.raw", Field::text, Field::required},
@@ -267,7 +269,7 @@ const std::vector<Route> event_route_table{
       {"seen_by", "consumer groups; respond once each has handled the event", Field::texts},
       {"within_ms", "how long to wait for seen_by before failing with not_seen", Field::duration}},
      Answer::late},
-    {"GET", "/v1/events/list",
+    {"GET", "/v1/events/list", needs(scope::read | scope::events), "EventPage",
      "lists events in the order in which this node received them, paginated", list_events,
      query_fields_and(
          {{"max", "maximum number of events per page", Field::number},
@@ -275,8 +277,9 @@ const std::vector<Route> event_route_table{
           {"by_time", "list events of one type in the order of their publishers' clocks",
            Field::flag}}),
      Answer::late},
-    {"GET", "/v1/events/stream", "streams events, starting from an offset or a time", stream_events,
-     query_fields_and({}), Answer::events},
+    {"GET", "/v1/events/stream", needs(scope::read | scope::events), "EventStream",
+     "streams events, starting from an offset or a time", stream_events, query_fields_and({}),
+     Answer::events},
 };
 
 }  // namespace

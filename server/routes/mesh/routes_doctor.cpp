@@ -19,7 +19,8 @@ void get_diagnosis(Node& node, const HttpRequest&, const Exchange& exchange) {
 }
 
 const std::vector<Route> doctor_route_table{
-    {"GET", "/v1/doctor", "checks the node and its mesh, which takes up to 2 s", get_diagnosis},
+    {"GET", "/v1/doctor", needs(scope::read | scope::metrics), "Diagnosis",
+     "checks the node and its mesh, which takes up to 2 s", get_diagnosis},
 };
 
 }  // namespace

@@ -21,6 +21,8 @@ void check_policy(Node& node, const HttpRequest& request, const Exchange& exchan
 const std::vector<Route> policy_route_table{
     {"POST",
      "/v1/policy/check",
+     needs(scope::read | scope::write),
+     "PolicyCheck",
      "validates a policy as a write of starling/policy would, and returns its warnings",
      check_policy,
      {{"policy", "the policy document", Field::value, Field::required},

@@ -32,10 +32,12 @@ void post_upgrade_cancel(Node& node, const HttpRequest& request, const Exchange&
 }
 
 const std::vector<Route> upgrade_route_table{
-    {"GET", "/v1/upgrade", "shows the level of the mesh, and the levels that each member supports",
-     get_upgrade_status},
+    {"GET", "/v1/upgrade", needs(scope::read | scope::metrics), "UpgradeStatus",
+     "shows the level of the mesh, and the levels that each member supports", get_upgrade_status},
     {"POST",
      "/v1/upgrade/finish",
+     needs(scope::admin),
+     "UpgradeStatus",
      "raises the level of the mesh to the highest one that all members support",
      post_upgrade_finish,
      {{"without", "the names or ids of members that need not confirm", Field::texts},
@@ -44,6 +46,8 @@ const std::vector<Route> upgrade_route_table{
      Answer::late},
     {"POST",
      "/v1/upgrade/cancel",
+     needs(scope::admin),
+     "UpgradeStatus",
      "ends a finish that has not raised the level, so that nodes can be rolled back",
      post_upgrade_cancel,
      {{"timeout_ms", "how long to wait for a quorum", Field::duration}},

@@ -2,7 +2,6 @@
 
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
-#include "server/routes/access/route_scopes.hpp"
 #include "server/routes/events/cloud_events.hpp"
 #include "server/routes/openapi/response_schemas.hpp"
 #include "server/routes/requests/request_headers.hpp"
@@ -151,7 +150,7 @@ Value::Map answer_of(const Route& route, const ResponseSchema& response) {
 Value::Map answers_of(const Route& route) {
     const Value::Map refusal{{"$ref", "#/components/responses/Refusal"}};
     Value::Map answers{{"4XX", refusal}, {"5XX", refusal}};
-    for (const ResponseSchema& response : response_schemas(route.method, route.path)) {
+    for (const ResponseSchema& response : response_schemas(route.responses)) {
         answers[response.status] = answer_of(route, response);
     }
     if (has_etag(route)) {
@@ -183,7 +182,7 @@ std::string tag_of(const Route& route) {
 
 // The alternatives that let a client of a TCP port use the route.
 Value::List security_of(const Route& route) {
-    const RouteAccess access = access_of(route);
+    const RouteAccess access = route.access;
     if (access.kind == RouteAccess::open) return {};
     Value::List ways{Value::Map{{"token", Value::List{}}}};
     if (access.kind != RouteAccess::scoped) return ways;
@@ -199,7 +198,7 @@ Value::Map operation_of(const Route& route) {
                          {"description", std::string(route.summary)},
                          {"tags", Value::List{tag_of(route)}},
                          {"responses", answers_of(route)}};
-    if (access_of(route).kind != RouteAccess::unlisted) operation["security"] = security_of(route);
+    operation["security"] = security_of(route);
     if (Value::List parameters = parameters_of(route); !parameters.empty()) {
         operation["parameters"] = std::move(parameters);
     }

@@ -10,8 +10,7 @@
 
 namespace starling::cli {
 
-extern const std::string_view schemas_text;  // both in response_texts.cpp.in
-extern const std::string_view responses_text;
+extern const std::string_view schemas_text;  // in response_texts.cpp.in
 
 namespace {
 
@@ -152,12 +151,11 @@ Value::Map named_schemas() {
     return schemas;
 }
 
-std::vector<ResponseSchema> response_schemas(std::string_view method, std::string_view path) {
-    const std::string route = std::string(method) + ' ' + std::string(path) + ' ';
+std::vector<ResponseSchema> response_schemas(std::string_view lines) {
     std::vector<ResponseSchema> responses;
-    for (const std::string& text : logical_lines(responses_text)) {
-        if (!text.starts_with(route)) continue;
-        const SchemaLine line = schema_line(text.substr(route.size()));
+    for (const std::string& text : split(lines, '\n')) {
+        const bool has_status = text.find_first_of("12345") == 0;
+        const SchemaLine line = schema_line(has_status ? text : "200 " + text);
         const Value schema = line.type == "none" ? Value() : Value(schema_of_type(line.type));
         responses.push_back({line.name, schema, line.description});
     }

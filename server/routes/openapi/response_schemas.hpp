@@ -1,4 +1,4 @@
-// The JSON Schemas of the responses, read from schemas.txt and responses.txt in this folder. They
+// The JSON Schemas of the responses, read from schemas.txt in this folder. They
 // are text, which the build embeds, so that they cost no compile time.
 //
 // A line of schemas.txt is NAME TYPE DESCRIPTION. Lines with an indent of two are the members of
@@ -37,9 +37,8 @@ struct ResponseSchema {
 // All definitions, by name. They refer to each other as #/components/schemas/NAME.
 [[nodiscard]] Value::Map named_schemas();
 
-// The responses of a route other than errors; empty if responses.txt lacks the route.
-[[nodiscard]] std::vector<ResponseSchema> response_schemas(std::string_view method,
-                                                           std::string_view path);
+// Parses Route::responses.
+[[nodiscard]] std::vector<ResponseSchema> response_schemas(std::string_view lines);
 
 // The schema of a type in the notation above.
 [[nodiscard]] Value::Map schema_of_type(std::string_view type);

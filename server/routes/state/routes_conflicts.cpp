@@ -26,6 +26,8 @@ void post_resolution(Node& node, const HttpRequest& request, const Exchange& exc
 const std::vector<Route> conflict_route_table{
     {"GET",
      "/v1/escalations",
+     needs(scope::read | scope::write),
+     "EscalationPage",
      "lists escalated conflicts with their rung or their end, paginated",
      list_escalations,
      {{"key", "only those of this key"},
@@ -33,6 +35,8 @@ const std::vector<Route> conflict_route_table{
       {"after", "pagination cursor: the `last` of the previous page"}}},
     {"POST",
      "/v1/resolutions/{key}",
+     needs(scope::write),
+     "Written",
      "replaces the concurrent values of a key, and ends their escalation",
      post_resolution,
      {{"take", "the version of the concurrent value to keep"},

@@ -87,13 +87,15 @@ void push_contract(Node& node, const HttpRequest& request, const Exchange& excha
 }
 
 const std::vector<Route> contract_route_table{
-    {"GET", "/v1/contracts", "lists all versions of all contracts, without schemas",
-     list_contracts},
-    {"GET", "/v1/contracts/{contract}",
+    {"GET", "/v1/contracts", needs(scope::any), "ContractList",
+     "lists all versions of all contracts, without schemas", list_contracts},
+    {"GET", "/v1/contracts/{contract}", needs(scope::any), "Contract",
      "returns a contract and its schema: customer/2, or customer for the latest version",
      show_contract},
     {"POST",
      "/v1/contracts/{contract}",
+     needs(scope::write),
+     "NewContract|KnownContract",
      "creates the next version of a contract, unless schema and level are unchanged",
      push_contract,
      {{"schema", "a JSON Schema", Field::value, Field::required},
@@ -106,6 +108,8 @@ const std::vector<Route> contract_route_table{
      Answer::late},
     {"POST",
      "/v1/contracts/{contract}/check",
+     needs(scope::any),
+     "ContractName The value matches this version.",
      "validates a value against a contract; the error broken_contract locates a violation",
      check_value,
      {{"value", "any JSON", Field::value, Field::required}}},

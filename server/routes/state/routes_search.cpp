@@ -35,6 +35,8 @@ void search_vectors(Node& node, const HttpRequest& request, const Exchange& exch
 const std::vector<Route> search_route_table{
     {"POST",
      "/v1/search",
+     needs(scope::read | scope::write),
+     "SearchHits",
      "finds the keys whose vectors are most similar to a vector",
      search_vectors,
      {{"prefix", "a prefix with a vector rule in the policy, or a longer one", Field::text,

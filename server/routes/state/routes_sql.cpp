@@ -31,6 +31,8 @@ void get_sql_schema(Node& /*node*/, const HttpRequest& request, const Exchange& 
 const std::vector<Route> sql_route_table{
     {"POST",
      "/v1/sql",
+     needs(scope::any),
+     "SqlResult",
      "runs a read-only SQL query over keys, events, tasks and other tables",
      post_sql_query,
      {{"query", "one SELECT in the dialect of SQLite", Field::text, Field::required},
@@ -39,7 +41,8 @@ const std::vector<Route> sql_route_table{
       {"max_rows", "refuse a result with more rows, up to 100,000 (default 10,000)",
        Field::number}},
      Answer::late},
-    {"GET", "/v1/sql/schema", "lists the tables and columns of SQL", get_sql_schema},
+    {"GET", "/v1/sql/schema", needs(scope::any), "SqlSchema", "lists the tables and columns of SQL",
+     get_sql_schema},
 };
 
 }  // namespace

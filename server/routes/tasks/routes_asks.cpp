@@ -85,14 +85,16 @@ std::vector<Field> ask_fields_and(std::initializer_list<Field> own) {
 }
 
 const std::vector<Route> ask_route_table{
-    {"POST", "/v1/ask", "asks one agent that has a skill, within a time budget", ask_one_agent,
+    {"POST", "/v1/ask", needs(scope::work), "AskResult",
+     "asks one agent that has a skill, within a time budget", ask_one_agent,
      ask_fields_and(
          {{"max_age_ms", "without a live answer, use a cached one of at most this age",
            Field::duration},
           {"fallback", "the value if there is neither a live nor a cached answer", Field::value}}),
      Answer::late},
-    {"POST", "/v1/ask-all", "asks several different agents, and merges their answers",
-     ask_several_agents,
+    {"POST", "/v1/ask-all", needs(scope::work),
+     "AskAllResult A partial result has the same status.",
+     "asks several different agents, and merges their answers", ask_several_agents,
      ask_fields_and(
          {{"n", "how many agents to ask; without n and agents, all are asked", Field::number},
           {"agents", "the names of the agents to ask", Field::texts},

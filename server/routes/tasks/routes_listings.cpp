@@ -46,6 +46,8 @@ void find_by_name(Node& node, const HttpRequest& request, const Exchange& exchan
 const std::vector<Route> listing_route_table{
     {"GET",
      "/v1/tasks",
+     needs(scope::read),
+     "TaskPage",
      "lists tasks in the order of their ids or newest first, paginated",
      list_tasks,
      {{"after", "pagination cursor: the `last` of the previous page"},
@@ -63,10 +65,12 @@ const std::vector<Route> listing_route_table{
       {"q",
        "only tasks with this text in their skill, key, agents or node names, or at the start of "
        "their id or trace"}}},
-    {"GET", "/v1/rules/{key}", "returns the part of the policy that applies to a key or prefix",
-     get_key_rule},
+    {"GET", "/v1/rules/{key}", needs(scope::read), "KeyRule",
+     "returns the part of the policy that applies to a key or prefix", get_key_rule},
     {"GET",
      "/v1/find",
+     needs(scope::read),
+     "MatchList",
      "finds keys, tasks, agents, nodes, groups, open questions, limits and traces",
      find_by_name,
      {{"q", "a part of a name, or the start of an id", Field::text, Field::required},
