@@ -3,7 +3,6 @@
 #include "node/services/members/upgrade_frames.hpp"
 
 #include <algorithm>
-#include <bit>
 
 namespace starling::sim {
 namespace {
@@ -76,7 +75,7 @@ void UpgradeCheck::on_traced(std::uint32_t host, const TraceRecord& record, Dura
 void UpgradeCheck::on_batch(std::uint32_t host, const TraceRecord& record, Duration now) {
     const Writer writer{record.fields[0], record.fields[3]};
     const std::uint64_t counter = record.fields[1];
-    const bool is_upgraded = members_[host].level == upgraded_level;
+    const bool is_upgraded = members_[host].level == world_.releases().second_level();
     if (record.event == Event::batch_committed) {
         if (is_upgraded && now > repeats_until_) first_new_counters_.try_emplace(writer, counter);
         return;
@@ -108,10 +107,9 @@ void UpgradeCheck::on_fault(const Fault& fault, Phase phase, Duration /*now*/) {
     if (forgets(fault.kind)) members_[fault.host].durable_level = first_level;
 }
 
-// One flipped bit cannot turn the first level into the second, so this needs no excuse for `flip`.
+// A scenario has no `flip` if one bit can turn its first level into the second (sim/plan/flaw.cpp).
 void UpgradeCheck::on_frame(const FrameSeen& frame) {
-    static_assert(std::popcount(unsigned{protocol ^ upgraded_level}) > 1);
-    if (frame.level != upgraded_level) return;
+    if (frame.level != world_.releases().second_level()) return;
     on_level_used(frame.to, "it was sent a frame of the second level", frame.arrived);
 }
 
@@ -124,7 +122,8 @@ void UpgradeCheck::on_said(const Told& frame) {
     if (frame.durable >= member.level_batch) member.durable_level = member.level;
     if (frame.kind != node::LevelCheck::kind) return;
     const auto response = decoded<node::LevelCheck>(decoder_, frame.body);
-    if (response && response->required >= upgraded_level) member.has_confirmed = true;
+    if (response && response->required >= world_.releases().second_level())
+        member.has_confirmed = true;
 }
 
 }  // namespace starling::sim

@@ -14,6 +14,7 @@
 // Values and pure functions: thread safe to read.
 #pragma once
 
+#include "base/protocol.hpp"
 #include "base/rng.hpp"
 #include "sim/clients/workers.hpp"
 #include "sim/disk/disk.hpp"
@@ -94,6 +95,7 @@ struct Plan {
     Duration duration{};
     Duration healed_at{};
     bool buggify = false;  // the nodes take legal but rare turns (base/buggify.hpp)
+    std::uint8_t upgrade_from = first_level;  // the level of the old release in an upgrade
     NetworkModel network;
     DiskModel disk;
     ProcessModel process;

@@ -56,7 +56,7 @@ bool Host::make_core(Duration now) {
     node::Setup setup = core_setup();
     setup.ephemeral = setup_.ephemeral;
     if (release_) setup.levels = release_(disk_);
-    setup.level = release_ ? first_level : setup.levels.max;  // that of the founding release
+    setup.level = release_ ? founding_level_ : setup.levels.max;
     core_ = std::make_unique<node::NodeCore>(std::move(setup), around_.verifier, disk_, moment(now),
                                              effects_);
     if (!disk_.has_misread()) return true;

@@ -157,7 +157,10 @@ public:
     // Returns its new address.
     std::string move();
 
-    void choose_release(ReleaseChoice choice) { release_ = std::move(choice); }
+    void choose_release(ReleaseChoice choice, std::uint8_t founding_level) {
+        release_ = std::move(choice);
+        founding_level_ = founding_level;
+    }
 
     void stall_disk(Duration until) { disk_.stall(until); }
 
@@ -307,7 +310,8 @@ private:
     void schedule(Happening what, Duration at);
 
     HostSetup setup_;
-    ReleaseChoice release_;  // empty: the release of this program
+    ReleaseChoice release_;                      // empty: the release of this program
+    std::uint8_t founding_level_ = first_level;  // of the mesh, if there is a `release_`
     const Surroundings& around_;
     HostClock clock_;
     Disk disk_;

@@ -8,9 +8,8 @@
 namespace starling::sim {
 namespace {
 
-constexpr std::array calls_of_new_release{GatedCall{node::MarkAddAsk::call.number, upgraded_level}};
-constexpr Levels levels_of_old_release{};
-constexpr Levels levels_of_new_release{protocol, upgraded_level, calls_of_new_release};
+constexpr std::array marks_at_14{GatedCall{node::MarkAddAsk::call.number, level_14}};
+constexpr std::array marks_at_15{GatedCall{node::MarkAddAsk::call.number, level_15}};
 
 }  // namespace
 
@@ -30,16 +29,18 @@ void Releases::keep_new(std::uint32_t host) {
 // Applies the test that the driver applies before it creates a core.
 Levels Releases::start(std::uint32_t host, const RecordSource& disk) {
     Installation& machine = hosts_.at(host);
-    const node::MeshLevel stored(levels_of_old_release, first_level, disk);
+    const Levels old_release{protocol, old_level_};
+    const node::MeshLevel stored(old_release, old_level_, disk);
     machine.old_one_could_start = !stored.fault();
     if (machine.installed == Release::old_one && stored.fault()) {  // I2
         machine.installed = Release::new_one;
-        machine.is_past_rollback = stored.current() == upgraded_level;
+        machine.is_past_rollback = stored.current() == second_level();
         ++refusals_;
     }
     if (machine.installed == Release::old_one && runs_new(host)) ++rollbacks_;
     machine.started = machine.installed;
-    return runs_new(host) ? levels_of_new_release : levels_of_old_release;
+    if (!runs_new(host)) return old_release;
+    return {protocol, second_level(), second_level() == level_14 ? marks_at_14 : marks_at_15};
 }
 
 }  // namespace starling::sim

@@ -34,7 +34,7 @@ World::World(Plan plan)
       adversary_(identities_, plan_.seed),
       newcomers_(plan_.seed, identities_, [this](std::uint32_t host) { start(host); }),
       electorates_(identities_.genesis.voters),
-      releases_(plan_.nodes),
+      releases_(plan_.nodes, plan_.upgrade_from),
       network_(plan_.network, plan_.seed, timetable_, bodies_, *this) {
     network_.end_loss_at(plan_.healed_at);
     network_.let_lie(adversary_);

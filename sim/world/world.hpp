@@ -60,7 +60,7 @@ public:
     void engage(Workload& workload) { workloads_.push_back(&workload); }
 
     void choose_release(std::uint32_t host, ReleaseChoice choice) {
-        hosts_.at(host)->choose_release(std::move(choice));
+        hosts_.at(host)->choose_release(std::move(choice), plan_.upgrade_from);
     }
 
     // Carries out everything that is due up to and including this time.
