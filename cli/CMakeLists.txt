@@ -140,6 +140,7 @@ target_sources(starling_cli PRIVATE
   sim_serve/commands.cpp
   sim_serve/front.cpp
   sim_serve/host_backend.cpp
+  sim_serve/lockstep_threads.cpp
   sim_serve/served_mesh.cpp
   sim_serve/story_page.cpp
   simulate/bench.cpp

@@ -9,9 +9,12 @@
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
+#include "sim/plan/text.hpp"
 
 #include <dlfcn.h>
 
+#include <algorithm>
+#include <array>
 #include <iostream>
 #include <limits>
 
@@ -35,6 +38,35 @@ std::optional<std::vector<std::int64_t>> numbers_of_order(const std::vector<std:
     return numbers;
 }
 
+// `text` is a line of a scenario without its times. The world ends other kinds by their times.
+bool inject_from_text(ServedMesh& mesh, std::uint32_t nodes, const std::string& text) {
+    using enum sim::FaultKind;
+    constexpr std::array kinds{crash, pause, cut, delay, remove};
+    const auto plan =
+        sim::plan_from("[run] nodes=" + std::to_string(nodes) + "\n[at 0s] " + text + " for 1s\n");
+    if (!plan || plan->faults.size() != 1) return false;
+    if (std::ranges::find(kinds, plan->faults[0].kind) == kinds.end()) return false;
+    mesh.inject(plan->faults[0]);
+    return true;
+}
+
+// Returns whether the line is valid.
+bool carry_out_order(ServedMesh& mesh, std::uint32_t nodes, const std::string& line,
+                     const std::vector<std::int64_t>& numbers) {
+    constexpr std::string_view inject = "inject ";
+    if (line.starts_with(inject)) return inject_from_text(mesh, nodes, line.substr(inject.size()));
+    if (numbers.empty() || numbers[0] < 1) return false;
+    if (line.starts_with("lift ")) {
+        return numbers.size() == 1 && mesh.lift(static_cast<std::uint64_t>(numbers[0]));
+    }
+    if (numbers[0] > nodes) return false;
+    const auto host = static_cast<std::uint32_t>(numbers[0] - 1);
+    if (line.starts_with("restore ")) return numbers.size() == 1 && mesh.restore(host);
+    if (!line.starts_with("crash ") || numbers.size() != 3) return false;
+    mesh.aim(host, {static_cast<std::uint64_t>(numbers[1]), Duration{numbers[2]}});
+    return true;
+}
+
 // Reads up to the next `run`, and returns its limit; nothing at the end of the input.
 Result<std::optional<Duration>> read_orders(ServedMesh& mesh, std::uint32_t nodes) {
     for (std::string line; std::getline(std::cin, line);) {
@@ -43,15 +75,13 @@ Result<std::optional<Duration>> read_orders(ServedMesh& mesh, std::uint32_t node
         if (line.starts_with("run ") && numbers.size() == 1) {
             return std::optional(Duration{numbers[0]});
         }
-        if (!line.starts_with("crash ") || numbers.size() != 3 || numbers[0] < 1 ||
-            numbers[0] > nodes) {
+        if (!carry_out_order(mesh, nodes, line, numbers)) {
             return failure(ErrorCode::invalid, "bad_option",
                            "invalid input line \"" + printable(line) +
-                               "\": expected run TIME, or crash NODE COUNT TIME",
+                               "\": expected run TIME, crash NODE COUNT TIME, inject FAULT, "
+                               "lift NUMBER, or restore NODE after its backup",
                            "starling help sim serve");
         }
-        mesh.aim(static_cast<std::uint32_t>(numbers[0] - 1),
-                 {static_cast<std::uint64_t>(numbers[1]), Duration{numbers[2]}});
     }
     return std::optional<Duration>();
 }
@@ -152,8 +182,11 @@ const std::vector<Command> sim_serve_table{
               "TIME, in nanoseconds. The mesh then runs until that time or until a client may "
               "have input, and prints the time. After the line crash NODE COUNT TIME, the node "
               "crashes instead of sending its COUNTth response, unless TIME comes first; its "
-              "number is then printed after the time. At the end of the input, the command "
-              "prints the trace hash.",
+              "number is then printed after the time. The line inject FAULT begins a crash, "
+              "pause, partition, delay or remove, written as in a scenario but without times, "
+              "and lift N ends the Nth of those. POST /simulation/backup backs a node up, and "
+              "the line restore NODE recovers the mesh from that backup alone. At the end of "
+              "the input, the command prints the trace hash.",
      .run = sim_serve},
     {.name = "sim library",
      .group = "simulate",

@@ -3,17 +3,20 @@
 //      client ──socket──> HttpServer ──routes──> Node ──HostBackend──> sim::Host
 //
 // Invariants:
-//   I1  It never waits, and starts no thread. Routes that would are refused with route_unknown.
+//   I1  It never waits, and only SQL queries have threads, which run in turns. Routes that need
+//       more are refused with route_unknown.
 //   I2  Its destructor closes the sockets without another byte, as the death of a process does.
 //
 // Not thread safe.
 #pragma once
 
 #include "cli/sim_serve/host_backend.hpp"
+#include "cli/sim_serve/lockstep_threads.hpp"
 #include "server/http/server.hpp"
 #include "server/routes/routes.hpp"
 #include <starling/node.hpp>
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -22,7 +25,8 @@ namespace starling::cli {
 
 class Front {
 public:
-    explicit Front(std::unique_ptr<HostBackend> backend);
+    // POST /simulation/backup calls `keep_disk` when the disk holds all that a backup would.
+    Front(std::unique_ptr<HostBackend> backend, std::function<void()> keep_disk);
     Front(const Front&) = delete;
     Front& operator=(const Front&) = delete;
     ~Front();
@@ -40,8 +44,14 @@ public:
     [[nodiscard]] HostBackend& backend() const { return *backend_; }
 
 private:
+    void dispatch(const HttpRequest& request, const Exchange& exchange);
+    void back_up(const Exchange& exchange);
+    void finish_backup(CallId call, bool is_complete, const Exchange& exchange);
+
     HostBackend* backend_;  // owned by the node
+    std::function<void()> keep_disk_;
     Node node_;
+    LockstepThreads queries_;  // outlives the server, whose end stops them
     Served served_;
     std::optional<HttpServer> server_;
     Duration due_ = Duration::max();

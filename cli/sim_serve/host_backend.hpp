@@ -43,6 +43,10 @@ public:
 
     [[nodiscard]] io::Driver* driver() const override { return nullptr; }
 
+    [[nodiscard]] bool has_synced() const {
+        return host_.disk().durable() == host_.disk().written();
+    }
+
     // Whether a client waits for an answer to this call.
     [[nodiscard]] bool awaits(CallId call) const { return sinks_.contains(call.value); }
 

@@ -29,6 +29,31 @@ void ServedMesh::show_clocks_of(std::uint32_t host) {
     *clocks_.boot = boot_offset(host).count();
 }
 
+void ServedMesh::inject(sim::Fault fault) {
+    injected_.push_back(world_.inject(std::move(fault)));
+}
+
+bool ServedMesh::lift(std::uint64_t number) {
+    if (number == 0 || number > injected_.size() || injected_[number - 1] == 0) return false;
+    world_.lift(std::exchange(injected_[number - 1], 0));
+    return true;
+}
+
+bool ServedMesh::restore(std::uint32_t host) {
+    if (!stations_.at(host).has_backup) return false;
+    world_.recover_from_kept_disk(host);
+    return true;
+}
+
+// Whether only the conductor ends the absence of this host, which then need not be polled.
+bool ServedMesh::is_held(std::uint32_t host) const {
+    return std::ranges::any_of(injected_, [&](std::uint32_t number) {
+        if (number == 0) return false;
+        const sim::Fault& fault = world_.plan().faults[number - 1];
+        return sim::row_of(fault.kind).target == sim::Target::host && fault.host == host;
+    });
+}
+
 // A world cannot be interrupted, so the stops happen inside it, in act().
 Result<std::string> ServedMesh::run(Conductor conductor) {
     conductor_ = std::move(conductor);
@@ -67,11 +92,16 @@ Result<Duration> ServedMesh::serve(std::uint32_t host, Duration now, sim::Client
         clients.kill(host);
         crashed_.push_back(host);
     }
-    if (clients.state_of(host) != sim::ProcessState::running) return now + absent_host_polled_every;
+    if (clients.state_of(host) != sim::ProcessState::running) {
+        return is_held(host) ? Duration::max() : now + absent_host_polled_every;
+    }
     show_clocks_of(host);
     if (!station.front) {
         station.front = std::make_unique<Front>(
-            std::make_unique<HostBackend>(clients, world_.host(host), host));
+            std::make_unique<HostBackend>(clients, world_.host(host), host), [this, host] {
+                world_.keep_disk(host);
+                stations_[host].has_backup = true;
+            });
         auto listens = station.front->listen(directory_ + "/node-" + std::to_string(host + 1));
         if (!listens) return tl::unexpected(listens.error());
     }

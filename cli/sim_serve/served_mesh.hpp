@@ -54,12 +54,19 @@ public:
     // Replaces the host's earlier aim.
     void aim(std::uint32_t host, AimedCrash crash) { stations_.at(host).aim = crash; }
 
+    // The conductor calls these during a stop. A fault lasts until it is lifted, and faults are
+    // numbered from 1 in the order of inject(). False: there is no such fault, or no backup.
+    void inject(sim::Fault fault);
+    [[nodiscard]] bool lift(std::uint64_t number);
+    [[nodiscard]] bool restore(std::uint32_t host);
+
 private:
     struct Station {
         std::unique_ptr<Front> front;
         AimedCrash aim;
         bool is_touched = false;  // its clients or its host have acted
         bool is_doomed = false;   // an aimed crash has withheld a response
+        bool has_backup = false;
     };
 
     [[nodiscard]] std::optional<Duration> next_time() const override { return next_; }
@@ -74,6 +81,7 @@ private:
     [[nodiscard]] sim::LoadCounts counts() const override { return {}; }
 
     void show_clocks_of(std::uint32_t host);
+    [[nodiscard]] bool is_held(std::uint32_t host) const;
 
     // Each returns when it must be called again.
     [[nodiscard]] Result<Duration> serve(std::uint32_t host, Duration now, sim::Clients& clients);
@@ -83,6 +91,7 @@ private:
     std::string directory_;
     VirtualClocks clocks_;
     std::vector<Station> stations_;
+    std::vector<std::uint32_t> injected_;  // their numbers in the world; 0 once lifted
     Conductor conductor_;
     std::optional<Duration> next_ = Duration{0};  // nothing once the run has ended
     Duration limit_{};

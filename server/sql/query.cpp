@@ -33,7 +33,8 @@ public:
     // False: the query must stop, and has not got a turn.
     [[nodiscard]] bool await_turn(const SqlReader& reader) {
         std::unique_lock held(lock_);
-        while (running_ == sql_running_max) {
+        // Simulated queries already run one at a time.
+        while (running_ >= sql_running_max && reader.threads() == nullptr) {
             if (reader.must_stop()) return false;
             changed_.wait_for(held, std::chrono::milliseconds(50));
         }
@@ -109,10 +110,12 @@ void start_sql_thread(Node& node, SqlQuery query, const Exchange& exchange,
         waiter->reader->stop();
     });
     try {
-        std::thread([query = std::move(query), reader = waiter->reader, complete,
-                     weak = std::weak_ptr(waiter)] {
+        auto run = [query = std::move(query), reader = waiter->reader, complete,
+                    weak = std::weak_ptr(waiter)] {
             run_sql_thread(query, *reader, complete, weak);
-        }).detach();
+        };
+        if (SqlThreads* threads = waiter->reader->threads()) return threads->start(std::move(run));
+        std::thread(std::move(run)).detach();
     } catch (const std::system_error& error) {
         SqlTurns::of_process().leave(false);
         waiter->finish(tl::unexpected(

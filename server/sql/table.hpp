@@ -8,6 +8,7 @@
 #pragma once
 
 #include "server/sql/memory.hpp"
+#include "server/sql/threads.hpp"
 #include <starling/node.hpp>
 
 #include <atomic>
@@ -45,6 +46,9 @@ public:
     [[nodiscard]] Error timeout_error() const;
     [[nodiscard]] std::chrono::nanoseconds elapsed() const;
 
+    // Null unless the node is simulated.
+    [[nodiscard]] SqlThreads* threads() const { return threads_; }
+
     // Nothing: the query was stopped.
     template <class T>
     [[nodiscard]] std::optional<Pending<T>> ask(calls::Request<T> request) {
@@ -55,6 +59,9 @@ public:
 
     template <class T>
     [[nodiscard]] Result<T> wait(std::optional<Pending<T>> pending) const {
+        while (threads_ != nullptr && pending && !pending->ready() && !must_stop()) {
+            threads_->yield();
+        }
         while (pending && !must_stop()) {
             Result<T> answer = pending->wait(std::chrono::milliseconds(50));
             if (answer || answer.error().name != "timed_out") return answer;
@@ -73,6 +80,7 @@ public:
 
 private:
     Node& node_;
+    SqlThreads* threads_ = SqlThreads::current();
     std::chrono::steady_clock::time_point began_;
     std::chrono::milliseconds timeout_;
     std::mutex lock_;

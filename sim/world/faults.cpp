@@ -3,6 +3,7 @@
 #include "base/limits.hpp"
 #include "node/calls/addresses.hpp"
 #include "node/calls/members.hpp"
+#include "node/calls/recovery.hpp"
 #include "sim/world/world.hpp"
 
 #include <algorithm>
@@ -35,6 +36,28 @@ Release release_of(const Fault& fault) {
 }
 
 }  // namespace
+
+std::uint32_t World::inject(Fault fault) {
+    fault.at = now_;
+    fault.number = static_cast<std::uint32_t>(plan_.faults.size() + 1);
+    in_force_.push_back(false);
+    carry_out(plan_.faults.emplace_back(std::move(fault)), Phase::begins);
+    return plan_.faults.back().number;
+}
+
+void World::lift(std::uint32_t number) {
+    carry_out(plan_.faults.at(number - 1), Phase::ends);
+}
+
+void World::recover_from_kept_disk(std::uint32_t host) {
+    for (std::uint32_t each = 0; each < hosts(); ++each) end_for_ever(each);
+    gone_.erase(host);
+    hosts_.at(host)->restore_disk();
+    const auto marked = hosts_[host]->put_offline(Table::meta, view_of(node::backup_mark_key),
+                                                  encoded(node::BackupMark{.recovers = true}));
+    STARLING_ASSERT(marked.has_value());
+    start(host);
+}
 
 void World::carry_out(const Fault& fault, Phase phase) {
     if (!(phase == Phase::begins ? begin(fault) : end(fault))) return;

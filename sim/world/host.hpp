@@ -154,6 +154,13 @@ public:
     void keep_disk();
     void restore_disk();
 
+    // Writes to its disk as an operator's tool does. REQUIRES: it is down.
+    [[nodiscard]] Result<void> put_offline(Table table, ByteView key, ByteView value) {
+        auto put = disk_.open().and_then([&] { return disk_.put_durable(table, key, value); });
+        disk_.crash();
+        return put;
+    }
+
     // Returns its new address.
     std::string move();
 

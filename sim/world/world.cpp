@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <limits>
 #include <utility>
 
 namespace starling::sim {
@@ -16,6 +17,7 @@ constexpr Duration start_spread = 300ms;
 constexpr Duration wall_error = 50ms;  // clocks of machines are never quite equal
 constexpr Duration boot_offset_max = 1000h;
 constexpr Duration restart_after = 500ms;  // of a process that died with its programs
+constexpr std::uint32_t line_of_a_start = std::numeric_limits<std::uint32_t>::max();
 
 enum class WorldDraw : std::uint64_t { start = 1, boot, wall };
 
@@ -157,8 +159,7 @@ void World::end_call(std::uint32_t host, CallId call) {
 void World::kill(std::uint32_t host) {
     if (hosts_.at(host)->state() != ProcessState::running) return;
     end_process(host, 0);
-    timetable_.push(now_ + restart_after,
-                    {Happening::fault, static_cast<std::uint32_t>(plan_.faults.size()), host});
+    timetable_.push(now_ + restart_after, {Happening::fault, line_of_a_start, host});
 }
 
 ProcessState World::state_of(std::uint32_t host) const {
@@ -216,8 +217,7 @@ void World::start_founders() {
         if (std::ranges::find(newcomers, host) != newcomers.end()) continue;
         const Duration at =
             rng_of(plan_.seed, WorldDraw::start, host).between(Duration{0}, start_spread);
-        timetable_.push(at,
-                        {Happening::fault, static_cast<std::uint32_t>(plan_.faults.size()), host});
+        timetable_.push(at, {Happening::fault, line_of_a_start, host});
     }
 }
 
@@ -258,7 +258,7 @@ void World::carry_out(const Appointment& due) {
         case Happening::core:
             return machine_->on_due(due, now_);
         case Happening::fault:
-            if (due.subject == plan_.faults.size()) {
+            if (due.subject == line_of_a_start) {
                 return start(static_cast<std::uint32_t>(due.stamp));
             }
             return carry_out(plan_.faults[due.subject], static_cast<Phase>(due.stamp));

@@ -66,6 +66,20 @@ public:
     // Carries out everything that is due up to and including this time.
     void run_until(Duration until);
 
+    // ---- For a workload's act(), if an operator outside the world decides what happens.
+
+    // Adds the fault to the plan, and begins it. It lasts until lift() gets the returned number.
+    std::uint32_t inject(Fault fault);
+    void lift(std::uint32_t number);
+
+    void keep_disk(std::uint32_t host) { hosts_.at(host)->keep_disk(); }
+
+    // Ends all other hosts for ever. This one restarts on its kept disk, as on a backup that was
+    // restored with --recover. REQUIRES: keep_disk().
+    void recover_from_kept_disk(std::uint32_t host);
+
+    // ----
+
     [[nodiscard]] Duration now() const { return now_; }
 
     [[nodiscard]] const Plan& plan() const { return plan_; }
