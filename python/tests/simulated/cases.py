@@ -80,7 +80,7 @@ def threaded():
             connection.connect(os.environ["STARLING_NODE"].removeprefix("unix:"))
             connection.sendall(b"GET /v1/status HTTP/1.1\r\nHost: a\r\n\r\n")
             assert connection.recv(12) == b"HTTP/1.1 200"
-        assert mesh.sql("select key from state where key = 'order'") == [{"key": "order"}]
+        assert mesh.sql("select key from state where key = 'order'") == [("order",)]
         with pytest.raises(starling.Error, match="a simulated node does not serve /v1/backup"):
             mesh.request("POST", "/v1/backup", {"file": "/backup"})
     report(IDENTITY, datetime.datetime.now(datetime.UTC), [done.get() for _ in order])

@@ -11,14 +11,20 @@ import math
 import os
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from ...durations import Duration, in_seconds
 from ...errors import Invalid
 
+if TYPE_CHECKING:
+    from .machines import Machines
+
 ALL_FAULTS = ("kill", "pause-agent", "crash", "pause", "partition", "delay")
 MESH_FAULTS = ("crash-all", "partition-all")  # only on request, because they spare nothing
 NODES_MIN, NODES_MAX = 3, 64  # with fewer, no fault of a node would spare a quorum
+ALL_VOTERS = (3, 5)  # in a mesh of these sizes, every node votes
+EPHEMERAL_MIN, EPHEMERAL_MAX = 1, 12 * 3600  # seconds
+DELAY_MAX = 3600  # seconds
 MARK = "_starling_simulated"  # an attribute of a decorated test
 
 
@@ -37,6 +43,7 @@ class Settings:
     faults: tuple[str, ...]
     within: float
     policy: Mapping[str, Any] | None
+    ephemeral: float = 0
 
 
 @dataclass(frozen=True)
@@ -57,6 +64,7 @@ def simulate(
     faults: Iterable[str] = ALL_FAULTS,
     within: Duration = 600.0,
     policy: Mapping[str, Any] | None = None,
+    ephemeral: Duration | None = None,
 ) -> Callable[[Callable[..., Any]], Callable[..., None]]:
     """Makes a pytest test run on a simulated mesh: once without faults, then once for each seed.
 
@@ -72,6 +80,8 @@ def simulate(
             spares node 1 or a quorum.
         within: After how many virtual seconds a run that has not ended fails.
         policy: The mesh's policy, as for `mesh.apply_policy()`.
+        ephemeral: Starts the last node as with `--ephemeral`: the mesh removes it when it has been
+            gone for this many seconds. It does not vote, so the mesh cannot have 3 or 5 nodes.
 
     Raises:
         Invalid: An argument is out of range, or the test has no parameter for the simulation.
@@ -87,7 +97,9 @@ def simulate(
         raise Invalid(f"invalid nodes={nodes!r}", f"use {NODES_MIN} to {NODES_MAX}")
     within = _check_seconds("within", within)
     ordered = tuple(kind for kind in known if kind in kinds)
-    return functools.partial(_decorate, Settings(seeds, nodes, ordered, within, policy))
+    removed_after = 0 if ephemeral is None else _check_ephemeral(ephemeral, nodes)
+    settings = Settings(seeds, nodes, ordered, within, policy, removed_after)
+    return functools.partial(_decorate, settings)
 
 
 def _decorate(settings: Settings, function: Callable[..., Any]) -> Callable[..., None]:
@@ -120,6 +132,9 @@ class Controls(Protocol):
     def fake(self, target: str, function: Callable[..., Any], takes: float) -> None: ...
     def recorded(self, target: str, path: str) -> None: ...
     async def settle(self, seconds: float) -> None: ...
+    async def skip(self, seconds: float) -> None: ...
+    def address(self, node: int) -> str: ...
+    def machines(self) -> Machines: ...
 
 
 class Simulation:
@@ -143,9 +158,7 @@ class Simulation:
             Invalid: The target has another form, or the node does not exist.
         """
         _check_target(target)
-        nodes = self._stage.settings.nodes
-        if type(node) is not int or not 1 <= node <= nodes:
-            raise Invalid(f"the mesh has no node {node!r}", f"use a number from 1 to {nodes}")
+        self._check_nodes(node)
         self._stage.start(target, node)
 
     def fake(self, target: str, function: Callable[..., Any], *, takes: Duration = 0.1) -> None:
@@ -192,6 +205,82 @@ class Simulation:
         """Waits until the last fault of the run has ended, and then for `seconds` more."""
         seconds = _check_seconds("seconds", seconds)
         await self._stage.settle(seconds)
+
+    async def skip(self, seconds: Duration) -> None:
+        """Pauses all nodes and agents while their clocks advance, which takes no real time.
+
+        Leases and ids expire meanwhile. The skipped time does not count towards `within`.
+        """
+        await self._stage.skip(_check_seconds("seconds", seconds))
+
+    def address(self, node: int) -> str:
+        """Returns the address of a node, for `starling.connect(node=...)` in the test."""
+        self._check_nodes(node)
+        return self._stage.address(node)
+
+    def kill(self, node: int) -> None:
+        """Kills a node, which keeps its data and stays down until `heal()`."""
+        self._check_nodes(node)
+        self._stage.machines().kill(node)
+
+    def cut(self, node: int, other: int | None = None) -> None:
+        """Partitions a node from another one, or by default from all, until `heal()`."""
+        self._check_nodes(node, *([] if other is None else [other]))
+        self._stage.machines().cut(node, other)
+
+    def slow(self, node: int, other: int, seconds: Duration) -> None:
+        """Adds a delay to each direction between two nodes, until `heal()`."""
+        self._check_nodes(node, other)
+        seconds = _check_seconds("seconds", seconds)
+        if seconds > DELAY_MAX:
+            raise Invalid(f"invalid seconds={seconds!r}", f"use at most {DELAY_MAX}, or cut()")
+        self._stage.machines().slow(node, other, seconds)
+
+    def heal(self) -> None:
+        """Ends what `kill`, `cut` and `slow` began. The nodes need some seconds to reconnect."""
+        self._stage.machines().heal()
+
+    async def leave(self, node: int) -> None:
+        """Makes a node leave as with `starling leave --forever`, and then deletes its data.
+
+        Raises:
+            Error: The node has refused to leave, and keeps running.
+        """
+        self._check_nodes(node)
+        await self._stage.machines().leave(node)
+
+    async def backup(self, node: int = 1) -> bool:
+        """Backs a node up for `restore`, and returns whether the backup is complete."""
+        self._check_nodes(node)
+        return await self._stage.machines().backup(node)
+
+    async def restore(self, node: int = 1) -> None:
+        """Loses all machines, and recovers the mesh from the latest backup of this node.
+
+        It returns when the node is ready as the only voter. The other nodes never start again.
+
+        Raises:
+            Invalid: The node has no backup.
+        """
+        self._check_nodes(node)
+        await self._stage.machines().restore(node)
+
+    def _check_nodes(self, *numbers: int) -> None:
+        nodes = self._stage.settings.nodes
+        for node in numbers:
+            if type(node) is not int or not 1 <= node <= nodes:
+                raise Invalid(f"the mesh has no node {node!r}", f"use a number from 1 to {nodes}")
+        if len(set(numbers)) < len(numbers):
+            raise Invalid(f"node {numbers[0]} has no link to itself", "pass two different nodes")
+
+
+def _check_ephemeral(ephemeral: Duration, nodes: int) -> float:
+    seconds = _check_seconds("ephemeral", ephemeral)
+    if not EPHEMERAL_MIN <= seconds <= EPHEMERAL_MAX:
+        raise Invalid(f"invalid ephemeral={seconds!r}", "use 1 second to 12 hours")
+    if nodes in ALL_VOTERS:
+        raise Invalid(f"all of {nodes} nodes vote, so none is ephemeral", f"use nodes={nodes + 1}")
+    return seconds
 
 
 def _check_target(target: str) -> None:

@@ -21,10 +21,11 @@ from .api import SimulationError, Test
 from .baton import MILLISECOND, NEVER, SECOND, Watched, baton
 from .guard import Guard
 from .link import WHERE, request_in
+from .machines import Machines
 from .outcome import TEST, Ending, Job
 from .plan import AGENT_KINDS, AIM_MS, AIMED_CRASH_MS, DELAY_MS, Fault, seconds
 from .processes import Channel
-from .served_mesh import SOCKETS, ServedMesh, Tools, open_sockets
+from .served_mesh import SOCKETS, ServedMesh, Tools, address_of, open_sockets
 from .stage import Described, Stage, StartedAgent
 from .watchdog import MESH, Pulse
 
@@ -45,7 +46,9 @@ class Conductor(Stage):
         super().__init__(test, job, results)
         self._pulse = pulse
         self._pid = os.getpid()
-        self._mesh = ServedMesh(tools, job.plan.scenario(START // MILLISECOND))
+        scenario = job.plan.scenario(START // MILLISECOND, self.settings.ephemeral)
+        self._mesh = ServedMesh(tools, scenario)
+        self._machines = Machines(self._mesh, self.settings.nodes, self._note_machine)
         self._faults = deque(job.plan.faults)
         self._deadline = min(START + round(self.settings.within * SECOND), NEVER - 1)
 
@@ -53,7 +56,23 @@ class Conductor(Stage):
         return baton.now - START
 
     def address(self, node: int) -> str:
-        return f"unix:{SOCKETS}/node-{node}"
+        return address_of(node)
+
+    def machines(self) -> Machines:
+        return self._machines
+
+    async def skip(self, seconds: float) -> None:
+        lasts = round(seconds * SECOND)
+        self._note(TEST, "note", f"skips {seconds:g} s")
+        self._deadline = min(self._deadline + lasts, NEVER - 1)
+        for agent in self._agents:
+            is_running = agent.process is not None and not agent.is_paused
+            agent.until = max(0 if is_running else agent.until, baton.now + lasts)
+            agent.is_paused = agent.process is not None
+        await self._machines.pause_all(seconds)
+
+    def _note_machine(self, node: int, text: str) -> None:
+        self._note(f"node {node}", "note", f"node {node} {text}")
 
     def _begin(self) -> None:
         hashes.restart()

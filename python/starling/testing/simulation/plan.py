@@ -96,10 +96,12 @@ class Plan:
         lines = [f"[run] seed={self.seed} nodes={self.nodes}", *map(str, self.faults)]
         return "\n".join(lines) + "\n"
 
-    def scenario(self, start_ms: int) -> str:
+    def scenario(self, start_ms: int, ephemeral: float = 0) -> str:
         """The part that the mesh carries out by itself, as a scenario file."""
         text = f"[run] seed={self.seed} nodes={self.nodes} duration=24h healed_at=24h\n"
         text += "[disk] journal=0\n"
+        if ephemeral:
+            text += f"[process] ephemeral={round(ephemeral * 1000)}ms\n"
         for fault in (part for whole in self.faults for part in whole.parts(self.nodes)):
             if fault.kind in AGENT_KINDS or fault.nth:
                 continue

@@ -6,10 +6,11 @@ import asyncio
 import threading
 import time
 from contextlib import suppress
+from typing import NoReturn
 
 from .api import Test
 from .baton import NEVER, SECOND
-from .outcome import Job
+from .outcome import Ending, Job
 from .processes import Channel
 from .stage import Described, Process, Stage, StartedAgent
 
@@ -26,7 +27,15 @@ class RealStage(Stage):
     def address(self, node: int) -> str:
         return self._job.real_nodes[node - 1]
 
+    def machines(self) -> NoReturn:
+        self.finish(Ending("skipped", "the test controls simulated nodes, and this mesh is real"))
+
+    async def skip(self, seconds: float) -> None:
+        self.machines()
+
     def _begin(self) -> None:
+        if self.settings.ephemeral:
+            self.machines()
         asyncio.run(self._apply_policy())
         if self.settings.policy is not None:
             time.sleep(1)  # as in a simulated run, the other nodes get a second to learn it

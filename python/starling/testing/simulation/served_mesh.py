@@ -22,6 +22,10 @@ class Tools(NamedTuple):
     folder: Path
 
 
+def address_of(node: int) -> str:
+    return f"unix:{SOCKETS}/node-{node}"
+
+
 def open_sockets(folder: Path) -> None:
     """Makes SOCKETS lead to this folder, in this process and those that it forks."""
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
@@ -51,9 +55,22 @@ class ServedMesh:
         # A node and its clients share the clock by which locks expire.
         self.boot_clocks = [int(word) for word in self._stops.readline().split()[1:]]
         self._stops.readline()  # the stop at time 0
+        self._injected = 0
 
     def aim(self, node: int, responses: int, until: int) -> None:
         self._orders.write(b"crash %d %d %d\n" % (node, responses, until))
+
+    def inject(self, fault: str) -> int:
+        """Begins a fault of a scenario file, and returns its number for lift()."""
+        self._orders.write(b"inject %s\n" % fault.encode())
+        self._injected += 1
+        return self._injected
+
+    def lift(self, fault: int) -> None:
+        self._orders.write(b"lift %d\n" % fault)
+
+    def restore(self, node: int) -> None:
+        self._orders.write(b"restore %d\n" % node)
 
     def run(self, limit: int) -> tuple[int, list[int]]:
         """Returns the time, and the nodes that aimed crashes struck. Raises SimulationError."""

@@ -25,6 +25,7 @@ from . import sources
 from .agent_life import Birth
 from .api import Simulation, SimulationError, Test
 from .baton import NEVER, SECOND
+from .machines import Machines
 from .outcome import TEST, Ending, Event, Job, Outcome
 from .plan import Fault
 from .processes import Channel, exit_now
@@ -88,6 +89,12 @@ class Stage(ABC):
 
     @abstractmethod
     def address(self, node: int) -> str: ...
+
+    @abstractmethod
+    def machines(self) -> Machines: ...
+
+    @abstractmethod
+    async def skip(self, seconds: float) -> None: ...
 
     @abstractmethod
     def _begin(self) -> None:
