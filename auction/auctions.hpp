@@ -203,6 +203,8 @@ public:
 
     void set_retention(RetentionRules rules) { custodian_.set_retention(std::move(rules)); }
 
+    void set_stuck_test(StuckTest test) { custodian_.set_stuck_test(std::move(test)); }
+
     [[nodiscard]] FinishedUse finished_use() const { return custodian_.finished_use(); }
 
     void keep_dead_letters(std::size_t count) { custodian_.keep_dead_letters(count); }

@@ -10,9 +10,9 @@ namespace starling::auction {
 namespace {
 
 std::size_t size_of(const TaskView& view) {
-    return 256 + view.skill.size() + view.key.size() + view.text.size() + view.agent.size() +
-           view.trace.size() + view.worker.size() + view.custodians.size() * 40 +
-           view.after.size() * 20;
+    return 256 + view.skill.size() + view.key.size() + view.local_key.size() + view.text.size() +
+           view.agent.size() + view.trace.size() + view.worker.size() +
+           view.custodians.size() * 40 + view.after.size() * 20;
 }
 
 }  // namespace

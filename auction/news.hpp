@@ -116,6 +116,8 @@ struct CancelAnswer {
     CancelVerdict verdict{};
     std::optional<Outcome> outcome;
     std::vector<NodeId> custodians{};
+    std::string skill{};  // this and the key come with an outcome
+    std::string key{};
 };
 
 struct Shown {

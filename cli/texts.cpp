@@ -251,11 +251,14 @@ std::string tasks_text(const Value::List& tasks, std::uint64_t now_ms) {
     for (const Value& task : tasks) {
         const std::uint64_t offered = ms_since_1970(text_at(task, "offered_at")).value_or(now_ms);
         const auto age = std::chrono::milliseconds(now_ms - std::min(now_ms, offered));
-        rows.push_back({offered,
-                        {text_at(task, "id").substr(0, brief_task_digits), duration_text(age),
-                         shortened(printable(text_at(task, "skill")), skill_max),
-                         text_at(task, "state"), shortened(brief_at(task, "winner"), node_max),
-                         flag_at(task, "stuck") ? "stuck" : printable(text_at(task, "why"))}});
+        std::string why = printable(text_at(task, "why"));
+        if (flag_at(task, "stuck"))
+            why = text_at(task, "state") == "waiting" ? "stuck: " + why : "stuck";
+        rows.push_back(
+            {offered,
+             {text_at(task, "id").substr(0, brief_task_digits), duration_text(age),
+              shortened(printable(text_at(task, "skill")), skill_max), text_at(task, "state"),
+              shortened(brief_at(task, "winner"), node_max), why}});
     }
     std::ranges::stable_sort(rows, std::greater(), [](const auto& row) { return row.first; });
     std::vector<std::vector<std::string>> shown{{"TASK", "AGE", "SKILL", "STATE", "NODE", "WHY"}};

@@ -224,6 +224,7 @@ target_sources(starling_node PRIVATE
   services/overview/event_lag.cpp
   services/overview/feed_service.cpp
   services/overview/overview_service.cpp
+  services/overview/stranded_shares.cpp
   services/overview/summary.cpp
   services/owned/owners.cpp
   services/owned/task_holds.cpp

@@ -40,7 +40,9 @@ void Replies::answer_calls(const Work& work, const Outcome& outcome) {
     const bool is_cancelled = state_of(outcome) == TaskState::cancelled;
     for (const CallId call : work.cancels) {
         const auto verdict = is_cancelled ? CancelVerdict::cancelled : CancelVerdict::too_late;
-        cancelled.push_back({call, task, verdict, outcome, custodians});
+        const TaskSpec& spec = work.record.spec;
+        cancelled.push_back({call, task, verdict, outcome, custodians, spec.skill,
+                             spec.local_key.value_or(spec.key)});
     }
 }
 

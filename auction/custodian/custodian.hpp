@@ -204,6 +204,8 @@ public:
 
     void set_retention(RetentionRules rules) { retention_.set_rules(std::move(rules)); }
 
+    void set_stuck_test(StuckTest test) { stuck_ = std::move(test); }
+
     [[nodiscard]] FinishedUse finished_use() const {
         return {retention_, results_bytes_, ended_log_bytes_, evictions_};
     }
@@ -398,6 +400,7 @@ private:
     std::deque<Finished> outlasting_;  // I13; by the time of the last test
     Retention retention_{timing_};
     TaskArchive archive_;
+    StuckTest stuck_;
     Evictions evictions_;
     Evictions evictions_logged_;
     BootTime logs_evictions_at_{};

@@ -448,19 +448,21 @@ const Custody* Custodian::find(const TaskId& task) const {
 }
 
 std::optional<TaskView> Custodian::view(const TaskId& task, BootTime now) const {
+    TaskView view;
     if (dormant_.contains(task)) {
-        TaskView view = dormant_.view(task, now);
+        view = dormant_.view(task, now);
         if (!view.key.empty()) view.custodians = members_.custodians_of_key(task);
-        return view;
+    } else {
+        const Custody* entry = find(task);
+        if (entry == nullptr) return std::nullopt;
+        view = view_of(entry->record, entry->highest, entry->attempts);
+        view.deadline_left = left_until(entry->deadline, now);
+        if (entry->head != nullptr) view.log = entry->head->tip();
+        if (entry->is_suspended()) show_suspended(view, *entry->head);
+        if (entry->accepted) show_outcome(view, entry->held->outcome);
+        view.finished_ms = entry->finished_ms;
     }
-    const Custody* entry = find(task);
-    if (entry == nullptr) return std::nullopt;
-    TaskView view = view_of(entry->record, entry->highest, entry->attempts);
-    view.deadline_left = left_until(entry->deadline, now);
-    if (entry->head != nullptr) view.log = entry->head->tip();
-    if (entry->is_suspended()) show_suspended(view, *entry->head);
-    if (entry->accepted) show_outcome(view, entry->held->outcome);
-    view.finished_ms = entry->finished_ms;
+    if (view.blocked_ms > 0 && stuck_) view.is_stuck = stuck_(view.skill, view.blocked_ms, now);
     return view;
 }
 

@@ -273,8 +273,10 @@ void Ledger::end_cancel(const Inquiry& inquiry, bool partial) {
     if (inquiry.view && is_final(inquiry.view->state)) {
         const auto verdict = inquiry.view->state == TaskState::cancelled ? CancelVerdict::cancelled
                                                                          : CancelVerdict::too_late;
-        cancelled_.push_back({inquiry.call, inquiry.task, verdict, outcome_of(*inquiry.view),
-                              inquiry.view->custodians});
+        const TaskView& view = *inquiry.view;
+        const auto local_key = inquiry.record ? inquiry.record->spec.local_key : std::nullopt;
+        cancelled_.push_back({inquiry.call, inquiry.task, verdict, outcome_of(view),
+                              view.custodians, view.skill, local_key.value_or(view.key)});
     } else if (inquiry.record) {
         to_cancel_.emplace_back(inquiry.cancellation, *inquiry.record);
     } else {

@@ -33,7 +33,8 @@ struct TaskFacts {
 };
 
 TaskFacts facts_of(const TaskView& view) {
-    return {view.id,        view.skill, view.key,    view.agent,   view.trace,
+    const std::string& key = view.key.empty() ? view.local_key : view.key;
+    return {view.id,        view.skill, key,         view.agent,   view.trace,
             view.announcer, view.after, view.worker, &view.winner, view.is_stuck};
 }
 
@@ -42,6 +43,7 @@ TaskFacts facts_of(const Custody& entry) {
     const TaskSpec& spec = record.spec;
     TaskFacts facts{record.id,  spec.skill,       spec.key,  spec.agent,
                     spec.trace, record.announcer, spec.after};
+    if (spec.local_key) facts.key = *spec.local_key;
     if (!entry.accepted || !entry.held) return facts;
     const Outcome& outcome = entry.held->outcome;
     facts.worker = outcome.worker;
@@ -132,6 +134,9 @@ public:
         if (places_.size() > limit_ + 1) places_.erase(std::prev(places_.end()));
     }
 
+    // I4
+    void omit_finished() { tallies_[static_cast<std::size_t>(TaskState::done)].omit_some(); }
+
     // Whether the page, and the one match that shows that it has a successor, precede this place.
     [[nodiscard]] bool is_past(const ListPlace& place) const {
         return places_.size() > limit_ && *places_.rbegin() < place;
@@ -205,7 +210,6 @@ void scan_finished(TaskScan& scan, const Custodian& custodian,
 template <class BriefOf>
 void scan_dormant(TaskScan& scan, const SearchRequest& request, const TaskRows& dormant,
                   const std::map<TaskId, TaskView>& run_here, const BriefOf& brief_of_row) {
-    if (request.filter.is_stuck) return;
     const bool is_in_order = !request.newest && !request.counts;
     const bool needs_names = has_filter_by_names(request.filter);
     TaskView view;
@@ -216,6 +220,32 @@ void scan_dormant(TaskScan& scan, const SearchRequest& request, const TaskRows& 
         if (needs_names) view = dormant.view(row->first, {});
         scan.add(*brief, view);
     }
+}
+
+// A task that no runner has here is stuck only while it is suspended.
+void scan_blocked(TaskScan& scan, const Custodian& custodian, const Members& members,
+                  const std::map<TaskId, TaskView>& run_here, BootTime now) {
+    const auto add = [&](const TaskBrief& brief) {
+        if (!run_here.contains(brief.id)) scan.add(brief, *custodian.view(brief.id, now));
+    };
+    for (const TaskId& task : custodian.unfinished()) {
+        const Custody& entry = custodian.entries().at(task);
+        if (entry.is_suspended()) add(brief_at_custodian(entry, members, now));
+    }
+    for (const auto& [task, row] : custodian.dormant().rows()) {
+        if (row.blocked_ms != 0) add(TaskRows::brief_of(task, row));
+    }
+}
+
+// Of an archived task, only the skill is known without a read.
+bool may_match_archived(const Custodian& custodian, const TaskFilter& filter) {
+    const TaskArchive& archive = custodian.archive();
+    if (archive.rows().empty()) return false;
+    if (filter.skill.empty()) return true;
+    const Retention::Skills& skills = custodian.finished_use().tasks.skills();
+    const auto retained = skills.find(filter.skill);
+    const auto is_archived = [&](const auto& each) { return archive.contains(each.second); };
+    return retained != skills.end() && std::ranges::any_of(retained->second, is_archived);
 }
 
 }  // namespace
@@ -252,6 +282,20 @@ SearchResult Auctions::search(const SearchRequest& request, BootTime now) const 
         if (auto kept = custodian_.view(task, now)) merge(view, std::move(*kept));
         scan.add(brief_at_runner(view, members_.self()), view);
     }
+    const auto view_of_task = [&](const TaskId& task) {
+        const auto own = run_here.find(task);
+        if (own != run_here.end()) return own->second;
+        TaskView view = custodian_.view(task, now).value_or(TaskView{});
+        if (!announcer_.stored().contains(task)) return view;
+        TaskView stored = *announcer_.view(task, now);
+        if (!view.id.is_zero()) merge(stored, std::move(view));
+        return stored;
+    };
+    if (request.filter.is_stuck) {
+        scan_blocked(scan, custodian_, members_, run_here, now);
+        return scan.result(view_of_task);
+    }
+    if (request.counts && may_match_archived(custodian_, request.filter)) scan.omit_finished();
     const auto add_kept = [&](const Custody& entry) {
         const TaskId& task = entry.record.id;
         if (run_here.contains(task) || custodian_.may_be_over(entry, now)) return;
@@ -280,15 +324,7 @@ SearchResult Auctions::search(const SearchRequest& request, BootTime now) const 
     };
     scan_dormant(scan, request, dormant, run_here, brief_of_kept);
     scan_dormant(scan, request, announcer_.stored(), run_here, TaskRows::brief_of);
-    return scan.result([&](const TaskId& task) {
-        const auto own = run_here.find(task);
-        if (own != run_here.end()) return own->second;
-        TaskView view = custodian_.view(task, now).value_or(TaskView{});
-        if (!announcer_.stored().contains(task)) return view;
-        TaskView stored = *announcer_.view(task, now);
-        if (!view.id.is_zero()) merge(stored, std::move(view));
-        return stored;
-    });
+    return scan.result(view_of_task);
 }
 
 }  // namespace starling::auction

@@ -9,6 +9,7 @@
 //       for a filter of states, only if the runner is gone, or it is suspended.
 //   I3  A search for dead letters also returns the tasks that were requeued or dropped, because a
 //       replica that missed this still has the dead letter.
+//   I4  A search leaves out archived tasks. Its counts are not exact if one of them may match.
 //
 // Values: thread safe to read.
 #pragma once

@@ -35,6 +35,9 @@ public:
 
     void add(std::uint64_t mark, std::uint32_t group);
 
+    // Notes that there are further tasks, which neither the marks nor the groups cover.
+    void omit_some() { omits_ = true; }
+
     // Packs at most `groups_left` groups, and subtracts their number from it.
     [[nodiscard]] PackedTally packed(std::size_t& groups_left) const;
 
@@ -42,6 +45,7 @@ private:
     std::vector<std::uint64_t> marks_;
     std::map<std::uint32_t, std::uint32_t> groups_;
     bool lacks_marks_ = false;
+    bool omits_ = false;
 };
 
 class TallySum {

@@ -216,7 +216,8 @@ void Participant::set_waits(const TaskId& task, CallId call, std::vector<Wait> w
     const auto known = jobs_.find(task);
     if (known == jobs_.end() || known->second.report) return;
     Job& job = known->second;
-    job.is_active = true;
+    // A handler repeats its request for the same wait, which is no progress.
+    if (!is_blocked(waits.empty() ? job.waits[call] : waits)) job.is_active = true;
     if (waits.empty()) job.waits.erase(call);
     if (!waits.empty()) job.waits[call] = std::move(waits);
     job.renew_at = std::min(job.renew_at, now + note_within);
@@ -225,7 +226,9 @@ void Participant::set_waits(const TaskId& task, CallId call, std::vector<Wait> w
 
 // Called at each renewal, which is how often the coordinator can hear of it anyway.
 bool Participant::is_stuck(Job& job, BootTime now) {
-    if (std::exchange(job.is_active, false) || !job.waits.empty()) job.active_at = now;
+    const auto blocks = [](const auto& each) { return is_blocked(each.second); };
+    const bool rests = !job.waits.empty() && std::ranges::none_of(job.waits, blocks);
+    if (std::exchange(job.is_active, false) || rests) job.active_at = now;
     const bool is_late = job.stuck_after > Duration{0} && now >= job.active_at + job.stuck_after;
     if (!is_late || job.report || job.told) return false;
     if (!std::exchange(job.was_stuck, true)) {

@@ -27,6 +27,7 @@ TaskRows::Row& TaskRows::put(const TaskView& view, bool is_suspended,
     row.boot = view.epoch.boot;
     row.term = view.epoch.term;
     row.deadline = deadline.value_or(BootTime{});
+    row.blocked_ms = view.blocked_ms;
     row.round = view.epoch.round;
     row.granter = number_of(view.epoch.granter);
     row.announcer = number_of(view.announcer);
@@ -43,7 +44,8 @@ TaskRows::Row& TaskRows::put(const TaskView& view, bool is_suspended,
     row.skill = skills_.add(view.skill);
     Bytes names;
     Writer out(names);
-    write_fields(out, view.key, view.agent, view.trace, view.after, view.generation);
+    write_fields(out, view.key, view.agent, view.trace, view.after, view.generation,
+                 view.local_key);
     row.names = copy_of(names);
     if (is_suspended) ++suspended_;
     return row;
@@ -79,7 +81,8 @@ TaskView TaskRows::view(const TaskId& task, BootTime now) const {
     const Row& row = rows_.at(task);
     TaskView view;
     Reader names = decoder_.parse(row.names);
-    read_fields(names, view.key, view.agent, view.trace, view.after, view.generation);
+    read_fields(names, view.key, view.agent, view.trace, view.after, view.generation,
+                view.local_key);
     view.id = task;
     view.skill = row.skill->first;
     // A custodian does not know whether a coordinator has awarded its task.
@@ -87,6 +90,7 @@ TaskView TaskRows::view(const TaskId& task, BootTime now) const {
     view.reason = row.reason;
     view.announcer = nodes_[row.announcer];
     view.offered_ms = row.offered_ms;
+    view.blocked_ms = row.blocked_ms;
     view.priority = row.priority;
     view.epoch = epoch_of(row);
     view.executions = row.executions;

@@ -19,13 +19,14 @@ namespace starling::auction {
 
 class TaskRows {
 public:
-    // About 270 bytes with its names.
+    // About 280 bytes with its names.
     struct Row {
         std::uint64_t offered_ms = 0;
         Boot boot{};
         std::uint64_t term = 0;
         BootTime deadline{};            // the default: none
         std::uint64_t deadline_ms = 0;  // see time_jump.hpp
+        std::uint64_t blocked_ms = 0;   // see TaskView
         std::uint32_t round = 0;
         std::uint32_t granter = 0;  // this and the next are numbers of nodes
         std::uint32_t announcer = 0;

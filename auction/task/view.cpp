@@ -183,11 +183,18 @@ bool TaskView::decode(Reader& in, TaskView& view) {
     return in.ok();
 }
 
+bool is_blocked(std::span<const Wait> waits) {
+    return std::ranges::any_of(waits, [](const Wait& wait) {
+        return wait.owned == Owned::lock || wait.owned == Owned::reservation;
+    });
+}
+
 TaskView view_of(const Record& record, const Epoch& epoch, const Attempts& attempts) {
     TaskView view;
     view.id = record.id;
     view.skill = record.spec.skill;
     view.key = record.spec.key;
+    if (record.spec.local_key) view.local_key = *record.spec.local_key;
     view.state = TaskState::open;
     view.announcer = record.announcer;
     view.offered_ms = record.offered_ms;
@@ -207,6 +214,7 @@ void show_suspended(TaskView& view, const LogHead& head) {
     view.state = TaskState::waiting;
     view.reason = reason_of_wait(head.waits.front());
     add_shown(view.waits, head.waits);
+    if (is_blocked(head.waits)) view.blocked_ms = head.written_ms;
 }
 
 void show_outcome(TaskView& view, const Outcome& outcome) {
@@ -218,6 +226,7 @@ void show_outcome(TaskView& view, const Outcome& outcome) {
     view.result = outcome.result;
     view.deadline_left = {};
     view.is_stuck = false;
+    view.blocked_ms = 0;
     view.waits.clear();
     view.dropped = outcome.dropped;
     view.is_shelved = outcome.is_shelved;
@@ -258,6 +267,7 @@ void merge(TaskView& into, TaskView other) {
 }
 
 void shorten_for_listing(TaskView& view) {
+    if (view.key.empty()) view.key = std::exchange(view.local_key, {});
     view.attempts.clear();
     view.result.clear();
     view.bids.clear();

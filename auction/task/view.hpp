@@ -8,7 +8,9 @@
 #include <starling/task_state.hpp>
 
 #include <cstdint>
+#include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -83,9 +85,20 @@ struct TaskView {
     LogTip log{};
     bool is_shelved = false;  // see Outcome
 
+    // These two are not encoded.
+    std::string local_key{};       // a listing shows it as the key
+    std::uint64_t blocked_ms = 0;  // since when it is suspended and is_blocked(); zero: it is not
+
     void encode(Writer& out) const;
     static bool decode(Reader& in, TaskView& view);
 };
+
+// Whether one of these waits is for something that others hold, which they may never release.
+[[nodiscard]] bool is_blocked(std::span<const Wait> waits);
+
+// Whether a task of the skill is stuck by now, if it has been blocked since this time of day.
+using StuckTest =
+    std::function<bool(std::string_view skill, std::uint64_t blocked_ms, BootTime now)>;
 
 // What a record, an outcome and attempts show.
 [[nodiscard]] TaskView view_of(const Record& record, const Epoch& epoch, const Attempts& attempts);

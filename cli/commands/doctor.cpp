@@ -40,10 +40,12 @@ const std::vector<Command> doctor_table{
      .options = {{"strict", "", "also exit with 1 after a warning"}},
      .examples = {"starling doctor", "starling doctor --strict --node dev-2",
                   "starling doctor --json | jq '.items[] | select(.severity != \"ok\")'"},
-     .notes = "The node checks its readiness, the connections to and from up to 32 other members, "
-              "the quorum margin, and the clocks, disks and versions of the members that respond "
-              "within 2 s. The exit code is 0 if it finds no problem, 1 if it finds one, and 3 if "
-              "the node itself is unreachable.",
+     .notes =
+         "The node checks its readiness, the connections to and from up to 32 other members, "
+         "the quorum margin, and the clocks, disks and versions of the members that respond "
+         "within 2 s. It also reports stuck tasks, and limits that count the share of a "
+         "removed node. The exit code is 0 if it finds no problem, 1 if it finds one, and 3 if "
+         "the node itself is unreachable.",
      .run = run_doctor},
 };
 

@@ -146,6 +146,12 @@ Result<std::string> task_named(const std::string& word, const HttpClient& client
         if (text_at(task, "id").starts_with(word)) ids.push_back(text_at(task, "id"));
     }
     if (ids.size() == 1) return ids.front();
+    if (ids.empty() && !keyed && keyed.error().name == "task_not_found") {
+        Error error = keyed.error();  // it names the members that are offline
+        error.message =
+            "no listed task has an id that begins with " + word + ", and " + error.message;
+        return tl::unexpected(std::move(error));
+    }
     if (ids.empty()) {
         return failure(ErrorCode::not_found, "task_not_found",
                        "no task has the key " + word + " or an id that begins with it",
@@ -432,7 +438,7 @@ std::vector<Option> task_filters_and(std::vector<Option> options) {
          filter("at", "NODE", "only tasks that were offered or won at this node"),
          filter("trace", "ID", "only tasks of this trace"),
          filter("match", "TEXT", "only tasks with this text in their skill, key, agents or nodes"),
-         filter("stuck", "", "only tasks without progress for their skill's stuck_after"),
+         filter("stuck", "", "only tasks that hang, or wait for a lock, longer than stuck_after"),
          filter("follows", "ID", "only the subtasks and dependents of this task")});
     return options;
 }

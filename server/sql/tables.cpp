@@ -284,7 +284,7 @@ const std::vector<SqlTable> sql_table_list{
       {"finished", SqlType::time, "when it ended, or NULL"},
       {"trace", SqlType::text, "the trace", SqlUse::equal},
       {"parent", SqlType::text, "the id of the task whose subtask it is"},
-      {"stuck", SqlType::integer, "1 if its handler makes no progress"}},
+      {"stuck", SqlType::integer, "1 if it hangs, or waits long for a lock"}},
      fetch_tasks},
     {"agents",
      "The agents that are attached to reachable nodes.",

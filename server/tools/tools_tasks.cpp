@@ -154,9 +154,7 @@ void offer_work(ToolCall& call) {
         if (info) *id = info->id;
     });
     awaited.finished.then(
-        [&node = call.node, answer = call.answer, id, task](Result<TaskInfo> info) {
-            if (info) info->skill = task.skill;
-            if (info) info->key = task.key;
+        [&node = call.node, answer = call.answer, id](const Result<TaskInfo>& info) {
             answer_end(node, answer, *id, info);
         });
 }
@@ -409,7 +407,7 @@ const std::vector<Tool> task_tool_table{
      "items:[(" + task_members + ")] more_after? partial?:bool",
      {one_of("state", "filter; dead means dead-lettered",
              "{waiting,open,awarded,running,done,dead,cancelled}"),
-      {"stuck", "only running tasks that make no progress", Field::flag},
+      {"stuck", "only tasks that hang or wait long for a lock", Field::flag},
       {"follows", "only subtasks and dependents of this task"},
       ranged("max", "page size", {1, 100}, 20),
       {"after", "cursor: more_after of the previous page"}}},

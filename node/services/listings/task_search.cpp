@@ -3,11 +3,13 @@
 #include "auction/auctions.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service_type.hpp"
+#include "node/policy/standing_rules.hpp"
 #include "node/services/tasks/task_values.hpp"
 
 #include <algorithm>
 #include <charconv>
 #include <string>
+#include <utility>
 
 namespace starling::node {
 namespace {
@@ -81,7 +83,16 @@ void add_named_nodes(auction::TaskFilter& filter, const std::string& word,
 TaskSearchService::TaskSearchService(const Cores& cores)
     : gossip_(cores.gossip),
       auctions_(cores.auctions),
-      last_round_(cores.setup.boot.value << 20U >> 1U) {}
+      ticked_(cores.now),
+      last_round_(cores.setup.boot.value << 20U >> 1U) {
+    cores.auctions.set_stuck_test([this, &rules = cores.rules](std::string_view skill,
+                                                               std::uint64_t blocked_ms,
+                                                               BootTime now) {
+        const std::uint64_t now_ms = wall_ms(ticked_.wall + (now - ticked_.boot_time));
+        return std::cmp_greater_equal(now_ms - std::min(now_ms, blocked_ms),
+                                      count_ms(rules.policy().stuck_after(skill)));
+    });
+}
 
 Result<auction::SearchRequest> TaskSearchService::request_for(const TaskQuery& query) const {
     if (auto fault = fault_in_task_filters(query)) return tl::unexpected(std::move(*fault));
@@ -210,6 +221,7 @@ void TaskSearchService::end_round(std::uint64_t round, const Turn& turn) {
 }
 
 void TaskSearchService::on_tick(const Turn& turn) {
+    ticked_ = turn.now;
     if (!scans_.empty()) {  // I3
         const auto& [from, sought] = scans_.front();
         turn.out.send(

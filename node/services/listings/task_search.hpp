@@ -91,6 +91,7 @@ private:
 
     const gossip::Gossip& gossip_;
     const auction::Auctions& auctions_;
+    Moment ticked_;  // relates the two clocks
     std::uint64_t last_round_;
     std::map<std::uint64_t, Search> searches_;  // by round
     std::deque<std::pair<NodeId, TasksSought>> scans_;

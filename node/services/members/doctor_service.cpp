@@ -1,5 +1,6 @@
 #include "node/services/members/doctor_service.hpp"
 
+#include "node/calls/listings.hpp"
 #include "node/calls/members.hpp"
 #include "node/kit/service_type.hpp"
 #include "quorum/quorum.hpp"
@@ -44,9 +45,9 @@ std::vector<gossip::MemberView> DoctorService::members_by_priority() const {
 }
 
 void DoctorService::diagnose(CallId call, const ProtocolRefusals& refusals,
-                             std::vector<Finding> ahead, const Turn& turn) {
+                             std::vector<Finding> found, const Turn& turn) {
     const BootTime now = turn.now.boot_time;
-    Round round{call, {}, std::move(ahead)};
+    Round round{call, {}, std::move(found)};
     std::set<NodeId> probed;
     for (const gossip::MemberView& member : members_by_priority()) {
         if (round.peers.size() == probed_max) {
@@ -65,6 +66,13 @@ void DoctorService::diagnose(CallId call, const ProtocolRefusals& refusals,
     }
     round.survey = {gossip_, std::move(probed), {patience, probe_pause, true}, now};
     rounds_[++last_round_] = std::move(round);
+    calls_.ask(TaskSearchAsk{{.max = 1, .counts = true, .stuck = true}},
+               [this, number = last_round_](const Result<TaskPage>& page, const Turn& later) {
+                   const auto open = rounds_.find(number);
+                   if (open == rounds_.end()) return;
+                   open->second.stuck_tasks = page && page->counts ? page->counts->total : 0;
+                   advance(number, open->second, later);
+               });
 }
 
 // The pin is the last word of the claim's attributes (kit/api_endpoint.hpp).
@@ -126,18 +134,16 @@ std::vector<PoolUse> DoctorService::pools(BootTime now) const {
 void DoctorService::on_tick(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     if (trends_.wants_sample(now) && store_.has_caught_up()) trends_.sample(pools(now), now);
-    for (auto& entry : rounds_) {
-        const std::uint64_t number = entry.first;
-        Round& round = entry.second;
-        if (round.is_over) continue;
-        round.is_over = round.survey.is_over(now);
-        if (round.is_over) {
-            calls_.ask(StatusAsk{}, [this, number](const auto& status, const Turn& later) {
-                conclude(number, status.value_or(Status{}), later);
-            });
-        }
-        if (!round.is_over) round.survey.send_due(Checkup{number, boot_ms_of(turn.now)}, turn);
-    }
+    for (auto& [number, round] : rounds_) advance(number, round, turn);
+}
+
+void DoctorService::advance(std::uint64_t number, Round& round, const Turn& turn) {
+    round.is_probed = round.is_probed || round.survey.is_over(turn.now.boot_time);
+    if (!round.is_probed) return round.survey.send_due(Checkup{number, boot_ms_of(turn.now)}, turn);
+    if (!round.stuck_tasks || std::exchange(round.is_over, true)) return;
+    calls_.ask(StatusAsk{}, [this, number](const auto& status, const Turn& later) {
+        conclude(number, status.value_or(Status{}), later);
+    });
 }
 
 void DoctorService::conclude(std::uint64_t number, const Status& status, const Turn& turn) {
@@ -156,7 +162,10 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
         examination.peers.push_back(std::move(peer));
     }
     examination.pools = pools(turn.now.boot_time);
-    examination.ahead = std::move(round.ahead);
+    for (Finding& finding : round.found)
+        (finding.check.empty() ? examination.ahead : examination.others)
+            .push_back(std::move(finding));
+    examination.stuck_tasks = round.stuck_tasks.value_or(0);
     examination.certificate = certificate_;
     examination.is_journal_deleted = health_.is_journal_deleted;
     examination.cluster = cluster_;
@@ -166,7 +175,7 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
 std::optional<BootTime> DoctorService::next_deadline() const {
     std::optional<BootTime> next;
     for (const auto& [number, round] : rounds_) {
-        if (!round.is_over) next = earlier(next, round.survey.next_deadline());
+        if (!round.is_probed) next = earlier(next, round.survey.next_deadline());
     }
     return next;
 }

@@ -5,7 +5,8 @@
 // Each node sends over the connection that it dialled itself, so a response proves both directions.
 //
 // Invariants:
-//   I1  A call is answered once: when every probed member has responded, or at its deadline.
+//   I1  A call is answered once: when every probed member has responded, or at its deadline. It
+//       also waits for the count of stuck tasks, which has the same deadline.
 //   I2  The service sends and writes nothing while no call is open.
 //
 // Not thread safe.
@@ -62,7 +63,8 @@ public:
           hooks_(cores.hooks),
           store_(cores.store) {}
 
-    void diagnose(CallId call, const ProtocolRefusals& refusals, std::vector<Finding> ahead,
+    // `found` is from other services. A finding without a check is one of Examination::ahead.
+    void diagnose(CallId call, const ProtocolRefusals& refusals, std::vector<Finding> found,
                   const Turn& turn);
     void on(CallId call, const ApiCertificateAsk& ask, const Turn& turn);
     void on(CallId call, const ClusterOptionsAsk& ask, const Turn& turn);
@@ -75,14 +77,17 @@ private:
     struct Round {
         CallId call;
         MemberSurvey survey{};
-        std::vector<Finding> ahead{};
+        std::vector<Finding> found{};
         std::map<NodeId, ProbedPeer> peers{};
         std::size_t unprobed = 0;
+        std::optional<std::uint64_t> stuck_tasks{};  // nothing: they are being counted
+        bool is_probed = false;
         bool is_over = false;  // it waits only for this node's status
     };
 
     [[nodiscard]] std::vector<gossip::MemberView> members_by_priority() const;
     [[nodiscard]] std::vector<PoolUse> pools(BootTime now) const;
+    void advance(std::uint64_t number, Round& round, const Turn& turn);
     void conclude(std::uint64_t number, const Status& status, const Turn& turn);
 
     gossip::Gossip& gossip_;

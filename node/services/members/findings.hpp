@@ -1,7 +1,7 @@
 // Decides the findings of `starling doctor` from what a node knows and what its peers reported.
 //
 // Invariants:
-//   I1  Every check has at least one finding, and each warning or problem has advice.
+//   I1  Every check of nodes has at least one finding, and each warning or problem has advice.
 //   I2  A clock counts as wrong only by as much as the round trip of its probe cannot explain.
 //
 // Pure functions, thread safe.
@@ -58,6 +58,9 @@ struct Examination {
     std::optional<ApiCertificateAsk> certificate{};  // of --api
     ClusterOptionsAsk cluster{};
     bool is_journal_deleted = false;
+
+    std::uint64_t stuck_tasks = 0;
+    std::vector<Finding> others{};  // complete ones, which other services have made
 };
 
 // The least difference between the clocks that fits a response which arrived at `now` (I2).

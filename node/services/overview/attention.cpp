@@ -210,6 +210,13 @@ void add_attention(Overview& overview, const MeshSurvey& survey, std::uint64_t d
                              ", and may have been requeued since.",
                          "starling dead ls"});
     }
+    if (const std::uint64_t stuck = survey.stuck.counts.value_or(TaskCounts{}).total; stuck > 0) {
+        items.push_back({"tasks_stuck", Severity::warning, "tasks", "stuck",
+                         plural_of(stuck, "task") + (stuck == 1 ? " is stuck" : " are stuck"),
+                         "A stuck task has made no progress, or has waited for a lock or a "
+                         "reservation, for longer than its skill's stuck_after.",
+                         "starling task ls --stuck"});
+    }
     attend_to_gauges(items, overview);
     const std::uint64_t listed = std::min<std::uint64_t>(survey.questions.open, questions.size());
     overview.attention_total = items.size() + survey.questions.open - listed;

@@ -1,6 +1,7 @@
 #include "node/services/overview/overview_service.hpp"
 
 #include "node/calls/groups.hpp"
+#include "node/calls/listings.hpp"
 #include "node/calls/questions.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/service_type.hpp"
@@ -88,6 +89,7 @@ void OverviewService::begin(CallId call, const ActivityWindow& window, const Tur
     read_into(number, StatusAsk{}, &MeshSurvey::status);
     read_into(number, QuestionListAsk{{.max = overview_questions}}, &MeshSurvey::questions);
     read_into(number, ContestsAsk{}, &MeshSurvey::conflicts);
+    read_into(number, TaskSearchAsk{{.max = 1, .counts = true, .stuck = true}}, &MeshSurvey::stuck);
 }
 
 void OverviewService::measure_groups(BootTime now) {

@@ -15,6 +15,7 @@
 #include <starling/question.hpp>
 #include <starling/state.hpp>
 #include <starling/status.hpp>
+#include <starling/task.hpp>
 
 #include <cstdint>
 #include <map>
@@ -37,9 +38,11 @@ struct MeshSurvey {
     std::map<NodeId, ReceivedReport> reports{};  // each with one tally per point of the window
     QuestionPage questions{};
     ContestPage conflicts{};
+    TaskPage stuck{};                   // only its counts matter
     std::optional<GroupList> groups{};  // nothing: the first measurement is still running
     std::vector<std::string> former_workers{};
-    std::size_t local_reads = 0;  // of status, questions and conflicts, that are not answered yet
+    std::size_t local_reads =
+        0;  // of status, questions, conflicts and tasks that are not answered yet
 
     [[nodiscard]] Duration step() const { return Activity::steps.at(window.ring); }
 

@@ -202,7 +202,7 @@ void TaskService::requeue(CallId call, const auction::DeadLetter& letter, const 
         return;
     }
     if (refuses_offer(call, spec.skill, detail::unpacked(spec.payload), turn)) return;
-    offers_[call] = {spec.skill, spec.key, false, false};
+    offers_[call] = {spec.skill, spec.local_key.value_or(spec.key), false, false};
     auction::DeadLetter next = letter;
     next.record.spec.is_requeued_alone =
         auction::parent_in(spec.key) && level_.current() >= level_14;
@@ -254,7 +254,7 @@ bool TaskService::continues_lookup(CallId call, Wanted wanted, bool partial, con
     } else if (wanted == Wanted::output && partial) {
         return false;
     } else if (wanted != Wanted::watch || !looks_again(call, partial, turn.now.boot_time)) {
-        turn.out.answer(call, no_such_task(lookup->second.word, partial));
+        turn.out.answer(call, task_not_shown(lookup->second.word, partial, gossip_));
         on_call_ended(call);
     }
     return true;
@@ -344,8 +344,10 @@ void TaskService::tell_end(const auction::Finished& finished, bool behind, const
         held_ends_.emplace_back(finished, behind);
         return;
     }
-    end_wait(finished.call);
     TaskInfo info = finished_info(finished.task, finished.outcome);
+    info.skill = offers_.at(finished.call).skill;
+    info.key = offers_.at(finished.call).key;
+    end_wait(finished.call);
     if (const auto missing = missing_result(info, info.why))
         return turn.out.answer(finished.call, *missing);
     info.behind = behind;
@@ -360,13 +362,15 @@ void TaskService::tell_cancelled(const Turn& turn) {
         switch (answer.verdict) {
             case auction::CancelVerdict::cancelled:
             case auction::CancelVerdict::too_late: {
-                turn.out.answer(answer.call,
-                                Ok{answer.outcome ? finished_info(answer.task, *answer.outcome)
-                                                  : info_of(answer.task, TaskState::cancelled)});
+                TaskInfo info = answer.outcome ? finished_info(answer.task, *answer.outcome)
+                                               : info_of(answer.task, TaskState::cancelled);
+                info.skill = answer.skill;
+                info.key = answer.key;
+                turn.out.answer(answer.call, Ok{std::move(info)});
                 break;
             }
             case auction::CancelVerdict::not_found:
-                turn.out.answer(answer.call, no_such_task(answer.task.hex(), false));
+                turn.out.answer(answer.call, task_not_shown(answer.task.hex(), false, gossip_));
                 break;
             case auction::CancelVerdict::no_quorum:
                 turn.out.answer(
@@ -419,8 +423,9 @@ void TaskService::tell_shown(const Turn& turn) {
         const bool acts = wanted == Wanted::requeue || wanted == Wanted::drop;
         if (!right || (acts && !shown.record)) {
             const bool is_known = shown.view && !right;
-            turn.out.answer(shown.call, is_known ? not_dead_as_shown(shown)
-                                                 : no_such_task(shown.task.hex(), shown.partial));
+            turn.out.answer(shown.call,
+                            is_known ? not_dead_as_shown(shown)
+                                     : task_not_shown(shown.task.hex(), shown.partial, gossip_));
             continue;
         }
         if (acts && step.empty()) {

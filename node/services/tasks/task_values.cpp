@@ -2,6 +2,7 @@
 
 #include "auction/bidding/bid_values.hpp"
 #include "auction/task/view.hpp"
+#include "base/characters.hpp"
 #include "base/condition.hpp"
 #include "base/limits.hpp"
 #include "base/nearest.hpp"
@@ -184,6 +185,22 @@ std::optional<Error> add_waits(auction::TaskSpec& spec, const TaskOffer& offer) 
     return std::nullopt;
 }
 
+// An ephemeral node refuses tasks without a quorum, and is expected to vanish.
+std::string offline_members_text(const gossip::Gossip& gossip) {
+    constexpr std::size_t named_max = 5;
+    std::string names;
+    std::size_t count = 0;
+    for (const gossip::MemberView& member : gossip.members()) {
+        if (member.state == gossip::MemberState::alive || member.is_ephemeral()) continue;
+        if (member.id == gossip.id() || ++count > named_max) continue;
+        const bool has_name = member.claim && !member.claim->name.empty();
+        names += count > 1 ? ", " : "";
+        names += has_name ? printable(member.claim->name) : member.id.brief();
+    }
+    return count > named_max ? names + " and " + std::to_string(count - named_max) + " more"
+                             : names;
+}
+
 }  // namespace
 
 bool may_pass(const Error& error) {
@@ -210,6 +227,23 @@ Failed no_such_task(const std::string& word, bool partial) {
                         partial ? "some task replicas did not respond: try again when they are back"
                                 : "list tasks with starling task ls; a finished task goes after 24 "
                                   "h by default, or when its pool is full");
+}
+
+Failed task_not_shown(const std::string& word, bool partial, const gossip::Gossip& gossip) {
+    Failed failed = no_such_task(word, partial);
+    Error& error = failed.error;
+    const std::string offline = offline_members_text(gossip);
+    if (partial || !offline.empty())
+        error.message = "no node that responded has a task with the id or key " + word;
+    if (!offline.empty()) {
+        error.message += "; these members are offline and may have it: " + offline;
+        error.hint =
+            "try again when they are back; a task without a quorum is stored only at the "
+            "node that offered it, and can still run then";
+    }
+    if (!TaskId::from_hex(word) && !offline.empty())
+        error.hint += "; other nodes find it by its id, and not by its key";
+    return failed;
 }
 
 Failed invalid_offer(auction::SpecFault fault) {
@@ -331,6 +365,7 @@ TaskInfo shown_info(const auction::Shown& shown) {
     if (is_result_gone && info.why.empty()) info.why = "its result is not kept any more";
     info.partial = shown.partial;
     if (shown.record) info.offer = offer_of(shown.record->spec);
+    if (info.offer) info.key = info.offer->key;
     info.payload_gone = shown.record && shown.record->spec.payload.empty();
     ByteView stored = view.bids;
     for (const auction::Attempt& attempt : view.attempts) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "auction/news.hpp"
+#include "gossip/gossip.hpp"
 #include "node/calls/work.hpp"
 
 #include <string>
@@ -14,6 +15,9 @@ namespace starling::node {
 [[nodiscard]] Failed task_failure(ErrorCode code, std::string name, std::string message,
                                   std::string hint, Changed changed = Changed::no);
 [[nodiscard]] Failed no_such_task(const std::string& word, bool partial);
+// As no_such_task(), but it names the offline members, because one of them may be the task's only replica.
+[[nodiscard]] Failed task_not_shown(const std::string& word, bool partial,
+                                    const gossip::Gossip& gossip);
 [[nodiscard]] Failed invalid_offer(auction::SpecFault fault);
 // The error for a task that is done and has no result here. `cause` is what the auctions said.
 [[nodiscard]] std::optional<Failed> missing_result(const TaskInfo& info, const std::string& cause);

@@ -60,7 +60,7 @@ const std::vector<Route> listing_route_table{
       {"agent", "only tasks that this agent offered, runs or finished"},
       {"node", "only tasks that were offered, run or were finished at this node: a name or an id"},
       {"trace", "only tasks of this trace"},
-      {"stuck", "only tasks whose handlers have made no progress for `stuck_after`", Field::flag},
+      {"stuck", "only tasks that hang, or wait for a lock, longer than `stuck_after`", Field::flag},
       {"follows", "only the subtasks and dependents of the task with this id or key"},
       {"q",
        "only tasks with this text in their skill, key, agents or node names, or at the start of "

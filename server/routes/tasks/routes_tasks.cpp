@@ -29,10 +29,8 @@ void offer_task(Node& node, const HttpRequest& request, const Exchange& exchange
     if (const auto error = in.error()) return exchange.fail(*error);
     if (!wait) return answer_with(node.offer(task), exchange, shown_document);
     if (!exchange.be_patient()) return;
-    const auto ended = [exchange, skill = task.skill, key = task.key](Result<TaskInfo> info) {
+    const auto ended = [exchange](const Result<TaskInfo>& info) {
         if (!info) return exchange.fail(info.error());
-        info->skill = skill;
-        info->key = key;
         exchange.reply(Value(document_of(*info)));
     };
     if (task.within.empty()) return node.offer_and_wait(task, wait_for).finished.then(ended);

@@ -1,0 +1,21 @@
+// Finds the shares of limits that no node will report again, for `starling doctor`.
+//
+// Such a share belongs to a removed node, or to a disk that its node has lost. The mesh never frees
+// it, not even the rest of a reservation that a task has settled: the node may have received that
+// settlement, and granted the rest again.
+//
+// Not thread safe.
+#pragma once
+
+#include "node/kit/service.hpp"
+#include <starling/diagnosis.hpp>
+
+#include <vector>
+
+namespace starling::node {
+
+// Reads this node's replica, so it needs no quorum.
+void find_stranded_shares(std::vector<Finding>& found, crdt::Store& store,
+                          const gossip::Gossip& gossip, const Turn& turn);
+
+}  // namespace starling::node
