@@ -110,8 +110,9 @@ class Listings(Session):
 
         Keywords filter the tasks by their `skill` or `trace`, or by an `agent` or `node` that
         offered, runs or finished them. `text` is a part of their skill, key, agents or node
-        names, or the start of their id or trace. `stuck=True` selects the tasks whose handlers
-        make no progress. `follows` is the id of a task, and selects its subtasks and dependents.
+        names, or the start of their id or trace. `stuck=True` selects the tasks that hang, or wait
+        long for a lock or a reservation. `follows` is the id of a task, and selects its subtasks
+        and dependents.
 
         Args:
             state: Only tasks in this state, or in one of these: "waiting", "open", "awarded",
@@ -139,7 +140,8 @@ class Listings(Session):
     async def task_counts(self, **filters: Unpack[TaskFilters]) -> TaskCounts:
         """Counts the stored tasks by state.
 
-        The filters are those of `tasks`.
+        The filters are those of `tasks`. The counts omit older finished tasks, which the nodes keep
+        only on disk; `exact` is then False.
 
         Raises:
             NotFound: No member has the name `node`.

@@ -46,6 +46,7 @@ function Standing({ task }: { task: Api.Task }) {
     return (
       <Banner icon="wait">
         <b>The task waits:</b> {waitReason(task)}.
+        {task.stuck && " It is stuck, because it has waited longer than stuck_after."}
       </Banner>
     );
   if (task.state === "dead")
@@ -63,8 +64,8 @@ function Standing({ task }: { task: Api.Task }) {
   if (task.stuck)
     return (
       <Banner tone="warn">
-        <b>The task is stuck.</b> Its handler still runs, but has recorded no step and reported no
-        progress within its skill’s <code>stuck_after</code>.
+        <b>The task is stuck.</b> It has made no progress, or has waited for a lock or a
+        reservation, for longer than its skill’s <code>stuck_after</code>.
         {task.note && ` Its last note was ${quoted(task.note)}.`}
       </Banner>
     );
