@@ -21,6 +21,7 @@ nav:
       - concepts/choosing.md
       - concepts/consistency.md
       - concepts/failures.md
+      - concepts/known-limits.md
       - concepts/comparison.md
       - concepts/glossary.md
   - Core guides:

@@ -316,7 +316,7 @@ class TaskInfo:
 
     @property
     def stuck(self) -> bool:
-        """Whether its handler has made no progress for the skill's `stuck_after`."""
+        """Whether it has made no progress, or waited for a lock, for its skill's `stuck_after`."""
         return bool(self.document.get("stuck"))
 
     @property

@@ -407,7 +407,7 @@ class Work(Session):
             The task as it actually ended, which may be done.
 
         Raises:
-            NotFound: The mesh has no such task.
+            NotFound: No node that responded has the task. The message names offline members.
         """
         path = path_of("tasks", id) + query_of({"reason": reason, "agent": self.agent})
         return TaskInfo.of(await self._node.call("DELETE", path, safe=True))
