@@ -218,6 +218,7 @@ target_sources(starling_node PRIVATE
   services/output/output.cpp
   services/output/output_copy.cpp
   services/output/output_service.cpp
+  services/output/rejected_output.cpp
   services/output/run_output.cpp
   services/overview/activity_service.cpp
   services/overview/attention.cpp
@@ -308,6 +309,7 @@ target_sources(starling_node PRIVATE
   services/tokens/call_rights.cpp
   services/tokens/console_rights.cpp
   services/tokens/token_service.cpp
+  services/votes/sealed_votes.cpp
   services/votes/vote_coordinator.cpp
   services/votes/vote_index.cpp
   services/votes/vote_input.cpp

@@ -499,6 +499,14 @@ class OutputGone(NotFound):
     """The task is done, but no voter has its output any more."""
 
 
+class VoteSealed(Conflict):
+    """The key holds a sealed vote whose electors have not finished."""
+
+
+class SecretMasked(Invalid):
+    """The secret was sent as asterisks, so this process does not have its value."""
+
+
 class KeyRepeated(Invalid):
     """A transaction names one key in two steps."""
 
