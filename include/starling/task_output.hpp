@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace starling {
@@ -33,6 +34,20 @@ struct EmittedChunk {
     bool is_part = false;
     bool restarts = false;  // voids the step, or moves it here if recorded; null is no chunk
 };
+
+// A worker says how its run relates to earlier runs by restarting one of these parts, without data.
+// Nodes before release 0.3.0 ignore them.
+namespace output_notice {
+
+// The run restarts each recorded step that it skips. With its result, the steps of a rejected
+// result that no run has reached since then lose their chunks.
+inline constexpr std::string_view lists_steps = "starling/lists-steps";
+// The run has not read its saved value, so it repeats what earlier runs emitted before a save.
+inline constexpr std::string_view from_start = "starling/from-start";
+// The run has read its saved value, and continues from there. This is the default.
+inline constexpr std::string_view from_saved = "starling/from-saved";
+
+}  // namespace output_notice
 
 struct Emission {
     Award award{};

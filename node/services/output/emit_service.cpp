@@ -39,8 +39,10 @@ std::optional<Error> add_emitted(RunOutput& output, const EmittedChunk& chunk,
     if (!data) return data.error();
     const char kind = chunk.is_part ? ScopedChunk::part_scope : ScopedChunk::step_scope;
     const std::string scope = name.empty() ? name : kind + name;
-    if (chunk.restarts) output.restart(scope);
-    if (chunk.restarts && chunk.data.is_null()) return std::nullopt;
+    if (chunk.restarts) {
+        if (chunk.is_part && output.take_notice(name)) return std::nullopt;
+        if (auto fault = output.restart(scope); fault || chunk.data.is_null()) return fault;
+    }
     return output.add({scope, std::move(*data)});
 }
 

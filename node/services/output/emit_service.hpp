@@ -43,7 +43,7 @@ public:
         run->output.on_choices(std::optional<RunChoices>(ask.choices).value_or(RunChoices{}));
         if constexpr (std::same_as<Ask, StepRecordAsk>) run->output.on_step(ask.step);
         if constexpr (std::same_as<Ask, TaskSaveAsk>) run->output.on_save();
-        if constexpr (std::same_as<Ask, TaskFinishAsk>) run->output.end_replays();
+        if constexpr (std::same_as<Ask, TaskFinishAsk>) run->output.on_result();
         write(*run, turn);
     }
 

@@ -4,33 +4,44 @@
 #include "node/services/tasks/call_history.hpp"
 #include <starling/task_output.hpp>
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace starling::node {
 
 RunOutput::RunOutput(const auction::LogEntries& log, std::uint32_t life)
     : output_(Output::of(log)) {
-    if (output_.chunks().empty()) return;
+    if (std::ranges::none_of(log, &auction::LogEntry::is_output)) return;
     const CallHistory history(log, life);
     next_choice_ = history.next_choice();
+    rejected_ = RejectedOutput::of(log, history, output_);
+    for (const ScopedChunk& chunk : rejected_.cut) load_scope(chunk.scope, history);
     for (const ScopedChunk& chunk : output_.chunks()) {
-        const auto [found, is_new] = scopes_.try_emplace(chunk.scope);
-        Scope& scope = found->second;
-        if (is_new && chunk.scope.starts_with(ScopedChunk::step_scope)) {
-            const CallRecord* call = history.find(chunk.scope.substr(1));
-            scope.is_recorded = call != nullptr && history.result_of(*call) != nullptr;
-            if (scope.is_recorded) complete_.insert(chunk.scope);
-            while (call != nullptr && !call->inside.empty() &&
-                   nested_[ScopedChunk::step_scope + call->inside].insert(chunk.scope).second) {
-                call = history.find(call->inside);
-            }
-        }
-        if (scope.is_recorded || (chunk.scope.empty() && scope.kept < output_.saved())) {
+        Scope& scope = load_scope(chunk.scope, history);
+        const bool is_saved = chunk.scope.empty() && scope.kept < output_.saved();
+        if (is_saved) saved_.push_back(chunk.data);
+        if (scope.is_recorded || is_saved) {
             ++scope.kept;
         } else {
             scope.earlier.push_back(chunk.data);
         }
     }
+}
+
+RunOutput::Scope& RunOutput::load_scope(const std::string& name, const CallHistory& history) {
+    const auto [found, is_new] = scopes_.try_emplace(name);
+    Scope& scope = found->second;
+    if (!is_new || !name.starts_with(ScopedChunk::step_scope)) return scope;
+    const CallRecord* call = history.find(name.substr(1));
+    scope.is_recorded = call != nullptr && history.result_of(*call) != nullptr;
+    if (scope.is_recorded) complete_.insert(name);
+    for (std::string inner = name; call != nullptr && !call->inside.empty();
+         call = history.find(call->inside)) {
+        const std::string outer = ScopedChunk::step_scope + call->inside;
+        if (!nested_[outer].insert(std::exchange(inner, outer)).second) break;
+    }
+    return scope;
 }
 
 void RunOutput::edit(OutputEdit change) {
@@ -48,15 +59,29 @@ void RunOutput::end_replay(const std::string& name, Scope& scope) {
 std::optional<Error> RunOutput::add(ScopedChunk chunk) {
     Scope& scope = scopes_[chunk.scope];
     if (scope.is_recorded) return std::nullopt;  // I1
+    if (chunk.scope.empty() && repeats_saved(chunk.data)) return std::nullopt;
     if (!scope.earlier.empty() && scope.earlier.front() == chunk.data) {
         scope.earlier.pop_front();
         ++scope.kept;
         return std::nullopt;
     }
+    complete_.erase(chunk.scope);
+    return append(std::move(chunk));
+}
+
+// Saved chunks are never cut, so one that differs, such as a time, does not end the comparison.
+bool RunOutput::repeats_saved(const Bytes& data) {
+    if (!is_from_start_ || saved_.empty()) return false;
+    const bool is_equal = saved_.front() == data;
+    saved_.pop_front();
+    return is_equal;
+}
+
+std::optional<Error> RunOutput::append(ScopedChunk chunk) {
+    Scope& scope = scopes_[chunk.scope];
     move_restarted();
     if (!std::exchange(has_added_, true)) end_replays();
     end_replay(chunk.scope, scope);
-    complete_.erase(chunk.scope);
     if (output_.bytes() + chunk.bytes() > output_bytes_max) {
         return Error{ErrorCode::invalid, "output_full", "the output of the task would exceed 4 MiB",
                      "emit less, and return large data as the result", Changed::no};
@@ -66,17 +91,52 @@ std::optional<Error> RunOutput::add(ScopedChunk chunk) {
     return std::nullopt;
 }
 
-void RunOutput::restart(const std::string& scope) {
-    if (!complete_.contains(scope)) discard(scope);
-    if (!has_added_ || !restarted_.insert(scope).second) return;
+bool RunOutput::take_notice(std::string_view part) {
+    if (part == output_notice::lists_steps) {
+        lists_steps_ = true;
+    } else if (part == output_notice::from_start || part == output_notice::from_saved) {
+        is_from_start_ = part == output_notice::from_start;
+    } else {
+        return false;
+    }
+    return true;
+}
+
+std::set<std::string> RunOutput::with_nested(const std::string& scope) const {
+    std::set<std::string> all{scope};
     for (std::vector left{scope}; !left.empty();) {
         const auto inner = nested_.find(left.back());
         left.pop_back();
         if (inner == nested_.end()) continue;
         for (const std::string& name : inner->second) {
-            if (restarted_.insert(name).second) left.push_back(name);
+            if (all.insert(name).second) left.push_back(name);
         }
     }
+    return all;
+}
+
+std::optional<Error> RunOutput::restart(const std::string& scope) {
+    if (!complete_.contains(scope)) discard(scope);
+    const std::set<std::string> reached = with_nested(scope);
+    bool moves = has_added_;
+    for (const std::string& name : reached) {
+        if (!lists_steps_ || rejected_.unreached.erase(name) == 0) continue;
+        // This cuts nothing. It tells the next run, which may resume behind the step.
+        edit({OutputVerb::cut, {name}, scopes_.at(name).kept});
+        moves = moves || rejected_.is_followed;
+    }
+    if (moves) restarted_.insert(reached.begin(), reached.end());
+    return restore(reached);
+}
+
+std::optional<Error> RunOutput::restore(const std::set<std::string>& scopes) {
+    const auto is_restored = [&](const ScopedChunk& chunk) { return scopes.contains(chunk.scope); };
+    for (const ScopedChunk& chunk : rejected_.cut) {
+        if (!is_restored(chunk)) continue;
+        if (auto fault = append(chunk)) return fault;
+    }
+    std::erase_if(rejected_.cut, is_restored);
+    return std::nullopt;
 }
 
 void RunOutput::move_restarted() {
@@ -121,6 +181,22 @@ void RunOutput::on_save() {
     Scope& handler = scopes_[""];
     end_replay("", handler);
     if (handler.kept != output_.saved()) edit({OutputVerb::save, {}, handler.kept});
+}
+
+void RunOutput::on_result() {
+    end_replays();
+    if (!lists_steps_) {  // I4. A full output has no room for them, and the result still counts.
+        if (!rejected_.cut.empty()) static_cast<void>(restore(complete_));
+        return;
+    }
+    for (const std::string& name : std::exchange(rejected_.unreached, {})) {
+        if (!is_from_start_ && rejected_.before_save.contains(name)) continue;
+        // The node may refuse the report, and the run can then still reach the step.
+        std::ranges::copy_if(output_.chunks(), std::back_inserter(rejected_.cut),
+                             [&](const ScopedChunk& chunk) { return chunk.scope == name; });
+        scopes_.at(name).kept = 0;
+        edit({OutputVerb::cut, {name}, 0});
+    }
 }
 
 void RunOutput::end_replays() {
