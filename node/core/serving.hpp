@@ -7,6 +7,7 @@
 #pragma once
 
 #include "node/calls/all_asks.hpp"
+#include "node/core/call_steps.hpp"
 #include "node/core/parts.hpp"
 
 #include <memory>
@@ -50,6 +51,14 @@ void on(const Serving& request, const QuestionOpenAsk& ask);
 void on(const Serving& request, const DecideShowAsk& ask);
 void on(const Serving& request, const DecideListAsk& ask);
 void on(const Serving& request, const DecideVoteAsk& ask);
+
+template <class Ask>
+concept MayReadVotes = OneOfAsks<Ask, GetAsk, LatestAsk, GetManyAsk, HistoryAsk, ListAsk,
+                                 PrefixesAsk, WatchAsk, RegisterGetAsk, RegisterWatchAsk>;
+
+// Serves a client's read that could reveal a sealed vote. Returns false for any other.
+template <MayReadVotes Ask>
+[[nodiscard]] bool serve_read_of_votes(const Serving& request, const Ask& ask);
 
 // ---- write_requests.cpp
 

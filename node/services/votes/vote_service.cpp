@@ -3,10 +3,12 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "node/kit/decision_metrics.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/agreement/lock_ids.hpp"
+#include "node/services/votes/sealed_votes.hpp"
 #include "node/services/votes/vote_input.hpp"
 #include "node/services/votes/vote_steps.hpp"
 #include "node/services/votes/vote_views.hpp"
@@ -25,6 +27,12 @@ Error vote_id_differs(const std::string& id) {
     return {ErrorCode::conflict, "id_differs",
             "the id '" + id + "' belongs to a vote with another question, electors or rules",
             "repeat the request unchanged, or use another id", Changed::no};
+}
+
+Error vote_id_is_proposed(const std::string& id) {
+    return {ErrorCode::conflict, "id_differs",
+            "the id '" + id + "' is the name of a proposed decision",
+            "hold the vote under another id", Changed::no};
 }
 
 Error too_many_votes(bool is_full) {
@@ -90,11 +98,29 @@ void VoteService::on(CallId call, const VoteAsk& ask, const Turn& turn) {
         return answer(call, tl::unexpected(too_many_votes(index_.is_full())), turn);
     }
     metrics_.begin(call, DecisionKind::vote, motion.agent, turn.now.boot_time);
-    const auto store = [this, call, id, timeout = motion.timeout](VoteRecord draft,
-                                                                  const Turn& at) {
+    VoteRecord record = new_record(call, motion, std::move(*terms), turn);
+    if (motion.id.empty() || is_question_of_wait(id)) {  // no client has chosen the id
+        return begin(call, id, std::move(record), motion.timeout, turn);
+    }
+    const auto then = [this, call, id, record = std::move(record),
+                       deadline = turn.now.boot_time + std::clamp(motion.timeout, Duration{},
+                                                                  limits::operation_lifetime)](
+                          const Result<Decision>& proposed, const Turn& at) {
+        callers_.at(call).inner.reset();
+        if (is_no_proposal(proposed))
+            return begin(call, id, record, deadline - at.now.boot_time, at);
+        Error error = proposed ? vote_id_is_proposed(id) : proposed.error();  // I2
+        error.changed = Changed::no;
+        answer(call, tl::unexpected(std::move(error)), at);
+    };
+    callers_.at(call).inner = calls_.ask(DecideShowAsk{id, false, motion.timeout}, then);
+}
+
+void VoteService::begin(CallId call, const std::string& id, VoteRecord record, Duration timeout,
+                        const Turn& turn) {
+    const auto store = [this, call, id, timeout](VoteRecord draft, const Turn& at) {
         open(call, id, std::move(draft), timeout, at);
     };
-    VoteRecord record = new_record(call, motion, std::move(*terms), turn);
     record_vote_opened(causes_, id, record, turn.now);
     coordinator_.begin(id, std::move(record), store, turn);
 }
@@ -246,6 +272,11 @@ void VoteService::cast(CallId call, const DecideVoteAsk& ask) {
         answer(call, tl::unexpected(asked), at);
     };
     callers_[call] = {ask.name, calls_.ask(ask, then)};
+}
+
+bool VoteService::is_sealed(std::string_view key, const Turn& turn) {
+    return key.starts_with(vote_prefix) &&
+           is_sealed_vote(key, records_.read(key.substr(vote_prefix.size()), turn).value);
 }
 
 void VoteService::on_call_ended(CallId call) {

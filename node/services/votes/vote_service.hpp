@@ -7,7 +7,8 @@
 //
 // Invariants:
 //   I1  A record is created once, and a closed one never changes.
-//   I2  A name means a proposed decision if there is one, and otherwise a vote.
+//   I2  A name means a proposed decision if there is one, and otherwise a vote. Each kind refuses a
+//       name that the other has, so both have it only if they were opened at the same moment.
 //
 // Not thread safe.
 #pragma once
@@ -24,6 +25,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <tuple>
 
 namespace starling::node {
@@ -43,6 +45,23 @@ public:
 
     [[nodiscard]] bool has_vote(const std::string& id) const { return index_.contains(id); }
 
+    // Whether this node's replica of the key is a sealed vote (sealed_votes.hpp).
+    [[nodiscard]] bool is_sealed(std::string_view key, const Turn& turn);
+
+    // Serves a client's read through another service. `screen` may change each response, or
+    // return the error that ends the call.
+    template <class Ask, class Screen>
+    void read_screened(CallId call, const Ask& ask, Screen screen) {
+        const auto then = [this, call, screen](Result<typename Ask::Answer> read, const Turn& at) {
+            const auto fault = read ? screen(*read) : read.error();
+            if (fault) return answer(call, tl::unexpected(*fault), at);
+            if (calls_.is_open(*callers_.at(call).inner)) return at.out.stream(call, Ok{*read});
+            at.out.answer(call, Ok{*read});
+            callers_.erase(call);
+        };
+        callers_[call] = {{}, calls_.ask(ask, then)};
+    }
+
     void on_member(const gossip::MemberChange& change, const Turn& /*turn*/) override {
         coordinator_.on_member(change.node);
     }
@@ -54,12 +73,14 @@ public:
 private:
     struct Caller {
         std::string id;                 // of the vote
-        std::optional<CallId> inner{};  // the call to the agreement service
+        std::optional<CallId> inner{};  // the call to another service
     };
 
     void on_record(const StrictRecord& stored, bool is_live, const Turn& turn);
     [[nodiscard]] VoteRecord new_record(CallId call, const Motion& motion, VoteTerms terms,
                                         const Turn& turn);
+    void begin(CallId call, const std::string& id, VoteRecord record, Duration timeout,
+               const Turn& turn);
     void open(CallId call, const std::string& id, VoteRecord record, Duration timeout,
               const Turn& turn);
     void delete_expired(const Turn& turn);
