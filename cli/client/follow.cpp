@@ -2,6 +2,7 @@
 
 #include "cli/client/asking.hpp"
 #include "server/common/json.hpp"
+#include "server/documents/fields.hpp"
 #include "server/http/lasting.hpp"
 #include "server/http/server.hpp"
 
@@ -18,6 +19,35 @@ constexpr std::size_t remembered_max = 100'000;
 
 std::vector<Value> Memory::take(const Value& event) {
     const std::string phase = text_at(event, "phase");
+    if (phase == "lagged" || phase == "caught_up") is_relisting_ = phase == "lagged";
+    return grouped(changes_of(event), !is_relisting_ && !flag_at(event, "partial"));
+}
+
+std::vector<Value> Memory::grouped(std::vector<Value> items, bool is_whole) {
+    if (!followed_.has_transactions) return items;
+    std::vector<Value> shown;
+    const auto release = [&](bool is_partial) {
+        if (!held_) return;
+        Value::Map fields = map_of(*std::exchange(held_, std::nullopt));
+        fields.erase("partial");
+        if (is_partial) fields["partial"] = true;
+        shown.emplace_back(std::move(fields));
+    };
+    for (Value& item : items) {
+        const std::string phase = text_at(item, "phase");
+        release(phase != "caught_up");
+        if (phase == "lagged" || phase == "caught_up") {
+            shown.push_back(std::move(item));
+        } else {
+            held_ = std::move(item);
+        }
+    }
+    if (is_whole) release(false);
+    return shown;
+}
+
+std::vector<Value> Memory::changes_of(const Value& event) {
+    const std::string phase = text_at(event, "phase");
     if (phase == "caught_up") {
         if (std::exchange(caught_up_, true)) return removals();
         compares_ = false;
@@ -27,6 +57,7 @@ std::vector<Value> Memory::take(const Value& event) {
         seen_.clear();
         if (compares_) return {};  // they come again, and are compared again
         shown_.clear();
+        caught_up_ = false;
         return {event};
     }
     if (compares_) return compare(event);
@@ -36,11 +67,12 @@ std::vector<Value> Memory::take(const Value& event) {
 
 std::vector<Value> Memory::begin_again() {
     seen_.clear();
+    is_relisting_ = true;
     compares_ = !forgot_;
     if (!std::exchange(forgot_, false)) return {};
     shown_.clear();
     caught_up_ = false;
-    return {Value::Map{{"phase", "lagged"}}};
+    return grouped({Value(Value::Map{{"phase", "lagged"}})}, false);
 }
 
 std::vector<Value> Memory::compare(const Value& event) {

@@ -5,6 +5,9 @@
 //   next stream:  current items that differ from what was shown, as changes; then those that are
 //                 gone, as removals; then every event as it comes
 //
+// What a listing after a restart or a lag shows may be half of any transaction, so it counts as one:
+// all its items but the last are `partial`.
+//
 // It remembers 100,000 items.  With more it shows `lagged` and all of them again.
 //
 // Not thread safe.
@@ -18,6 +21,7 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -35,6 +39,7 @@ struct Followed {
     // Nothing in it: such items are never removed.
     std::function<Value(const std::string& name)> removal_of;
     std::function<std::string(const Value& event)> text_of;  // for people
+    bool has_transactions = false;
 };
 
 class Memory {
@@ -48,6 +53,8 @@ public:
     [[nodiscard]] std::vector<Value> begin_again();
 
 private:
+    [[nodiscard]] std::vector<Value> changes_of(const Value& event);
+    [[nodiscard]] std::vector<Value> grouped(std::vector<Value> items, bool is_whole);
     [[nodiscard]] std::vector<Value> compare(const Value& event);
     [[nodiscard]] std::vector<Value> removals();
     void remember(const Value& event);
@@ -58,6 +65,8 @@ private:
     bool caught_up_ = false;                    // once, so that what differs is a change
     bool compares_ = false;                     // from the new stream's first item to its last
     bool forgot_ = false;                       // there were too many
+    bool is_relisting_ = false;
+    std::optional<Value> held_;  // until it is known whether it is the last of its group
 };
 
 inline constexpr Option once_option{"once", "",

@@ -92,7 +92,8 @@ Result<Exit> follow_state(const Invocation& call, const HttpClient& client,
                           const std::string& prefix, Terminal& terminal) {
     std::optional<std::string> own_id;  // asked when it is needed
     NodeNames names(client);
-    const Followed entries{entry_name, entry_content,
+    const Followed entries{entry_name,
+                           entry_content,
                            [&](const Value& event, const std::string&) {
                                if (!own_id) {
                                    const auto status = client.get("/v1/status");
@@ -101,7 +102,8 @@ Result<Exit> follow_state(const Invocation& call, const HttpClient& client,
                                return entry_change(event, own_id.value_or(""));
                            },
                            entry_removal,
-                           [&](const Value& event) { return entry_text_of(names.in(event)); }};
+                           [&](const Value& event) { return entry_text_of(names.in(event)); },
+                           true};
     const std::string query = prefix.empty() ? "" : "?prefix=" + percent_encoded(prefix);
     return follow(call, client, "/v1/watch" + query, entries, terminal);
 }

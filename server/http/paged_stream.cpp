@@ -16,7 +16,7 @@ void PagedStream::begin() {
     ++round_;
     waiting_.clear();
     fetched_.clear();
-    caught_up_ = false;
+    has_last_page_ = is_in_transaction_ = awaits_transaction_ = caught_up_ = false;
     ask();
 }
 
@@ -32,6 +32,7 @@ void PagedStream::take(Result<Page> page) {
         return;
     }
     more_ = page->more;
+    has_last_page_ = !more_;
     for (Piece& piece : page->pieces) waiting_.push_back(std::move(piece));
     fetched_ = std::move(page->last);
     pump();
@@ -52,16 +53,20 @@ void PagedStream::pump() {
         exchange_.push(event_, waiting_.front().text);
         waiting_.pop_front();
     }
+    awaits_transaction_ = is_in_transaction_;
+    if (awaits_transaction_) return;  // I3
     caught_up_ = true;
     exchange_.push(event_, caught_up_text_);
 }
 
-void PagedStream::change(const Piece& piece) {
-    const bool fetched = !fetched_.empty() && piece.key <= fetched_;
-    if (!caught_up_ && !fetched) return;  // I1: its page will show it
+void PagedStream::change(const Piece& piece, bool is_partial) {
+    is_in_transaction_ = is_partial;
+    const bool fetched = has_last_page_ || (!fetched_.empty() && piece.key <= fetched_);
+    if (!fetched) return;  // I1: its page will show it
     const auto old = std::ranges::find(waiting_, piece.name, &Piece::name);
     if (old != waiting_.end()) waiting_.erase(old);
     exchange_.push(event_, piece.text);
+    if (awaits_transaction_) pump();
 }
 
 void PagedStream::lag(const std::string& text) {

@@ -7,6 +7,7 @@
 //       passed goes out at once, one of a piece that waits takes its place, later ones come with
 //       their page.
 //   I2  At most one page waits here, and what the server allows in front of the reader.
+//   I3  `caught_up` never falls between two changes of one transaction.
 //
 // Not thread safe: everything in the server's thread.
 #pragma once
@@ -47,7 +48,8 @@ public:
     // From the first page on.  REQUIRES: changes come from before this call on.
     void begin();
 
-    void change(const Piece& piece);
+    // `is_partial`: the next change belongs to the same transaction.
+    void change(const Piece& piece, bool is_partial = false);
 
     // Changes were dropped: says so with this text and begins again.
     void lag(const std::string& text);
@@ -65,6 +67,9 @@ private:
     std::string fetched_;  // up to this key
     std::uint64_t round_ = 0;
     bool more_ = false;
+    bool has_last_page_ = false;
+    bool is_in_transaction_ = false;
+    bool awaits_transaction_ = false;  // everything else was sent
     bool caught_up_ = false;
 };
 

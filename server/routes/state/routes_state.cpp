@@ -347,7 +347,7 @@ void watch_entries(Node& node, const HttpRequest& request, const Exchange& excha
         prefix,
         [stream](const StateChange& change) {
             if (change.phase == Phase::lagged) return stream->lag(entry_mark(Phase::lagged));
-            stream->change(entry_piece(change));
+            stream->change(entry_piece(change), change.partial);
         },
         WatchFrom::now);
     if (!watch) return exchange.fail(watch.error());
