@@ -29,6 +29,8 @@ public:
 
     [[nodiscard]] Format format() const { return format_; }
 
+    [[nodiscard]] Sink sink() const { return sink_; }
+
     // A command's result: the document, or the text for people made of it.  The document gets an
     // apiVersion.  `name` prints the names (or ids, or keys) of its items, jsonl one item a line.
     void result(Value::Map document, const std::function<std::string()>& text);

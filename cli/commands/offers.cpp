@@ -449,7 +449,8 @@ const std::vector<Command> offer_table{
      .options = {{"chunks", "", "print the output that its handler emits, from the start"}},
      .examples = {"starling task watch job-17", "starling task watch answer-17 --chunks"},
      .notes = "Without --timeout it runs until the task ends. Exit code 7: the task was "
-              "dead-lettered; 1: it was cancelled.",
+              "dead-lettered; 1: it was cancelled, or --chunks has written text to a pipe or a "
+              "file that the task then took back.",
      .run = task_watch},
 };
 

@@ -15,6 +15,9 @@ namespace starling::cli {
 namespace {
 
 // A text is printed as it is, and any other value as a line of JSON.
+//
+// A screen starts over after a void marker. A pipe cannot take text back, so it gets more only
+// while the valid text begins with all that it has.
 class ChunkPrinter {
 public:
     explicit ChunkPrinter(Terminal& terminal) : terminal_(terminal) {}
@@ -22,32 +25,49 @@ public:
     void print(const Value& chunk) {
         if (terminal_.format() != Format::text) return terminal_.item(map_of(chunk), {});
         if (flag_at(chunk, "void"))
-            return repeat_first(static_cast<std::size_t>(number_at(chunk, "index")));
+            return keep_first(static_cast<std::size_t>(number_at(chunk, "index")));
         const auto* text = at(chunk, "data").as<std::string>();
-        printed_.push_back(text == nullptr ? json_text(at(chunk, "data")) + '\n' : *text);
-        write(printed_.back());
+        starts_.push_back(valid_.size());
+        valid_ += text == nullptr ? json_text(at(chunk, "data")) + '\n' : *text;
+        write_rest();
     }
 
     void end_line() {
-        if (is_in_line_) write("\n");
+        if (!written_.empty() && !written_.ends_with('\n')) terminal_.fragment("\n");
     }
+
+    [[nodiscard]] bool has_written_void_text() const { return agreed_ < written_.size(); }
 
 private:
-    void repeat_first(std::size_t count) {
-        printed_.resize(std::min(count, printed_.size()));
+    void keep_first(std::size_t count) {
+        if (count < starts_.size()) {
+            valid_.resize(starts_[count]);
+            starts_.resize(count);
+        }
+        agreed_ = std::min(agreed_, valid_.size());
+        if (terminal_.sink() == Sink::pipe) return;
         end_line();
         terminal_.note("a part of the task runs again; its output starts over");
-        for (const std::string& text : printed_) write(text);
+        written_.clear();
+        agreed_ = 0;
+        write_rest();
     }
 
-    void write(std::string_view text) {
-        if (!text.empty()) is_in_line_ = !text.ends_with('\n');
-        terminal_.fragment(text);
+    void write_rest() {
+        const std::size_t both = std::min(valid_.size(), written_.size());
+        while (agreed_ < both && valid_[agreed_] == written_[agreed_]) ++agreed_;
+        if (has_written_void_text()) return;
+        const std::string_view rest = std::string_view(valid_).substr(agreed_);
+        terminal_.fragment(rest);
+        written_ += rest;
+        agreed_ = written_.size();
     }
 
     Terminal& terminal_;
-    std::vector<std::string> printed_;
-    bool is_in_line_ = false;
+    std::string valid_;
+    std::vector<std::size_t> starts_;  // of its chunks
+    std::string written_;
+    std::size_t agreed_ = 0;  // the length of the prefix that both texts have
 };
 
 }  // namespace
@@ -80,6 +100,11 @@ Result<bool> print_task_output(const Invocation& call, const HttpClient& client,
         }
     }
     printer.end_line();
+    if (has_ended == true && terminal.has_reader() && printer.has_written_void_text()) {
+        return failure(ErrorCode::failed, "output_void",
+                       "a part of the task ran again, so the printed text is not its output",
+                       "the task is done now: discard the text, and repeat this command");
+    }
     return has_ended;
 }
 

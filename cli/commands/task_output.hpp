@@ -1,6 +1,6 @@
 // `task watch --chunks`: prints the chunks of a task until it ends.
 //
-// Errors: those of calls::task_output. Not thread safe.
+// Errors: those of calls::task_output, and output_void. Not thread safe.
 #pragma once
 
 #include "cli/command.hpp"

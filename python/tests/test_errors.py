@@ -14,6 +14,7 @@ CATALOGUE = Path(__file__).parents[2] / "server" / "common" / "catalogue.cpp"
 # Of commands alone: no answer of a node has these names.
 ONLY_COMMANDS = {
     "history_malformed",
+    "output_void",
     "program_failed",
     "program_missing",
     "source_unknown",
