@@ -244,10 +244,8 @@ std::vector<std::string> names_of_file(const Value& question) {
     return names;
 }
 
-// The hook must not block an editor. It is normal that no local node runs, but a remote client's
-// failure is shown to the editor's user.
-Exit allow_unchecked_edit(const Invocation& call, const Error& why, Terminal& terminal) {
-    if (url_option(call).empty()) return Exit::ok;
+// The hook must not block an editor. Its user must learn that claims do not protect the file.
+Exit allow_unchecked_edit(const Error& why, Terminal& terminal) {
     const Value answer = Value::Map{
         {"systemMessage", "starling allowed this edit without checking claims: " + why.message}};
     terminal.result(map_of(answer), [&] { return json_text(answer) + "\n"; });
@@ -258,15 +256,15 @@ Exit allow_unchecked_edit(const Invocation& call, const Error& why, Terminal& te
 Result<Exit> hook_check(const Invocation& call, Terminal& terminal) {
     const std::string text{std::istreambuf_iterator<char>(std::cin), {}};
     const auto question = json_value(text);
+    if (!question) return allow_unchecked_edit(question.error(), terminal);
     const auto client = client_for(call);
-    if (!question) return Exit::ok;
-    if (!client) return allow_unchecked_edit(call, client.error(), terminal);
     for (const std::string& file : names_of_file(*question)) {
+        if (!client) return allow_unchecked_edit(client.error(), terminal);
         const auto claims =
             client->get("/v1/claims" + query_of({{"of", file},
                                                  {"in", call.text("in")},
                                                  {"against", variable(claim_variable)}}));
-        if (!claims) return allow_unchecked_edit(call, claims.error(), terminal);
+        if (!claims) return allow_unchecked_edit(claims.error(), terminal);
         for (const Value& claim : list_at(*claims, "items")) {
             const std::string agent = text_at(claim, "agent");
             if (call.has("as") && agent == call.text("as")) continue;
@@ -328,7 +326,8 @@ const std::vector<Command> claim_table{
      .summary = "check whether an editor may change a file",
      .options = {editor_option, in_option},
      .examples = {"starling hook check < question.json"},
-     .notes = "Reads the editor's request as JSON. Prints nothing if the file is not claimed.",
+     .notes = "Reads the editor's request as JSON. Prints nothing if the file is not claimed. If "
+              "it cannot check, it allows the edit and prints a warning for the editor's user.",
      .run = hook_check},
 };
 
