@@ -136,6 +136,9 @@ void decode_and_serve(const Serving& request, ByteView bytes, Admission admissio
     if constexpr (Ask::call.causes == Causes::response) {
         request.parts.call_steps.expect(request.call, *ask, request.turn);
     }
+    if constexpr (MayReadVotes<Ask>) {
+        if (serve_read_of_votes(request, *ask)) return;
+    }
     serve_in_order(request, *ask, large.blobs());
 }
 
