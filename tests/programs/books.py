@@ -1,24 +1,42 @@
-"""The world outside the mesh while a generated program runs, and the audit after it."""
+"""The world outside the mesh while a generated program runs. audit.py checks it afterwards."""
 
 import asyncio
+import re
 from collections import Counter, defaultdict
-from contextlib import suppress
+from dataclasses import replace
 
-from actors import LIMIT
-from program import KEYS, STARTS
+LOOKS_FOR_PEERS = 12  # seconds, before a node that starts alone runs a task
 
-PAYING = ("pay", "flaky", "retried", "fallback", "caught", "race", "offer")
-ENDS = ("done", "cancelled")
+
+def is_output(task, chunks):
+    """Whether these are the chunks of the accepted draft. Branches emit in any order."""
+    due = ["header"] * task.has("header")
+    for op in task.bodies[-1]:
+        parts = replace(task, bodies=((op,),)).own()
+        due += [each.name for each in parts if each.kind == "emit"]
+        due += [f"row {op.name}"] * task.has("resumes")
+    if task.has("check") and task.has("resumes"):  # what precedes a save stays
+        first = {x for op in replace(task, bodies=task.bodies[:1]).own() for x in rows_of(op)}
+        chunks = [chunk for chunk in chunks if chunk not in first]
+    has_branches = any(op.kind in ("gather", "group") for op in task.own())
+    return sorted(chunks) == sorted(due) if has_branches else chunks == due
+
+
+def rows_of(op):
+    return op.name, f"row {op.name}"
 
 
 class Books:
     """Each public method is an entry that an agent can make. An assertion fails the run."""
 
-    def __init__(self, program):
-        self.program = program
+    def __init__(self, program, faults):
+        self.program, self.faults = program, faults
+        self.ops = {op.name: op for op in program.all()}
         self.values, self.payments, self.tasks, self.letters = {}, {}, {}, {}
         self.tries, self.counters, self.writers = Counter(), Counter(), set()
         self.tallies, self.fences, self.interruptions = defaultdict(Counter), set(), Counter()
+        self.users, self.holders, self.chores = defaultdict(list), {}, defaultdict(set)
+        self.saves, self.requeued = Counter(), set()
         self.clients, self.has_ended = set(), asyncio.Event()
 
     def enter(self, entry, *values):
@@ -54,6 +72,46 @@ class Books:
         assert self.payments.setdefault(name, (key, amount)) == (key, amount), f"{name} paid twice"
         return self.tries.total()
 
+    def lingers(self, name, tick):
+        """Only marks a moment."""
+
+    def saved(self, name, draft, count):
+        self.saves[name, draft] = max(self.saves[name, draft], count)
+        return self.saves[name, draft]
+
+    def chore(self, name, task):
+        """A node that fails may not pass on that it has taken an offer without a quorum."""
+        self.chores[name].add(task)
+        assert len(self.chores[name]) <= 1 + self.faults.of_nodes(), f"{name} is two tasks"
+
+    def uses(self, key, worker, run, fence, tick):
+        """A pause can follow any check, so only the fence protects against a paused worker."""
+        if fence is not None:
+            assert self.holders.setdefault((key, fence), run) == run, f"two runs had {fence=}"
+        if self.faults.has_paused(worker, within=1):
+            return
+        users = self.users[key]
+        last, last_fence = users[-1] if users else (run, fence)
+        is_back = run != last and any(run == user for user, _ in users)
+        assert not is_back, f"{run[0]} used its lock after {last[0]} had entered"
+        assert fence is None or fence >= last_fence, f"the fence of {run[0]} is not the highest"
+        users.append((run, fence))
+
+    def overtook(self, key):
+        """A crash loses the volatile keys that no other node has."""
+        is_lost = key.startswith("volatile/") and self.faults.of_nodes("crash")
+        assert is_lost, f"a task overtook the write of {key}"
+
+    def is_early(self):
+        return self.faults.now() < 60 and not self.has_ended.is_set()
+
+    def starved(self, worker, seconds, why):
+        has_stood = self.faults.has_stopped(worker, within=seconds + LOOKS_FOR_PEERS)
+        assert has_stood, f"an urgent task did not run at worker {worker}: {why}"
+
+    def read_output(self, name, chunks):
+        assert is_output(self.ops[name], chunks), f"the output of {name} is {chunks}"
+
     def read(self, key):
         return self.counters[key]
 
@@ -73,116 +131,28 @@ class Books:
     def tally(self, name, least, most):
         self.tallies[name].update(least=least, most=most)
 
-    def may_requeue(self, skill, why):
-        """An ask has a deadline, and its asker repeats it."""
-        assert skill == "advise" or "will requeue" in why, f"a task is a dead letter: {why}"
-        return skill != "advise"
+    def until_requeue(self):
+        is_waiting = self.tries["dead letters"]
+        return max(0, self.program.requeue_after - self.faults.now()) if is_waiting else 0
+
+    def requeue_in(self, skill, why):
+        """Returns None for a task that stays dead. The offerer judges those."""
+        if skill in ("advise", "stepless") or (skill == "job" and "deadline" in why):
+            return None
+        assert "will requeue" in why, f"a task is a dead letter: {why}"
+        self.tries["dead letters"] += 1
+        return self.until_requeue()
+
+    def requeues(self, why):
+        self.requeued.update(re.findall("<(.*)>", why))
+
+    def is_requeued(self, name):
+        return name in self.requeued
+
+    def are_ids_remembered(self):
+        return self.faults.now() < 3600
 
     def finished(self, client):
         self.clients.add(client)
         if len(self.clients) == len(self.program.clients):
             self.has_ended.set()
-
-
-async def events_of(mesh, kind):
-    found = []
-    with suppress(TimeoutError):
-        async with asyncio.timeout(0.1):
-            async for event in mesh.events(kind, since="start"):
-                found.append(event)
-    return found
-
-
-async def audit(books, mesh):
-    """Returns the accounts that differ from the program, with what is too much and too little."""
-    flaws, optional = {}, {op.name for op in books.program.all() if op.may_stop}
-    for accounts in effects, requests, leftovers:
-        for name, (found, due) in (await accounts(books, mesh)).items():
-            extra, missing = Counter(found) - Counter(due), Counter(due) - Counter(found)
-            if accounts is not leftovers:
-                extra -= Counter(optional)
-            if extra or missing:
-                flaws[name] = dict(extra), dict(missing)
-    return flaws
-
-
-def names(books, *kinds):
-    return [op.name for op in books.program.all(*kinds)]
-
-
-def totals(books, kind, amount=lambda op: op.amount):
-    ops = books.program.all(kind)
-    return [(key, sum(amount(op) for op in ops if op.key == key)) for key in KEYS]
-
-
-async def effects(books, mesh):
-    async def value(key, default=0, latest=True):
-        return (await mesh.get(key, latest=latest)).value or default
-
-    return {
-        "payments": ([*books.payments], names(books, *PAYING)),
-        "ledger": ([(key, await value(f"ledger/{key}")) for key in KEYS], totals(books, "update")),
-        "updates without an id": (
-            [name for name, tally in books.tallies.items()
-             if tally["least"] <= await value(f"ledger/{name}") <= tally["most"]],
-            names(books, "blind"),
-        ),
-        "acts": (
-            [(key, (await value(f"file/{key}", {})).get("total", 0)) for key in KEYS],
-            totals(books, "act"),
-        ),
-        "budget": (
-            [int((await mesh.limit(LIMIT)).spent)],
-            [sum(op.amount for op in books.program.all("reserve", "hold"))],
-        ),
-        "events": ([each.data for each in await events_of(mesh, "sale")], names(books, "publish")),
-        "outputs": (
-            [each.data for each in await events_of(mesh, "counted")], names(books, "publish")
-        ),
-        "counts": (
-            [(key, await value(f"sales/{key}", latest=False)) for key in KEYS],
-            totals(books, "publish", lambda op: 1),
-        ),
-        "messages": ([each for each in books.letters if "/" not in each], names(books, "send")),
-    }
-
-
-async def requests(books, mesh):
-    """A step that fails or is cancelled withdraws its question, and its retry votes again."""
-    questions = [
-        each for each in await mesh.questions(all=True)
-        if each.state != "withdrawn" or not books.interruptions[each.question]
-    ]
-    decisions = [await mesh.decision(name) for name in await mesh.decisions(all=True)]
-    raced = {each.question for each in questions} & {*names(books, "race")}
-    asked, voted = names(books, "question", "ask_human"), names(books, "vote", "decide")
-    votes = Counter(each.question for each in decisions)
-    for name in votes.keys() & names(books, "vote"):
-        votes[name] = max(1, votes[name] - books.interruptions[name])
-    outcomes = {(each.question, each.outcome) for each in decisions}
-    return {
-        "questions": ([each.question for each in questions], [*asked, *raced]),
-        "answers": (
-            [(each.question, each.answer) for each in questions if each.question in asked],
-            [(name, books.values[name]) for name in asked],
-        ),
-        "votes": (votes, voted),
-        "outcomes": ([name for name in voted if (name, books.values[name]) in outcomes], voted),
-        "tasks": ([*books.tasks], names(books, *STARTS, "subtask", "offer")),
-    }
-
-
-async def leftovers(books, mesh):
-    leases = [await mesh.lease_info(name) for name in await mesh.leases()]
-    decisions = [await mesh.decision(name) for name in await mesh.decisions()]
-    tasks = [each for each in await mesh.tasks() if each.skill != "advise"]
-    return {
-        "held amounts": ([each.name for each in await mesh.limits() if each.held], []),
-        "held locks": ([each.key for each in await mesh.task_locks()], []),
-        "held leases": ([each.name for each in leases if each.held], []),
-        "open questions": ([each.question for each in await mesh.questions()], []),
-        "open votes": ([each.question for each in decisions if not each.closed], []),
-        "open tasks": ([(each.key, each.state) for each in tasks if each.state not in ENDS], []),
-        "lagging groups": ([each.group for each in await mesh.groups() if each.lag], []),
-        "dead events": ([repr(each) for each in await mesh.dead_events()], []),
-    }

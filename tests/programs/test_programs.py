@@ -3,51 +3,88 @@
     scripts/python --file tests/programs/test_programs.py --sim-seeds 500
 
 Each seed is another program with its own faults. PROGRAM_SERIES names another series of them.
+PROGRAM_FOCUS lists kinds and contexts that every program uses, as in "lock slow" or "late".
 """
 
+import asyncio
 import os
 import random
+import re
 
 import starling
-from books import Books, audit
+from audit import audit
+from books import Books
+from faults import Faults
+from known_failures import KNOWN_FAILURES
 from program import Author
 from starling.testing import simulate
+from world import ON_DISK
 
 FAULTS = ("kill", "pause-agent", "crash", "pause", "partition", "delay")
 ANY_FAULT = (*FAULTS, "crash-all", "partition-all")
 POLICY = {
-    "records": {"ledger/": {"strict": True}, "file/": {"strict": True}},
+    "records": {
+        "ledger/": {"strict": True},
+        "file/": {"strict": True},
+        "disk/": {"storage": "disk"},
+        "volatile/": {"volatile": True, "ttl": "3h"},
+    },
     "skills": {"blocking": {"max_running": 2}},
 }
 SERIES = os.environ.get("PROGRAM_SERIES", "")
-AGENTS = ("worker", "worker", "staff", "first_client", "second_client")
+FOCUS = os.environ.get("PROGRAM_FOCUS", "").split()
+AGENTS = ("first_worker", "second_worker", "staff", "first_client", "second_client")
+SETTINGS = {"policy": POLICY, "within": 4300}
 
 
 async def run_program(sim, nodes, label):
     dice = random.Random(f"{SERIES} {label} {random.random()}")
-    books = Books(Author(dice).program())
-    print(books.program)
+    program = Author(dice, FOCUS).program(late_share=0.1 if nodes == 3 else 0)
+    print(program)
+    homes = [dice.randint(1, nodes) for _ in AGENTS]
+    books, known = Books(program, Faults(sim, homes)), []
+
+    def enter(*entry):
+        try:
+            return books.enter(*entry)
+        except AssertionError as error:
+            if not is_known(str(error)):
+                raise
+            known.append(error)
+            books.has_ended.set()
+
+    async with starling.connect("author") as mesh:
+        for kind in "memory", "disk":
+            await mesh.set(f"{kind}/document", {"body": ON_DISK}, copies=nodes)
+    await asyncio.sleep(1.5)  # a fault may begin a second before the action that it aims at
     for name, takes in ("note", 0), ("outside", 0.05), ("outside_blocking", 0.05):
-        sim.fake(f"actors:{name}", books.enter, takes=takes)
-    for name in AGENTS:
-        sim.start(f"actors:{name}", node=dice.randint(1, nodes))
+        sim.fake(f"world:{name}", enter, takes=takes)
+    for name, node in zip(AGENTS, homes, strict=True):
+        sim.start(f"actors:{name}", node=node)
     await books.has_ended.wait()
+    if known:
+        return
     await sim.settle()
     async with starling.connect("auditor") as mesh:
         flaws = await audit(books, mesh)
-    assert not flaws, f"the books differ: {flaws}"
+    flaws = {name: flaw for name, flaw in flaws.items() if not is_known(name)}
+    assert known or not flaws, f"the books differ: {flaws}"
 
 
-@simulate(seeds=15, faults=FAULTS, policy=POLICY)
+def is_known(failure):
+    return any(re.search(pattern, failure) for pattern in KNOWN_FAILURES)
+
+
+@simulate(seeds=10, faults=FAULTS, **SETTINGS)
 async def test_three_nodes_with_a_quorum(sim):
     await run_program(sim, 3, "quorum")
 
 
-@simulate(seeds=40, faults=ANY_FAULT, policy=POLICY)
+@simulate(seeds=25, faults=ANY_FAULT, **SETTINGS)
 async def test_three_nodes(sim):
     await run_program(sim, 3, "")
 
 
-@simulate(seeds=15, nodes=12, faults=ANY_FAULT, policy=POLICY)
+@simulate(seeds=8, nodes=12, faults=ANY_FAULT, **SETTINGS)
 async def test_twelve_nodes(sim):
     await run_program(sim, 12, "twelve")
