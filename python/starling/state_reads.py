@@ -16,7 +16,7 @@ from .records import Record
 from .session import Session
 from .shapes import Shape
 from .spellings import released
-from .values import to_json
+from .watched_keys import WatchedKeys
 from .wire import path_of, query_of
 
 PAGE_KEYS = 996  # the most that a node returns at once
@@ -26,13 +26,6 @@ def _typed(record: Record[Any], shape: Shape | None) -> Record[Any]:
     if shape is not None and record:
         record.value = decoded(shape, record.value, "value", f"key {record.key}")
     return record
-
-
-def _contents(entry: dict[str, Any]) -> Any:
-    """Equal for equal contents. A version alone says that only of an entry with a single value."""
-    version = entry["version"]
-    alone = entry.get("type") in ("lww", "strict")
-    return version if alone else to_json([version, entry["value"], entry.get("siblings")])
 
 
 class StateReads(Session):
@@ -177,6 +170,8 @@ class StateReads(Session):
         `expired` set. After the node restarts, the watch resumes with what changed in the meantime.
         Intermediate changes to a key may be skipped, but never the latest.
 
+        What the watch has missed arrives as one transaction: each record but the last is `partial`.
+
         Args:
             prefix: The beginning of the keys.
             type: A class into which each value is decoded.
@@ -185,32 +180,11 @@ class StateReads(Session):
             ValueMismatch: A value does not fit `type`. This ends the watch.
         """
         shape = None if type is None else shape_of(type)
-        shown: dict[tuple[str, str], Any] = {}  # what was handed out
-        present: set[tuple[str, str]] = set()  # since the stream, or its listing, began again
+        watched = WatchedKeys()
         events = self._node.events("/v1/watch" + query_of({"prefix": prefix}))
         try:
             async for name, document in events:
-                phase = document.get("phase") if name == "state" else name
-                if phase in ("opened", "lagged"):
-                    present = set()
-                elif phase == "caught_up":
-                    for slot in shown.keys() - present:
-                        del shown[slot]
-                        yield Record(slot[0])
-                elif phase in ("current", "change"):
-                    entry = document["entry"]
-                    if document.get("partial"):
-                        entry["partial"] = True
-                    slot = (entry["key"], entry.get("type", ""))
-                    if document.get("removed"):
-                        shown.pop(slot, None)
-                        gone = {"value": None, "version": None, "expired": document.get("expired")}
-                        yield Record.of(entry | gone)
-                        continue
-                    present.add(slot)
-                    contents = _contents(entry)
-                    if shown.get(slot) != contents:
-                        shown[slot] = contents
-                        yield _typed(Record.of(entry), shape)
+                for record in watched.take(name, document):
+                    yield _typed(record, shape)
         finally:
             await events.aclose()
