@@ -17,6 +17,7 @@ from functools import partial
 from typing import Any, TypeAlias
 
 from .encoding import plain
+from .masked_secrets import MASK, guard_masked
 from .models import json_schema_of
 
 Schema: TypeAlias = dict[str, Any]
@@ -392,12 +393,16 @@ class Model(Shape):
             text = b""
         try:
             if text:  # a strict model accepts a string for a datetime only in JSON
-                return self.adapter.validate_json(text)
-            return self.adapter.validate_python(value, strict=False)
+                typed = self.adapter.validate_json(text)
+            else:
+                typed = self.adapter.validate_python(value, strict=False)
         except ValueError as error:
             first, *others = getattr(error, "errors", list)() or [{"msg": error, "loc": ()}]
             more = f" (and {len(others)} more)" if others else ""
             raise Mismatch(f"{first['msg']}{more}", tuple(first["loc"])) from error
+        if not text or MASK in text:
+            guard_masked(typed, self.title)
+        return typed
 
     def fit(self, value: Any) -> int:
         if type(value) is not dict:
