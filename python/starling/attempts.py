@@ -27,7 +27,7 @@ from typing import Any, NoReturn, cast
 from .choices import Choices
 from .clock import since_boot
 from .delivery import Call, Delivery
-from .emitting import RunOutput
+from .emitting import RunOutput, follows_rejection
 from .errors import Error, NoQuorum, Unknown, error_of
 from .leases import Lease
 from .local_node import LAST_PAUSE, LocalNode, log
@@ -81,9 +81,10 @@ class Attempt:
         self.suspend_by = self.ends_at = math.inf  # in the time of the event loop
         self.choices = Choices(assignment)
         self.delivery = Delivery(self, self.choices, run)
-        self.output: RunOutput | None = None  # once the handler has emitted
+        self.output: RunOutput | None = None  # once the handler has emitted, or after a rejection
         self.is_saving = False  # then it is not known which chunks a new award would need
         self._node = node
+        self._assignment = assignment
         self._run = run
         self._slots = slots
         self._stop = stop
@@ -98,6 +99,8 @@ class Attempt:
         self._yielded = ""  # the epoch under which the permit is yielded
         age = time.time() - assignment.get("replay", {}).get("sent_ms", 0) / 1000
         self._confirmed = since_boot() - age if age >= 0 else -math.inf
+        if follows_rejection(assignment):
+            self._open_output()
 
     # ---- for the skill
 
@@ -196,9 +199,12 @@ class Attempt:
         return bool((await self._node.call("POST", path, fields, safe=True)).get("counts"))
 
     async def emit(self, fields: Document, step: Call | None, size: int) -> None:
-        if self.output is None:
-            self.output = RunOutput(self._node, self.task, self.epoch, self.delivery.is_open)
-        await self.output.add(fields, step, size)
+        await (self.output or self._open_output()).add(fields, step, size)
+
+    def _open_output(self) -> RunOutput:
+        is_open = self.delivery.is_open
+        self.output = RunOutput(self._node, self._assignment, self.epoch, self.choices, is_open)
+        return self.output
 
     def replayed(self, step: Call) -> None:
         if self.output is not None:

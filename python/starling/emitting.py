@@ -4,6 +4,7 @@ Invariants:
   I1  A run's chunks reach its node in order, and before its next step, wait or report.
   I2  No chunk of a step arrives after the news that this try of the step has failed.
   I3  Under a new award, a run sends again what a replay would emit. The node drops repetitions.
+  I4  The node has a run's notices (include/starling/task_output.hpp) before what they concern.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from contextvars import Context
 from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
 
+from .choices import Choices
 from .delivery import Call
 from .errors import Error, Unknown, error_of
 from .local_node import LAST_PAUSE, LocalNode
@@ -28,6 +30,10 @@ CHUNKS_PER_REQUEST = 1000
 REQUEST_BYTES = 128 * 1024
 # Seconds between two requests. The first chunk after a pause leaves at once.
 LINGER = 0.004
+
+LISTS_STEPS = "starling/lists-steps"
+FROM_START = "starling/from-start"
+FROM_SAVED = "starling/from-saved"
 
 
 class _Chunk(NamedTuple):
@@ -45,13 +51,31 @@ def chunk_size(data: Any) -> int:
     return size
 
 
+def follows_rejection(assignment: Document) -> bool:
+    """Whether the output may have chunks of steps that this run does not reach."""
+    return all(assignment.get(field) for field in ("feedback", "steps", "replay"))
+
+
+def _notice(part: str) -> _Chunk:
+    return _Chunk({"data": None, "part": part, "restarts": True}, None, 64)
+
+
 class RunOutput:
     """The chunks of one run. `is_open` says whether a try of a step may still be recorded."""
 
     def __init__(
-        self, node: LocalNode, task: str, epoch: str, is_open: Callable[[Call], bool]
+        self,
+        node: LocalNode,
+        assignment: Document,
+        epoch: str,
+        choices: Choices,
+        is_open: Callable[[Call], bool],
     ) -> None:
-        self._task, self._epoch, self._is_open = task, epoch, is_open
+        self._task, self._epoch, self._is_open = assignment["id"], epoch, is_open
+        self._choices = choices
+        self._may_repeat_saved = assignment.get("saved") is not None
+        self._origin = FROM_SAVED  # as the node will know it
+        self._has_forgotten = False
         self._outbox = _outboxes.get(id(node)) or _outboxes.setdefault(id(node), _Outbox(node))
         self._sent: list[_Chunk] = []  # I3
         self._sending: list[_Chunk] = []
@@ -60,8 +84,18 @@ class RunOutput:
         self._done = 0  # counts the chunks that have left the queue
         self._progress = asyncio.Event()
         self._error: Error | None = None
+        if follows_rejection(assignment):
+            self._unsent.append(_notice(LISTS_STEPS))
+
+    def _tell_origin(self) -> None:
+        """I4. Any thread may read the saved value, so this looks before each chunk and request."""
+        is_from_start = self._may_repeat_saved and not self._choices.has_read_saved
+        if (origin := FROM_START if is_from_start else FROM_SAVED) != self._origin:
+            self._origin = origin
+            self._unsent.append(_notice(origin))
 
     def append(self, fields: Document, step: Call | None, size: int) -> None:
+        self._tell_origin()
         self._unsent.append(_Chunk(fields, step, size))
         self._outbox.wake(self)
 
@@ -79,6 +113,9 @@ class RunOutput:
 
     async def flush(self) -> None:
         """I1 and I2. Chunks that other steps add meanwhile do not delay it."""
+        self._tell_origin()
+        if self._unsent:
+            self._outbox.wake(self)
         epoch, until = "", 0
         while True:
             if epoch != self._epoch:
@@ -91,11 +128,15 @@ class RunOutput:
     def forget_saved(self) -> None:
         """A run that resumes from the saved value does not emit the handler's chunks again."""
         self._sent = [each for each in self._sent if each.fields.keys() != {"data"}]
+        self._has_forgotten = True
 
     def renew(self, epoch: str) -> None:
         self._epoch = epoch
         self._unsent.extendleft(reversed(self._sent + self._sending))
         self._sent, self._sending = [], []
+        if self._has_forgotten:  # what is sent again no longer begins at the start
+            self._unsent = deque(x for x in self._unsent if x.fields.get("part") != FROM_START)
+            self._may_repeat_saved = False
         self._outbox.wake(self)
 
     def _counts(self, chunk: _Chunk) -> bool:
