@@ -1,0 +1,22 @@
+"""Finds the step whose function has started the running code, in a coroutine or in a thread."""
+
+from __future__ import annotations
+
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, TypeAlias
+
+from . import step_ids
+
+if TYPE_CHECKING:
+    from .delivery import Call
+    from .step_log import StepLog
+
+Enclosing: TypeAlias = "tuple[StepLog, Call, dict[str, int]]"  # with its counts of subtask names
+
+# A coroutine that outlives its step keeps this, because the names of its subtasks depend on it.
+started_by: ContextVar[Enclosing | None] = ContextVar("starling_step", default=None)
+
+
+def enclosing_step() -> Enclosing | None:
+    """The innermost one. Threads and pools get no variable but that of step_ids.py."""
+    return step_ids.execution().enclosing or started_by.get()
