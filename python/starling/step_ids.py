@@ -28,6 +28,7 @@ class Execution:
     again, so they keep their ids for LEFTOVER_SECONDS.
     """
 
+    enclosing: Any = None  # the step as step_log.py knows it, for the threads of this process
     _until: float | None = None
     _success: Any = None  # a pipe that becomes readable, for other processes
 
@@ -41,7 +42,7 @@ class Execution:
         if failure is not None:
             self._until = since_boot() + LEFTOVER_SECONDS
         else:
-            self._context = ""
+            self._context, self.enclosing = "", None
             if self._success is not None:
                 self._success[1].send_bytes(b"")
         reset(self._token)

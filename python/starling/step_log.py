@@ -24,6 +24,7 @@ from . import step_ids, step_pools
 from .call_names import has_exact_names, position
 from .decoding import shape_of
 from .delivery import Call, Link
+from .enclosing import enclosing_step, started_by
 from .errors import Decline, Error, Reject, Retry, ValueMismatch
 from .failures import Failure, Failures, raise_unchanged
 from .named_errors import StepRepeated, TaskEnded, UpgradeNeeded
@@ -42,16 +43,13 @@ SIGNALS = (Retry, Reject, Decline)  # they are meant for the task, so a step doe
 
 Hook: TypeAlias = Callable[[str, bool], Awaitable[None]]
 
-# The innermost step whose function has started this code, and its counts for name_of_call().
-_enclosing: ContextVar[tuple[StepLog, Call, dict[str, int]] | None]
-_enclosing = ContextVar("starling_step", default=None)
 _outlives = ContextVar("starling_outlives", default=False)
 _hooks: ContextVar[tuple[Hook, ...]] = ContextVar("starling_call_hooks", default=())
 
 
 def current_step() -> Call | None:
     """The innermost step whose function is running."""
-    inside = _enclosing.get()
+    inside = enclosing_step()
     return inside[1] if inside and inside[1].is_in_function else None
 
 
@@ -191,7 +189,7 @@ class StepLog:
         The payload must come from as_replayed(). Stored tasks depend on the form of the name.
         """
         call, counts = [skill, payload], self._offers
-        if (inside := _enclosing.get()) and inside[0] is self:
+        if (inside := enclosing_step()) and inside[0] is self:
             call.append(inside[1].name)
             if self.has_choices:  # a replay skips the failed tries, so each try counts from one
                 counts = inside[2]
@@ -266,7 +264,7 @@ class StepLog:
         await self.link.check()
         self._refuse_if_ended()
         check_name(name)
-        inside = _enclosing.get()
+        inside = enclosing_step()
         step = inside[1] if inside and inside[0] is self else None
         if step is not None:
             self.choices.nest(name, step.name)
@@ -355,11 +353,13 @@ class StepLog:
         if self.has_choices and self.link.epoch:  # a fake task has none
             context = f"{self.link.epoch};{choices.failures_of(call.name)};"
             context += choices.key_of(call.name)
-            step_pools.install()
-        token = _enclosing.set((self, call, {}))
+        step_pools.install()
+        execution = step_ids.inside(context)
+        execution.enclosing = self, call, {}
+        token = started_by.set(execution.enclosing)
         call.is_in_function = True
         try:
-            with step_ids.inside(context):
+            with execution:
                 value = function()
                 while type(value) not in DATA_TYPES and hasattr(type(value), "__await__"):
                     value = await value

@@ -2,7 +2,8 @@
 
 They do not copy context variables, so the node could not derive ids for the calls of a function
 that a step gives them. Python has no hook for this, so their methods are wrapped when the process
-runs its first step. Outside steps the wrappers do nothing, and they copy no other variable.
+runs its first step. Outside steps the wrappers do nothing, and they copy no other variable. In a
+thread, that context also names the enclosing step, which owns its chunks and nested calls.
 """
 
 from __future__ import annotations
@@ -69,7 +70,7 @@ def _wrap(owner: type, name: str, in_step: Callable[..., Any]) -> None:
         original.__annotations__ = method.__annotations__
 
     def wrapper(*arguments: Any, **options: Any) -> Any:
-        if step_ids.is_inside():
+        if step_ids.is_inside() or step_ids.execution().enclosing:
             return in_step(original, *arguments, **options)
         return original(*arguments, **options)
 

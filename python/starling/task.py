@@ -12,6 +12,7 @@ from .bids import Bid
 from .decoding import decoded
 from .durations import Duration
 from .emitting import CHUNK_BYTES, chunk_size
+from .enclosing import enclosing_step
 from .encoding import sorting_sets
 from .errors import Invalid
 from .events import Event, moment
@@ -24,7 +25,7 @@ from .records import Decision, Document, Record, TaskInfo, Vote, time_of
 from .runs import current_run
 from .shapes import Shape
 from .spellings import released
-from .step_log import StepLog, _enclosing
+from .step_log import StepLog
 from .step_retries import check_function, run_step
 from .step_values import as_replayed
 from .task_blocks import Block, LockBlock, TaskHold
@@ -148,7 +149,7 @@ class Task(Generic[T]):
 
     async def _restart_part(self, part: str, kept: str) -> None:
         """Replaces the chunks of a part. Inside a step, chunks belong to the step instead."""
-        inside = _enclosing.get()
+        inside = enclosing_step()
         if not (inside and inside[0] is self._log):
             await self._emit(None, {"part": part, "restarts": True})
             await self._emit_text(kept, {"part": part})
@@ -162,7 +163,7 @@ class Task(Generic[T]):
         if not self.key:
             raise NeedsKey("output needs a task with a key", "offer the task with a key")
         log.require_choices("task.emit")
-        inside = _enclosing.get()
+        inside = enclosing_step()
         step = inside[1] if inside and inside[0] is log else None
         while step is not None and isinstance(step.outcome, dict):  # this code has outlived it
             step = step.inside
