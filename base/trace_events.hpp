@@ -132,6 +132,7 @@
     STARLING_EVENT(finished_evicted, "auction.finished_evicted", warn, "tasks results step_logs") \
     STARLING_EVENT(address_changed, "node.address_changed", info, "incarnation")                  \
     STARLING_EVENT(voter_needed, "node.voter_needed", warn, "working needed")                     \
+    STARLING_EVENT(values_not_handed_over, "node.values_not_handed_over", error, "values")        \
     STARLING_EVENT(volatile_full, "node.volatile_full", warn, "keys")                             \
     STARLING_EVENT(relays_silent, "node.relays_silent", warn, "silent working")
 // NOLINTEND

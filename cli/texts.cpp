@@ -97,9 +97,10 @@ std::string provenance_text(const Value& entry) {
 std::string entries_text(const Value& page) {
     std::vector<std::vector<std::string>> rows{{"KEY", "TYPE", "VALUE", "BY", "AGE"}};
     for (const Value& entry : list_at(page, "items")) {
-        rows.push_back({printable(text_at(entry, "key")), text_at(entry, "type"),
-                        cut(value_line(at(entry, "value"))), agent_of(entry),
-                        age_at(entry, "age_ms")});
+        rows.push_back(
+            {printable(text_at(entry, "key")), text_at(entry, "type"),
+             flag_at(entry, "unavailable") ? "(unavailable)" : cut(value_line(at(entry, "value"))),
+             agent_of(entry), age_at(entry, "age_ms")});
     }
     return table_text(rows);
 }

@@ -40,5 +40,6 @@ target_sources(starling_crdt PRIVATE
   taken_snapshot.cpp
   values.cpp
   values_read.cpp
+  volatile_order.cpp
   volumes.cpp
   waiting.cpp)

@@ -19,10 +19,11 @@ std::optional<Origin> decode_bound(Reader& in) {
 }  // namespace
 
 void Batches::encode(Writer& out) const {
-    out.list(2);
+    out.list(volatile_write == 0 ? 2 : 3);
     out.uint(static_cast<std::uint64_t>(freshness));
     out.list(batches.size());
     for (const SealedBatch& batch : batches) batch.encode(out);
+    if (volatile_write != 0) out.uint(volatile_write);
 }
 
 bool Batches::decode(Reader& in, Batches& out) {
@@ -32,6 +33,7 @@ bool Batches::decode(Reader& in, Batches& out) {
         Reader fields = items.list();
         SealedBatch::decode(fields, out.batches.emplace_back());
     }
+    out.volatile_write = in.remaining() > 0 ? in.uint(counter_max) : 0;
     return in.ok();
 }
 

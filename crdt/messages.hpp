@@ -37,6 +37,8 @@ struct Batches {
 
     Freshness freshness{};
     std::vector<SealedBatch> batches;
+    // From level 15, with a new batch that has an event: the last volatile write of its origin.
+    std::uint64_t volatile_write = 0;
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Batches& out);

@@ -207,6 +207,11 @@ bool Store::on_disk(std::uint64_t handed, std::uint64_t durable) {
 
 void Store::on_tick(std::span<const NodeId> links, Moment now, Effects& out) {
     seal(out);
+    volatile_order_.drop_expired(now.boot_time);
+    if (const std::set<Origin> held = volatile_order_.take_held(); !held.empty()) {
+        for (const Origin& origin : held) wake(origin, {links, now, out});
+        wake_released({links, now, out});
+    }
     pulls_.on_tick(now);
     ask_on(now, out);
     if (copy_waits_.count() == 0) copies_due_.reset();
@@ -229,7 +234,8 @@ void Store::on_tick(std::span<const NodeId> links, Moment now, Effects& out) {
 std::optional<BootTime> Store::next_deadline() const {
     if (can_start_snapshot() || twins_.has_clears()) return BootTime{};  // at once
     const auto goes_on = pace_.has_room() ? taken_.next_deadline() : ticked_ + limits::disk_look;
-    const auto next = earlier(given_.next_deadline(), goes_on);
+    const auto next =
+        earlier(earlier(given_.next_deadline(), goes_on), volatile_order_.next_deadline());
     return earlier(next, earlier(pulls_.next_deadline(), copies_due_));
 }
 

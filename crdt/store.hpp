@@ -44,6 +44,7 @@
 #include "crdt/stale_twins.hpp"
 #include "crdt/taken_snapshot.hpp"
 #include "crdt/values.hpp"
+#include "crdt/volatile_order.hpp"
 #include "crdt/volumes.hpp"
 #include "crdt/waiting.hpp"
 
@@ -182,6 +183,8 @@ public:
 
     // Whether this node has what somebody else saw, as far as it will ever come.
     [[nodiscard]] bool has_seen(const Dot& dot) const { return origins_.has_seen(dot); }
+
+    [[nodiscard]] VolatileOrder& volatile_order() { return volatile_order_; }
 
     // Asks `holder`, who has it, for all up to this dot.
     void want(const Dot& dot, const NodeId& holder, Moment now, Effects& out);
@@ -390,11 +393,12 @@ private:
     void take_effect(const Section& section, const Batch& batch, std::uint64_t first, Cause cause,
                      const Step& step);
 
-    BatchVerdict receive(const NodeId& from, const SealedBatch& sealed, Freshness freshness,
+    BatchVerdict receive(const NodeId& from, const SealedBatch& sealed, const Batches& message,
                          const Step& step);
     [[nodiscard]] std::optional<BatchVerdict> known(const Parcel& parcel, const Step& step);
     [[nodiscard]] BatchVerdict place(Parcel parcel, const Step& step);
     [[nodiscard]] BatchVerdict park(Parcel parcel, const Dot& missing, const Step& step);
+    [[nodiscard]] bool awaits_volatile(const Parcel& parcel, const Step& step);
     [[nodiscard]] bool authentic(const Parcel& parcel) const;
     void confirm(const Parcel& parcel, Effects& out) const;
     BatchVerdict fork(const Parcel& parcel, const Step& step);
@@ -453,6 +457,7 @@ private:
     CommitHooks commits_;
     WasApplied before_snapshot_;  // while a snapshot is being joined
     Waiting waiting_;
+    VolatileOrder volatile_order_;
     AppliedBatches applied_lately_;
     Pulls pulls_;
     Pace pace_;

@@ -29,7 +29,7 @@ BatchVerdict Store::on_batches(const NodeId& from, const Batches& message,
     const std::size_t records = out.stored().size();
     BatchVerdict worst = BatchVerdict::applied;
     for (const SealedBatch& sealed : message.batches) {
-        worst = std::max(worst, receive(from, sealed, message.freshness, step));
+        worst = std::max(worst, receive(from, sealed, message, step));
     }
     wake_released(step);
     clear_stale_twins(step);
@@ -38,7 +38,7 @@ BatchVerdict Store::on_batches(const NodeId& from, const Batches& message,
     return worst;
 }
 
-BatchVerdict Store::receive(const NodeId& from, const SealedBatch& sealed, Freshness freshness,
+BatchVerdict Store::receive(const NodeId& from, const SealedBatch& sealed, const Batches& message,
                             const Step& step) {
     // Whoever sends other bytes under this signature is not heard, as he would not be believed.
     if (applied_lately_.contains(sealed.signature, from)) return BatchVerdict::duplicate;
@@ -53,7 +53,9 @@ BatchVerdict Store::receive(const NodeId& from, const SealedBatch& sealed, Fresh
     parcel.chain = chain_of(sealed.body);
     parcel.body = copy_of(sealed.body);
     parcel.signature = sealed.signature;
-    parcel.freshness = freshness;
+    parcel.freshness = message.freshness;
+    parcel.volatile_write = message.volatile_write;
+    parcel.came = step.now.boot_time;
     parcel.from = from;
     const Dot dot = parcel.batch.dot_of(0);
     const auto early = known(parcel, step);
@@ -111,9 +113,22 @@ BatchVerdict Store::place(Parcel parcel, const Step& step) {
         STARLING_PROBE(dependency_parked);
         return park(std::move(parcel), *missing, step);
     }
+    // A copy that was pulled from a log names no volatile write, but the one that came first may.
+    const Parcel* twin = waiting_.front(batch.origin);
+    if (twin != nullptr && twin->batch.first == batch.first && awaits_volatile(*twin, step)) {
+        if (parcel.freshness == Freshness::stored) pulls_.parked(batch.origin);
+        return BatchVerdict::waiting;
+    }
+    if (awaits_volatile(parcel, step) && waiting_.park(parcel) != ParkVerdict::no_room)
+        return BatchVerdict::waiting;
     apply(parcel, step);
     wake(parcel.batch.origin, step);
     return BatchVerdict::applied;
+}
+
+bool Store::awaits_volatile(const Parcel& parcel, const Step& step) {
+    return volatile_order_.holds({parcel.batch.origin, parcel.volatile_write}, parcel.came,
+                                 step.now.boot_time);
 }
 
 // Keeps a batch until `missing` is here, which is asked of whoever sent the batch.
@@ -239,7 +254,7 @@ void Store::forward(const Parcel& parcel, std::span<const NodeId> links, Effects
     for (const NodeId& link : links) {
         if (link != parcel.from && link != parcel.batch.origin.node) targets_.push_back(link);
     }
-    out.send_all(targets_, Batches{parcel.freshness, {parcel.whole()}});
+    out.send_all(targets_, Batches{parcel.freshness, {parcel.whole()}, parcel.volatile_write});
 }
 
 // Applies what waited for `advanced`, which moved or never will again, and what waited for that.
@@ -276,6 +291,7 @@ bool Store::advance_waiting(const Origin& origin, const Step& step) {
         waiting_.block(origin, missing->origin);
         return false;
     }
+    if (awaits_volatile(*parcel, step)) return false;
     STARLING_PROBE(parked_applied);
     apply(waiting_.pop(origin), step);
     return true;

@@ -12,6 +12,7 @@
 #pragma once
 
 #include "base/ids.hpp"
+#include "base/moment.hpp"
 #include "crdt/batch.hpp"
 #include "crdt/messages.hpp"
 
@@ -30,6 +31,8 @@ struct Parcel {
     Signature signature;
     Freshness freshness{};
     NodeId from;
+    std::uint64_t volatile_write = 0;  // as in Batches
+    BootTime came{};
 
     // As the log keeps it.
     [[nodiscard]] SealedBatch sealed() const {

@@ -3,6 +3,7 @@ target_sources(starling_node PRIVATE
   blobs/blob_downloads.cpp
   blobs/blob_owners.cpp
   blobs/blob_store.cpp
+  blobs/blob_walk.cpp
   blobs/blob_writes.cpp
   blobs/blobs.cpp
   calls/call.cpp
@@ -214,6 +215,8 @@ target_sources(starling_node PRIVATE
   services/members/removal_service.cpp
   services/members/storage_service.cpp
   services/members/upgrade_service.cpp
+  services/members/value_audit.cpp
+  services/members/value_handover.cpp
   services/output/emit_service.cpp
   services/output/output.cpp
   services/output/output_copy.cpp

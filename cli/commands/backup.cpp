@@ -48,11 +48,15 @@ Result<Exit> backup(const Invocation& call, Terminal& terminal) {
     std::error_code ignored;
     const std::string file = std::filesystem::absolute(call.words[0], ignored).string();
     const auto answer = patient(*node, call).post("/v1/backup", Value(Value::Map{{"file", file}}));
-    if (answer && !flag_at(*answer, "complete")) terminal.note(incomplete_backup);
-    return print(answer, terminal, [&](const Value&) {
+    const bool is_incomplete = answer && !flag_at(*answer, "complete");
+    if (is_incomplete) terminal.note(incomplete_backup);
+    const auto printed = print(answer, terminal, [&](const Value&) {
         return fmt::format("{}: it contains the node's keys; restore it with starling restore\n",
                            printable(file));
     });
+    // Scripts that pass --json read `complete`, and would stop at another exit code.
+    const bool is_json = terminal.format() == Format::json || terminal.format() == Format::jsonl;
+    return is_incomplete && !is_json ? Exit::failed : printed;
 }
 
 std::set<std::string> replaced_journals(const std::string& directory) {

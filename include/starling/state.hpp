@@ -180,6 +180,7 @@ struct STARLING_EXPORT Entry {
     std::string traceparent{};  // the step that wrote it: the cause of a reaction (trace.hpp)
     std::string cause{};        // the id of the step that caused the write; empty: none
     std::uint64_t expires_ms = 0;  // when the value expires, in milliseconds since 1970; 0: never
+    bool unavailable = false;  // in a listing: no reachable node has a large value, which is null
 
     // The sum of a counter, the list of elements of a set, otherwise the first value.
     [[nodiscard]] Value value() const;

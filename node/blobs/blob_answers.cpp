@@ -10,6 +10,7 @@ namespace starling::node {
 namespace {
 
 constexpr std::size_t blob_bytes_sent_per_turn = 4 * 1024 * 1024;
+constexpr Duration listed_blobs_retried_for = std::chrono::seconds{2};
 
 // The headers of a msgpack string of bytes: that of a reference, and one with 32 bits of length.
 constexpr std::size_t short_bin_header_bytes = 2;
@@ -87,6 +88,8 @@ bool BlobAnswers::takes(const Answer& answer, ByteView body, BootTime now) {
     const std::pair lane(answer.call, lanes == lanes_.end() ? std::string() : lanes->second(body));
     if (is_ready && !held_.contains(lane)) return false;  // I1
     Held held{answer, copy_of(body), std::move(gaps), ++last_number_, now};
+    if (const auto listing = listings_.find(answer.call); listing != listings_.end())
+        held.omit = listing->second;
     if (failure && decoder_.parse(body).boolean()) held.fail(failure.mapped());
     if (held.blob_bytes() + body.size() > limits::codec_bytes) {
         held.fail(too_many_large_values(held.blob_bytes()));
@@ -99,6 +102,7 @@ bool BlobAnswers::takes(const Answer& answer, ByteView body, BootTime now) {
 void BlobAnswers::hold(BootTime now, Effects& out) {
     sent_bytes_ = 0;
     out.withdraw_answers([&](const Answer& each) { return takes(each, out.view(each.body), now); });
+    listings_.clear();
     // I1. An empty queue has stayed until now, because its last item follows this turn's new ones.
     std::erase_if(held_, [](const auto& each) { return each.second.empty(); });
 }
@@ -146,8 +150,26 @@ bool BlobAnswers::send(const Held& held, Effects& out) {
     return true;
 }
 
+// A blob that has been failing for long gets a short try, or each page would take blob_patience.
+// While blobs of the page arrive, the others may only be waiting for their turn.
+void BlobAnswers::omit_lost(Held& held, BootTime now) {
+    std::set<BlobRef> lost;
+    std::size_t arrived = 0;
+    for (const Gap& gap : held.gaps) {
+        if (store_.has(gap.blob)) ++arrived;
+        if (downloads_.is_unavailable(gap.blob, BootTime{}, now)) lost.insert(gap.blob);
+    }
+    if (std::exchange(held.arrived, arrived) < arrived) held.since = now;
+    if (lost.empty() || now < held.since + listed_blobs_retried_for) return;
+    held.body = held.omit(held.body, lost);
+    held.gaps.clear();
+    Reader fields = decoder_.parse(held.body);
+    find_gaps(fields, held.body, held.gaps);
+}
+
 bool BlobAnswers::advance(Held& held, std::size_t queued, const Turn& turn) {
     const BootTime now = turn.now.boot_time;
+    if (held.omit != nullptr) omit_lost(held, now);
     bool is_here = true;
     std::optional<BlobRef> lost;
     for (const Gap& gap : held.gaps) {

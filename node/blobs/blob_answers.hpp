@@ -2,7 +2,7 @@
 // and such a response is held until its blobs are here and have been read.
 //
 // If no reachable node has a blob for limits::blob_patience:
-//   - a single response becomes the error value_unavailable;
+//   - a single response becomes the error value_unavailable, but a listing omits the value;
 //   - an item of a stream waits on while a key has that value and fewer than
 //     limits::events_undelivered items wait behind it. Otherwise, or if the stream has lanes, it
 //     is dropped.
@@ -20,6 +20,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -48,6 +49,12 @@ public:
     // If the response to this call is a success, the client gets the error instead.
     void fail_success(CallId call, Error error) { failures_[call] = std::move(error); }
 
+    // Returns a response without the values of these blobs.
+    using Omit = Bytes (*)(ByteView response, const std::set<BlobRef>& lost);
+
+    // The response that this turn gives to the call is a listing.
+    void allow_omissions(CallId call, Omit omit) { listings_[call] = omit; }
+
     // Takes those responses out of a turn that must wait. Call it once, at the end of the turn.
     void hold(BootTime now, Effects& out);
 
@@ -74,6 +81,8 @@ private:
         std::uint64_t number = 0;
         BootTime since{};
         bool is_read = false;  // I2: it counts against the limit
+        Omit omit = nullptr;
+        std::size_t arrived = 0;  // of a listing: the gaps whose blobs are here
 
         [[nodiscard]] std::size_t blob_bytes() const;
         void fail(const Error& error);
@@ -84,6 +93,7 @@ private:
     [[nodiscard]] bool takes(const Answer& answer, ByteView body, BootTime now);
     // Returns whether the response has left or was dropped.
     [[nodiscard]] bool advance(Held& held, std::size_t queued, const Turn& turn);
+    void omit_lost(Held& held, BootTime now);
     [[nodiscard]] bool send(const Held& held, Effects& out);
 
     BlobStore& store_;
@@ -93,6 +103,7 @@ private:
     std::map<std::pair<CallId, std::string>, std::deque<Held>> held_;  // by call and lane
     std::map<CallId, LaneOf> lanes_;
     std::map<CallId, Error> failures_;
+    std::map<CallId, Omit> listings_;  // of this turn
     std::uint64_t last_number_ = 0;
     std::size_t read_bytes_ = 0;
     std::size_t sent_bytes_ = 0;  // in this turn

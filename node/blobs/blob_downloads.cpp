@@ -16,6 +16,17 @@ constexpr Duration blob_awaited_for = std::chrono::seconds{2};
 constexpr Duration blob_rest_min = std::chrono::milliseconds{20};
 constexpr Duration awaited_blob_rest_max = std::chrono::seconds{1};
 constexpr Duration blob_rest_max = std::chrono::seconds{30};
+constexpr std::size_t blob_request_parts = 8;
+
+// In eighths of a piece. Three at a time, short values would use a distant link poorly.
+std::size_t request_weight_of(const BlobRef& ref) {
+    const std::size_t part = limits::blob_piece_bytes / blob_request_parts;
+    return std::clamp<std::size_t>((ref.bytes + part - 1) / part, 1, blob_request_parts);
+}
+
+bool has_room_for_request(std::size_t requested) {
+    return requested + blob_request_parts <= blob_requests_max * blob_request_parts;
+}
 
 }  // namespace
 
@@ -64,7 +75,7 @@ bool BlobDownloads::is_unavailable(const BlobRef& ref, BootTime since, BootTime 
 }
 
 void BlobDownloads::leave_stage(const BlobRef& ref, const Download& download) {
-    if (download.stage == Stage::requested) --requested_;
+    if (download.stage == Stage::requested) requested_ -= request_weight_of(ref);
     if (download.stage != Stage::queued) timers_.erase({download.due, ref});
 }
 
@@ -128,7 +139,7 @@ void BlobDownloads::request(Downloads::iterator found, const Turn& turn) {
         }
         download.stage = Stage::requested;
         download.due = now + blob_piece_within + 2 * gossip_.farthest();
-        ++requested_;
+        requested_ += request_weight_of(ref);
         ask_for_pieces(ref, download, turn);
     } else {
         const bool is_awaited = now < download.awaited_until;
@@ -187,7 +198,7 @@ void BlobDownloads::on_tick(const Turn& turn) {
         leave_stage(ref, download);
         queue(ref, download, now);
     }
-    while (requested_ < blob_requests_max && !(awaited_.empty() && background_.empty())) {  // I2
+    while (has_room_for_request(requested_) && !(awaited_.empty() && background_.empty())) {  // I2
         std::deque<BlobRef>& waiting = awaited_.empty() ? background_ : awaited_;
         const auto found = downloads_.find(waiting.front());
         waiting.pop_front();
@@ -202,7 +213,7 @@ void BlobDownloads::on_tick(const Turn& turn) {
 
 std::optional<BootTime> BlobDownloads::next_deadline() const {
     const bool has_queued = !awaited_.empty() || !background_.empty();
-    if (has_queued && requested_ < blob_requests_max) return BootTime{};
+    if (has_queued && has_room_for_request(requested_)) return BootTime{};
     return timers_.empty() ? std::nullopt : std::optional(timers_.begin()->first);
 }
 

@@ -7,7 +7,8 @@
 //   I1  A blob counts as complete only if its hash is right.
 //   I2  Three blobs are requested at a time, and a request leaves when the pieces that have arrived
 //       are on the disk. One or two downloads over a fast link have six pieces under way together,
-//       and others have one each. So downloads fill neither a link's queue nor a commit.
+//       and others have one each. So downloads fill neither a link's queue nor a commit. Up to
+//       eight blobs that are shorter than a piece count as one.
 //   I3  Blobs that somebody waits for go first, and take turns. The others go one after another.
 //   I4  A download ends only when the blob is complete, or is not needed any more.
 //
@@ -100,7 +101,7 @@ private:
     std::deque<BlobRef> awaited_;  // both queues may hold blobs that have moved on
     std::deque<BlobRef> background_;
     std::set<std::pair<BootTime, BlobRef>> timers_;
-    std::size_t requested_ = 0;
+    std::size_t requested_ = 0;                     // in eighths of a piece
     std::map<BlobRef, std::vector<NodeId>> hints_;  // the latest first
     std::deque<BlobRef> hint_order_;
     bool is_disk_low_ = false;

@@ -74,10 +74,10 @@ bool BlobStore::is_missing(const BlobRef& ref) const {
     return is_needed(ref) && !unowned_.contains(ref) && !has(ref);
 }
 
-std::vector<BlobRef> BlobStore::missing() const {
+std::vector<BlobRef> BlobStore::in_use(BootTime now) const {
     std::vector<BlobRef> refs;
     for (const auto& [ref, blob] : blobs_) {
-        if (is_missing(ref)) refs.push_back(ref);
+        if (blob.owners > 0 || blob.until > now + limits::blob_grace) refs.push_back(ref);
     }
     return refs;
 }

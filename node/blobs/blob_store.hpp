@@ -70,7 +70,9 @@ public:
 
     // A record refers to it, and not all of its pieces are here.
     [[nodiscard]] bool is_missing(const BlobRef& ref) const;
-    [[nodiscard]] std::vector<BlobRef> missing() const;
+
+    // The blobs that a record refers to, and the new ones that are pinned until one does.
+    [[nodiscard]] std::vector<BlobRef> in_use(BootTime now) const;
 
     void on_owner(const BlobOwners::Change& change, BootTime now);
 

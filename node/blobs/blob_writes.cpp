@@ -1,5 +1,7 @@
 #include "node/blobs/blob_writes.hpp"
 
+#include "node/kit/departures.hpp"
+
 #include <algorithm>
 #include <string_view>
 
@@ -15,8 +17,19 @@ constexpr unsigned blob_stores_per_write = 3;
 
 void BlobWrites::add(Write write) {
     keys_.insert(write.keys.begin(), write.keys.end());
-    for (const BlobRef& ref : write.blobs) count_write(ref, write.copies);
+    for (const BlobRef& ref : write.blobs)
+        count_write(ref, write.copies).needs_lasting_peers |= write.needs_lasting_peers;
     writes_.push_back({std::move(write)});
+}
+
+void BlobWrites::set_keeps_for_peers(bool keeps) {
+    keeps_for_peers_ = keeps;
+    if (!keeps) keeping_.clear();
+}
+
+bool BlobWrites::is_lasting(const NodeId& node) const {
+    const auto member = gossip_.member(node);
+    return member && !member->is_ephemeral() && !goes_for_ever(gossip_, node);
 }
 
 BlobWrites::Copying& BlobWrites::count_write(const BlobRef& ref, std::size_t copies) {
@@ -27,6 +40,7 @@ BlobWrites::Copying& BlobWrites::count_write(const BlobRef& ref, std::size_t cop
 }
 
 void BlobWrites::on_keep(const NodeId& from, const BlobKeep& keep, const Turn& turn) {
+    if (!keeps_for_peers_) return;
     const BootTime now = turn.now.boot_time;
     store_.pin(keep.blob, now + limits::blob_pinned);
     downloads_.hint(keep.blob, from);
@@ -64,6 +78,7 @@ void BlobWrites::copy(const BlobRef& ref, Copying& copying, const Turn& turn) {
     const auto ask = [&](std::span<const NodeId> nodes) {
         for (const NodeId& node : nodes) {
             if (!needs_more() || node == gossip_.id() || !gossip_.may_answer(node)) continue;
+            if (copying.needs_lasting_peers && !is_lasting(node)) continue;
             if (!copying.tried.insert(node).second) continue;
             copying.asked[node] = now;
             copying.repeat_at = now;
@@ -126,7 +141,10 @@ void BlobWrites::run(const Held& write, const Turn& turn) {
     std::size_t copies = write.copies;
     for (const BlobRef& ref : write.blobs) {
         Copying& copying = copying_.at(ref);
-        copies = std::min(copies, copying.stored.size() + 1);
+        const auto peers = std::ranges::count_if(copying.stored, [&](const NodeId& node) {
+            return !write.needs_lasting_peers || is_lasting(node);
+        });
+        copies = std::min(copies, static_cast<std::size_t>(peers) + 1);
         if (--copying.writes == 0) copying_.erase(ref);
     }
     for (const std::string& key : write.keys) keys_.erase(keys_.find(key));

@@ -41,6 +41,7 @@ public:
         // Gets the number of nodes that have each of the blobs, at least.
         std::function<void(std::size_t copies, const Turn& turn)> run;
         Prepare prepare{};  // I3; it is called once no earlier write of the keys waits
+        bool needs_lasting_peers = false;  // ephemeral and departing ones do not count
     };
 
     // All three outlive this object.
@@ -53,6 +54,9 @@ public:
     [[nodiscard]] bool holds(const std::string& key) const { return keys_.contains(key); }
 
     void add(Write write);
+
+    // A node that is about to leave promises no copy.
+    void set_keeps_for_peers(bool keeps);
 
     void on_keep(const NodeId& from, const BlobKeep& keep, const Turn& turn);
     void on_kept(const NodeId& from, const BlobKept& kept, BootTime now);
@@ -68,6 +72,7 @@ private:
         std::map<NodeId, BootTime> asked{};  // and when each was last heard of
         std::set<NodeId> tried{};
         BootTime repeat_at{};
+        bool needs_lasting_peers = false;
     };
 
     struct Held : Write {
@@ -76,6 +81,7 @@ private:
         unsigned stores = 0;                 // preparations that gave new blobs
     };
 
+    [[nodiscard]] bool is_lasting(const NodeId& node) const;
     Copying& count_write(const BlobRef& ref, std::size_t copies);
     void copy(const BlobRef& ref, Copying& copying, const Turn& turn);
     [[nodiscard]] bool has_read(const Held& write, const Turn& turn);
@@ -93,6 +99,7 @@ private:
     std::multiset<std::string> keys_;
     std::map<BlobRef, Copying> copying_;
     std::map<std::pair<BlobRef, NodeId>, BootTime> keeping_;  // for a peer, which last asked then
+    bool keeps_for_peers_ = true;
 };
 
 }  // namespace starling::node

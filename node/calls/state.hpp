@@ -26,8 +26,10 @@ STARLING_DESCRIBE(WriteOptions, agent, reason, trace, copies, within, id, waited
 STARLING_DESCRIBE(Written, version, copies)
 
 STARLING_DESCRIBE(Act, id, agent, what, began_ms, runs)
-STARLING_DESCRIBE(Entry, key, type, values, sum, version, node, agent, reason, trace, written_ms,
-                  age, conflicted, acts, behind, traceparent, cause, expires_ms)
+STARLING_DESCRIBE_LATER(Entry,
+                        (key, type, values, sum, version, node, agent, reason, trace, written_ms,
+                         age, conflicted, acts, behind, traceparent, cause, expires_ms),
+                        unavailable)
 
 // The values of an entry are all elements of a set.
 inline void read_struct(Reader& in, Entry& entry) {

@@ -7,6 +7,7 @@
 #include "node/services/members/doctor_service.hpp"
 #include "node/services/members/ephemeral_service.hpp"
 #include "node/services/members/member_service.hpp"
+#include "node/services/members/storage_service.hpp"
 #include "node/services/overview/stranded_shares.hpp"
 #include "node/services/schedules/schedule_service.hpp"
 #include "node/services/voters/voter_service.hpp"
@@ -79,11 +80,13 @@ void on(const Serving& request, const MetricsAsk&) {
 
 void on(const Serving& request, const DiagnoseAsk&) {
     const auto& [parts, call, turn] = request;
-    std::vector<Finding> found;
-    parts.the<ScheduleService>().find_ahead(found, turn);
-    parts.the<LimitService>().find_ahead(found, turn);
-    find_stranded_shares(found, parts.store, parts.gossip, turn);
-    parts.the<DoctorService>().diagnose(call, parts.differing, std::move(found), turn);
+    auto diagnose = [&parts = parts, call = call](std::vector<Finding> found, const Turn& later) {
+        parts.the<ScheduleService>().find_ahead(found, later);
+        parts.the<LimitService>().find_ahead(found, later);
+        find_stranded_shares(found, parts.store, parts.gossip, later);
+        parts.the<DoctorService>().diagnose(call, parts.differing, std::move(found), later);
+    };
+    parts.the<StorageService>().audit(call, std::move(diagnose), turn);
 }
 
 std::optional<Place> place_of(const Serving& request) {

@@ -17,6 +17,20 @@ constexpr std::size_t output_flag = 0x8000;
 constexpr std::uint8_t placed_mark = 0xc1;
 constexpr std::size_t head_bytes = 3;
 
+// A position is a list with three elements for each dot. The dot of a volatile write comes first,
+// after the time until which it counts.
+constexpr std::size_t elements_per_dot = 3;
+
+void write_position_dot(Writer& out, const crdt::Dot& dot) {
+    crdt::write_origin(out, dot.origin);
+    out.uint(dot.counter);
+}
+
+crdt::Dot read_position_dot(Reader& in) {
+    const crdt::Origin origin = crdt::read_origin(in);
+    return {origin, in.uint(crdt::counter_max)};
+}
+
 }  // namespace
 
 Bytes with_position(const Bytes& value, ByteView position, ByteView output) {
@@ -43,6 +57,19 @@ Placed placed_in(ByteView bytes) {
 }
 
 Bytes Position::here(const Turn& turn) {
+    const auto last = store_.volatile_order().last_write();
+    if (!last) return stored_here(turn);
+    const auto dots = store_.position(turn.neighbours, turn.now, turn.out);
+    Bytes bytes;
+    Writer out(bytes);
+    out.list(1 + elements_per_dot * (1 + dots.size()));
+    out.uint(last->expires_ms + static_cast<std::uint64_t>(count_ms(crdt::VolatileOrder::grace)));
+    write_position_dot(out, {store_.origin(), last->number});
+    for (const crdt::Dot& dot : dots) write_position_dot(out, dot);
+    return bytes;
+}
+
+Bytes Position::stored_here(const Turn& turn) {
     return position_of(store_.position(turn.neighbours, turn.now, turn.out));
 }
 
@@ -50,35 +77,34 @@ Bytes position_of(std::span<const crdt::Dot> dots) {
     Bytes bytes;
     if (dots.empty()) return bytes;
     Writer out(bytes);
-    out.list(3 * dots.size());
-    for (const crdt::Dot& dot : dots) {
-        crdt::write_origin(out, dot.origin);
-        out.uint(dot.counter);
-    }
+    out.list(elements_per_dot * dots.size());
+    for (const crdt::Dot& dot : dots) write_position_dot(out, dot);
     return bytes;
 }
 
-std::optional<std::vector<crdt::Dot>> Position::read(ByteView position) {
-    std::vector<crdt::Dot> dots;
+std::optional<Position::Parts> Position::read(ByteView position) {
+    Parts parts;
     Reader in = decoder_.parse(position);
-    while (in.remaining() > 0 && dots.size() < limits::position_dots) {
-        const crdt::Origin origin = crdt::read_origin(in);
-        dots.push_back({origin, in.uint(crdt::counter_max)});
+    if (in.remaining() % elements_per_dot == 1) {
+        parts.volatile_until_ms = in.uint();
+        parts.volatile_write = read_position_dot(in);
     }
+    while (in.remaining() > 0 && parts.dots.size() < limits::position_dots)
+        parts.dots.push_back(read_position_dot(in));
     if (!in.ok()) return std::nullopt;
-    return dots;
+    return parts;
 }
 
 bool Position::is_reached(ByteView position) {
     if (position.empty()) return true;
-    const auto dots = read(position);
+    const auto parts = read(position);
     const auto is_seen = [&](const crdt::Dot& dot) { return store_.has_seen(dot); };
-    return dots && std::ranges::all_of(*dots, is_seen);
+    return parts && std::ranges::all_of(parts->dots, is_seen);
 }
 
 std::vector<crdt::Dot> Position::lacked(ByteView position) {
     if (position.empty()) return {};
-    auto dots = read(position).value_or(std::vector<crdt::Dot>());
+    auto dots = read(position).value_or(Parts()).dots;
     std::erase_if(dots, [&](const crdt::Dot& dot) { return store_.has_seen(dot); });
     return dots;
 }
@@ -100,11 +126,12 @@ bool Position::seek(ByteView position, std::span<const NodeId> holders, BootTime
 
 Sight Position::look(ByteView position, const NodeId& sender, BootTime since, const Turn& turn) {
     if (position.empty()) return Sight::clear;
-    const auto dots = read(position);
-    if (!dots) return Sight::behind;
+    const auto parts = read(position);
+    if (!parts) return Sight::behind;
     const BootTime now = turn.now.boot_time;
-    bool is_clear = true;
-    for (const crdt::Dot& dot : *dots) {
+    bool is_clear = wall_ms(turn.now.wall) >= parts->volatile_until_ms ||
+                    store_.volatile_order().has(parts->volatile_write);
+    for (const crdt::Dot& dot : parts->dots) {
         if (STARLING_MUTANT(80, store_.has_seen(dot), true)) continue;
         is_clear = false;
         if (now >= since + asks_after) store_.want(dot, sender, turn.now, turn.out);

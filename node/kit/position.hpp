@@ -10,6 +10,7 @@
 // Invariants:
 //   I1  clear: every value that the sender could read when it spoke, or one that replaced it, can
 //       be read here.
+//       From level 15, look() also waits for the volatile keys that the sender has written.
 //   I2  Nothing is early for longer than `patience`.
 //   I3  What is malformed is behind: it claims nothing.
 //
@@ -61,6 +62,9 @@ public:
     // Of this node, now; empty when it has seen nothing yet.
     [[nodiscard]] Bytes here(const Turn& turn);
 
+    // The same without volatile writes, for what must depend on stored state only.
+    [[nodiscard]] Bytes stored_here(const Turn& turn);
+
     // Whether this node is there, of what `sender` said and this node heard at `since`.
     [[nodiscard]] Sight look(ByteView position, const NodeId& sender, BootTime since,
                              const Turn& turn);
@@ -81,7 +85,13 @@ public:
     }
 
 private:
-    [[nodiscard]] std::optional<std::vector<crdt::Dot>> read(ByteView position);
+    struct Parts {
+        std::vector<crdt::Dot> dots{};
+        crdt::Dot volatile_write{};
+        std::uint64_t volatile_until_ms = 0;  // after that, nobody waits for the write
+    };
+
+    [[nodiscard]] std::optional<Parts> read(ByteView position);
 
     crdt::Store& store_;
     Decoder decoder_;

@@ -92,6 +92,9 @@ public:
     // LangGraph's threads are on the disk unless a rule says otherwise.
     [[nodiscard]] KeyStorage storage_of(std::string_view key) const;
 
+    // Of all rules for records.
+    [[nodiscard]] std::vector<std::string> prefixes() const;
+
     // The prefix of the rule that applies to the key.
     [[nodiscard]] std::optional<std::string> prefix_of(std::string_view key) const;
 

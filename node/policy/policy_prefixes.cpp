@@ -7,6 +7,12 @@
 
 namespace starling::node {
 
+std::vector<std::string> Policy::prefixes() const {
+    std::vector<std::string> all;
+    for (const auto& [prefix, rules] : records_) all.push_back(prefix);
+    return all;
+}
+
 std::optional<std::string> Policy::prefix_of(std::string_view key) const {
     for (; !key.empty(); key.remove_suffix(1)) {
         if (records_.contains(key)) return std::string(key);

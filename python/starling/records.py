@@ -90,6 +90,11 @@ class Record(Generic[T]):
         """For a strict key: whether this node is missing writes that the writer had seen."""
         return bool(self.document.get("behind"))
 
+    @property
+    def unavailable(self) -> bool:
+        """In a listing: whether `value` is None because no reachable node has the large value."""
+        return bool(self.document.get("unavailable"))
+
     def __bool__(self) -> bool:
         return self.version is not None
 

@@ -57,6 +57,7 @@ Value::Map document_of(const Entry& entry) {
         document.erase("acts");
         document.erase("behind");
     }
+    if (!entry.unavailable) document.erase("unavailable");
     document["value"] = entry.value();
     return document;
 }

@@ -207,6 +207,8 @@ private:
     }
 
     void set_value(sqlite3_context* result) {
+        if (entry_ != nullptr && entry_->unavailable && entry_->value().is_null())
+            return sqlite3_result_null(result);
         if (!std::exchange(has_json_, true)) {
             if (entry_ != nullptr) {
                 json_ = entry_->value().json();

@@ -49,6 +49,7 @@ Value::Map whole_entry(const Entry& entry) {
 Value::Map listed_entry(const Entry& entry) {
     Value::Map shown{{"key", entry.key}};
     put_cut(shown, entry.value());
+    if (entry.unavailable) shown["unavailable"] = true;
     put_type(shown, entry.type);
     put_origin(shown, entry);
     if (entry.expires_ms != 0) shown["expires_at"] = time_text(entry.expires_ms);
@@ -324,7 +325,8 @@ const std::vector<Tool> state_tool_table{
      "Lists shared values by key prefix. Long values are truncated; state_get reads them in full.",
      Tool::reads,
      list_values,
-     "items:[(key type? expires_at? " + cut_members + origin_members + ")] more_after?",
+     "items:[(key type? unavailable?:bool expires_at? " + cut_members + origin_members +
+         ")] more_after?",
      {{"prefix", "key prefix, such as price/; omit for all keys"},
       ranged("max", "page size", {1, 200}, 50),
       {"reverse", "list the last key first", Field::flag},

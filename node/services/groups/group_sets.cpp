@@ -68,6 +68,7 @@ std::optional<Error> fault_in_sets(const Value& sets, const std::string& agent,
                      "a handler can set at most " + std::to_string(group_sets_max) + " keys",
                      "handle smaller batches", Changed::no};
     }
+    if (auto fault = rules.undecodable_policy()) return fault;
     for (const auto& [key, value] : *values) {
         if (auto fine = crdt::checked(crdt::Operation::assign(key, {})); !fine) return fine.error();
         if (auto fault = fault_in_storage(key, rules.policy())) return fault;

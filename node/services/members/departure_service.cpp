@@ -41,6 +41,16 @@ Error local_tasks_unfinished() {
             "let the tasks finish or cancel them, and drop the dead letters", Changed::no};
 }
 
+Error values_not_handed_over(std::size_t values, bool is_drained) {
+    return {ErrorCode::unknown, "timed_out",
+            "no member that stays has confirmed " + std::to_string(values) +
+                " of this node's large values and values on disk, so it remains a member" +
+                (is_drained ? "; it takes no new work until it restarts" : ""),
+            "a member that is not ephemeral must be reachable and have free disk space; try again "
+            "with a longer --timeout",
+            is_drained ? Changed::unknown : Changed::no};
+}
+
 Error departure_unconfirmed() {
     return {ErrorCode::unknown, "timed_out",
             "no other member has confirmed the departure yet; the node accepts no changes, and "
@@ -83,7 +93,8 @@ DepartureService::DepartureService(const Cores& cores)
       calls_(cores.calls),
       level_(cores.level),
       hooks_(cores.hooks),
-      tokens_(cores) {
+      tokens_(cores),
+      values_(cores) {
     const ByteView key = view_of(farewell_key);
     const auto bytes = cores.records.read(Table::meta, key);
     if (!bytes || gossip_.is_removed(gossip_.id())) return;
@@ -125,6 +136,8 @@ void DepartureService::on(CallId call, const LeaveForeverAsk& ask, const Turn& t
         if (auto fault = obstacle()) return turn.out.answer(call, Failed{std::move(*fault)});
         stage_ = Stage::vote;
         until_ = turn.now.boot_time + ask.timeout;
+        repeat_ = turn.now.boot_time;
+        values_.begin_pass(false, turn.now.boot_time);
         announce(turn);
     }
     callers_.insert(call);
@@ -151,14 +164,31 @@ void DepartureService::on_tick(const Turn& turn) {
     if (stage_ == Stage::gone && now >= until_) stage_ = Stage::staying;
 }
 
+bool DepartureService::are_values_held() {
+    return values_.advance();
+}
+
+// The log has the reason too, because nobody reads the response when an ephemeral node stops.
+void DepartureService::give_up_for_values(const Turn& turn) {
+    turn.out.trace(Event::values_not_handed_over, values_.left());
+    give_up(values_not_handed_over(values_.left(), stage_ != Stage::vote), turn);
+}
+
 void DepartureService::hand_over_vote(const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    if (now >= repeat_) {
+        repeat_ = now + reservations_look_period;
+        has_handed_values_ = are_values_held();
+    }
     const bool has_seat = quorum_.registers().electorate().seat_of(gossip_.id()) != nullptr;
-    if (!has_seat && !auctions_.keeps_local_tasks()) {
+    const bool is_free = !has_seat && !auctions_.keeps_local_tasks();
+    if (is_free && has_handed_values_) {
         stage_ = Stage::work;
         draining_ = calls_.ask(DrainAsk{}, [this](const Result<Done>&, const Turn& at) {
             if (stage_ == Stage::work) end_work(at);
         });
-    } else if (callers_.empty() || turn.now.boot_time >= until_) {
+    } else if (callers_.empty() || now >= until_) {
+        if (is_free) return give_up_for_values(turn);
         give_up(has_seat ? vote_not_handed_over() : local_tasks_unfinished(), turn);
     }
 }
@@ -169,12 +199,17 @@ void DepartureService::end_work(const Turn& turn) {
     auctions_.drain(turn.now, turn.out);
     repeat_ = turn.now.boot_time;
     until_ = std::max(until_, repeat_ + reservations_handed_within);
+    values_.begin_pass(true, repeat_);
 }
 
 void DepartureService::hand_over_reservations(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     if (now < repeat_) return;
     repeat_ = now + reservations_look_period;
+    if (!are_values_held()) {
+        if (now >= until_) give_up_for_values(turn);
+        return;
+    }
     if (level_.current() < level_14 || hooks_.hand_over(turn)) return begin_farewell(turn);
     if (now < until_) return;
     give_up(
@@ -189,7 +224,7 @@ void DepartureService::begin_farewell(const Turn& turn) {
     if (const auto marked = tokens_.keep_own(keeps_tokens_, turn); !marked)
         return give_up(marked.error(), turn);
     stage_ = Stage::farewell;
-    farewell_ = gossip::make_removal(key_.id(), key_, Position(store_).here(turn));  // I2
+    farewell_ = gossip::make_removal(key_.id(), key_, Position(store_).stored_here(turn));  // I2
     if (level_.current() >= level_14) {
         turn.out.persist(Table::meta, view_of(farewell_key),
                          StoredFarewell{farewell_, keeps_tokens_});
@@ -222,6 +257,7 @@ void DepartureService::conclude(const Turn& turn) {
 
 void DepartureService::give_up(const Error& error, const Turn& turn) {
     stage_ = Stage::staying;
+    values_.stop();
     if (!attributes_.empty()) {  // the pin after the first byte may have been renewed meanwhile
         const auto voting = attributes_.front();
         attributes_ = gossip_.hello().claim.attributes;
@@ -238,7 +274,8 @@ void DepartureService::fail_callers(const Error& error, const Turn& turn) {
 std::optional<BootTime> DepartureService::next_deadline() const {
     if (stage_ == Stage::staying) return std::nullopt;
     if (stage_ == Stage::reservations || stage_ == Stage::unconfirmed) return repeat_;
-    return stage_ == Stage::farewell ? std::min(until_, repeat_) : until_;
+    const bool repeats = stage_ == Stage::farewell || stage_ == Stage::vote;
+    return repeats ? std::min(until_, repeat_) : until_;
 }
 
 STARLING_REGISTER_SERVICE(DepartureService)

@@ -6,10 +6,11 @@
 //                                                                unconfirmed ──notice──┘
 //
 // Invariants:
-//   I1  Until its seat is handed over, and the tasks that only it stores have ended, the node can
-//       stay as if nothing had happened.
+//   I1  Until its seat and its large values are handed over, and the tasks that only it stores have
+//       ended, the node can stay as if nothing had happened.
 //   I2  Its removal names its position, and a member accepts it only when it has all those writes.
-//       From `reservations` on, the node accepts no changes.
+//       From `reservations` on, the node accepts no changes, and hands over the values that have
+//       come meanwhile.
 //   I3  The call succeeds only when another member has stored the removal.
 //   I4  A farewell is final, because a member may have stored it although no notice arrives. From
 //       level 14, it is durable before it is sent.
@@ -20,6 +21,7 @@
 #include "node/calls/removals.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/token_records.hpp"
+#include "node/services/members/value_handover.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -61,6 +63,8 @@ private:
     [[nodiscard]] std::optional<Error> obstacle() const;
     void announce(const Turn& turn);
     void hand_over_vote(const Turn& turn);
+    [[nodiscard]] bool are_values_held();
+    void give_up_for_values(const Turn& turn);
     void end_work(const Turn& turn);
     void hand_over_reservations(const Turn& turn);
     void begin_farewell(const Turn& turn);
@@ -78,6 +82,8 @@ private:
     const MeshLevel& level_;
     const WriteHooks& hooks_;
     TokenRecords tokens_;
+    ValueHandover values_;
+    bool has_handed_values_ = false;  // at the last look
     bool keeps_tokens_ = false;
     bool resumes_ = false;  // the node has started with a stored farewell, and has not ticked yet
     Stage stage_ = Stage::staying;
@@ -86,7 +92,7 @@ private:
     gossip::Removal farewell_;
     CallId draining_{};
     BootTime until_{};   // the end of this stage
-    BootTime repeat_{};  // of the farewell, or of the look at the reservations
+    BootTime repeat_{};  // of the farewell, or of the look at the values and reservations
 };
 
 }  // namespace starling::node

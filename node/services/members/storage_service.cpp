@@ -30,7 +30,8 @@ StorageService::StorageService(const Cores& cores)
       rules_(cores.rules),
       hooks_(cores.hooks),
       blobs_(cores.blobs),
-      health_(cores.health) {
+      health_(cores.health),
+      audit_(cores) {
     auctions_.keep_dead_letters(SIZE_MAX);  // I1
     auctions_.set_retention({.are_known = false});
     quorum_.know_removals(
@@ -47,7 +48,8 @@ StorageService::StorageService(const Cores& cores)
     }
 }
 
-void StorageService::on_tick(const Turn& /*turn*/) {
+void StorageService::on_tick(const Turn& turn) {
+    audit_.on_tick(turn);
     const StorageRules& sizes = rules_.policy().storage();
     quorum_.set_data_room(sizes.registers);
     auctions_.set_room(sizes.tasks);

@@ -9,6 +9,9 @@
 
 #include "node/kit/pools.hpp"
 #include "node/kit/service.hpp"
+#include "node/services/members/value_audit.hpp"
+
+#include <utility>
 
 namespace starling::node {
 
@@ -16,7 +19,18 @@ class StorageService final : public Service {
 public:
     explicit StorageService(const Cores& cores);
 
+    void audit(CallId call, ValueAudit::Then then, const Turn& turn) {
+        audit_.begin(call, std::move(then), turn);
+    }
+
+    void on_call_ended(CallId call) override { audit_.on_call_ended(call); }
+
     void on_tick(const Turn& turn) override;
+
+    [[nodiscard]] std::optional<BootTime> next_deadline() const override {
+        return audit_.next_deadline();
+    }
+
     void measure(Metrics& metrics) const override;
 
 private:
@@ -37,6 +51,7 @@ private:
     const WriteHooks& hooks_;
     Blobs& blobs_;
     const DriverHealth& health_;
+    ValueAudit audit_;
     std::optional<std::uint64_t> applied_;  // the version of the policy that set the retention
 };
 

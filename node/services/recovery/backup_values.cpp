@@ -29,18 +29,17 @@ std::optional<bool> BackupValues::advance(const Turn& turn) {
     // The last salvaged records own their blobs only from the end of their turn.
     if (!began_ || turn.now.boot_time == *began_) return std::nullopt;
     if (!std::exchange(has_listed_blobs_, true)) {
-        const std::vector<BlobRef> missing = blobs_.store.missing();
-        wanted_blobs_.assign(missing.begin(), missing.end());
+        wanted_blobs_.begin(blobs_.store, turn.now.boot_time,
+                            [&](const BlobRef& blob) { return blobs_.store.is_missing(blob); });
     }
-    const auto await_first = [&](auto& wanted) {
-        constexpr int most = 16;  // I2
-        for (auto each = wanted.begin(); each != wanted.end() && each - wanted.begin() < most;) {
-            each = awaits(*each, turn) ? std::next(each) : wanted.erase(each);
-        }
-    };
-    await_first(wanted_results_);
-    await_first(wanted_blobs_);
-    if (!wanted_results_.empty() || !wanted_blobs_.empty()) return std::nullopt;
+    constexpr int most = 16;  // I2
+    auto& results = wanted_results_;
+    for (auto each = results.begin(); each != results.end() && each - results.begin() < most;) {
+        each = awaits(*each, turn) ? std::next(each) : results.erase(each);
+    }
+    const bool has_blobs =
+        wanted_blobs_.advance(most, [&](const BlobRef& blob) { return !awaits(blob, turn); });
+    if (!results.empty() || !has_blobs) return std::nullopt;
     stop();
     return is_complete_;
 }

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "auction/results/long_results.hpp"
-#include "base/blob_ref.hpp"
+#include "node/blobs/blob_walk.hpp"
 #include "node/kit/service.hpp"
 
 #include <deque>
@@ -51,7 +51,7 @@ private:
     auction::LongResults& long_results_;
     Blobs& blobs_;
     std::deque<LongResult> wanted_results_;
-    std::deque<BlobRef> wanted_blobs_;
+    BlobWalk wanted_blobs_;
     std::optional<BootTime> began_;
     bool has_listed_blobs_ = false;
     bool is_complete_ = false;

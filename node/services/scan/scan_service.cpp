@@ -7,6 +7,7 @@
 #include "node/kit/reserved.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
+#include "node/services/state/lost_values.hpp"
 #include "node/services/state/state_values.hpp"
 
 #include <algorithm>
@@ -164,7 +165,7 @@ void ScanService::on(CallId call, const ScanAsk& ask, const Turn& turn) {
     page.partial = store_.is_joining();
     const auto level = gossip_.as_of(turn.now.boot_time);
     if (level && store_.has_caught_up()) page.as_of = turn.now.boot_time - *level;
-    turn.out.answer(call, Ok{std::move(page)});
+    answer_listing(blobs_, call, std::move(page), turn);
 }
 
 STARLING_REGISTER_SERVICE(ScanService)

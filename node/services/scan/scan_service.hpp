@@ -18,7 +18,7 @@ public:
     using Asks = std::tuple<ScanAsk>;
 
     explicit ScanService(const Cores& cores)
-        : store_(cores.store), gossip_(cores.gossip), rules_(cores.rules) {}
+        : store_(cores.store), gossip_(cores.gossip), rules_(cores.rules), blobs_(cores.blobs) {}
 
     void on(CallId call, const ScanAsk& ask, const Turn& turn);
 
@@ -26,6 +26,7 @@ private:
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
     StandingRules& rules_;
+    Blobs& blobs_;
 };
 
 }  // namespace starling::node

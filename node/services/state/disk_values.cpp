@@ -1,5 +1,6 @@
 #include "node/services/state/disk_values.hpp"
 
+#include "base/assert.hpp"
 #include "base/value_codec.hpp"
 #include "crdt/store.hpp"
 #include "node/blobs/blobs.hpp"
@@ -15,8 +16,19 @@ namespace {
 // A blob takes about half as much memory, so a shorter value would save little.
 constexpr std::size_t disk_value_bytes_min = 1024;
 
-bool looks_into_value(const WriteStep& step) {
+bool needs_stored_value(const WriteStep& step) {
     return step.condition || step.action == WriteAction::patch;
+}
+
+// An update sets a value over the version that it has read. One that creates the key is a set.
+bool changes_stored_value(const WriteStep& step) {
+    const bool updates =
+        step.action == WriteAction::put && step.if_version && !step.if_version->empty();
+    return updates || step.action == WriteAction::patch;
+}
+
+bool looks_into_value(const WriteStep& step) {
+    return needs_stored_value(step) || changes_stored_value(step);
 }
 
 std::optional<BlobRef> short_blob_in(const Bytes& value) {
@@ -67,6 +79,7 @@ std::optional<Error> DiskValues::insert_values(const WriteStep& step,
         const auto blob = view.type == crdt::Type::lww ? short_blob_in(view.value) : std::nullopt;
         if (!blob) continue;
         const auto value = blobs_.store.peek(*blob);
+        if (!value && !needs_stored_value(step)) continue;  // the update replaces it whole
         if (!value) {
             return Error{ErrorCode::failed, "value_unavailable",
                          "a patch or a condition needs the value of '" + step.key +
@@ -78,30 +91,42 @@ std::optional<Error> DiskValues::insert_values(const WriteStep& step,
     return std::nullopt;
 }
 
-// The ancestry is left out, because a node joins concurrent patches without reading the disk.
-Bytes DiskValues::body_of(const crdt::Operation& operation) const {
+// The margin keeps patches from driving the node to where it refuses writes.
+bool DiskValues::has_spare_memory() const {
+    const std::uint64_t size = health_.memory_size(rules_.policy().storage().memory);
+    return size == 0 || health_.memory_used < size / 4 * 3;
+}
+
+Bytes DiskValues::body_of(const WriteStep& step, const crdt::Operation& operation) const {
     const bool sets = operation.verb == crdt::Verb::assign && crdt::is_register(operation.type);
     if (!sets || operation.value.size() <= disk_value_bytes_min || !is_on_disk(operation.key))
         return {};
+    if (changes_stored_value(step) && has_trailer(operation.value) && has_spare_memory())
+        return {};  // I3
     Bytes body = has_trailer(operation.value) ? value_bytes(detail::unpacked(operation.value))
                                               : operation.value;
     return body.size() > disk_value_bytes_min ? std::move(body) : Bytes();
 }
 
-std::vector<BlobRef> DiskValues::store(const std::vector<crdt::Operation>& operations,
+std::vector<BlobRef> DiskValues::store(const std::vector<WriteStep>& steps,
+                                       const std::vector<crdt::Operation>& operations,
                                        const Turn& turn) {
     std::vector<BlobRef> blobs;
-    for (const crdt::Operation& operation : operations) {
-        Bytes body = body_of(operation);
+    STARLING_ASSERT(steps.size() == operations.size());
+    for (std::size_t place = 0; place < steps.size(); ++place) {
+        Bytes body = body_of(steps[place], operations[place]);
         if (body.empty()) continue;
         if (const auto blob = blobs_.put(std::move(body), turn)) blobs.push_back(*blob);
     }
     return blobs;
 }
 
-std::optional<Error> DiskValues::insert_references(std::vector<crdt::Operation>& operations) const {
-    for (crdt::Operation& operation : operations) {
-        const Bytes body = body_of(operation);
+std::optional<Error> DiskValues::insert_references(const std::vector<WriteStep>& steps,
+                                                   std::vector<crdt::Operation>& operations) const {
+    STARLING_ASSERT(steps.size() == operations.size());
+    for (std::size_t place = 0; place < steps.size(); ++place) {
+        crdt::Operation& operation = operations[place];
+        const Bytes body = body_of(steps[place], operation);
         if (body.empty()) continue;
         if (const BlobRef blob = blob_ref_of(body); blobs_.store.has(blob)) {
             operation.value = value_bytes(blob.value());

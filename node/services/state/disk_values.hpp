@@ -7,6 +7,9 @@
 //   I1  An operation refers only to a blob that is on this node's disk. Any other value stays in
 //       memory, so the rule never changes what a key holds.
 //   I2  A patch or a condition sees a value of at most 64 KiB, whatever the rule is now.
+//   I3  A patched or updated value stays in memory with its ancestry, because nodes join concurrent
+//       changes without reading the disk. Near its memory limit the writer stores it without one.
+//       Either way the operation says so, and all nodes merge alike.
 //
 // Errors: value_unavailable, and those of Blobs::put(). Not thread safe.
 #pragma once
@@ -24,7 +27,11 @@ namespace starling::node {
 class DiskValues {
 public:
     explicit DiskValues(const Cores& cores)
-        : blobs_(cores.blobs), store_(cores.store), rules_(cores.rules), level_(cores.level) {}
+        : blobs_(cores.blobs),
+          store_(cores.store),
+          rules_(cores.rules),
+          level_(cores.level),
+          health_(cores.health) {}
 
     // Whether the step may read or store a value on the disk.
     [[nodiscard]] bool concerns(const WriteStep& step, Effects& out);
@@ -36,23 +43,26 @@ public:
     [[nodiscard]] std::optional<Error> insert_values(const WriteStep& step,
                                                      std::vector<crdt::View>& views) const;
 
-    // Begins to store the values that belong on the disk.
-    [[nodiscard]] std::vector<BlobRef> store(const std::vector<crdt::Operation>& operations,
+    // Begins to store the values that belong on the disk. Each step has one operation.
+    [[nodiscard]] std::vector<BlobRef> store(const std::vector<WriteStep>& steps,
+                                             const std::vector<crdt::Operation>& operations,
                                              const Turn& turn);
 
     // Replaces those values with their references (I1).
     [[nodiscard]] std::optional<Error> insert_references(
-        std::vector<crdt::Operation>& operations) const;
+        const std::vector<WriteStep>& steps, std::vector<crdt::Operation>& operations) const;
 
 private:
     [[nodiscard]] bool is_on_disk(std::string_view key) const;
+    [[nodiscard]] bool has_spare_memory() const;
     // Empty if the operation has no value that belongs on the disk.
-    [[nodiscard]] Bytes body_of(const crdt::Operation& operation) const;
+    [[nodiscard]] Bytes body_of(const WriteStep& step, const crdt::Operation& operation) const;
 
     Blobs& blobs_;
     crdt::Store& store_;
     const StandingRules& rules_;
     const MeshLevel& level_;
+    const DriverHealth& health_;
 };
 
 }  // namespace starling::node

@@ -3,6 +3,7 @@
 #include "base/value_codec.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/services/state/key_walk.hpp"
+#include "node/services/state/lost_values.hpp"
 #include "node/services/state/state_service.hpp"
 #include "node/services/state/state_values.hpp"
 #include "node/services/state/transaction_rules.hpp"
@@ -124,7 +125,7 @@ void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
             bytes == 0 ? max : std::min(max, listed * limits::page_bytes / bytes);
         step = std::min(8 * step, fit - std::min(fit, listed) + 1);
     }
-    turn.out.answer(call, Ok{std::move(page)});
+    answer_listing(blobs_, call, std::move(page), turn);
 }
 
 void StateService::on(CallId call, const PrefixesAsk& ask, const Turn& turn) {
@@ -158,7 +159,7 @@ void StateService::on(CallId call, const PrefixesAsk& ask, const Turn& turn) {
     const KeyWalk walk{store_.values(), rules, query.prefix, 0, wall_ms(turn.now.wall)};
     for (KeyPrefix& each : page.prefixes) each.keys = volatile_.count(each.prefix);
     count_prefixes(page.prefixes, walk, !store_.is_joining());
-    turn.out.answer(call, Ok{std::move(page)});
+    answer_listing(blobs_, call, std::move(page), turn);
 }
 
 void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
@@ -185,7 +186,7 @@ void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
             for (const crdt::Sibling& one : view.siblings) bytes += whole_size(one.value);
         }
     }
-    turn.out.answer(call, Ok{std::move(page)});
+    answer_listing(blobs_, call, std::move(page), turn);
 }
 
 void StateService::on(CallId call, const GetManyAsk& ask, const Turn& turn) {

@@ -156,7 +156,7 @@ BlobWrites::Needs StateService::prepare(const WriteAsk& ask, bool may_store, con
     for (const WriteStep& step : ask.steps)
         std::ranges::copy(disk_.reads_of(step, turn.out), std::back_inserter(needs.reads));
     const auto operations = operations_of(ask, turn);
-    if (operations && may_store) needs.blobs = disk_.store(*operations, turn);
+    if (operations && may_store) needs.blobs = disk_.store(ask.steps, *operations, turn);
     return needs;
 }
 
@@ -184,7 +184,8 @@ void StateService::write_shared(CallId call, const WriteAsk& ask, const Turn& tu
         return write(call, std::move(plain), options, {}, turn);
     }
     auto operations = operations_of(ask, turn);
-    const auto fault = operations ? disk_.insert_references(*operations) : operations.error();
+    const auto fault =
+        operations ? disk_.insert_references(ask.steps, *operations) : operations.error();
     if (fault) return turn.out.answer(call, Failed{*fault});
     for (const WriteStep& step : ask.steps) {
         if (!publishes(step)) reclaimer_.make_way(step.key, turn);

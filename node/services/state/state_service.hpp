@@ -60,6 +60,7 @@ public:
           rules_(cores.rules),
           hooks_(cores.hooks),
           calls_(cores.calls),
+          blobs_(cores.blobs),
           decisions_(cores.decisions),
           steps_(cores),
           disk_(cores),
@@ -181,6 +182,7 @@ private:
     StandingRules& rules_;
     const WriteHooks& hooks_;
     ServiceCalls& calls_;
+    Blobs& blobs_;
     DecisionMetrics& decisions_;
     StateSteps steps_;
     DiskValues disk_;

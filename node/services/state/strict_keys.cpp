@@ -114,7 +114,7 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
     }
     Asked asked{step.key, program, options, here, removes};
     if (acts || rules_.guard(step.key)) asked.edit = edit;
-    if (edit.next) edit.next->position = STARLING_MUTANT(221, position_.here(turn), Bytes());
+    if (edit.next) edit.next->position = STARLING_MUTANT(221, position_.stored_here(turn), Bytes());
     const quorum::Caller from = caller(std::move(asked), options.within, turn.now.boot_time);
     quorum_.edit(from, {std::move(edit), receipt, false}, turn.now, turn.out);
 }

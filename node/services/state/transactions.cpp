@@ -99,7 +99,7 @@ void Transactions::write(CallId call, const WriteAsk& ask, const Turn& turn) {
                                                transaction_deadline(options.within, turn),
                                                wall_ms(turn.now.wall - waited)});
     run->id = std::exchange(options.id, {});
-    const Bytes position = Position(store_).here(turn);
+    const Bytes position = Position(store_).stored_here(turn);
     for (const WriteStep& step : ask.steps) {
         if (step.action == WriteAction::publish) continue;
         quorum::Edit edit = strict_edit_of(step, options, store_, rules_, turn);

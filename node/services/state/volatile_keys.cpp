@@ -5,6 +5,7 @@
 #include "base/value_codec.hpp"
 #include "crdt/operation.hpp"
 #include "node/kit/far_members.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/services/state/state_values.hpp"
 
 #include <algorithm>
@@ -128,6 +129,7 @@ void VolatileKeys::write(CallId call, const WriteAsk& ask, const Turn& turn) {
     if (answers_repeat(call, ask, turn)) return;
     const WriteOptions& options = ask.options;
     const bool spreads = !reaches_all(turn);
+    if (spreads) spread_own_rows(turn);
     for (const WriteStep& step : ask.steps) {
         std::uint64_t time = clock_.tick(turn.now.wall).packed;
         const auto known = table_.find(step.key);
@@ -138,7 +140,23 @@ void VolatileKeys::write(CallId call, const WriteAsk& ask, const Turn& turn) {
                options.agent, options.reason, options.trace, ttl, spreads},
               gossip_.id(), turn);
     }
+    if (!spreads) unspread_until_ = writes_until_;
+    if (level_.current() >= level_15) {  // I4
+        const crdt::Origin own{gossip_.id(), boot_};
+        const WallTime expires = turn.now.wall + (writes_until_ - turn.now.boot_time);
+        order_.on_write(own, {written_, writes_until_, wall_ms(expires)}, spreads);
+        for (auto& [node, peer] : peers_) peer.owed_marks.insert(own);
+    }
     answer(call, written_, turn);
+}
+
+// A mark that is passed on also stands for the earlier writes, so those must take the same way.
+void VolatileKeys::spread_own_rows(const Turn& turn) {
+    if (turn.now.boot_time >= std::exchange(unspread_until_, {})) return;
+    for (auto& [key, held] : table_) {
+        if (held.row.node != gossip_.id() || std::exchange(held.row.spreads, true)) continue;
+        pass_on(held.row, gossip_.id(), turn);
+    }
 }
 
 crdt::View VolatileKeys::shown(const Held& held) {
@@ -174,14 +192,17 @@ void VolatileKeys::store(VolatileRow row, const NodeId& from, const Turn& turn) 
     held.until = turn.now.boot_time + row.left;
     held.expires_ms = wall_ms(turn.now.wall + row.left);
     held.row = std::move(row);
-    const std::string& key = held.row.key;
-    expiries_.set(key, held.until);
+    expiries_.set(held.row.key, held.until);
     changes_.push_back(change_of(held));
+    pass_on(held.row, from, turn);
+}
+
+void VolatileKeys::pass_on(const VolatileRow& row, const NodeId& from, const Turn& turn) {
     const bool is_own = from == gossip_.id();
-    if (!is_own && !held.row.spreads) return;
+    if (!is_own && !row.spreads) return;
     for (auto& [node, peer] : peers_) {
-        if (node == from || node == held.row.node) continue;
-        if (is_own || std::ranges::binary_search(turn.neighbours, node)) peer.owed.insert(key);
+        if (node == from || node == row.node) continue;
+        if (is_own || std::ranges::binary_search(turn.neighbours, node)) peer.owe(row.key);
     }
 }
 
@@ -243,30 +264,47 @@ void VolatileKeys::on(const NodeId& from, const VolatileRows& frame, const Turn&
     if (frame.rows.empty() || (frame.sequence % 2 == 0 && !lacks_rule)) {
         turn.out.send(from, VolatileAck{frame.sequence, inflow.has_missed});
     }
-    for (VolatileRow row : frame.rows) {
-        if (is_persistent(rules_.policy().storage_of(row.key)) || !is_sound_row(row)) continue;
-        const auto known = table_.find(row.key);
-        if (known == table_.end() && table_.size() >= volatile_rows_max) {
-            if (turn.now.boot_time < warn_at_) continue;
-            warn_at_ = turn.now.boot_time + std::chrono::minutes{1};
-            turn.out.trace(Event::volatile_full, table_.size());
-            continue;
-        }
-        const auto order = [](const VolatileRow& each) { return std::tie(each.time, each.node); };
-        if (known != table_.end() && order(row) <= order(known->second.row)) continue;  // I2
-        row.left = std::min(row.left, *rules_.policy().ttl_of(row.key));
-        store(std::move(row), from, turn);
+    for (const VolatileRow& row : frame.rows) take_row(row, from, turn);
+    if (inflow.has_missed) return;
+    for (const VolatileMark& mark : frame.marks) take_mark(mark, from, turn);
+}
+
+void VolatileKeys::take_row(VolatileRow row, const NodeId& from, const Turn& turn) {
+    if (is_persistent(rules_.policy().storage_of(row.key)) || !is_sound_row(row)) return;
+    order_.on_row({row.node, row.boot}, turn.now.boot_time);
+    const auto known = table_.find(row.key);
+    if (known == table_.end() && table_.size() >= volatile_rows_max) {
+        if (turn.now.boot_time < warn_at_) return;
+        warn_at_ = turn.now.boot_time + std::chrono::minutes{1};
+        return turn.out.trace(Event::volatile_full, table_.size());
+    }
+    const auto order = [](const VolatileRow& each) { return std::tie(each.time, each.node); };
+    if (known != table_.end() && order(row) <= order(known->second.row)) {  // I2
+        VolatileRow& kept = known->second.row;
+        if (row.spreads && !std::exchange(kept.spreads, true)) pass_on(kept, from, turn);
+        return;
+    }
+    row.left = std::min(row.left, *rules_.policy().ttl_of(row.key));
+    store(std::move(row), from, turn);
+}
+
+void VolatileKeys::take_mark(const VolatileMark& mark, const NodeId& from, const Turn& turn) {
+    const crdt::Origin origin{mark.node, mark.boot};
+    const BootTime until = turn.now.boot_time + std::min<Duration>(mark.left, 2 * key_ttl_max);
+    if (!order_.reach(origin, {mark.number, until, mark.spreads}) || !mark.spreads) return;
+    for (auto& [node, peer] : peers_) {
+        if (node != from && node != mark.node && peer.is_neighbour) peer.owed_marks.insert(origin);
     }
 }
 
-void VolatileKeys::on(const NodeId& from, const VolatileAck& ack, const Turn& turn) {
+void VolatileKeys::on(const NodeId& from, const VolatileAck& ack, const Turn& /*turn*/) {
     const auto found = peers_.find(from);
     if (found == peers_.end() || ack.sequence > found->second.sent) return;
     VolatilePeer& peer = found->second;
     peer.acknowledged = std::max(peer.acknowledged, ack.sequence);
     if (!ack.has_missed) return;
     peer.sent = peer.acknowledged = 0;
-    owe_all(from, peer, turn);
+    owe_all(peer);
 }
 
 void VolatileKeys::on_member(const gossip::MemberChange& change) {
@@ -288,15 +326,19 @@ bool VolatileKeys::reaches_all(const Turn& turn) {
            std::ranges::includes(turn.links, readers_);
 }
 
-void VolatileKeys::owe_all(const NodeId& node, VolatilePeer& peer, const Turn& turn) const {
-    const bool is_neighbour = std::ranges::binary_search(turn.neighbours, node);
+void VolatileKeys::owe_all(VolatilePeer& peer) const {
+    peer.round.clear();  // its marks would stand for rows that the peer has missed
+    peer.round_marks.clear();
     for (const auto& [key, held] : table_) {
-        if (is_neighbour || held.row.node == gossip_.id()) peer.owed.insert(key);
+        if (peer.is_neighbour || held.row.node == gossip_.id()) peer.owe(key);
+    }
+    for (const auto& [origin, reached] : order_.reached()) {
+        if (peer.is_neighbour || origin.node == gossip_.id()) peer.owed_marks.insert(origin);
     }
 }
 
 void VolatileKeys::update_peers(const Turn& turn) {
-    if (table_.empty()) return peers_.clear();
+    if (table_.empty() && order_.reached().empty()) return peers_.clear();
     const bool writes = turn.now.boot_time < writes_until_;
     std::vector<NodeId> nodes;
     std::ranges::set_union(turn.neighbours, writes ? std::span(readers()) : turn.neighbours,
@@ -305,17 +347,38 @@ void VolatileKeys::update_peers(const Turn& turn) {
                   [&](const auto& each) { return !std::ranges::binary_search(nodes, each.first); });
     for (const NodeId& node : nodes) {
         const auto [peer, is_new] = peers_.try_emplace(node);
-        if (is_new) owe_all(node, peer->second, turn);
+        const bool is_neighbour = std::ranges::binary_search(turn.neighbours, node);
+        const bool was_neighbour = std::exchange(peer->second.is_neighbour, is_neighbour);
+        if (is_new || (is_neighbour && !was_neighbour)) owe_all(peer->second);
+    }
+}
+
+void VolatileKeys::begin_round(VolatilePeer& peer, BootTime now) const {
+    peer.round = std::exchange(peer.owed, {});
+    for (const crdt::Origin& origin : std::exchange(peer.owed_marks, {})) {
+        const auto found = order_.reached().find(origin);
+        if (found == order_.reached().end()) continue;
+        const crdt::VolatileOrder::Reached& reached = found->second;
+        if (reached.number == 0 || reached.until <= now) continue;
+        peer.round_marks.push_back(
+            {origin.node, origin.boot, reached.number, reached.until - now, reached.spreads});
     }
 }
 
 void VolatileKeys::send_owed(const NodeId& node, VolatilePeer& peer, const Turn& turn) const {
     const BootTime now = turn.now.boot_time;
-    while (!peer.owed.empty() && peer.has_room()) {
+    while (peer.has_room()) {
+        if (!peer.is_in_round()) begin_round(peer, now);
+        if (!peer.is_in_round()) break;
         VolatileRows frame{++peer.sent, {}};
-        while (!peer.owed.empty() && frame.rows.size() < volatile_rows_per_frame) {
-            const Held& held = table_.at(peer.take_key());
+        while (!peer.round.empty() && frame.rows.size() < volatile_rows_per_frame) {
+            const Held& held = table_.at(peer.round.extract(peer.round.begin()).value());
             frame.rows.emplace_back(held.row).left = held.until - now;  // I3
+        }
+        while (peer.round.empty() && !peer.round_marks.empty() &&
+               frame.marks.size() < volatile_rows_per_frame) {
+            frame.marks.push_back(peer.round_marks.back());
+            peer.round_marks.pop_back();
         }
         turn.out.send(node, frame);
         peer.sent_at = now;
@@ -340,7 +403,10 @@ std::vector<crdt::Change> VolatileKeys::on_tick(const Turn& turn) {
         change.before = std::exchange(change.after, std::nullopt);
         change.expired = true;
         table_.erase(*key);
-        for (auto& [node, peer] : peers_) peer.owed.erase(*key);
+        for (auto& [node, peer] : peers_) {
+            peer.owed.erase(*key);
+            peer.round.erase(*key);
+        }
     }
     update_peers(turn);
     for (auto& [node, peer] : peers_) send_owed(node, peer, turn);

@@ -6,13 +6,14 @@
 //   I1  Nothing here reaches the journal.
 //   I2  The write with the highest hybrid time wins, and then the one of the highest node id.
 //   I3  A value travels with its remaining lifetime, so expiry needs no agreement of clocks.
+//   I4  Marks tell each peer which writes it has, so that tasks and events can wait for them.
 //
 // Errors: invalid, id_differs, value_too_long, overloaded, and those of contracts. Not thread safe.
 #pragma once
 
 #include "base/hlc.hpp"
 #include "base/timers.hpp"
-#include "crdt/values.hpp"
+#include "crdt/store.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/service.hpp"
 #include "node/policy/standing_rules.hpp"
@@ -31,7 +32,11 @@ namespace starling::node {
 class VolatileKeys {
 public:
     explicit VolatileKeys(const Cores& cores)
-        : gossip_(cores.gossip), rules_(cores.rules), boot_(cores.setup.boot) {}
+        : gossip_(cores.gossip),
+          rules_(cores.rules),
+          level_(cores.level),
+          order_(cores.store.volatile_order()),
+          boot_(cores.setup.boot) {}
 
     [[nodiscard]] bool concerns(const WriteAsk& ask) const;
     // REQUIRES: concerns(ask).
@@ -76,18 +81,26 @@ private:
     [[nodiscard]] static crdt::View shown(const Held& held);
     [[nodiscard]] crdt::Change change_of(const Held& held) const;
     void store(VolatileRow row, const NodeId& from, const Turn& turn);
+    void pass_on(const VolatileRow& row, const NodeId& from, const Turn& turn);
+    void spread_own_rows(const Turn& turn);
+    void take_row(VolatileRow row, const NodeId& from, const Turn& turn);
+    void take_mark(const VolatileMark& mark, const NodeId& from, const Turn& turn);
+    void begin_round(VolatilePeer& peer, BootTime now) const;
     [[nodiscard]] const std::vector<NodeId>& readers();
     [[nodiscard]] bool reaches_all(const Turn& turn);
     void update_peers(const Turn& turn);
-    void owe_all(const NodeId& node, VolatilePeer& peer, const Turn& turn) const;
+    void owe_all(VolatilePeer& peer) const;
     void send_owed(const NodeId& node, VolatilePeer& peer, const Turn& turn) const;
 
     const gossip::Gossip& gossip_;
     const StandingRules& rules_;
+    const MeshLevel& level_;
+    crdt::VolatileOrder& order_;
     Boot boot_;
     HybridClock clock_;
     std::uint64_t written_ = 0;
-    BootTime writes_until_{};  // this node's last write lives until then
+    BootTime writes_until_{};    // this node's last write lives until then
+    BootTime unspread_until_{};  // the same for the last one that others do not pass on
     std::map<std::string, Held> table_;
     std::map<std::uint64_t, NamedWrite> named_;  // by the hash of the id and the keys
     std::deque<std::uint64_t> named_order_;

@@ -5,8 +5,10 @@
 //   I2  At most volatile_window frames to a peer are unacknowledged, so a link that was stalled
 //       does not replay old values.
 //   I3  A peer that has missed a frame says so, and is owed every key again.
+//   I4  Keys are sent in rounds, so that none starves. The marks that were owed when a round began
+//       follow its last key.
 //
-// The frames need protocol level 14. Not thread safe.
+// The frames need protocol level 14, and marks level 15. Not thread safe.
 #pragma once
 
 #include "base/codec.hpp"
@@ -15,6 +17,7 @@
 #include "base/kinds.hpp"
 #include "base/limits.hpp"
 #include "base/moment.hpp"
+#include "crdt/dot.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -46,6 +49,19 @@ struct VolatileRow {
     STARLING_FIELDS(key, value, node, boot, number, time, agent, reason, trace, left, spreads)
 };
 
+// A receiver that has missed no frame has reached this write (crdt/volatile_order.hpp).
+struct VolatileMark {
+    NodeId node;
+    Boot boot;
+    std::uint64_t number = 0;
+    Duration left{};
+    bool spreads = false;
+
+    friend bool operator==(const VolatileMark&, const VolatileMark&) = default;
+
+    STARLING_FIELDS(node, boot, number, left, spreads)
+};
+
 // The receiver acknowledges every second frame, and each one without rows.
 struct VolatileRows {
     static constexpr Kind kind = Kind::volatile_rows;
@@ -54,8 +70,9 @@ struct VolatileRows {
 
     std::uint64_t sequence = 0;  // from 1
     std::vector<VolatileRow> rows;
+    std::vector<VolatileMark> marks{};
 
-    STARLING_FIELDS(sequence, rows)
+    STARLING_FIELDS_LATER((sequence, rows), marks)
 };
 
 struct VolatileAck {
@@ -73,7 +90,10 @@ struct VolatilePeer {
     static constexpr Duration probed_after = std::chrono::seconds{1};
 
     std::set<std::string> owed;  // I1
-    std::string last_sent;       // the next frame continues after this key, so that none starves
+    std::set<crdt::Origin> owed_marks;
+    std::set<std::string> round;  // I4
+    std::vector<VolatileMark> round_marks;
+    bool is_neighbour = false;
     std::uint64_t sent = 0;
     std::uint64_t acknowledged = 0;
     BootTime sent_at{};
@@ -85,11 +105,10 @@ struct VolatilePeer {
         return sent == acknowledged ? std::nullopt : std::optional(sent_at + probed_after);
     }
 
-    // REQUIRES: a key is owed.
-    [[nodiscard]] const std::string& take_key() {
-        const auto next = owed.upper_bound(last_sent);
-        last_sent = std::move(owed.extract(next == owed.end() ? owed.begin() : next).value());
-        return last_sent;
+    [[nodiscard]] bool is_in_round() const { return !round.empty() || !round_marks.empty(); }
+
+    void owe(const std::string& key) {
+        if (!round.contains(key)) owed.insert(key);
     }
 };
 
