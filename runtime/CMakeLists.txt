@@ -19,10 +19,12 @@ target_sources(starling_runtime PRIVATE
   api/public_journal.cpp
   api/public_task.cpp
   api/step_runner.cpp
+  api/task_blocks.cpp
   api/task_choices.cpp
   api/subscription.cpp
   api/task_handling.cpp
   api/task_run.cpp
+  api/thread_lease.cpp
   api/time_zone.cpp
   api/tokens.cpp
   api/trace_scope.cpp

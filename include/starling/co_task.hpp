@@ -11,6 +11,7 @@
 //   I1  The handler's result finishes the task. An error or an exception fails the attempt.
 //   I2  A payload that does not convert is dead-lettered, and the handler is not called.
 //   I3  The handler is cancelled when its run no longer counts, is suspended or is handed over.
+//       A run that loses the lease of a lock is handed over.
 //   I4  Only the handler itself begins steps and waits, so that every run has them in one order.
 //       Jobs, timeouts and locks belong inside a step.
 //
@@ -92,6 +93,9 @@ public:
     // Gives the wait if it has ended. Otherwise it ends this run, and the handler runs again when
     // the wait has ended. A subtask without a result, or a question without an answer, is an error.
     [[nodiscard]] Async<Result<TaskStep>> wait(TaskWait wait);
+
+    // Inside a step, the fencing token of a lock: see starling::Task::fence.
+    [[nodiscard]] Result<std::uint64_t> fence(const std::string& name) const;
 
     // Returns the lock or the reservation of a wait: see starling::Task::end_block.
     [[nodiscard]] Async<Result<TaskReport>> end_block(std::string name, Value value = {});

@@ -69,5 +69,10 @@ namespace calls {
 // Without such a limit, or below protocol level 14, it changes nothing.
 [[nodiscard]] STARLING_EXPORT Request<TaskReport> yield_permit(const Award& award, bool yields);
 
+// Call this with true when a handler has done nothing for a second but wait for a quorum, so that
+// its slot takes other tasks. Afterwards repeat it with false until `counts` says that the worker
+// has a slot for the handler. Task::step does both.
+[[nodiscard]] STARLING_EXPORT Request<TaskReport> yield_slot(const Award& award, bool yields);
+
 }  // namespace calls
 }  // namespace starling

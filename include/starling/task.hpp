@@ -264,6 +264,8 @@ public:
     // Any value but `none`: reports no longer count, leave the task.  End it all the same, so that
     // the worker becomes free.  The value changes as soon as the node knows, even while the handler
     // that got this task blocks poll().  A node that is cut off learns it when it is linked again.
+    // Under a lock, the value is also `lost` once the lock's lease has expired, so a long step must
+    // check it. Any way of ending the task then hands it over, at no cost to its attempts.
     // Any thread may call this.
     [[nodiscard]] TaskStop stopped() const;
 
@@ -316,8 +318,15 @@ public:
     // The idempotency key of a step. Only a deliberate restart of the task changes it.
     [[nodiscard]] std::string step_key(const std::string& name) const;
 
+    // The fencing token of the lock whose wait has this name. It rises with each run that works
+    // under the lock. step() takes the lock's lease itself; before an effect that you store with
+    // record(), call this to take it. Outside a step, this blocks and has the errors of step().
+    // Error step_malformed: the task does not hold such a lock.
+    [[nodiscard]] Result<std::uint64_t> fence(const std::string& name);
+
     // Returns what the wait of this name has acquired: a lock, or a reservation with
-    // {"spent": AMOUNT} as the value. Error: upgrade_needed.
+    // {"spent": AMOUNT} as the value. Call it in every run: a new step or wait between recorded()
+    // and this call acquires the lock or reservation again. Error: upgrade_needed.
     Pending<TaskReport> end_block(const std::string& name, const Value& value = {});
 
     // See calls::record_step and calls::save_task. Wait for the answer before the next effect.

@@ -347,9 +347,10 @@ struct PermitYieldAsk {
 
     Award award;
     bool yields = true;
+    bool slot = false;  // it concerns the slot of a run that only awaits the voters
 
     Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
-    STARLING_FIELDS(award, yields)
+    STARLING_FIELDS_LATER((award, yields), slot)
 };
 
 struct TaskHandBackAsk {

@@ -25,4 +25,8 @@ Request<TaskReport> yield_permit(const Award& award, bool yields) {
     return detail::request_of(node::PermitYieldAsk{award, yields});
 }
 
+Request<TaskReport> yield_slot(const Award& award, bool yields) {
+    return detail::request_of(node::PermitYieldAsk{award, yields, true});
+}
+
 }  // namespace starling::calls

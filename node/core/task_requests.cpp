@@ -57,6 +57,7 @@ void report_when_settled(const Serving& request, Ask ask) {
     StepService& steps = request.parts.the<StepService>();
     RunSteps* run = steps.end_blocks(ask.award, ask.choices, request.turn);
     if (run == nullptr) return on(request, std::as_const(ask));
+    request.parts.the<WorkerService>().await_report(ask.award, request.turn.now.boot_time);
     auto report = [parts = &request.parts, call = request.call, held = std::move(ask)](
                       RunSteps* /*run*/, const Turn& later) {
         on(Serving{*parts, call, later}, held);
@@ -108,6 +109,9 @@ void on(const Serving& request, const TaskSuspendAsk& ask) {
         if (waits->empty()) return workers.end_attempt_late(call, award, turn);
         workers.suspend(call, award, std::move(*waits), turn);
     };
+    if (ask.wait || ask.choices) {
+        request.parts.the<WorkerService>().await_report(ask.award, request.turn.now.boot_time);
+    }
     request.parts.the<StepService>().prepare(request.call, ask, suspend, request.turn);
 }
 

@@ -13,6 +13,7 @@
 #include "runtime/api/inbox.hpp"
 #include "runtime/api/step_runner.hpp"
 #include "runtime/api/task_run.hpp"
+#include "runtime/api/thread_lease.hpp"
 #include <starling/task.hpp>
 
 #include <atomic>
@@ -51,6 +52,7 @@ struct Assigned : TaskRun {
     std::shared_ptr<Inbox> inbox;
     std::function<Pending<TaskReport>(calls::Request<TaskReport> ask)> report;
     StopMarks::Mark stop;
+    LeasingRun leasing{};
     std::unique_ptr<StepRunner> steps{};  // from the first Task::step on
 };
 

@@ -12,13 +12,72 @@
 namespace starling::detail {
 namespace {
 
+class AwaitedLease final : public LockLease {
+public:
+    AwaitedLease(Ctx& c, co::Items<Lease> renewals, const Lease& grant,
+                 std::function<void()> on_lost)
+        : fence_(grant.fence),
+          follower_(c, follow(std::move(renewals), grant.remaining, std::move(on_lost))) {}
+
+    [[nodiscard]] std::uint64_t fence() const override { return fence_; }
+
+    [[nodiscard]] bool is_lost() const override { return is_lost_; }
+
+private:
+    co::Async<> follow(co::Items<Lease> renewals, Duration left, std::function<void()> on_lost) {
+        const auto next = [&renewals] { return renewals.next(); };
+        while (true) {
+            const auto lease = STARLING_AWAIT(co::timeout(left, next));
+            if (!won(lease)) break;
+            left = lease->remaining;
+        }
+        is_lost_ = true;
+        on_lost();
+    }
+
+    std::uint64_t fence_;
+    bool is_lost_ = false;
+    StrandOwner follower_;
+};
+
+class SlownessAlarm {
+public:
+    SlownessAlarm(Ctx& c, std::function<void()> on_slow)
+        : c_(c), timer_(c.after(StepHost::slow_after, std::move(on_slow))) {}
+
+    SlownessAlarm(const SlownessAlarm&) = delete;
+    SlownessAlarm& operator=(const SlownessAlarm&) = delete;
+
+    ~SlownessAlarm() { c_.cancel_timer(timer_); }
+
+private:
+    Ctx& c_;
+    TimerId timer_;
+};
+
 class AwaitedSteps final : public StepHost {
 public:
-    explicit AwaitedSteps(Ctx& c) : c_(c) {}
+    AwaitedSteps(Ctx& c, std::function<void()> on_lease_lost)
+        : c_(c), on_lease_lost_(std::move(on_lease_lost)) {}
 
-    co::Async<Result<TaskReport>> report(calls::Request<TaskReport> request) override {
+    co::Async<Result<TaskReport>> report(calls::Request<TaskReport> request,
+                                         std::function<void()> on_slow) override {
+        const SlownessAlarm alarm(c_, std::move(on_slow));
         co_return STARLING_AWAIT(std::move(request));
     }
+
+    co::Async<Result<std::unique_ptr<LockLease>>> hold(std::string key,
+                                                       std::function<void()> on_slow) override {
+        const SlownessAlarm alarm(c_, std::move(on_slow));
+        const co::Items leases(c_, lock_lease_stream(key));
+        const Result<Lease> grant = co_await leases.next();
+        if (!grant) co_return tl::unexpected<Error>(grant.error());
+        if (!grant->won()) co_return failure(ErrorCode::conflict, "not_applied", "it is taken");
+        co_return std::unique_ptr<LockLease>(
+            std::make_unique<AwaitedLease>(c_, leases, *grant, on_lease_lost_));
+    }
+
+    void send(calls::Request<TaskReport> request) override { c_.ask(std::move(request)); }
 
     co::Async<> pause(Duration time) override { co_await co::sleep(time); }
 
@@ -28,6 +87,7 @@ public:
 
 private:
     Ctx& c_;
+    std::function<void()> on_lease_lost_;
 };
 
 // The function has a job of its own, which carries the step's context and can be cancelled.
@@ -99,6 +159,7 @@ private:
         } catch (...) {
             leave({.reason = text_of_exception()});
         }
+        run_.blocks->drop_leases();
         if (run_.ended || (!failure_ && !outcome->has_value())) co_return;
         if (!failure_) STARLING_AWAIT(finish(std::move(outcome->value())));
         if (failure_) c_.ask(run_.failure_request(std::move(*failure_)));
@@ -116,7 +177,8 @@ private:
 
     Ctx& c_;
     TaskRun run_;
-    StepRunner steps_{run_, std::make_unique<AwaitedSteps>(c_)};
+    StepRunner steps_{run_, std::make_unique<AwaitedSteps>(
+                                c_, [this] { leave({"the lease of a lock was lost"}); })};
     co::Task task_{*this};
     std::optional<RunFailure> failure_;
     StrandOwner attendant_;
@@ -184,7 +246,13 @@ Async<Result<TaskStep>> Task::wait(TaskWait wait) {
 
 Async<Result<TaskReport>> Task::end_block(std::string name, Value value) {
     STARLING_AWAIT(run_.admit_step());
-    co_return STARLING_AWAIT(run_.run_.end_block_request(name, value));
+    auto report = STARLING_AWAIT(run_.steps_.end_block(std::move(name), std::move(value)));
+    STARLING_AWAIT(run_.leave_if_over());
+    co_return report;
+}
+
+Result<std::uint64_t> Task::fence(const std::string& name) const {
+    return run_.run_.blocks->fence(name);
 }
 
 Async<> Task::fail(RunFailure failure) {

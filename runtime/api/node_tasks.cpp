@@ -45,6 +45,7 @@ Result<Watch> Node::serve(const ServeOptions& options, TaskHandler handler, Erro
     const auto marks = std::make_shared<detail::StopMarks>();
     auto read = [handler = std::move(handler), refused = std::move(refused),
                  stopped = std::move(stopped), report, marks, options,
+                 backend = std::weak_ptr(detail::NodeAccess::backend_of(*this)),
                  inbox = inside_->shared_inbox()](ByteView bytes) -> std::optional<NodeEvent> {
         if (bytes.empty()) marks->clear();
         Decoder decoder;
@@ -64,9 +65,12 @@ Result<Watch> Node::serve(const ServeOptions& options, TaskHandler handler, Erro
         }
         const TraceScope scope({told->assignment.traceparent, options.agent});
         auto mark = marks->take(told->assignment.award);
+        const Duration grace =
+            options.grace > Duration{} ? options.grace : std::chrono::seconds{30};
         detail::TaskHandling::run(
-            handler, Task(std::make_unique<detail::Assigned>(detail::Assigned{
-                         {std::move(told->assignment)}, inbox, report, std::move(mark)})));
+            handler,
+            Task(std::make_unique<detail::Assigned>(detail::Assigned{
+                {std::move(told->assignment)}, inbox, report, mark, {backend, mark, grace}})));
         return std::nullopt;  // delivered
     };
     // With a handler, so that items are read in poll(); it has nothing left to do.

@@ -19,6 +19,7 @@ Pending<TaskReport> end(detail::Assigned& assigned, calls::Request<TaskReport> c
              "finish each task only once", Changed::no});
     }
     assigned.ended = true;
+    assigned.blocks->drop_leases();
     return assigned.report(std::move(call));
 }
 
@@ -34,10 +35,26 @@ public:
     explicit BlockingSteps(detail::Assigned& assigned) : assigned_(assigned) {}
 
     // It waits without a deadline, because the node responds only when it has a quorum.
-    co::Async<Result<TaskReport>> report(calls::Request<TaskReport> request) override {
+    co::Async<Result<TaskReport>> report(calls::Request<TaskReport> request,
+                                         std::function<void()> on_slow) override {
         auto pending = assigned_.report(std::move(request));
-        while (!pending.ready()) static_cast<void>(pending.wait());
+        while (!pending.ready()) {
+            static_cast<void>(pending.wait(slow_after));
+            if (!pending.ready()) on_slow();
+        }
         co_return pending.wait();
+    }
+
+    co::Async<Result<std::unique_ptr<detail::LockLease>>> hold(
+        std::string key, std::function<void()> on_slow) override {
+        const Duration slow_at = time() + slow_after;
+        co_return detail::hold_in_thread(assigned_.leasing, key, [&] {
+            if (time() >= slow_at) on_slow();
+        });
+    }
+
+    void send(calls::Request<TaskReport> request) override {
+        static_cast<void>(assigned_.report(std::move(request)));
     }
 
     co::Async<> pause(Duration time) override { co_return std::this_thread::sleep_for(time); }
@@ -49,6 +66,29 @@ public:
 private:
     detail::Assigned& assigned_;
 };
+
+Result<detail::StepRunner*> runner_for(detail::Assigned& assigned, const std::string& method,
+                                       const std::string& name) {
+    if (detail::inside_handler()) {
+        return failure(ErrorCode::would_deadlock, "would_deadlock",
+                       method + " blocks, so it cannot run inside a handler",
+                       "move the task to one of your own threads");
+    }
+    assigned.note_need_of_key(name);
+    if (const auto lack = assigned.lack_of_replay()) return tl::unexpected(*lack);
+    if (!assigned.steps) {
+        assigned.steps = std::make_unique<detail::StepRunner>(
+            assigned, std::make_unique<BlockingSteps>(assigned));
+    }
+    return assigned.steps.get();
+}
+
+template <class T>
+T run_to_its_end(co::Async<T> work) {
+    detail::Nested nested(std::move(work));
+    nested.start_on(nullptr).resume();
+    return nested.await_resume();
+}
 
 }  // namespace
 
@@ -125,7 +165,8 @@ std::chrono::nanoseconds Task::deadline_left() const {
 }
 
 TaskStop Task::stopped() const {
-    return *assigned_->stop;
+    const TaskStop why = *assigned_->stop;
+    return why == TaskStop::none && assigned_->blocks->has_lost_lease() ? TaskStop::lost : why;
 }
 
 Pending<TaskReport> Task::finish(const Value& result) {
@@ -143,6 +184,7 @@ Pending<TaskReport> Task::fail(const std::string& reason, std::chrono::nanosecon
 }
 
 Pending<TaskReport> Task::decline(const std::string& reason) {
+    if (assigned_->blocks->has_lost_lease()) return fail(reason);
     const auto choices = assigned_->choices->take_last();
     return end(*assigned_, choices ? calls::decline_run(award(), reason, *choices)
                                    : calls::decline_task(award(), reason));
@@ -165,6 +207,7 @@ std::optional<Value> Task::recorded(const std::string& name) const {
     const std::vector<TaskStep>& all = assigned_->assignment.steps;
     const auto found = std::ranges::find(all, name, &TaskStep::name);
     if (found == all.end()) return std::nullopt;
+    assigned_->blocks->note_replayed(name);
     assigned_->choices->note_replay();
     assigned_->choices->note_outcome(*found);
     return found->value;
@@ -194,23 +237,19 @@ const std::vector<std::string>& Task::feedback() const {
 
 Result<Value> Task::step(const std::string& name, const StepFunction& function,
                          const StepOptions& options) {
-    if (detail::inside_handler()) {
-        return failure(ErrorCode::would_deadlock, "would_deadlock",
-                       "Task::step blocks, so it cannot run inside a handler",
-                       "move the task to one of your own threads");
-    }
-    if (const auto lack = assigned_->lack_of_replay()) return tl::unexpected(*lack);
-    if (!assigned_->steps) {
-        assigned_->steps = std::make_unique<detail::StepRunner>(
-            *assigned_, std::make_unique<BlockingSteps>(*assigned_));
-    }
+    const auto runner = runner_for(*assigned_, "Task::step", name);
+    if (!runner) return tl::unexpected(runner.error());
     const auto try_once = [&](StepTry attempt, CallContext context) -> co::Async<Result<Value>> {
         const TraceScope scope(std::move(context));
         co_return function(attempt);
     };
-    detail::Nested step(assigned_->steps->step({name, try_once, options}));
-    step.start_on(nullptr).resume();
-    return step.await_resume();
+    return run_to_its_end((*runner)->step({name, try_once, options}));
+}
+
+Result<std::uint64_t> Task::fence(const std::string& name) {
+    const auto runner = runner_for(*assigned_, "Task::fence", name);
+    if (!runner) return tl::unexpected(runner.error());
+    return run_to_its_end((*runner)->fence(name));
 }
 
 std::string Task::step_key(const std::string& name) const {
@@ -230,16 +269,23 @@ Pending<TaskReport> Task::record(const std::string& name, const Value& value) {
     note_call_began(*assigned_, name, TaskStepKind::step);
     const auto choices = assigned_->choices->take();
     assigned_->choices->note_outcome({name});
+    assigned_->note_need_of_key(name);
     return assigned_->report(calls::record_step(award(), name, value, choices));
 }
 
 Pending<TaskReport> Task::save(const Value& value) {
+    assigned_->note_need_of_key({});
     return assigned_->report(calls::save_task(award(), value, assigned_->choices->take()));
 }
 
 Pending<TaskReport> Task::suspend(const TaskWait& wait) {
-    note_call_began(*assigned_, wait.name, wait.kind);
-    auto call = calls::suspend_until(award(), wait, assigned_->choices->take());
+    const auto reopening = assigned_->blocks->wait_before(wait.name);
+    if (const auto failure = reopening ? std::nullopt : assigned_->blocks->interruption()) {
+        return end(*assigned_, calls::fail_run(award(), *failure, assigned_->choices->take()));
+    }
+    const TaskWait& first = reopening ? *reopening : wait;  // the next run repeats this call
+    note_call_began(*assigned_, first.name, first.kind);
+    auto call = calls::suspend_until(award(), first, assigned_->choices->take());
     if (!call.call) return detail::failed_call<TaskReport>(assigned_->inbox, call.call.error());
     return end(*assigned_, std::move(call));
 }

@@ -2,6 +2,7 @@
 
 #include "base/characters.hpp"
 #include "node/client/coroutine_warnings.hpp"
+#include <starling/pause.hpp>
 #include <starling/trace.hpp>
 
 #include <algorithm>
@@ -10,6 +11,9 @@
 
 namespace starling::detail {
 namespace {
+
+constexpr std::chrono::milliseconds step_request_repeated_after{100};
+constexpr std::chrono::seconds slot_awaited_for{10};  // then the run is handed over
 
 tl::unexpected<Error> run_is_over() {
     return failure(ErrorCode::failed, "task_ended",
@@ -34,10 +38,15 @@ template <class Report>
 co::Async<Result<Report>> StepRunner::ask(calls::Request<Report> request) {
     const auto whole = std::make_shared<Report>();
     while (true) {
-        const auto report = STARLING_AWAIT(host_->report(as_task_report(request, whole)));
+        const auto report =
+            STARLING_AWAIT(host_->report(as_task_report(request, whole), slot_lender()));
+        const bool is_refused = !report && report.error().changed == Changed::no;
+        if (has_lent_slot_ && (report ? report->counts : is_refused))
+            STARLING_AWAIT(reclaim_slot());
+        if (is_over_) co_return run_is_over();
         if (report && report->counts) co_return std::move(*whole);
         if (!report && report.error().code == ErrorCode::overloaded) {
-            STARLING_AWAIT(host_->pause(std::chrono::milliseconds(100)));
+            STARLING_AWAIT(host_->pause(step_request_repeated_after));
             continue;
         }
         is_over_ = report || report.error().changed == Changed::unknown ||  // I2
@@ -48,8 +57,90 @@ co::Async<Result<Report>> StepRunner::ask(calls::Request<Report> request) {
 
 co::Async<> StepRunner::end_with(calls::Request<TaskReport> request) {
     run_.ended = true;
+    has_lent_slot_ = false;
+    if (inside_.empty()) run_.blocks->drop_leases();
     STARLING_AWAIT(ask(std::move(request)));
     is_over_ = true;
+}
+
+// I4. A pinned run may hold a lease for which the task in its slot would wait.
+std::function<void()> StepRunner::slot_lender() {
+    if (is_pinned_ || run_.ended || !inside_.empty()) return [] {};
+    return [this] {
+        if (std::exchange(has_lent_slot_, true)) return;
+        host_->send(calls::yield_slot(run_.assignment.award, true));
+    };
+}
+
+co::Async<> StepRunner::reclaim_slot() {
+    has_lent_slot_ = false;
+    const auto until = host_->time() + slot_awaited_for;
+    const auto request = calls::yield_slot(run_.assignment.award, false);
+    const std::function<void()> nothing = [] {};
+    while (host_->time() < until) {
+        const auto report = STARLING_AWAIT(host_->report(request, nothing));
+        if (!report || report->counts) co_return;  // an older node lends nothing
+        STARLING_AWAIT(host_->pause(step_request_repeated_after));
+    }
+    STARLING_AWAIT(end_with(run_.hand_over_request()));
+}
+
+co::Async<Result<void>> StepRunner::reopen_blocks(std::string call) {
+    while (auto wait = run_.blocks->wait_before(call)) {
+        const auto ended = STARLING_AWAIT(await_wait(std::move(*wait), !is_pinned_));
+        if (!ended) co_return tl::unexpected(ended.error());
+        run_.blocks->note_acquired(*ended);
+    }
+    const auto interruption = run_.blocks->interruption();
+    if (!interruption) co_return {};
+    // The runner ends the task itself, because a handler could ignore the error and go on.
+    STARLING_AWAIT(
+        end_with(calls::fail_run(run_.assignment.award, *interruption, run_.choices->take())));
+    co_return run_is_over();
+}
+
+// I3
+co::Async<Result<void>> StepRunner::take_leases() {
+    while (const auto key = run_.blocks->key_without_lease()) {
+        auto lease = STARLING_AWAIT(host_->hold(*key, slot_lender()));
+        // A node of release 0.2.0 grants such a lease only to an admin token.
+        if (lease || lease.error().message.find("a reserved lease") != std::string::npos) {
+            run_.blocks->keep_lease(*key, lease ? std::move(*lease) : nullptr);
+            continue;
+        }
+        const ErrorCode code = lease.error().code;
+        is_over_ = code == ErrorCode::failed;
+        if (is_over_) co_return run_is_over();
+        if (code == ErrorCode::invalid) co_return tl::unexpected(lease.error());
+        STARLING_AWAIT(host_->pause(step_request_repeated_after));
+    }
+    co_return {};
+}
+
+co::Async<bool> StepRunner::keeps_leases() {
+    if (!run_.blocks->has_lost_lease()) co_return true;
+    if (!run_.ended) STARLING_AWAIT(end_with(run_.hand_over_request()));
+    co_return false;
+}
+
+co::Async<Result<std::uint64_t>> StepRunner::fence(std::string name) {
+    if (!inside_.empty()) co_return run_.blocks->fence(name);
+    if (is_over()) co_return run_is_over();
+    auto ready = STARLING_AWAIT(reopen_blocks(std::string()));
+    if (ready) ready = STARLING_AWAIT(take_leases());
+    if (!ready) co_return tl::unexpected(ready.error());
+    const auto confirmed = STARLING_AWAIT(ask(calls::begin_calls(
+        run_.assignment.award, {}, run_.choices->take().value_or(RunChoices()))));
+    if (!confirmed) co_return tl::unexpected(confirmed.error());
+    const bool is_held = STARLING_AWAIT(keeps_leases());
+    if (!is_held) co_return run_is_over();
+    co_return run_.blocks->fence(name);
+}
+
+co::Async<Result<TaskReport>> StepRunner::end_block(std::string name, Value value) {
+    auto report = STARLING_AWAIT(host_->report(run_.end_block_request(name, value), slot_lender()));
+    if (has_lent_slot_) STARLING_AWAIT(reclaim_slot());
+    co_return report;
 }
 
 co::Async<Result<Value>> StepRunner::step(Step step) {
@@ -57,6 +148,7 @@ co::Async<Result<Value>> StepRunner::step(Step step) {
     const StepOptions& options = step.options;
     if (is_over()) co_return run_is_over();
     if (const auto valid = options.check(name); !valid) co_return tl::unexpected(valid.error());
+    if (inside_.empty()) is_pinned_ = !options.may_suspend;
     Tries& tries = tries_[name];
     // Another try of the enclosing step makes its calls again.
     const bool is_retried = tries.inside == inside_ && tries.context != host_->context().step;
@@ -97,9 +189,13 @@ co::Async<Result<TaskStep>> StepRunner::wait(TaskWait wait) {
         // A request that cannot be encoded never reaches the node, so it would end no run.
         const auto request = calls::suspend_until(run_.assignment.award, wait);
         if (!request.call) co_return tl::unexpected(request.call.error());
+        is_pinned_ = false;
+        const auto reopened = STARLING_AWAIT(reopen_blocks(wait.name));
+        if (!reopened) co_return tl::unexpected(reopened.error());
         STARLING_AWAIT(sleep(std::move(wait), true));
         co_return run_is_over();
     }
+    run_.blocks->note_replayed(wait.name);
     run_.choices->note_replay();
     run_.choices->note_outcome(*found->second);
     co_return *found->second;
@@ -112,6 +208,7 @@ co::Async<bool> StepRunner::try_once(Step& step) {
     const Award& award = run_.assignment.award;
     Tries& tries = tries_[name];
     if (const auto earlier = choices.take_earlier(name)) {
+        run_.blocks->note_replayed(name);
         tries.error = replayed_error(earlier->value);
         tries.is_refused = earlier->value["refused"] == Value(true);
         tries.failures = earlier->failures;
@@ -119,12 +216,17 @@ co::Async<bool> StepRunner::try_once(Step& step) {
         co_return true;
     }
     if (const auto found = recorded_.find(name); found != recorded_.end()) {
+        run_.blocks->note_replayed(name);
         choices.note_replay();
         tries.result = found->second->value;
         co_return true;
     }
     TaskChoice failed{.how = ChoiceKind::failed, .name = name};
+    Result<void> ready;
+    if (inside_.empty()) ready = STARLING_AWAIT(reopen_blocks(name));
+    if (ready) ready = STARLING_AWAIT(take_leases());
     choices.note({.how = ChoiceKind::began, .name = name, .inside = inside_});
+    if (!ready) co_return STARLING_AWAIT(fail(failed, ready.error(), true));
     const auto begun = STARLING_AWAIT(
         ask(calls::begin_calls(award, {.steps = {name}}, choices.take().value_or(RunChoices()))));
     if (!begun) co_return STARLING_AWAIT(fail(failed, begun.error(), true));
@@ -139,9 +241,11 @@ co::Async<bool> StepRunner::try_once(Step& step) {
         co_return false;
     }
     tries.failures = begun->keys.at(0).failures;
+    if (const bool is_held = STARLING_AWAIT(keeps_leases()); !is_held) co_return false;
     const auto started = host_->time();
     auto value = STARLING_AWAIT(call(step, begun->keys.at(0)));
-    if (is_over()) co_return false;
+    // A function that has seen Task::stopped may have returned early.
+    if (const bool is_held = STARLING_AWAIT(keeps_leases()); !is_held || is_over()) co_return false;
     failed.open = host_->time() - started;
     failed.retries = !value && options.attempts > 0;
     if (!value) co_return STARLING_AWAIT(fail(failed, value.error(), false));
@@ -196,23 +300,38 @@ co::Async<bool> StepRunner::fail(TaskChoice choice, Error error, bool is_refused
 
 co::Async<Result<void>> StepRunner::sleep(TaskWait wait, bool may_suspend) {
     TaskChoices& choices = *run_.choices;
-    const Award& award = run_.assignment.award;
-    if (!recorded_.contains(wait.name)) {
-        choices.note(
-            {.how = ChoiceKind::began, .name = wait.name, .kind = wait.kind, .inside = inside_});
-        if (may_suspend) {
-            STARLING_AWAIT(end_with(calls::suspend_until(award, wait, choices.take())));
-            co_return run_is_over();
-        }
-        auto report = STARLING_AWAIT(ask(calls::open_wait(award, wait, choices.take())));
-        while (report && report->steps.empty()) {
-            report = STARLING_AWAIT(
-                ask(calls::await_waits(award, {wait.name}, {.idle = false}, choices.take())));
-        }
-        if (!report) co_return tl::unexpected(report.error());
+    if (recorded_.contains(wait.name)) {
+        choices.note_outcome({wait.name, wait.kind});
+        co_return {};
     }
+    if (!may_suspend) {
+        const auto ended = STARLING_AWAIT(await_wait(std::move(wait), false));
+        co_return ended.map([](const TaskStep&) {});
+    }
+    choices.note(
+        {.how = ChoiceKind::began, .name = wait.name, .kind = wait.kind, .inside = inside_});
+    STARLING_AWAIT(end_with(calls::suspend_until(run_.assignment.award, wait, choices.take())));
+    co_return run_is_over();
+}
+
+// The run goes on if the wait ends at once, or if it may not be suspended.
+co::Async<Result<TaskStep>> StepRunner::await_wait(TaskWait wait, bool may_suspend) {
+    TaskChoices& choices = *run_.choices;
+    const Award& award = run_.assignment.award;
+    choices.note(
+        {.how = ChoiceKind::began, .name = wait.name, .kind = wait.kind, .inside = inside_});
+    auto report = STARLING_AWAIT(ask(calls::open_wait(award, wait, choices.take())));
+    if (report && report->steps.empty() && may_suspend) {
+        STARLING_AWAIT(end_with(calls::suspend_task(award, {wait.name}, choices.take())));
+        co_return run_is_over();
+    }
+    while (report && report->steps.empty()) {
+        report = STARLING_AWAIT(
+            ask(calls::await_waits(award, {wait.name}, {.idle = false}, choices.take())));
+    }
+    if (!report) co_return tl::unexpected(report.error());
     choices.note_outcome({wait.name, wait.kind});
-    co_return {};
+    co_return std::move(report->steps.front());
 }
 
 }  // namespace starling::detail

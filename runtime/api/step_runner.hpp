@@ -3,6 +3,10 @@
 // Invariants:
 //   I1  A failure is stored before the handler receives it, so any later effect may rely on it.
 //   I2  After a request that did not count or has an unknown outcome, no function runs.
+//   I3  Under a lock, a function starts only if the run has the lock's lease, and the node has
+//       confirmed the run since. A run that loses the lease is handed over.
+//   I4  A run that has only awaited the voters for a second lends its slot, and takes a slot again
+//       before its handler goes on.
 //
 // Its host decides whether it blocks or suspends while it waits for the node. Not thread safe.
 #pragma once
@@ -28,7 +32,14 @@ public:
     StepHost& operator=(const StepHost&) = delete;
     virtual ~StepHost() = default;
 
-    virtual co::Async<Result<TaskReport>> report(calls::Request<TaskReport> request) = 0;
+    static constexpr std::chrono::seconds slow_after{1};
+
+    // These two call `on_slow` at least once if they take longer than slow_after.
+    virtual co::Async<Result<TaskReport>> report(calls::Request<TaskReport> request,
+                                                 std::function<void()> on_slow) = 0;
+    virtual co::Async<Result<std::unique_ptr<LockLease>>> hold(std::string key,
+                                                               std::function<void()> on_slow) = 0;
+    virtual void send(calls::Request<TaskReport> request) = 0;
     virtual co::Async<> pause(Duration time) = 0;
     [[nodiscard]] virtual Duration time() const = 0;
     [[nodiscard]] virtual const CallContext& context() const = 0;
@@ -49,6 +60,9 @@ public:
     // Gives the wait if it is recorded, and otherwise suspends the task on it.
     co::Async<Result<TaskStep>> wait(TaskWait wait);
 
+    co::Async<Result<std::uint64_t>> fence(std::string name);
+    co::Async<Result<TaskReport>> end_block(std::string name, Value value);
+
     [[nodiscard]] bool is_over() const { return is_over_ || run_.ended; }
 
 private:
@@ -67,6 +81,16 @@ private:
     co::Async<bool> try_once(Step& step);
     co::Async<bool> fail(TaskChoice choice, Error error, bool is_refused);
 
+    co::Async<bool> keeps_leases();
+
+    // Both come before a new call outside steps.
+    co::Async<Result<void>> reopen_blocks(std::string call);
+    co::Async<Result<void>> take_leases();
+
+    [[nodiscard]] std::function<void()> slot_lender();
+    co::Async<> reclaim_slot();
+
+    co::Async<Result<TaskStep>> await_wait(TaskWait wait, bool may_suspend);
     co::Async<Result<Value>> call(Step& step, StepKey key);
     co::Async<Result<void>> sleep(TaskWait wait, bool may_suspend);
     co::Async<> end_with(calls::Request<TaskReport> request);
@@ -80,6 +104,8 @@ private:
     std::map<std::string, Tries> tries_;
     std::string inside_;  // the step whose function runs
     bool is_over_ = false;
+    bool is_pinned_ = false;  // the latest step had StepOptions::may_suspend false
+    bool has_lent_slot_ = false;
 };
 
 }  // namespace starling::detail

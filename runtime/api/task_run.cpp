@@ -7,20 +7,36 @@ namespace starling::detail {
 std::optional<Error> TaskRun::lack_of_replay() const {
     if (assignment.replay) return std::nullopt;
     if (assignment.key.empty()) {
-        return Error{ErrorCode::invalid, "needs_key", "a step or a wait needs a task with a key",
-                     "offer the task with a key"};
+        return Error{ErrorCode::invalid, "needs_key",
+                     "a task that was offered without a key or without a quorum cannot have a step "
+                     "or a wait",
+                     "offer the task with a key, and with a quorum"};
     }
     return Error{ErrorCode::invalid, "upgrade_needed", "this call needs protocol level 14",
                  "upgrade the mesh, or use Task::recorded and Task::record"};
 }
 
+void TaskRun::note_need_of_key(const std::string& call) const {
+    if (assignment.key.empty()) choices->note_failure(call, true);
+}
+
+calls::Request<TaskReport> TaskRun::hand_over_request() const {
+    auto request = calls::suspend_task(assignment.award, {}, choices->take());
+    request.read = [read = request.read](ByteView body, std::chrono::nanoseconds now) {
+        return read(body, now).map([](const TaskReport&) { return TaskReport{false}; });
+    };
+    return request;
+}
+
 calls::Request<TaskReport> TaskRun::finish_request(const Value& result) const {
+    if (blocks->has_lost_lease()) return hand_over_request();
     const auto last = choices->take_last();
     return last ? calls::finish_run(assignment.award, result, *last)
                 : calls::finish(assignment.award, result);
 }
 
 calls::Request<TaskReport> TaskRun::failure_request(RunFailure failure) const {
+    if (blocks->has_lost_lease()) return hand_over_request();
     const auto last = choices->last_failure();
     if (!last.name.empty() && assignment.replay) failure.trace = {{last.name}, last.name};
     if (last.is_final && !failure.retry_after) failure.retry = false;
@@ -29,7 +45,7 @@ calls::Request<TaskReport> TaskRun::failure_request(RunFailure failure) const {
 
 calls::Request<TaskReport> TaskRun::end_block_request(const std::string& name,
                                                       const Value& value) const {
-    choices->note_once({.how = ChoiceKind::released, .name = name, .value = value});
+    choices->note_once({.how = ChoiceKind::released, .name = blocks->leave(name), .value = value});
     return as_task_report(
         calls::begin_calls(assignment.award, {}, choices->take().value_or(RunChoices())));
 }

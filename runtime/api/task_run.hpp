@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/bytes.hpp"
+#include "runtime/api/task_blocks.hpp"
 #include "runtime/api/task_choices.hpp"
 #include <starling/task_wait.hpp>
 
@@ -19,11 +20,17 @@ struct TaskRun {
     Assignment assignment;
     bool ended = false;  // its last report has been sent
     std::unique_ptr<TaskChoices> choices = std::make_unique<TaskChoices>(assignment);
+    std::unique_ptr<TaskBlocks> blocks = std::make_unique<TaskBlocks>(assignment);
 
     // Errors: needs_key, upgrade_needed.
     [[nodiscard]] std::optional<Error> lack_of_replay() const;
 
-    // Each takes the choices that the run has not sent yet.
+    // No attempt of a task without a key could make this call, so a failure after it is final.
+    void note_need_of_key(const std::string& call) const;
+
+    // Each takes the choices that the run has not sent yet. If the run has lost the lease of a lock,
+    // its result and its failure are replaced by a hand-over, whose report never counts.
+    [[nodiscard]] calls::Request<TaskReport> hand_over_request() const;
     [[nodiscard]] calls::Request<TaskReport> finish_request(const Value& result) const;
     [[nodiscard]] calls::Request<TaskReport> failure_request(RunFailure failure) const;
     [[nodiscard]] calls::Request<TaskReport> end_block_request(const std::string& name,

@@ -86,6 +86,10 @@ void WorkerService::on(CallId call, const PermitYieldAsk& ask, const Turn& turn)
     const auto award = award_of(ask.award);
     if (!award) return turn.out.answer(call, Failed{award.error()});
     if (!slots_.server_of(*award)) return turn.out.answer(call, Ok{TaskReport{false}});
+    if (ask.slot) {
+        if (ask.yields) slots_.yield(*award, turn);
+        return turn.out.answer(call, Ok{TaskReport{ask.yields || slots_.reclaim(*award)}});
+    }
     if (level_.current() >= level_14) permits_.set_yielding(award->task, ask.yields);
     if (ask.yields || !permits_.is_rejoining(award->task)) {
         return turn.out.answer(call, Ok{TaskReport{true}});

@@ -116,6 +116,10 @@ void WorkerService::on(CallId call, const SlotLendAsk& ask, const Turn& turn) {
     if (!task || !slots_.lend(call, *task, turn)) turn.out.answer(call, Ok{Done{}});
 }
 
+void WorkerService::await_report(const Award& award, BootTime now) {
+    if (const auto given = award_of(award)) slots_.await_report(*given, now);
+}
+
 void WorkerService::on(CallId call, const BidAnswerAsk& ask, const Turn& turn) {
     const auto submitted = submit_worker_bid(auctions_, {ask.request, ask.bid, ask.failed}, turn);
     if (!submitted) return turn.out.answer(call, Failed{submitted.error()});
@@ -228,6 +232,7 @@ void WorkerService::on_call_ended(CallId call) {
 
 void WorkerService::on_tick(const Turn& turn) {
     slots_.report_removed(turn);
+    slots_.yield_reporting(turn);
     fail_without_payload(turn);
     tell_assignments(turn);
     send_bid_requests(auctions_, slots_, turn);
@@ -239,7 +244,7 @@ void WorkerService::on_tick(const Turn& turn) {
 }
 
 std::optional<BootTime> WorkerService::next_deadline() const {
-    std::optional<BootTime> next = assignments_.next_deadline();
+    std::optional<BootTime> next = earlier(assignments_.next_deadline(), slots_.next_deadline());
     if (!finishes_.empty()) next = earlier(next, finishes_.front().until);
     if (!reviews_.empty()) next = earlier(next, reviews_.front().looked + review_poll_period);
     return next;

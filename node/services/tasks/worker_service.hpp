@@ -75,6 +75,9 @@ public:
     void refuse_run(CallId call, const auction::Award& award, Error error, const Turn& turn);
     void end_attempt_late(CallId call, const auction::Award& award, const Turn& turn);
 
+    // The report that ends this run has to wait for the voters.
+    void await_report(const Award& award, BootTime now);
+
     // Why the contract of the run's skill refuses this result.
     [[nodiscard]] std::optional<Error> fault_in_result(const auction::Award& award,
                                                        const Value& result) const;

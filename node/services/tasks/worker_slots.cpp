@@ -11,9 +11,11 @@ bool WorkerSlots::add_server(CallId call, const WorkerOptions& options, auction:
                              const Turn& turn) {
     constexpr Duration default_grace = std::chrono::seconds{30};
     const Duration grace = options.grace > Duration{0} ? options.grace : default_grace;
-    servers_[call] = {
-        options.skills, options.session, {auction::AgentId{call.value}, std::move(profile), grace}};
     const auto slots = std::clamp<std::uint32_t>(options.slots, 1, limits::list_entries);
+    servers_[call] = {options.skills,
+                      options.session,
+                      {auction::AgentId{call.value}, std::move(profile), grace},
+                      slots};
     for (std::uint32_t slot = 0; slot < slots; ++slot) {
         if (add_slot(call, turn)) continue;
         remove_server(call);
@@ -42,6 +44,7 @@ void WorkerSlots::remove_server(CallId call) {
         if (server != call) continue;
         gone_.push_back(slot);
         busy_.erase(slot);
+        reporting_.clear(slot);
         returning_.erase(slot);
     }
     std::erase_if(slots_, [&](const auto& entry) { return entry.second == call; });
@@ -119,16 +122,20 @@ bool WorkerSlots::lend(CallId wait, const TaskId& task, const Turn& turn) {
     const auto parent = std::ranges::find_if(
         busy_, [&](const auto& each) { return each.second.award.task == task; });
     if (parent == busy_.end()) return false;
-    Busy& busy = parent->second;
-    busy.waits.insert(wait);
+    parent->second.waits.insert(wait);
     lenders_[wait] = parent->first;
+    begin_loan(parent->first, turn);
+    return true;
+}
+
+void WorkerSlots::begin_loan(Slot lender, const Turn& turn) {
+    Busy& busy = busy_.at(lender);
     // The slot of its previous wait may still be busy, and then it serves this wait too.
     if (busy.lent && slots_.contains(*busy.lent)) {
         returning_.erase(*busy.lent);
     } else {
-        busy.lent = add_slot(slots_.at(parent->first), turn);
+        busy.lent = add_slot(slots_.at(lender), turn);
     }
-    return true;
 }
 
 void WorkerSlots::end_loan(CallId wait) {
@@ -136,7 +143,40 @@ void WorkerSlots::end_loan(CallId wait) {
     const auto parent = lender ? busy_.find(lender.mapped()) : busy_.end();
     if (parent == busy_.end()) return;
     Busy& busy = parent->second;
-    if (busy.waits.erase(wait) > 0 && busy.waits.empty() && busy.lent) take_back(*busy.lent);
+    if (busy.waits.erase(wait) > 0 && !busy.lends() && busy.lent) take_back(*busy.lent);
+}
+
+void WorkerSlots::yield(const auction::Award& award, const Turn& turn) {
+    const Slot slot = slot_of(award)->first;
+    busy_.at(slot).yield = Yield::lent;
+    begin_loan(slot, turn);
+}
+
+bool WorkerSlots::reclaim(const auction::Award& award) {
+    const Slot slot = slot_of(award)->first;
+    Busy& busy = busy_.at(slot);
+    if (busy.yield == Yield::none) return true;
+    const bool was_lent = std::exchange(busy.yield, Yield::reclaiming) == Yield::lent;
+    if (was_lent && !busy.lends() && busy.lent) take_back(*busy.lent);
+    const CallId server = slots_.at(slot);
+    const auto working = std::ranges::count_if(busy_, [&](const auto& each) {
+        return slots_.at(each.first) == server && each.second.waits.empty() &&
+               each.second.yield == Yield::none;
+    });
+    if (std::cmp_greater_equal(working, servers_.at(server).slots)) return false;
+    busy.yield = Yield::none;
+    return true;
+}
+
+void WorkerSlots::await_report(const auction::Award& award, BootTime now) {
+    const auto busy = slot_of(award);
+    if (busy != busy_.end()) reporting_.bring_forward(busy->first, now + std::chrono::seconds{1});
+}
+
+void WorkerSlots::yield_reporting(const Turn& turn) {
+    while (const auto slot = reporting_.take_due(turn.now.boot_time)) {
+        yield(busy_.at(*slot).award, turn);
+    }
 }
 
 void WorkerSlots::take_back(Slot lent) {
@@ -173,6 +213,7 @@ auction::Afterwards WorkerSlots::release(const auction::Award& award) {
     const Slot slot = busy->first;
     if (busy->second.lent) take_back(*busy->second.lent);
     busy_.erase(busy);
+    reporting_.clear(slot);
     if (returning_.erase(slot) == 0 && !replaces_returning(slot)) return auction::Afterwards::waits;
     take_back(slot);
     return auction::Afterwards::rests;

@@ -9,11 +9,14 @@
 //       Without that slot, tasks of one skill could wait for each other for ever.
 //   I3  The auctions learn that a slot was removed at the next report_removed().
 //   I4  A slot that becomes free takes no task while its serve call has a slot too many.
+//   I5  A run that only awaits the voters has a loan too, so that tasks without a quorum still get
+//       a slot in a partition.
 //
 // Not thread safe.
 #pragma once
 
 #include "auction/auctions.hpp"
+#include "base/timers.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/turn.hpp"
 #include "node/services/tasks/task_steps.hpp"
@@ -68,11 +71,24 @@ public:
     [[nodiscard]] bool lend(CallId wait, const TaskId& task, const Turn& turn);
     void end_loan(CallId wait);
 
+    // I5. The slot is lent until the first reclaim(), which returns whether the handler may go on.
+    // REQUIRES: server_of(award).
+    void yield(const auction::Award& award, const Turn& turn);
+    [[nodiscard]] bool reclaim(const auction::Award& award);
+    // The handler has ended. Its slot is lent if the report is not accepted soon.
+    void await_report(const auction::Award& award, BootTime now);
+    void yield_reporting(const Turn& turn);
+
+    [[nodiscard]] std::optional<BootTime> next_deadline() const { return reporting_.next(); }
+
 private:
+    enum class Yield : std::uint8_t { none, lent, reclaiming };
+
     struct Server {
         std::vector<std::string> skills;
         std::string session;
         auction::SlotOwner owner;
+        std::uint32_t slots = 0;
     };
 
     struct Busy {
@@ -82,9 +98,13 @@ private:
         AttemptStep attempt{};
         std::optional<Slot> lent{};
         std::set<CallId> waits{};  // the SlotLendAsks of this task
+        Yield yield = Yield::none;
+
+        [[nodiscard]] bool lends() const { return !waits.empty() || yield == Yield::lent; }
     };
 
     [[nodiscard]] std::optional<Slot> add_slot(CallId server, const Turn& turn);
+    void begin_loan(Slot lender, const Turn& turn);
     void take_back(Slot lent);
     [[nodiscard]] bool replaces_returning(Slot freed);
     [[nodiscard]] std::map<Slot, Busy>::const_iterator slot_of(const auction::Award& award) const;
@@ -96,6 +116,7 @@ private:
     std::map<CallId, Slot> lenders_;  // by SlotLendAsk: the slot of the task that waits
     std::set<Slot> returning_;        // lent slots that go when their task ends
     std::vector<Slot> gone_;
+    Timers<Slot> reporting_;
     std::uint64_t last_slot_ = 0;
 };
 

@@ -52,7 +52,7 @@ void WorkerService::suspend(CallId call, const auction::Award& award,
 
 void WorkerService::refuse_run(CallId call, const auction::Award& award, Error error,
                                const Turn& turn) {
-    auction::Fault fault{error.message, true};
+    auction::Fault fault{error.message, error.name != "needs_key"};
     if (may_pass(error)) fault.retry_after = review_retried_after;
     record_failure(award, error.message, turn);
     auctions_.fail(award, fault, slots_.release(award), turn.now, turn.out);

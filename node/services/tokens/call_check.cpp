@@ -16,6 +16,7 @@ namespace {
 constexpr std::string_view write_scope = "write:";
 constexpr std::string_view act_leases = "act/";
 constexpr std::string_view claim_leases = "claim/";
+constexpr std::string_view task_lock_leases = "starling/lock/";
 
 std::string shown_in_refusal(std::string_view name) {
     return "'" + printable(name.substr(0, limits::name_bytes)) + "'";
@@ -83,11 +84,16 @@ void CallCheck::writes(std::string_view key) {
 
 void CallCheck::reads_lease(std::string_view name) {
     if (name.starts_with(claim_leases)) return needs(scope::read | scope::work, "a claim");
+    if (name.starts_with(task_lock_leases)) return reads(name.substr(task_lock_leases.size()));
     reads(name.starts_with(act_leases) ? name.substr(act_leases.size()) : name);
 }
 
 void CallCheck::writes_lease(std::string_view name) {
     if (name.starts_with(claim_leases)) return needs(scope::work, "a claim");
+    if (name.starts_with(task_lock_leases)) {
+        needs(scope::work, "the lease of a task's lock");
+        return writes(name.substr(task_lock_leases.size()));
+    }
     const std::string_view key =
         name.starts_with(act_leases) ? name.substr(act_leases.size()) : name;
     if (key.starts_with(reserved_prefix)) return needs(scope::admin, "a reserved lease");

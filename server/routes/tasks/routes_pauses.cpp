@@ -38,8 +38,9 @@ void yield_the_permit(Node& node, const HttpRequest& request, const Exchange& ex
     Fields in = Fields::of_body(request);
     const Award award{path_rest(request, "/v1/tasks/", "/yield"), in.required("epoch")};
     const bool yields = in.flag("yields", true);
+    const auto yield = in.flag("slot") ? calls::yield_slot : calls::yield_permit;
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_while_connected(node, calls::yield_permit(award, yields), exchange, shown_document);
+    answer_while_connected(node, yield(award, yields), exchange, shown_document);
 }
 
 constexpr Field pause_timeout_field{"timeout_ms", "how long to wait for a quorum", Field::duration};
@@ -74,6 +75,10 @@ const std::vector<Route> pause_route_table{
      yield_the_permit,
      {epoch_field,
       {"yields", "default true; false takes the permit back, and responds when there is room",
+       Field::flag},
+      {"slot",
+       "lend the slot instead, while the handler only waits for a quorum; repeat the request "
+       "with yields=false until it counts",
        Field::flag}},
      Answer::late},
 };
