@@ -120,7 +120,7 @@ std::optional<Error> RunOutput::restart(const std::string& scope) {
     const std::set<std::string> reached = with_nested(scope);
     bool moves = has_added_;
     for (const std::string& name : reached) {
-        if (!lists_steps_ || rejected_.unreached.erase(name) == 0) continue;
+        if (rejected_.unreached.erase(name) == 0) continue;
         // This cuts nothing. It tells the next run, which may resume behind the step.
         edit({OutputVerb::cut, {name}, scopes_.at(name).kept});
         moves = moves || rejected_.is_followed;
