@@ -39,6 +39,7 @@ class FakeLink:
         self.steps: dict[str, Document] = {}
         self.saved: Any = None
         self.chunks: list[FakeChunk] = []
+        self._header: list[Any] = []  # the saved chunks that this run may still repeat
         self._choices: list[Document] = []
         self._subtasks: dict[Call, asyncio.Task[None]] = {}
 
@@ -50,6 +51,9 @@ class FakeLink:
 
     async def emit(self, fields: Document, step: Call | None, size: int) -> None:
         part = fields.get("part", "")
+        may_repeat = self._header and not (step or part or self.delivery.choices.has_read_saved)
+        if may_repeat and self._header.pop(0) == fields["data"]:
+            return
         if fields.get("restarts"):
             self.chunks = [each for each in self.chunks if each.scope != part]
         else:
@@ -68,6 +72,7 @@ class FakeLink:
             {"id": id, "steps": steps, "saved": self.saved, "replay": replay}
         )
         self.chunks = [each for each in self.chunks if each.scope or each.is_saved]
+        self._header = [each.data for each in self.chunks if not each.scope]
         self.delivery = Delivery(self, Choices(assignment), run)
         return StepLog(assignment, self, "test")
 
