@@ -23,7 +23,7 @@ PAGE_KEYS = 996  # the most that a node returns at once
 
 
 def _typed(record: Record[Any], shape: Shape | None) -> Record[Any]:
-    if shape is not None and record:
+    if shape is not None and record and not record.unavailable:
         record.value = decoded(shape, record.value, "value", f"key {record.key}")
     return record
 
