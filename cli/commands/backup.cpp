@@ -186,6 +186,7 @@ const std::vector<Command> backup_table{
      .notes = "The file has the node's live data, the registers and keyed tasks of a quorum of "
               "the voters, the mesh file, and the keys in the node's data directory. Protect it "
               "like that directory. Without a quorum the backup is still written, with a warning. "
+              "An incomplete backup exits with 1, except with --json. "
               "It does not have the reservations that other nodes granted.",
      .run = backup},
     {.name = "restore",

@@ -150,14 +150,14 @@ bool BlobAnswers::send(const Held& held, Effects& out) {
     return true;
 }
 
-// A blob that has been failing for long gets a short try, or each page would take blob_patience.
+// A page waits less than blob_patience, which would outlast the timeouts of most clients.
 // While blobs of the page arrive, the others may only be waiting for their turn.
 void BlobAnswers::omit_lost(Held& held, BootTime now) {
     std::set<BlobRef> lost;
     std::size_t arrived = 0;
     for (const Gap& gap : held.gaps) {
         if (store_.has(gap.blob)) ++arrived;
-        if (downloads_.is_unavailable(gap.blob, BootTime{}, now)) lost.insert(gap.blob);
+        if (downloads_.is_failing(gap.blob)) lost.insert(gap.blob);
     }
     if (std::exchange(held.arrived, arrived) < arrived) held.since = now;
     if (lost.empty() || now < held.since + listed_blobs_retried_for) return;

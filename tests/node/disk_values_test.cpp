@@ -73,6 +73,9 @@ TEST_CASE("patches and conditions see a value on disk, also after its rule has g
     must(mesh.write(1, patch));
     mesh.run(100ms);
     CHECK(mesh.shows(2, "doc/1", Map{{"text", large('a', 5000)}, {"state", "read"}}));
+    CHECK(mesh.longest_row(2) > 5000);  // so that concurrent patches merge
+    must(mesh.write(1, WriteStep::set("doc/1", document('b'))));
+    mesh.run(100ms);
     CHECK((mesh.longest_row(2) < 1000) == has_rule);
 }
 
@@ -89,7 +92,7 @@ TEST_CASE("patches of a value on disk that wait together all apply, in order", "
     CHECK(mesh.shows(0, "doc/1", expected));
     mesh.skip(limits::blob_pinned + 1min);
     mesh.run(11s);
-    for (std::size_t i = 0; i < 3; ++i) CHECK(mesh.pieces(i) == 1);
+    for (std::size_t i = 0; i < 3; ++i) CHECK(mesh.pieces(i) == 0);
 }
 
 TEST_CASE("a patch of a value that no reachable node has changes nothing", "[disk_values]") {
