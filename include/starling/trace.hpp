@@ -19,8 +19,13 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 namespace starling {
+
+// As CallContext::act: the calls are made inside no act. An act that begins in this context counts
+// every write of its agent's name as its own.
+inline constexpr std::string_view no_act = "-";
 
 struct CallContext {
     std::string traceparent{};  // 00-TRACE-STEP-01, the step that causes the calls; empty: none
@@ -30,8 +35,13 @@ struct CallContext {
     // from it, so that a step which is repeated has each effect once. Error: invalid.
     std::string step{};
 
+    // The scopes of the acts around the calls: unique texts, separated by commas, the innermost
+    // first. An act belongs to the first scope of the call that begins it, and a write is its own
+    // if it has that scope. Empty: the Node is the scope.
+    std::string act{};
+
     [[nodiscard]] bool empty() const {
-        return traceparent.empty() && agent.empty() && step.empty();
+        return traceparent.empty() && agent.empty() && step.empty() && act.empty();
     }
 };
 
@@ -45,7 +55,7 @@ struct CallContext {
 [[nodiscard]] STARLING_EXPORT const CallContext& current_context();
 
 // Makes a context the current one of this thread, until the scope ends. A context that names only a
-// cause or an agent stays inside the current task step, and an empty one leaves it.
+// cause or an agent stays inside the current task step and acts, and an empty one leaves them.
 class STARLING_EXPORT TraceScope {
 public:
     explicit TraceScope(CallContext context);
@@ -71,7 +81,8 @@ template <class Item>
         constexpr bool is_act = requires {
             item.unfinished;
         };
-        return {item.traceparent, opener.agent, is_act ? opener.step : std::string()};
+        if (is_act) return {item.traceparent, opener.agent, opener.step, opener.act};
+        return {item.traceparent, opener.agent};
     } else if constexpr (requires { item.entry.traceparent; }) {
         const bool is_change = item.phase == decltype(item.phase)::change;
         return {is_change ? item.entry.traceparent : std::string(), opener.agent};
