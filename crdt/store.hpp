@@ -422,7 +422,8 @@ private:
 
     // store_events.cpp
     [[nodiscard]] HybridTime latest_of(const Origin& origin) const;
-    [[nodiscard]] bool was_published(const Section& section) const;
+    [[nodiscard]] std::optional<Dot> first_publication(const Section& section,
+                                                       HybridTime time) const;
     void note_gaps(const HeadMap& theirs, Effects& out);
 
     // store_snapshots.cpp

@@ -56,15 +56,15 @@ HybridTime Store::latest_of(const Origin& origin) const {
 }
 
 // Two nodes that had not met took the same event under one id: it happened once.
-bool Store::was_published(const Section& section) const {
-    if (section.idempotency_key.empty()) return false;
+std::optional<Dot> Store::first_publication(const Section& section, HybridTime time) const {
+    if (section.idempotency_key.empty()) return std::nullopt;
     const auto is_event = [](const Operation& operation) { return operation.type == Type::event; };
-    if (std::ranges::none_of(section.operations, is_event)) return false;
+    if (std::ranges::none_of(section.operations, is_event)) return std::nullopt;
     const auto write = IdentifiedWrite::of(section.idempotency_key, section.operations);
-    const GivenIds::Given* first = given_ids_.find(write);
-    if (first == nullptr || first->imprint != write.imprint) return false;
+    const GivenIds::Given* first = given_ids_.first_twin(write, time.ms());
+    if (first == nullptr) return std::nullopt;
     STARLING_PROBE(event_of_two_nodes);
-    return STARLING_MUTANT(171, true, false);
+    return STARLING_MUTANT(171, true, false) ? std::optional(first->version) : std::nullopt;
 }
 
 // The state of another node comes here, and not the batches that made it.
@@ -92,9 +92,10 @@ bool Store::take_missed(const StoredEvent& event, Moment now, Effects& out) {
     const auto twin = twin_in(event);
     std::optional kept(twin ? twin->event : event);
     const Section section = kept->section();
-    if (was_published(section)) kept = hidden_twin(std::move(*kept), section, given_ids_);
+    if (const auto first = first_publication(section, event.time))
+        kept = hidden_twin(std::move(*kept), {}, *first);
     if (kept) events_.add_late(*kept, out);
-    given_ids_.note(section, event.dot, now.wall, out);
+    given_ids_.note(section, event.dot, now.wall, out, event.time.ms());
     events_.keep_end(out);
     return true;
 }

@@ -226,27 +226,34 @@ void Store::take_effect(const Section& section, const Batch& batch, std::uint64_
         batch.time,
         std::make_shared<const Author>(Author{section.agent, section.reason, section.trace}),
         cause};
-    const bool is_known = was_published(section);
+    const auto known =
+        cause == Cause::write ? std::nullopt : first_publication(section, batch.time);
     for (const Operation& operation : section.operations) {
         if (operation.type != Type::event) {
             if (STARLING_MUTANT(115, true, false)) join_key(operation.key, step.out);
             const auto amended =
                 is_remote ? twins_.amended(operation, dot, repeats, values_) : std::nullopt;
             values_.apply(amended ? *amended : operation, dot, stamp, step.out, changes_);
-        } else if (!is_known || &operation == &section.operations.back()) {
+        } else {
             const HybridTime behind = latest_of(batch.origin);
             std::optional event(StoredEvent{dot, batch.time, operation.key, operation.value,
                                             section.agent, section.reason, section.trace,
                                             section.idempotency_key,
                                             behind > batch.time ? behind : HybridTime{}});
-            if (is_known) event = hidden_twin(std::move(*event), section, given_ids_);
-            if (event) events_.add(*event, step.out);
+            if (!known) {
+                events_.add(*event, step.out);
+            } else {
+                const auto later = std::span(section.operations).subspan(dot.counter - first + 1);
+                // A group must read the twin before it delivers the first one, as for a late event.
+                event = hidden_twin(std::move(*event), later, *known);
+                if (event) events_.add_late(*event, step.out);
+            }
         }
         ++dot.counter;
     }
     if (changes_.size() > changes_before) changes_.back().ends_batch = true;
     --dot.counter;
-    given_ids_.note(section, dot, step.now.wall, step.out);
+    given_ids_.note(section, dot, step.now.wall, step.out, batch.time.ms());
 }
 
 void Store::forward(const Parcel& parcel, std::span<const NodeId> links, Effects& out) {

@@ -1,6 +1,7 @@
 #include "crdt/stored_event.hpp"
 
 #include "base/limits.hpp"
+#include "crdt/twin_events.hpp"
 
 namespace starling::crdt {
 
@@ -24,13 +25,13 @@ bool StoredEvent::decode(Reader& in, StoredEvent& out) {
     out.dot.origin = read_origin(in);
     out.dot.counter = in.uint(counter_max);
     out.time.packed = in.uint();
-    out.type = in.text(limits::key_bytes);
+    out.type = in.text(2 * limits::key_bytes);  // that of a twin has a prefix
     out.contents = copy_of(in.bytes(limits::encoded_value_bytes));
     for (std::string* text : {&out.agent, &out.reason, &out.trace, &out.id}) {
         *text = in.text(limits::name_bytes);
     }
     if (in.remaining() > 0) out.behind.packed = in.uint();
-    return in.ok() && is_key(out.type);
+    return in.ok() && is_key(published_type(out.type));
 }
 
 }  // namespace starling::crdt

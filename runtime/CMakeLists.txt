@@ -27,7 +27,7 @@ target_sources(starling_runtime PRIVATE
   api/thread_lease.cpp
   api/time_zone.cpp
   api/tokens.cpp
-  api/trace_scope.cpp
+  api/trace_scope.cpp api/act_scope.cpp
   backend/connected.cpp
   backend/discovery.cpp
   backend/embedded.cpp

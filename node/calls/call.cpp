@@ -16,21 +16,36 @@ bool has_bearer(ByteView request) {
 constexpr std::uint16_t context_number = 370;
 constexpr std::size_t context_header_bytes = 4;  // the number and two lengths
 constexpr std::size_t context_text_max = 255;
-constexpr std::uint16_t step_context_number = 371;
-constexpr std::size_t step_length_bytes = 2;
-constexpr std::size_t step_context_max = 0xffff;
+// Each of the next numbers adds a long text: first the step, then the scopes of acts.
+constexpr int long_texts_max = 2;
+constexpr std::size_t long_length_bytes = 2;
+constexpr std::size_t long_text_max = 0xffff;
 
 // REQUIRES: the call has no token prefix.
 std::size_t context_prefix_size(ByteView request) {
     if (request.size() < context_header_bytes || request[0] != first_long_number) return 0;
-    const int number = first_long_number + request[1];
+    int long_texts = first_long_number + request[1] - context_number;
+    if (long_texts < 0 || long_texts > long_texts_max) return 0;
     std::size_t size = context_header_bytes + request[2] + request[3];
-    if (number == step_context_number && size + step_length_bytes <= request.size()) {
-        size += step_length_bytes + std::size_t{request[size]} * 256 + request[size + 1];
-    } else if (number != context_number) {
-        return 0;
+    for (; long_texts > 0; --long_texts) {
+        if (size + long_length_bytes > request.size()) return 0;
+        size += long_length_bytes + std::size_t{request[size]} * 256 + request[size + 1];
     }
     return size <= request.size() ? size : 0;
+}
+
+void append_long_text(Bytes& bytes, std::string_view text) {
+    text = text.substr(0, long_text_max);
+    bytes.push_back(static_cast<std::uint8_t>(text.size() / 256));
+    bytes.push_back(static_cast<std::uint8_t>(text.size() % 256));
+    append(bytes, view_of(text));
+}
+
+std::string take_long_text(ByteView& rest) {
+    if (rest.empty()) return {};
+    const ByteView text = rest.subspan(long_length_bytes, std::size_t{rest[0]} * 256 + rest[1]);
+    rest = rest.subspan(long_length_bytes + text.size());
+    return std::string(text_of(text));
 }
 
 // Cuts between two characters.
@@ -69,24 +84,19 @@ ByteView without_bearer(ByteView request) {
 Bytes with_context(const CallContext& context, Bytes request) {
     const ByteView traceparent = context_text(context.traceparent);
     const ByteView agent = context_text(context.agent);
-    const ByteView step = view_of(std::string_view(context.step).substr(0, step_context_max));
     if (context.empty() || context_prefix_size(request) != 0) return request;
-    const std::size_t size = context_header_bytes + traceparent.size() + agent.size() +
-                             (step.empty() ? 0 : step_length_bytes + step.size()) + request.size();
-    if (bearer_prefix_bytes + size > limits::call_bytes) return request;
+    const int long_texts = !context.act.empty() ? 2 : context.step.empty() ? 0 : 1;
     Bytes bytes;
-    bytes.reserve(size - request.size());
+    bytes.reserve(context_header_bytes + traceparent.size() + agent.size() +
+                  long_texts_max * long_length_bytes + context.step.size() + context.act.size());
     bytes.push_back(first_long_number);
-    bytes.push_back(static_cast<std::uint8_t>(
-        (step.empty() ? context_number : step_context_number) - first_long_number));
+    bytes.push_back(static_cast<std::uint8_t>(context_number + long_texts - first_long_number));
     bytes.push_back(static_cast<std::uint8_t>(traceparent.size()));
     bytes.push_back(static_cast<std::uint8_t>(agent.size()));
     for (const ByteView part : {traceparent, agent}) append(bytes, part);
-    if (!step.empty()) {
-        bytes.push_back(static_cast<std::uint8_t>(step.size() / 256));
-        bytes.push_back(static_cast<std::uint8_t>(step.size() % 256));
-        append(bytes, step);
-    }
+    if (long_texts > 0) append_long_text(bytes, context.step);
+    if (long_texts > 1) append_long_text(bytes, context.act);
+    if (bearer_prefix_bytes + bytes.size() + request.size() > limits::call_bytes) return request;
     request.insert(request.begin(), bytes.begin(), bytes.end());
     return request;
 }
@@ -96,10 +106,10 @@ CallContext context_of_call(ByteView request) {
     const std::size_t size = context_prefix_size(request);
     if (size == 0) return {};
     const ByteView texts = request.first(size).subspan(context_header_bytes);
-    const ByteView step = texts.subspan(std::size_t{request[2]} + request[3]);
+    ByteView rest = texts.subspan(std::size_t{request[2]} + request[3]);
     return {std::string(text_of(texts.first(request[2]))),
-            std::string(text_of(texts.subspan(request[2], request[3]))),
-            step.empty() ? std::string() : std::string(text_of(step.subspan(step_length_bytes)))};
+            std::string(text_of(texts.subspan(request[2], request[3]))), take_long_text(rest),
+            take_long_text(rest)};
 }
 
 ByteView without_prefixes(ByteView request) {

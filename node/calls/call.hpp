@@ -6,7 +6,8 @@
 // A number below 255 takes one byte. A larger one takes two: 255, and the rest. A call that is made
 // for an access token has a prefix: the number 343, and the id of the token. A context
 // (starling/trace.hpp) is a second prefix: the number 370, two lengths, the traceparent and the
-// agent. With a step, its number is 371, and the step follows after a length of two bytes.
+// agent. With a step, its number is 371, and the step follows after a length of two bytes. With
+// the scopes of acts it is 372, and they follow the step in the same way.
 //
 // Invariants:
 //   I1  Every call is answered: once, or as a stream whose last item says so (Answer::last).
