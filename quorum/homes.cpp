@@ -27,7 +27,7 @@ E one_of(Reader& in, E last) {
 
 void encode_edit(Writer& out, const Edit& edit) {
     const std::size_t plain_fields = edit.reclaims ? 11 : edit.waited == Duration{} ? 9 : 10;
-    const std::size_t fields = edit.transaction ? 12 : plain_fields;
+    const std::size_t fields = !edit.marks.empty() ? 13 : edit.transaction ? 12 : plain_fields;
     out.list(fields);
     edit.expected ? out.uint(*edit.expected) : out.nil();
     out.text(edit.condition);
@@ -40,7 +40,8 @@ void encode_edit(Writer& out, const Edit& edit) {
     out.text(edit.agent);
     if (fields > 9) out.duration(edit.waited);
     if (fields > 10) out.boolean(edit.reclaims);
-    if (edit.transaction) edit.transaction->encode(out);
+    if (fields > 11) edit.transaction ? edit.transaction->encode(out) : out.nil();
+    if (fields > 12) write_field(out, edit.marks);
 }
 
 bool decode_edit(Reader& in, Edit& edit) {
@@ -64,7 +65,13 @@ bool decode_edit(Reader& in, Edit& edit) {
     edit.agent = in.text(act_text);
     if (in.remaining() > 0) edit.waited = in.duration();
     if (in.remaining() > 0) edit.reclaims = in.boolean();
-    if (in.remaining() > 0) read_field(in, edit.transaction.emplace());
+    if (in.remaining() > 0 && in.shape() == Shape::nil) {
+        in.nil();
+    } else if (in.remaining() > 0) {
+        read_field(in, edit.transaction.emplace());
+    }
+    if (in.remaining() > 0) read_field(in, edit.marks);
+    if (edit.marks.size() > act_marks_max) in.fail();
     if (edit.transaction && edit.transaction->batch.size() > limits::position_bytes) in.fail();
     return in.ok();
 }

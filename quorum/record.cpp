@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t acts_kept = 8;  // of those that ended without a word the last
 
 void encode_act(Writer& out, const RecordedAct& act) {
-    out.list(act.runs ? 7 : 5);
+    out.list(!act.runs ? 5 : act.marks.empty() ? 7 : 8);
     out.text(act.id);
     out.text(act.agent);
     out.text(act.what);
@@ -25,6 +25,7 @@ void encode_act(Writer& out, const RecordedAct& act) {
     out.boolean(act.foreign.everything);
     out.list(act.foreign.fields.size());
     for (const std::string& field : act.foreign.fields) out.text(field);
+    if (!act.marks.empty()) write_field(out, act.marks);
 }
 
 RecordedAct decode_act(Reader in) {
@@ -38,6 +39,7 @@ RecordedAct decode_act(Reader in) {
         act.foreign.everything = in.boolean();
         Reader fields = in.list(limits::encoded_value_bytes);
         while (fields.remaining() > 0) act.foreign.fields.emplace(fields.text());
+        if (in.remaining() > 0) read_field(in, act.marks);
     }
     if (in.remaining() > 0) in.fail();
     return act;
@@ -84,9 +86,11 @@ std::vector<RecordedAct> acts_after(std::vector<RecordedAct> acts, const Edit& e
         for (RecordedAct& act : acts) {
             act.runs = false;
             act.foreign = {};
+            act.marks.clear();
         }
         if (acts.size() > acts_kept) acts.erase(acts.begin());
-        acts.push_back({edit.act, edit.agent, edit.next->reason, edit.began_ms, true});
+        acts.push_back(
+            {edit.act, edit.agent, edit.next->reason, edit.began_ms, true, {}, edit.marks});
     }
     return acts;
 }
@@ -114,12 +118,17 @@ void note_changes(ForeignChanges& foreign, const Value& before, const Value& aft
     }
 }
 
-// Null when no act runs, or when the edit is by the agent of that act.
+// A transaction moves value between keys, so overwriting one of its keys would undo half of it.
+bool is_own_write(const RecordedAct& act, const Edit& edit) {
+    if (edit.transaction || edit.agent.empty() || edit.agent != act.agent) return false;
+    return act.marks.empty() ||
+           std::ranges::find_first_of(act.marks, edit.marks) != act.marks.end();
+}
+
+// Null when no act runs, or when the edit is that act's own.
 ForeignChanges* changes_to_note(std::vector<RecordedAct>& acts, const Edit& edit) {
     const auto running = std::ranges::find(acts, true, &RecordedAct::runs);
-    if (running == acts.end()) return nullptr;
-    const bool is_own = !edit.agent.empty() && edit.agent == running->agent;
-    return is_own ? nullptr : &running->foreign;
+    return running == acts.end() || is_own_write(*running, edit) ? nullptr : &running->foreign;
 }
 
 // The names of changed fields never take room from a value: without room, they become `everything`.

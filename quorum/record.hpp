@@ -8,6 +8,8 @@
 //
 // Only one agent at a time may begin an act: a lease sees to that.  Others write the value
 // meanwhile.  The record notes which fields they change, and refuses an end that names one of them.
+// A write is the act's own if it has the act's agent and one of its marks, and is no transaction.
+// An act without marks began below level 15 or at an older client, and the name alone decides.
 //
 // The bytes are a list whose first element is the value, so that a plain register reads as a record
 // without an author, and a record as a plain register.
@@ -40,7 +42,11 @@ enum class ActStep : std::uint8_t { none, begin, end, fail };
 
 [[nodiscard]] std::string_view name_of(ActStep step);
 
-// What other agents changed since an act began.  Two agents without a name count as different.
+// Hashes that tie a write to the act inside which it is made (node/kit/act_marks.hpp).
+using ActMarks = std::vector<std::uint64_t>;
+inline constexpr std::size_t act_marks_max = 32;
+
+// What writes other than its own changed since an act began.
 struct ForeignChanges {
     std::set<std::string> fields{};  // top-level fields of the value
     // The value was removed or replaced by something that has no fields, or the names of the fields
@@ -58,6 +64,7 @@ struct RecordedAct {
     std::uint64_t began_ms = 0;  // by the wall clock of its node
     bool runs = false;           // false: nobody told how it ended
     ForeignChanges foreign{};    // empty unless it runs
+    ActMarks marks{};            // level 15; empty unless it runs
 
     friend bool operator==(const RecordedAct&, const RecordedAct&) = default;
 };
@@ -154,6 +161,7 @@ struct Edit {
     const Rules* rules = nullptr;  // outlives the edit
     bool reclaims = false;         // it only removes an expired value, which no rule forbids
     std::optional<IntentEdit> transaction{};
+    ActMarks marks{};  // level 15: of the act that begins, or of those around a write
 };
 
 // What the value of a record becomes, if nothing refuses the edit.
@@ -162,7 +170,7 @@ struct Edit {
 // The same, with the changes that a beginning announces. The rules check its owners.
 [[nodiscard]] Value value_intended(const Value& before, const Edit& edit);
 
-// The field that this end of an act would overwrite after another agent changed it.  An empty name
+// The field that this end of an act would overwrite after a foreign write changed it. An empty name
 // stands for the whole value.
 [[nodiscard]] std::optional<std::string> overwritten_field(const Record& record, const Edit& edit);
 

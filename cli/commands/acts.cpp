@@ -14,6 +14,7 @@
 #include "server/documents/documents.hpp"
 #include "server/http/lasting.hpp"
 #include "server/http/message.hpp"
+#include "server/http/traceparent.hpp"
 
 #include <fmt/format.h>
 
@@ -68,7 +69,8 @@ Result<Exit> carry_out_act(const Invocation& call, const HttpClient& client,
     const auto end = run_tenant(
         words,
         {"STARLING_FENCE=" + std::to_string(keeper.fence()), node_variable(client.path()),
-         "STARLING_RECORD=" + json_text(at(begun, "record")), traceparent_variable(begun)},
+         "STARLING_ACT=" + process_acts(), "STARLING_RECORD=" + json_text(at(begun, "record")),
+         traceparent_variable(begun)},
         keeper, signals);
     if (end && end->lost) return verdict_of(*end, "act/" + call.words[0], words.front());
     constexpr int signalled = 128;
@@ -101,9 +103,11 @@ Result<Exit> act(const Invocation& call, Terminal& /*terminal*/) {
     const auto signals = Signals::block({SIGINT, SIGTERM, SIGHUP});  // before the first thread
     if (!signals) return tl::unexpected(signals.error());
     const auto* patience = wait->as<std::int64_t>();
+    const std::string id = random_name();
+    process_acts() = process_acts().empty() ? id : id + ',' + process_acts();
     const LeaseKeeper keeper(*client, {"act/" + call.words[0],
                                        "/v1/acts/" + percent_encoded(call.words[0]) + "/begin",
-                                       {{"id", random_name()},
+                                       {{"id", id},
                                         {"agent", call.text("as")},
                                         {"what", call.words[1]},
                                         {"fields", *changes},
@@ -179,8 +183,10 @@ const std::vector<Command> act_table{
                   "sh send_mail.sh"},
      .notes =
          "The policy is checked first. Exit code 5 means that another agent has priority or owns "
-         "the field, and the program did not run; or that another agent changed a --set field "
-         "during the run (error conflict), so nothing is written and the act is shown as "
+         "the field, and the program did not run; or that another process or a transaction changed "
+         "a "
+         "--set field during the run (error conflict), so nothing is written and the act is shown "
+         "as "
          "unfinished. Exit code 1: the program failed, and nothing is written. The environment has "
          "STARLING_RECORD (the value as JSON) and STARLING_FENCE. If this machine is partitioned "
          "for 6 s, the program is signalled to stop and the act is shown as unfinished. So is an "

@@ -57,6 +57,7 @@ constexpr auto set_variables = std::to_array<Variable>({
     {"STARLING_BEHIND", "1 if the node is missing writes that the submitting node had seen"},
     {"STARLING_FENCE", "the fencing token of the lease that is held while the program runs"},
     {"STARLING_CLAIM", "the claim that the program runs under"},
+    {"STARLING_ACT", "the acts that the program runs in, so that its writes are their own"},
     {"STARLING_RECORD", "the value of the act's key, as JSON"},
     {"TRACEPARENT", "the step that started the program, and the cause of what the program does"},
 });

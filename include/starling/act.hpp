@@ -8,6 +8,9 @@
 //       node.ask(calls::end_act("customer/acme", act->id, end)).then(report);
 //   });
 //
+// A write of the act's agent through the same Node is the act's own, and the end may replace it.
+// To keep the threads or agents of one Node apart, give the act a scope: CallContext::act.
+//
 // Invariants:
 //   I1  At most one act runs on a key.
 //   I2  An act whose stream reported lease_lost writes nothing, unless that error has
@@ -83,7 +86,8 @@ namespace calls {
                                                    const ActOptions& options = {});
 
 // Writes the changes and ends the act. It is idempotent, so repeat it after no_quorum or an unknown
-// outcome. Errors: lease_lost; conflict, if another agent changed one of these fields meanwhile.
+// outcome. Errors: lease_lost; conflict, if a write other than the act's own changed one of these
+// fields meanwhile. A transaction is never the act's own.
 [[nodiscard]] STARLING_EXPORT Request<Written> end_act(const std::string& key,
                                                        const std::string& id,
                                                        const ActEnd& end = {});

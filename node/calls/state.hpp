@@ -74,14 +74,15 @@ struct WriteAsk {
 
     std::vector<WriteStep> steps;
     WriteOptions options{};
-    bool is_transaction = false;  // starling/transaction.hpp
+    bool is_transaction = false;             // starling/transaction.hpp
+    std::vector<std::uint64_t> act_marks{};  // of the act that it begins (node/kit/act_marks.hpp)
 
     Footprint footprint() const {
         return {Target::keys(steps), growth_of(steps), Actor::agent(options.agent)};
     }
 
     std::string& trace_field() { return options.trace; }
-    STARLING_FIELDS_LATER((steps, options), is_transaction)
+    STARLING_FIELDS_LATER((steps, options), is_transaction, act_marks)
 };
 
 // Answered with an EntryPage: empty when there is no such key, by type otherwise.

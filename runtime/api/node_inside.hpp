@@ -8,6 +8,7 @@
 #include "node/calls/call.hpp"
 #include "node/calls/members.hpp"
 #include "node/client/questions.hpp"
+#include "runtime/api/act_scope.hpp"
 #include "runtime/api/inbox.hpp"
 #include "runtime/api/pending.hpp"
 #include "runtime/api/subscription.hpp"
@@ -65,8 +66,7 @@ public:
 
     // Sends an encoded request. A zero id means that it was not sent; refused() says why.
     [[nodiscard]] CallId call(Bytes request, io::AnswerSink sink) {
-        return backend_->call(node::with_context(current_context(), std::move(request)),
-                              std::move(sink));
+        return backend_->call(in_context(std::move(request)), std::move(sink));
     }
 
     // Sends the call, or answers it with the error that it holds.
@@ -105,7 +105,7 @@ public:
     // Without a handler its items come out of Node::next_event().
     Result<Watch> subscribe(Bytes request, detail::Subscription::Read read,
                             detail::Subscription::Handler handler, Hear hear = {}) {
-        request = node::with_context(current_context(), std::move(request));
+        request = in_context(std::move(request));
         auto subscription = std::make_shared<detail::Subscription>(
             next_watch_++, inbox_, line_of(std::move(request), std::move(hear)), std::move(read),
             std::move(handler));
@@ -180,6 +180,11 @@ public:
     [[nodiscard]] Error refused() const;
 
 private:
+    [[nodiscard]] Bytes in_context(Bytes request) const {
+        return detail::with_act_scope(*inbox_,
+                                      node::with_context(current_context(), std::move(request)));
+    }
+
     Result<void> leave();
     void finish_work();
 

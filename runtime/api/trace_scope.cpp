@@ -11,9 +11,9 @@ thread_local const TraceScope* innermost_trace = nullptr;
 
 TraceScope::TraceScope(CallContext context)
     : context_(std::move(context)), outer_(std::exchange(innermost_trace, this)) {
-    if (outer_ != nullptr && context_.step.empty() && !context_.empty()) {
-        context_.step = outer_->context_.step;
-    }
+    if (outer_ == nullptr || context_.empty()) return;
+    if (context_.step.empty()) context_.step = outer_->context_.step;
+    if (context_.act.empty()) context_.act = outer_->context_.act;
 }
 
 // The scope of a coroutine that has waited is no longer in the chain, and its outer one is gone.

@@ -323,6 +323,7 @@ std::string http_request_text(std::string_view method, std::string_view target,
     message.set(http::field::host, "localhost");
     if (!process_traceparent().empty()) message.set("traceparent", process_traceparent());
     if (!process_step().empty()) message.set("Starling-Step", percent_encoded(process_step()));
+    if (!process_acts().empty()) message.set("Starling-Act", process_acts());
     if (!body.empty()) message.set(http::field::content_type, "application/json");
     message.body() = std::string(body);
     return serialized(message);

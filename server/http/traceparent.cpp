@@ -34,4 +34,13 @@ std::string_view process_step() {
     return inherited == nullptr ? "" : inherited;
 }
 
+std::string& process_acts() {
+    static std::string scopes = [] {
+        const char* inherited = std::getenv("STARLING_ACT");
+        const std::string text = inherited == nullptr ? "" : inherited;
+        return text.substr(0, text.find_first_not_of("0123456789abcdefghijklmnopqrstuvwxyz,-"));
+    }();
+    return scopes;
+}
+
 }  // namespace starling::cli

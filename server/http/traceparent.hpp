@@ -19,4 +19,8 @@ namespace starling::cli {
 // The task step inside which this process runs: STARLING_STEP_CONTEXT, or an empty string.
 [[nodiscard]] std::string_view process_step();
 
+// The scopes of the acts inside which this process runs. It starts as STARLING_ACT, and a command
+// may replace it before it starts a thread.
+[[nodiscard]] std::string& process_acts();
+
 }  // namespace starling::cli

@@ -161,7 +161,8 @@ void run_handler(const Route& route, const Served& served, const HttpRequest& re
                  const Exchange& exchange) {
     const TraceScope cause({valid_traceparent(header_in(request, "traceparent").value_or("")),
                             {},
-                            step_header_in(request)});
+                            step_header_in(request),
+                            std::string(header_in(request, "starling-act").value_or(""))});
     route.handler(served, request, exchange);
 }
 

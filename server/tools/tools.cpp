@@ -185,7 +185,7 @@ void run_tool(const Served& served, const Tool& tool, const ToolRequest& request
     ToolCall call{*served.node,  served.taken,  served.acts,     Fields(std::move(*arguments)),
                   request.agent, request.trace, request.session, answer,
                   tool};
-    const TraceScope scope({cause, request.agent});
+    const TraceScope scope({cause, request.agent, {}, request.session});
     tool.handler(call);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
+#include "node/kit/act_marks.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/kit/step_ids.hpp"
@@ -104,7 +105,10 @@ void ActService::on(CallId call, const ActAsk& ask, const Turn& turn) {
                                    [this, name](const Result<LeaseAnswer>& answer, const Turn& at) {
                                        on_lease(name, answer, at);
                                    });
-    acts_.emplace(name, Section{std::move(options), call, hold});
+    Section& act = acts_.emplace(name, Section{std::move(options), call, hold}).first->second;
+    act.step = causes_.fresh_id();
+    if (const auto scopes = marks_of_scopes(turn); !scopes.empty())
+        act.marks = {scopes[0], act.step};
     streams_.emplace(call, name);
 }
 
@@ -159,7 +163,7 @@ void ActService::begin(const Name& name, Section& act, const Turn& turn) {
     step.replace = true;
     WriteOptions options = act_write_options(act.options);
     options.id = std::string(quorum::node_act_prefix) + name.second;
-    calls_.ask(WriteAsk{{std::move(step)}, std::move(options)},
+    calls_.ask(WriteAsk{{std::move(step)}, std::move(options), false, act.marks},
                [this, name](const Result<Written>& written, const Turn&) {
                    calls_.ask(GetAsk{name.first, KeyType::strict, true},
                               [this, name, written](const Result<EntryPage>& page, const Turn& at) {
@@ -206,7 +210,7 @@ std::string ActService::record_read(Section& act, const Entry& entry, const Turn
     // Another write may have followed the beginning of the act.
     const bool is_own = asked.trace.is_zero() || asked.trace == begun.trace;
     const Cause cause = is_own ? begun : asked;
-    const Cause read = cause_after(cause, causes_.fresh_id());
+    const Cause read = cause_after(cause, act.step);
     act.options.trace = carried_trace(act.options.trace, read);
     if (!causes_.is_on() || !has_steps(entry.key)) return traceparent_of(read);
     causes_.record({.kind = StepKind::read,

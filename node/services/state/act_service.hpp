@@ -64,9 +64,11 @@ private:
         std::uint64_t fence = 0;
         Duration until{};  // by the boot-time clock; zero once the lease is lost
         std::uint32_t ends_in_flight = 0;
-        bool may_have_ended = false;      // the outcome of an end is unknown
-        std::vector<crdt::Dot> lacked{};  // the last writer had seen these, and this node not
-        std::string begun{};              // the version of the key that has the note of this act
+        bool may_have_ended = false;         // the outcome of an end is unknown
+        std::vector<crdt::Dot> lacked{};     // the last writer had seen these, and this node not
+        std::string begun{};                 // the version of the key that has the note of this act
+        StepId step = 0;                     // the cause of the calls that are made during it
+        std::vector<std::uint64_t> marks{};  // node/kit/act_marks.hpp
     };
 
     // An act that stopped running without an end.

@@ -11,7 +11,7 @@ namespace {
 using quorum::Outcome;
 using quorum::Reason;
 
-// Nothing unless the edit is the end of an act that would overwrite another agent's change.
+// Nothing unless the edit is the end of an act that would overwrite a change that is not its own.
 std::optional<Error> act_conflict(const quorum::Snapshot& snapshot, const quorum::Edit& edit) {
     const Bytes* bytes = std::get_if<Bytes>(&snapshot.contents);
     const auto record = bytes == nullptr ? std::nullopt : quorum::Record::without_value(*bytes);
@@ -20,7 +20,7 @@ std::optional<Error> act_conflict(const quorum::Snapshot& snapshot, const quorum
     const std::string what = field->empty() ? "the record" : "the field '" + *field + "'";
     return Error{
         ErrorCode::conflict, "conflict",
-        "'" + edit.key + "': another agent changed " + what +
+        "'" + edit.key + "': another agent, another process or a transaction changed " + what +
             " during the act; the act wrote nothing and stays unfinished",
         "begin a new act and decide again; starling history " + edit.key + " shows who changed it",
         Changed::no};

@@ -5,6 +5,7 @@
 #include "base/probes.hpp"
 #include "base/value_codec.hpp"
 #include "crdt/stamped_id.hpp"
+#include "node/kit/act_marks.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
@@ -72,8 +73,8 @@ void keep_time_of_write(AgreedCopy& copy, std::uint64_t agreed_ms) {
 }  // namespace
 
 StrictKeys::StrictKeys(quorum::Quorum& quorum, ServiceCalls& calls, crdt::Store& store,
-                       const StandingRules& rules, StateSteps& steps)
-    : quorum_(quorum), calls_(calls), store_(store), rules_(rules), steps_(steps) {
+                       const StandingRules& rules, const MeshLevel& level, StateSteps& steps)
+    : quorum_(quorum), calls_(calls), store_(store), rules_(rules), level_(level), steps_(steps) {
     quorum_.judge_by(rules_);
 }
 
@@ -102,6 +103,8 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
         store_.first_write(options.id, {crdt::Operation::agree(step.key, 0, Bytes())});
     if (!unstamped) options.id = stamped_id(options.id, ask.steps);
     quorum::Edit edit = strict_edit_of(step, options, store_, rules_, turn);
+    if (level_.current() >= level_15) edit.marks = acts ? ask.act_marks : marks_of_write(turn);
+    edit.marks.resize(std::min(edit.marks.size(), quorum::act_marks_max));
     const crdt::WriteInfo info{options.agent, options.reason, options.trace, options.id, 1};
     const auto copy = crdt::Operation::agree(step.key, 0, edit.next ? edit.next->bytes() : Bytes());
     const auto first = merges || step.derived ? unstamped : std::nullopt;

@@ -27,6 +27,7 @@
 #include "base/timers.hpp"
 #include "crdt/store.hpp"
 #include "node/calls/state.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
@@ -59,7 +60,7 @@ class StrictKeys {
 public:
     // All outlive it.
     StrictKeys(quorum::Quorum& quorum, ServiceCalls& calls, crdt::Store& store,
-               const StandingRules& rules, StateSteps& steps);
+               const StandingRules& rules, const MeshLevel& level, StateSteps& steps);
 
     static constexpr std::size_t reclaims_max = 64;  // in flight
 
@@ -149,6 +150,7 @@ private:
     ServiceCalls& calls_;
     crdt::Store& store_;
     const StandingRules& rules_;
+    const MeshLevel& level_;
     StateSteps& steps_;
     Position position_{store_};
     std::vector<Held> held_;

@@ -70,6 +70,10 @@ void hold_act(Node& node, const HttpRequest& request, const Exchange& exchange) 
                              .id = in.text("id"),
                              .fence = in.number("fence", 0)};
     if (const auto error = in.error()) return exchange.fail(*error);
+    // The server's Node serves all clients, so it is the scope of none.
+    CallContext context = current_context();
+    if (context.act.empty()) context.act = no_act;
+    const TraceScope scope(std::move(context));
     push_lock(node, calls::act(path_rest(request, acts_path, "/begin"), options), exchange,
               act_document);
 }
