@@ -126,8 +126,9 @@ struct GroupSeenAsk {
     Value contents;       // of the event
     std::string version;  // of the event
     std::chrono::nanoseconds within{};
+    std::uint32_t spread = 0;  // of the event (crdt/twin_events.hpp)
 
-    STARLING_FIELDS(groups, contents, version, within)
+    STARLING_FIELDS_LATER((groups, contents, version, within), spread)
 };
 
 // An event that counts as handled, whoever has it in hand.  A group that is not there is made, and

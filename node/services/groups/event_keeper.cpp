@@ -3,6 +3,7 @@
 #include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
+#include "crdt/twin_events.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/undecodable.hpp"
@@ -181,10 +182,14 @@ bool EventKeeper::thin(std::span<const crdt::NumberedEvent> events, const Turn& 
 bool EventKeeper::gather(std::span<const crdt::NumberedEvent> events, const Turn& turn) {
     for (const auto& [number, event] : events) {
         look_->last[event.type] = number;
-        if (is_mail(event.type)) {
+        if (const std::string_view type = crdt::published_type(event.type); is_mail(type)) {
+            // A twin stays as long as the message that it hides behind, which it may have settled.
+            auto twin = crdt::twin_in(event);
+            if (twin) twin->event.dot = twin->first;
             const Value contents = detail::unpacked(event.contents);
-            const bool is_over = look_->survey->is_done(mail_group(event.type), event) ||
-                                 is_undeliverable(contents, event.time.ms(), turn.now.wall);
+            const bool is_over =
+                look_->survey->is_done(mail_group(type), twin ? twin->event : event) ||
+                is_undeliverable(contents, event.time.ms(), turn.now.wall);
             if (!is_over) look_->mail.push_back(event);
             continue;
         }

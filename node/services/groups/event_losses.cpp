@@ -3,6 +3,7 @@
 #include "base/mutant.hpp"
 #include "base/stored.hpp"
 #include "base/value_codec.hpp"
+#include "crdt/twin_events.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/groups/mail.hpp"
@@ -91,6 +92,7 @@ EventFacts EventFacts::of(const crdt::StoredEvent& event) {
     const std::uint64_t time_ms = event.time.ms();
     EventFacts facts{
         floor_at(event.dot), event.type, subject_of(contents), time_ms, {1, time_ms, time_ms}};
+    facts.spread = crdt::spread_in(event.contents);
     if (!event.type.starts_with(gap_types)) return facts;
     const auto number = [&](std::string_view name) {
         const auto* given = contents["data"][name].as<std::int64_t>();

@@ -51,6 +51,7 @@ struct EventFacts {
     std::uint64_t subject = 0;  // in an ordered group
     std::uint64_t time_ms = 0;
     LostEvents weight;  // a gap event stands for the events that it counts
+    std::uint32_t spread = 0;
 
     [[nodiscard]] static EventFacts of(const crdt::StoredEvent& event);
 };

@@ -72,7 +72,8 @@ void EventSummaries::add(std::uint64_t number, const crdt::StoredEvent& event) {
     unordered.ordered = false;
     const std::uint64_t subject = subject_of(detail::unpacked(event.contents));
     ++series.ordered[slot_for(subject)];
-    ++series.unordered[slot_for(unordered.subject_for(subject, place))];
+    ++series.unordered[slot_for(
+        unordered.subject_for(subject, crdt::spread_in(event.contents), place))];
     open_.has_twins = open_.has_twins || crdt::twin_in(event).has_value();
 }
 

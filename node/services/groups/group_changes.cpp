@@ -48,7 +48,8 @@ std::optional<GroupRecord> changed_group(const GroupChange& change,
 std::deque<std::uint32_t> slots_changed_by(const GroupChange& change, const GroupRecord& group) {
     if (change.action == GroupAction::reset) return {};
     if (change.action != GroupAction::remove && change.action != GroupAction::requeue_all) {
-        return {slot_for(group.subject_for(change.event.subject, change.event.place))};
+        return {
+            slot_for(group.subject_for(change.event.subject, change.spread, change.event.place))};
     }
     std::deque<std::uint32_t> all;
     for (std::uint32_t slot = 0; slot < group_slots; ++slot) all.push_back(slot);
@@ -186,7 +187,7 @@ std::optional<GroupWrite> GroupChanges::slot_write(Running& change, const GroupR
         change.in_write = DeadLetters::requeue_all(next);
         if (change.in_write == 0) return std::nullopt;
     } else if (change.action == GroupAction::finish) {
-        const std::uint64_t subject = group.subject_for(change.event.subject, place);
+        const std::uint64_t subject = group.subject_for(change.event.subject, change.spread, place);
         if (next.checkpoint.has(place, UINT64_MAX, subject)) return std::nullopt;
         next.checkpoint.finish(place, subject);
         change.in_write = 1;

@@ -84,12 +84,14 @@ bool GroupFeed::look(std::uint64_t number, const crdt::StoredEvent& stored, Wall
     queued.dated_ms = event.time.ms();
     queued.published =
         is_far_ahead(event.time.ms(), now) ? HybridTime::of(wall_ms(now), 0) : event.time;
-    queued.subject = record_->subject_for(subject_of(contents), queued.key.place);
+    const std::uint64_t subject = subject_of(contents);
+    const std::uint32_t spread = crdt::spread_in(event.contents);
+    queued.subject = record_->subject_for(subject, spread, queued.key.place);
     GroupPartition& slot = slots_[slot_for(queued.subject)];
     if (twin) {
-        // Unordered twins without a subject fall into different slots, which commit separately.
+        // Unordered twins from before level 15 fall into different slots, which commit separately.
         const Floor first = floor_at(twin->first);
-        if (record_->subject_for(subject_of(contents), first) != queued.subject) return false;
+        if (record_->subject_for(subject, spread, first) != queued.subject) return false;
         slot.add_twin(first, queued.key.place);
     }
     const bool is_late = is_mail(event.type) && is_undeliverable(contents, event.time.ms(), now);

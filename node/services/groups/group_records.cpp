@@ -114,8 +114,11 @@ void DeadEvent::read(Reader& in) {
     if (in.remaining() > 0) read_fields(in, published_ms);
 }
 
-std::uint64_t GroupRecord::subject_for(std::uint64_t subject, const Floor& place) const {
-    if (ordered || subject != subject_of(Value())) return subject;
+std::uint64_t GroupRecord::subject_for(std::uint64_t subject, std::uint32_t spread,
+                                       const Floor& place) const {
+    static const std::uint64_t no_subject = subject_of(Value());
+    if (ordered || subject != no_subject) return subject;
+    if (spread != 0) return spread;
     return Hasher("starling/v1/unordered")
         .add(place.node)
         .add(place.boot.value)

@@ -131,8 +131,10 @@ struct GroupRecord {
 
     [[nodiscard]] bool is_removed() const { return type.empty(); }
 
-    // The hash that orders an event and selects its slot. `subject` is subject_of(its contents).
-    [[nodiscard]] std::uint64_t subject_for(std::uint64_t subject, const Floor& place) const;
+    // The hash that orders an event and selects its slot. `subject` is subject_of(its contents),
+    // and `spread` is crdt::spread_in(them).
+    [[nodiscard]] std::uint64_t subject_for(std::uint64_t subject, std::uint32_t spread,
+                                            const Floor& place) const;
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, GroupRecord& record);

@@ -277,6 +277,7 @@ void GroupService::take_found(std::uint64_t tag, std::span<const FetchedRecord> 
                                             "list the events again on this node", Changed::no}});
     }
     change.event = {floor_at(event->dot), subject_of(detail::unpacked(event->contents))};
+    change.spread = crdt::spread_in(event->contents);
     changes_.begin(std::move(change), turn.now.boot_time);
 }
 
@@ -294,7 +295,8 @@ void GroupService::on(CallId call, const GroupSeenAsk& ask, const Turn& turn) {
     Seeing seeing{call,
                   {floor_at(dot), subject_of(ask.contents)},
                   ask.groups,
-                  turn.now.boot_time + ask.within};
+                  turn.now.boot_time + ask.within,
+                  ask.spread};
     if (look(seeing, turn)) seeing_.push_back(std::move(seeing));
 }
 
@@ -303,7 +305,8 @@ bool GroupService::look(Seeing& seeing, const Turn& turn) {
     std::erase_if(seeing.groups, [&](const std::string& name) {
         const auto group = context_.departed.group(group_key(name), turn.out).first;
         if (!group) return false;
-        const std::uint64_t subject = group->subject_for(seeing.event.subject, place);
+        const std::uint64_t subject =
+            group->subject_for(seeing.event.subject, seeing.spread, place);
         const auto slot = context_.departed.slot(slot_key(name, slot_for(subject)), turn.out).first;
         return slot && slot->checkpoint.has(place, UINT64_MAX, subject);
     });

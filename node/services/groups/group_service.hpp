@@ -95,6 +95,7 @@ private:
         SubjectPlace event;               // with its subject in an ordered group
         std::vector<std::string> groups;  // that have not
         BootTime until{};
+        std::uint32_t spread = 0;
     };
 
     void on_copy(const crdt::Change& copy, const Turn& turn);

@@ -1,5 +1,6 @@
 #include "node/services/groups/group_survey.hpp"
 
+#include "crdt/twin_events.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/events/event_values.hpp"
@@ -105,7 +106,8 @@ GroupSurvey::GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, Depar
 bool GroupSurvey::is_done(const Group& group, std::uint64_t subject,
                           const crdt::StoredEvent& event) {
     const Floor place = floor_at(event.dot);
-    const std::uint64_t own = group.record.subject_for(subject, place);
+    const std::uint64_t own =
+        group.record.subject_for(subject, crdt::spread_in(event.contents), place);
     return !group.requeued.contains(place) &&
            is_acknowledged(group.record, group.slots[slot_for(own)], {place, own}, event.time.ms());
 }
@@ -216,7 +218,7 @@ std::vector<EventClaim> GroupSurvey::claims(const EventFacts& event, WallTime no
     for (const auto& [name, group] : groups_) {
         const GroupRecord& record = group.record;
         if (is_mail(record.type) || !is_for_group(name, record.type, event.type)) continue;
-        const std::uint64_t subject = record.subject_for(event.subject, event.place);
+        const std::uint64_t subject = record.subject_for(event.subject, event.spread, event.place);
         const std::uint32_t number = slot_for(subject);
         const SlotRecord& slot = group.slots[number];
         const bool is_dead = group.dead.contains(event.place) ||

@@ -40,6 +40,24 @@ WriteStep replacement(const std::string& key, const Record& record, const std::s
     return step;
 }
 
+// The place of a message, and those of its twins.
+std::set<Floor> copies_of_message(const Floor& place, const MailTwins& twins) {
+    const auto own = std::ranges::find(twins, place, &MailTwin::place);
+    const Floor first = own == twins.end() ? place : own->first;
+    std::set<Floor> copies{first};
+    for (const MailTwin& twin : twins) {
+        if (twin.first == first) copies.insert(twin.place);
+    }
+    return copies;
+}
+
+// The checkpoint of a mailbox holds no subjects.
+bool has_any_copy(const Checkpoint& checkpoint, const Floor& place, const MailTwins& twins) {
+    return std::ranges::any_of(copies_of_message(place, twins), [&](const Floor& copy) {
+        return checkpoint.has(copy, UINT64_MAX, 0);
+    });
+}
+
 Error too_far_ahead(const Mail& mail) {
     return {ErrorCode::overloaded, "overloaded",
             "512 messages to " + mail.to + " were acknowledged ahead of an older, unread one",
@@ -60,28 +78,36 @@ struct MailCommits::Fold {
     Bytes cursor{};
     SlotQueue queue{};
     std::uint64_t looked = 0;
-    std::map<crdt::Origin, std::uint64_t> unread{};  // the lowest counter of each origin
-    std::map<std::uint64_t, Floor> highest{};        // of each node, among those looked at
+    std::map<std::pair<std::uint64_t, Boot>, std::uint64_t>
+        unread{};                              // the lowest counter of each origin
+    std::map<std::uint64_t, Floor> highest{};  // of each node, among those looked at
 
-    [[nodiscard]] bool follows_unread(const crdt::Dot& dot) const {
-        const auto first = unread.find(dot.origin);
-        return first != unread.end() && first->second < dot.counter;
+    [[nodiscard]] bool follows_unread(const Floor& place) const {
+        const auto first = unread.find({place.node, place.boot});
+        return first != unread.end() && first->second < place.counter;
     }
 
     // Whether the state of this message can decide how far a floor rises.
-    [[nodiscard]] bool needs(const crdt::Dot& dot) {
-        const Floor place = floor_at(dot);
-        if (checkpoint.is_below_floor(place) || follows_unread(dot)) return false;
+    [[nodiscard]] bool needs(const Floor& place) {
+        if (checkpoint.is_below_floor(place) || follows_unread(place)) return false;
         return !unseen.empty() || place < highest[place.node] || departed->covers(place, pages);
     }
 
-    void look(const crdt::Dot& dot, bool is_done) {
-        if (!is_done && follows_unread(dot)) return;
-        if (!is_done) unread[dot.origin] = dot.counter;
+    void look(const Floor& place, bool is_done) {
+        if (!is_done && follows_unread(place)) return;
+        if (!is_done) unread[{place.node, place.boot}] = place.counter;
         QueuedEvent event;
-        event.key.place = floor_at(dot);
+        event.key.place = place;
         event.number = looked++;
         queue.look(event, is_done);
+    }
+
+    // The scan does not show twins. A floor that passed an unread one would settle its message.
+    void look_at_twins(const MailTwins& twins, WallTime now) {
+        for (const MailTwin& twin : twins) {
+            if (wall_ms(now) > twin.expires_ms || !needs(twin.place)) continue;
+            look(twin.place, has_any_copy(checkpoint, twin.place, twins));
+        }
     }
 };
 
@@ -90,12 +116,12 @@ void MailCommits::add(Commit commit) {
     partitions_[key].commits.push_back(std::move(commit));
 }
 
-bool MailCommits::is_committed(const crdt::StoredEvent& message, Effects& out) const {
+bool MailCommits::is_committed(const crdt::StoredEvent& message, Effects& out,
+                               const MailTwins& twins) const {
     const auto group = agreed_record<GroupRecord>(store_, group_key(mail_group(message.type)), out);
     const auto record = departed_.slot(partition_key(message), out).first;
     return group.first && record && record->reset == group.first->reset &&
-           record->checkpoint.has(floor_at(message.dot), UINT64_MAX,
-                                  subject_of(detail::unpacked(message.contents)));
+           has_any_copy(record->checkpoint, floor_at(message.dot), twins);
 }
 
 void MailCommits::on_call_ended(CallId call) {
@@ -125,12 +151,13 @@ std::optional<BootTime> MailCommits::next_deadline() const {
     return next;
 }
 
-// Starts a write or a fold, or finishes the first commit.
+// Starts a read, a write or a fold, or finishes the first commit.
 void MailCommits::step(const std::string& key, const Turn& turn) {
     Partition& partition = partitions_.at(key);
     const Commit& first = partition.commits.front();
     const crdt::StoredEvent& event = first.message.event;
-    if (STARLING_MUTANT(256, is_committed(event, turn.out), false)) {  // I1
+    if (partition.twins_at != store_.events().mixed_end()) return read_twins(key, turn);
+    if (STARLING_MUTANT(256, is_committed(event, turn.out, partition.twins), false)) {  // I1
         return finish(key, first.may_be_committed, turn);
     }
     const std::string mailbox_key = group_key(mail_group(event.type));
@@ -164,6 +191,19 @@ void MailCommits::step(const std::string& key, const Turn& turn) {
     commit(key, std::move(record), version, turn);
 }
 
+void MailCommits::read_twins(const std::string& key, const Turn& turn) {
+    Partition& partition = partitions_.at(key);
+    partition.is_busy = true;
+    partition.twins_at = store_.events().mixed_end();
+    const StoredMail& message = partition.commits.front().message;
+    const std::uint32_t slot = slot_of(detail::unpacked(message.event.contents));
+    index_.twins(message.mail.to, turn, [&partition, slot](MailTwins twins, const Turn& /*later*/) {
+        std::erase_if(twins, [&](const MailTwin& twin) { return twin.slot != slot; });
+        partition.twins = std::move(twins);
+        partition.is_busy = false;
+    });
+}
+
 void MailCommits::commit(const std::string& key, SlotRecord record, const std::string& version,
                          const Turn& turn) {
     const Partition& partition = partitions_.at(key);
@@ -190,8 +230,9 @@ void MailCommits::commit(const std::string& key, SlotRecord record, const std::s
     }
     const Floor place = floor_at(message.event.dot);
     std::erase(record.checkpoint.again, place);
-    if (!record.checkpoint.is_below_floor(place)) {
-        record.checkpoint.finish(place, subject_of(detail::unpacked(message.event.contents)));
+    for (const Floor& copy : copies_of_message(place, partition.twins)) {  // I4
+        if (record.checkpoint.is_below_floor(copy)) continue;
+        record.checkpoint.finish(copy, subject_of(detail::unpacked(message.event.contents)));
     }
     // The oldest unread message is always accepted: the next fold then passes it.
     const bool is_oldest =
@@ -256,25 +297,28 @@ void MailCommits::fold_rows(const std::shared_ptr<Fold>& state, const MailRows& 
         state->cursor = row.cursor;
         const Floor place = floor_at(row.dot);
         const bool is_listed = state->unseen.erase(place) > 0;
-        if (!is_listed && !state->needs(row.dot)) continue;
+        if (!is_listed && !state->needs(place)) continue;
         state->highest[place.node] = std::max(state->highest[place.node], place);
         if (is_listed) {
-            state->look(row.dot, true);
+            state->look(place, true);
         } else {
             unknown.push_back(row.number);
         }
     }
     const auto then = [this, state, more](const MailIndex::Messages& messages, const Turn& later) {
+        Partition& partition = partitions_.at(state->key);
         for (const StoredMail& each : messages) {
             if (partition_key(each.event) != state->key) continue;
-            const bool has_expired = each.mail.state == MailState::undeliverable;
-            state->look(each.event.dot, STARLING_MUTANT(259, has_expired, true));
+            const Floor place = floor_at(each.event.dot);
+            const bool is_over = each.mail.state == MailState::undeliverable ||
+                                 has_any_copy(state->checkpoint, place, partition.twins);
+            state->look(place, STARLING_MUTANT(259, is_over, true));
         }
         if (more) return fold(state, later);
+        state->look_at_twins(partition.twins, later.now.wall);
         const crdt::EventLog& log = store_.events();
         const bool saw_all = store_.has_caught_up() && store_.event_gaps().empty() &&
                              state->log == std::pair(log.first(), log.mixed_end());
-        Partition& partition = partitions_.at(state->key);
         partition.folded = {state->version, state->queue.after(state->checkpoint, saw_all, false)};
         if (saw_all) state->queue.pass_departed(partition.folded->second, departed_, state->pages);
         partition.is_busy = false;

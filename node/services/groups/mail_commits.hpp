@@ -10,6 +10,7 @@
 //   I2  Outputs leave the record only after a write that contains them has been replicated.
 //   I3  A checkpoint lists at most `ahead_max` single messages. The floors pass a message only if
 //       it is acknowledged or has expired.
+//   I4  A message and its twins are one message: a commit has all that this node knows.
 //
 // Errors: no_quorum, conflict, value_too_long, overloaded. Not thread safe.
 #pragma once
@@ -52,8 +53,9 @@ public:
 
     void add(Commit commit);
 
-    // Whether this node's replica of the checkpoint has the message.
-    [[nodiscard]] bool is_committed(const crdt::StoredEvent& message, Effects& out) const;
+    // Whether this node's replica of the checkpoint has the message, or one of its twins.
+    [[nodiscard]] bool is_committed(const crdt::StoredEvent& message, Effects& out,
+                                    const MailTwins& twins = {}) const;
 
     void on_call_ended(CallId call);
     void on_tick(const Turn& turn);
@@ -66,11 +68,14 @@ private:
         BootTime due{};
         std::uint64_t replicated = 0;  // I2: the outputs before this number are
         std::optional<std::pair<std::string, Checkpoint>> folded;  // of this version of the record
+        MailTwins twins;
+        std::uint64_t twins_at = 0;  // the log's mixed_end() when they were read; a twin moves it
     };
 
     struct Fold;
 
     void step(const std::string& key, const Turn& turn);
+    void read_twins(const std::string& key, const Turn& turn);
     void commit(const std::string& key, SlotRecord record, const std::string& version,
                 const Turn& turn);
     // `acknowledges`: the record has the first commit. `outputs_end`: its next_output().

@@ -3,6 +3,8 @@
 #include "base/fetch_tags.hpp"
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
+#include "crdt/twin_events.hpp"
+#include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/services/events/event_values.hpp"
@@ -35,7 +37,29 @@ Bytes receipts_prefix(const std::string& to, const std::string& sender, const st
     return key;
 }
 
+constexpr std::size_t mail_key_bytes = 1 + 4 * crdt::number_bytes;
+
+// The beginning of the key that the message with this key has as a twin.
+Bytes twin_prefix_of(Bytes key) {
+    key.front() = 't';
+    const auto id = key.begin() + 1;
+    std::rotate(id, id + crdt::number_bytes, id + 3 * crdt::number_bytes);
+    return key;
+}
+
+Bytes twin_index_key(const crdt::Twin& twin) {
+    const Mail mail = mail_of(event_of(twin.event, 0, {}));
+    Bytes key = twin_prefix_of(MailIndex::key_of(mail));
+    append(key, encoded(MailTwin{slot_of(detail::unpacked(twin.event.contents)),
+                                 floor_at(twin.first), floor_at(twin.event.dot),
+                                 mail.sent_ms + static_cast<std::uint64_t>(count_ms(mail.keep))}));
+    return key;
+}
+
 Bytes mail_index_key(const crdt::StoredEvent& event) {
+    if (const auto twin = crdt::twin_in(event)) {
+        return is_mail(twin->event.type) ? twin_index_key(*twin) : Bytes();
+    }
     if (is_mail(event.type)) return MailIndex::key_of(mail_of(event_of(event, 0, {})));
     if (!event.type.starts_with(receipt_types)) return {};
     const auto receipt = receipt_of(event_of(event, 0, {}));
@@ -189,6 +213,8 @@ void MailIndex::find(const Bytes& prefix, const Turn& turn,
     const auto [oldest, newest] = store_.events().volumes();
     for (std::uint64_t each = oldest; each <= newest; ++each) {
         ranges.push_back(range_of(each, prefix));
+        if (prefix.size() == mail_key_bytes)
+            ranges.push_back(range_of(each, twin_prefix_of(prefix)));
     }
     read(ranges, turn, [this, loaded](const Records& records, const Turn& later) {
         load(newest_in(records), later, loaded);
@@ -222,6 +248,41 @@ void MailIndex::scan(const std::string& type, ByteView after, const Turn& turn,
     });
 }
 
+void MailIndex::twins(const std::string& to, const Turn& turn, Then<MailTwins> then) {
+    Bytes prefix{'t'};
+    append_name(prefix, to);
+    std::vector<Range> ranges;
+    const auto [oldest, newest] = store_.events().volumes();
+    for (std::uint64_t each = oldest; each <= newest; ++each) {
+        ranges.push_back(range_of(each, prefix));
+    }
+    read_twins(std::move(ranges), {}, turn, std::move(then));
+}
+
+// A fetch may return only the beginning of its range.
+void MailIndex::read_twins(std::vector<Range> ranges, MailTwins found, const Turn& turn,
+                           Then<MailTwins> then) {
+    if (ranges.empty()) return then(std::move(found), turn);
+    read(
+        ranges, turn,
+        [this, ranges, found = std::move(found), then = std::move(then)](
+            const Records& records, const Turn& later) mutable {
+            const std::size_t head = crdt::event_index_key(0, {}).size() + mail_key_bytes;
+            Decoder decoder;
+            std::vector<Range> rest;
+            for (std::size_t range = 0; range < records.size(); ++range) {
+                if (records[range].empty()) continue;
+                for (const FetchedRecord& row : records[range]) {
+                    const auto twin = decoded<MailTwin>(decoder, ByteView(row.key).subspan(head));
+                    if (twin) found.push_back(*twin);
+                }
+                rest.push_back({Table::event_times, records[range].back().key, ranges[range].last});
+                rest.back().first.push_back(0);
+            }
+            read_twins(std::move(rest), std::move(found), later, std::move(then));
+        });
+}
+
 void MailIndex::load(std::span<const std::uint64_t> numbers, const Turn& turn,
                      Then<Messages> then) {
     std::vector<Range> ranges;
@@ -235,6 +296,7 @@ void MailIndex::load(std::span<const std::uint64_t> numbers, const Turn& turn,
             if (found.empty()) continue;
             auto event = fetched_event(decoder, found.front(), later.out);
             if (!event) continue;
+            if (auto twin = crdt::twin_in(*event)) event = std::move(twin->event);
             const std::uint64_t number = last_number_in(found.front().key);
             Mail mail = mail_of(event_of(*event, number, later.now.wall));
             messages.push_back({number, std::move(*event), std::move(mail)});

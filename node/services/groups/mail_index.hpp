@@ -5,6 +5,7 @@
 //
 //   message   'm', hash of id, hash of recipient, hash of sender, time
 //   receipt   'r', hash of all three, state (the final ones first), time
+//   twin      't', hash of recipient, hash of sender, hash of id, time, and its MailTwin
 //
 // Invariants:
 //   I1  Events that an older version stored get their keys before the first lookup.
@@ -17,6 +18,7 @@
 #include "crdt/store.hpp"
 #include "node/kit/inputs.hpp"
 #include "node/kit/turn.hpp"
+#include "node/services/groups/group_records.hpp"
 #include <starling/mail.hpp>
 
 #include <cstdint>
@@ -43,6 +45,18 @@ struct MailRow {
     crdt::Dot dot;
 };
 
+// A copy of a message that another node accepted under the same id (crdt/twin_events.hpp).
+struct MailTwin {
+    std::uint64_t slot = 0;
+    Floor first;  // the copy that this node lists
+    Floor place;
+    std::uint64_t expires_ms = 0;
+
+    STARLING_FIELDS(slot, first, place, expires_ms)
+};
+
+using MailTwins = std::vector<MailTwin>;
+
 struct MailRows {
     std::vector<MailRow> rows;  // oldest first
     bool more = false;
@@ -64,11 +78,15 @@ public:
     [[nodiscard]] static Bytes key_of(const Mail& mail);
     [[nodiscard]] static Bytes prefix_of(const MailName& name);
 
-    // Of several matches, returns the oldest unread one, or else the newest.
+    // Of several matches, returns the oldest unread one, or else the newest. Only the key of one
+    // message also matches a twin.
     void find(const Bytes& prefix, const Turn& turn, const Then<std::optional<StoredMail>>& then);
 
     // The next rows of a mailbox after a cursor.
     void scan(const std::string& type, ByteView after, const Turn& turn, Then<MailRows> then);
+
+    // All twins in an agent's mailbox.
+    void twins(const std::string& to, const Turn& turn, Then<MailTwins> then);
 
     // Reads messages, leaving out those that are gone. Their states ignore receipts.
     void load(std::span<const std::uint64_t> numbers, const Turn& turn, Then<Messages> then);
@@ -96,6 +114,8 @@ private:
 
     [[nodiscard]] static Range range_of(std::uint64_t segment, ByteView prefix);
     void read(const std::vector<Range>& ranges, const Turn& turn, Then<Records> then);
+    void read_twins(std::vector<Range> ranges, MailTwins found, const Turn& turn,
+                    Then<MailTwins> then);
     void read_receipts(Messages messages, bool own_segment, const Turn& turn, Then<Messages> then);
     void read_failures(Messages messages, const Turn& turn, Then<Messages> then);
     [[nodiscard]] bool is_complete() const;  // I1

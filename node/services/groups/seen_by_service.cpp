@@ -1,6 +1,10 @@
 #include "node/services/groups/seen_by_service.hpp"
 
+#include "crdt/stamped_id.hpp"
+#include "crdt/twin_events.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/service_type.hpp"
+#include "node/services/events/event_identity.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -17,8 +21,15 @@ void SeenByService::write(CallId call, const WriteAsk& ask, const Turn& turn) {
                                "remove seen_by, or publish each event separately", Changed::no}});
     }
     WriteAsk plain = ask;
-    const GroupSeenAsk seen{
+    GroupSeenAsk seen{
         std::exchange(plain.options.seen_by, {}), event->value, {}, ask.options.seen_within};
+    const std::string write_id = is_sourced_event(plain)
+                                     ? sourced_id(plain, store_, turn.now).value_or("")
+                                     : plain.options.id;
+    if (level_.current() >= level_15 && !write_id.empty()) {
+        const std::size_t last = ask.steps.size() - 1;  // the id of a write with keys is stamped
+        seen.spread = crdt::spread_of(last == 0 ? write_id : crdt::stamped(write_id, {}), last);
+    }
     inner_[call] = calls_.ask(
         std::move(plain), [this, call, seen](const Result<Written>& written, const Turn& later) {
             if (inner_.erase(call) == 0) return;

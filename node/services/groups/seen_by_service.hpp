@@ -16,7 +16,8 @@ namespace starling::node {
 
 class SeenByService final : public Service {
 public:
-    explicit SeenByService(const Cores& cores) : calls_(cores.calls) {}
+    explicit SeenByService(const Cores& cores)
+        : calls_(cores.calls), store_(cores.store), level_(cores.level) {}
 
     void write(CallId call, const WriteAsk& ask, const Turn& turn);
     void on_call_ended(CallId call) override;
@@ -25,6 +26,8 @@ private:
     void await(CallId call, GroupSeenAsk seen, const Written& written);
 
     ServiceCalls& calls_;
+    crdt::Store& store_;
+    const MeshLevel& level_;
     std::map<CallId, CallId> inner_;  // the write or the wait, by the client's call
 };
 

@@ -4,6 +4,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "crdt/twin_events.hpp"
 #include "node/kit/far_members.hpp"
 #include "node/kit/latency.hpp"
 #include "node/kit/mesh_level.hpp"
@@ -96,7 +97,9 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     auto rounded = with_rounded_vectors(rules, ask.steps);
     if (!rounded) return turn.out.answer(call, Failed{rounded.error()});
     if (!rounded->empty())
-        return on(call, WriteAsk{std::move(*rounded), ask.options, ask.is_transaction}, turn);
+        return on(call,
+                  WriteAsk{std::move(*rounded), ask.options, ask.is_transaction, ask.act_marks},
+                  turn);
     if (ask.is_transaction) return transactions_.write(call, ask, turn);
     const auto is_strict = [&](const WriteStep& step) {
         return !publishes(step) && needs_voters(rules.storage_of(step.key));
@@ -209,6 +212,7 @@ void StateService::write(std::optional<CallId> call, std::vector<crdt::Operation
                                .copies = std::max<std::uint64_t>(1, options.copies),
                                .keeps_mail_rising = mesh_level_.current() < level_14};
     const bool awaits_all = !agreed.empty() && must_reach_all(operations.back().key);
+    if (mesh_level_.current() >= level_15) crdt::add_spreads(operations, options.id);
     auto seen = notice_of(operations);
     pack_vectors(rules_.policy(), operations);
     const auto written =
@@ -237,8 +241,8 @@ std::optional<GroupSeenAsk> StateService::notice_of(
     if (operations.empty() || operations.back().type != crdt::Type::event) return std::nullopt;
     const Policy::Notice* notice = rules_.policy().notice_of(operations.back().key);
     if (notice == nullptr) return std::nullopt;
-    return GroupSeenAsk{
-        notice->groups, detail::unpacked(operations.back().value), {}, notice->within};
+    const Bytes& event = operations.back().value;
+    return {{notice->groups, detail::unpacked(event), {}, notice->within, crdt::spread_in(event)}};
 }
 
 void StateService::tell_written(const Waiting& writer, std::uint64_t copies, const Turn& turn) {

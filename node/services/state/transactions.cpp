@@ -1,6 +1,8 @@
 #include "node/services/state/transactions.hpp"
 
 #include "base/mutant.hpp"
+#include "crdt/twin_events.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/services/agreement/agreement_answers.hpp"
 #include "node/services/state/strict_edits.hpp"
 #include "node/services/state/transaction_rules.hpp"
@@ -45,12 +47,23 @@ std::size_t bytes_to_write(const IntentCalls::Ends& locked) {
     return bytes;
 }
 
+// Each node that completes the transaction publishes its events, so they can have twins.
+void add_committed_spreads(quorum::Commit& commit, const crdt::Origin& origin, CallId call) {
+    if (commit.events.empty()) return;
+    const std::string name = origin.node.hex() + std::to_string(call.value);
+    std::uint64_t position = 0;
+    for (quorum::CommittedEvent& event : commit.events) {
+        crdt::add_spread(event.contents, crdt::spread_of(name, position++));
+    }
+}
+
 }  // namespace
 
 Transactions::Transactions(const Cores& cores, StrictKeys& strict, StateSteps& steps)
     : store_(cores.store),
       registers_(cores.quorum.registers()),
       rules_(cores.rules),
+      level_(cores.level),
       hooks_(cores.hooks),
       services_(cores.calls),
       strict_(strict),
@@ -89,6 +102,7 @@ Error Transactions::error_of(const Run& run, quorum::Reason reason) const {
 void Transactions::write(CallId call, const WriteAsk& ask, const Turn& turn) {
     auto commit = commit_of(ask, rules_, hooks_);
     if (!commit) return turn.out.answer(call, Failed{commit.error()});
+    if (level_.current() >= level_15) add_committed_spreads(*commit, store_.origin(), call);
     WriteOptions options = ask.options;
     const auto fits =
         store_.known_write({crdt::Operation::clear(std::string(quorum::slot_prefix) + "ids")},
