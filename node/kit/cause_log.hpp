@@ -61,6 +61,9 @@ struct Cause {
 inline constexpr std::string_view claim_step_name = "a claim";
 inline constexpr std::string_view register_step_name = "register";
 
+// The step of a transaction has the kind `trace`, because released clients decode no new kind.
+inline constexpr std::string_view transaction_step_name = "a transaction";
+
 // A step, as views of the caller's data.
 struct StepNote {
     static constexpr std::size_t text_bytes = 256;

@@ -44,6 +44,8 @@ constexpr auto step_phrases = std::to_array<std::string_view>({
 static_assert(step_phrases.size() == static_cast<std::size_t>(last_of(StepKind{})) + 1);
 
 std::string phrase_of_step(const CauseStep& step) {
+    if (step.kind == StepKind::trace && step.name == transaction_step_name)
+        return "committed " + step.name;
     if (step.kind == StepKind::trace && !step.reason.empty()) return step.reason;
     const bool is_act = step.kind == StepKind::act || step.kind == StepKind::act_end;
     if (is_act && step.name == claim_step_name && step.subject.empty()) return "ended a claim";

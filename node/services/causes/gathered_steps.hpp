@@ -23,6 +23,10 @@ struct GatheredStep : RecordedStep {
     StepSource source{};
 };
 
+[[nodiscard]] inline bool is_transaction_step(const GatheredStep& step) {
+    return step.kind == StepKind::trace && step.name == transaction_step_name;
+}
+
 struct GatheredSteps {
     static constexpr std::size_t steps_max = 40'000;
 

@@ -61,6 +61,7 @@ struct MapTally {
     std::map<std::string, std::set<std::string>> writers;  // by key
 
     void add(const GatheredStep& step, const GatheredSteps& all) {
+        if (is_transaction_step(step)) return;  // its writes count
         ++agents[step.agent];
         const GatheredStep* cause =
             step.causes.empty() ? nullptr : cause_with_agent(all, step.causes.front().step);

@@ -46,7 +46,8 @@ StepId continued_by(const GatheredStep& step) {
 }
 
 // The steps that another call may continue: with an answer, a settlement, a ballot, the end of a
-// claim, or the cancellation of a task that has no result.
+// claim, or the cancellation of a task that has no result. The steps of a transaction without a
+// cause share no trace, so they are found in the same way.
 std::vector<StepId> open_ended_steps(std::span<const GatheredStep* const> steps) {
     std::set<std::string_view> finished;
     for (const GatheredStep* step : steps) {
@@ -58,6 +59,7 @@ std::vector<StepId> open_ended_steps(std::span<const GatheredStep* const> steps)
         const bool is_open =
             kind == StepKind::question || kind == StepKind::reserve || kind == StepKind::vote ||
             (kind == StepKind::act && step->name == claim_step_name) ||
+            (is_transaction_step(*step) && step->causes.empty()) ||
             (kind == StepKind::offer && !finished.contains(step->subjects.front()));
         if (is_open) open.push_back(step->id);
     }
@@ -318,8 +320,8 @@ WhyInquiry::Steps WhyInquiry::story(const GatheredSteps& all, const Steps& main)
         if (belongs && !listed.contains(id)) others.push_back(&step);
     }
     std::ranges::sort(others, {}, [&](const GatheredStep* step) {
-        return std::tuple(step->kind != StepKind::trace, steps_apart(*step, *main.front()),
-                          step->id);
+        return std::tuple(step->kind != StepKind::trace || is_transaction_step(*step),
+                          steps_apart(*step, *main.front()), step->id);
     });
     others.insert(others.begin(), main.begin(), main.end());
     return others;

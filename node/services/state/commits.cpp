@@ -71,7 +71,7 @@ Result<std::optional<Written>> Commits::earlier(const quorum::Commit& commit, Mo
 }
 
 std::vector<crdt::Operation> Commits::values_of(const quorum::Commit& commit, const Ends& locked,
-                                                Moment now) {
+                                                StepId step, Moment now) {
     std::vector<crdt::Operation> values;
     for (std::size_t place = 0; place < locked.size(); ++place) {
         const quorum::Intent& intent = *locked[place].snapshot.intent;
@@ -81,7 +81,7 @@ std::vector<crdt::Operation> Commits::values_of(const quorum::Commit& commit, co
         const auto notes = quorum::Record::without_value(intent.record);
         if (!notes) {
             steps_.on_strict_erase(key, intent.version, {commit.agent, commit.reason, commit.trace},
-                                   now);
+                                   now, step);
             continue;
         }
         values.back().expires_ms = notes->expires_ms;
@@ -105,7 +105,12 @@ Result<crdt::Dot> Commits::write(std::vector<crdt::Operation> operations,
 
 Result<crdt::Dot> Commits::replicate(const quorum::Commit& commit, const Ends& locked,
                                      const Turn& turn) {
-    auto values = values_of(commit, locked, turn.now);
+    std::vector<std::string> keys;
+    for (std::size_t place = 0; place < locked.size(); ++place) {
+        if (locked[place].snapshot.intent->version != 0) keys.push_back(commit.keys[place].key);
+    }
+    const StepId transaction = steps_.on_transaction(commit, keys, turn.now);
+    auto values = values_of(commit, locked, transaction, turn.now);
     if (values.empty() && commit.events.empty() && commit.id.empty()) return crdt::Dot{};
     // I2 needs a write of this node, even if the store already knows the id and every event.
     if (values.empty() || !commit.id.empty()) {
@@ -114,7 +119,9 @@ Result<crdt::Dot> Commits::replicate(const quorum::Commit& commit, const Ends& l
         if (auto dot = write(marker, commit, is_known ? "" : commit.id, turn); !dot) return dot;
     }
     if (!values.empty()) {
+        const crdt::Dot first = store_.next_dot();
         if (auto dot = write(std::move(values), commit, {}, turn); !dot) return dot;
+        steps_.on_committed(transaction, first);
     }
     // The store recognizes a repeated event only as the last operation of its section.
     std::uint64_t place = 0;
@@ -124,7 +131,8 @@ Result<crdt::Dot> Commits::replicate(const quorum::Commit& commit, const Ends& l
                          committed_event_id(commit.attempt, place++), turn);
         if (!dot) return dot;
         const WriteStep step{type, WriteAction::publish, detail::unpacked(contents)};
-        steps_.on_written({{step}, {commit.agent, commit.reason, commit.trace}}, first, turn);
+        steps_.on_written({{step}, {commit.agent, commit.reason, commit.trace}}, first, turn,
+                          transaction);
     }
     return crdt::Dot{store_.origin(), store_.next_dot().counter - 1};
 }

@@ -52,7 +52,8 @@ public:
 
 private:
     [[nodiscard]] std::vector<crdt::Operation> values_of(const quorum::Commit& commit,
-                                                         const Ends& locked, Moment now);
+                                                         const Ends& locked, StepId step,
+                                                         Moment now);
     [[nodiscard]] Result<crdt::Dot> write(std::vector<crdt::Operation> operations,
                                           const quorum::Commit& commit, std::string id,
                                           const Turn& turn);

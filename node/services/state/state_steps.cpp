@@ -52,10 +52,49 @@ WriteSummary summary_of_change(const crdt::Change& change) {
     return {StepKind::write, stored_value_in_brief(*change.after)};
 }
 
+// It names no trace, so that a search for the transaction's sequels finds the step.
+struct TransactionLink {
+    Cause cause;
+
+    explicit TransactionLink(StepId transaction) : cause{{}, transaction} {}
+
+    [[nodiscard]] std::span<const Cause> causes() const {
+        return {&cause, cause.step == 0 ? 0U : 1U};
+    }
+};
+
 }  // namespace
 
+StepId StateSteps::on_transaction(const quorum::Commit& commit, std::span<const std::string> keys,
+                                  Moment now) {
+    if (!causes_.is_on() || keys.size() + commit.events.size() < 2) return 0;
+    std::string parts;
+    for (const std::string& key : keys) parts.append(parts.empty() ? "" : ", ").append(key);
+    for (const quorum::CommittedEvent& event : commit.events) {
+        parts.append(parts.empty() ? "event " : ", event ").append(event.type);
+    }
+    const StepId id = step_id(StepKind::trace, ByteView(encoded(commit.attempt)));
+    causes_.record({.kind = StepKind::trace,
+                    .id = id,
+                    .cause = cause_in(commit.trace),
+                    .agent = commit.agent,
+                    .name = transaction_step_name,
+                    .detail = parts},
+                   now);
+    return id;
+}
+
+void StateSteps::on_committed(StepId transaction, const crdt::Dot& first) {
+    if (transaction == 0) return;
+    const std::uint64_t end = store_.next_dot().counter;
+    for (std::uint64_t counter = first.counter; counter < end; ++counter) {
+        transactions_[counter] = transaction;
+    }
+}
+
 // A deletion can take any number of operations, so the dots are counted from the end.
-void StateSteps::on_written(const WriteAsk& ask, const crdt::Dot& first, const Turn& turn) {
+void StateSteps::on_written(const WriteAsk& ask, const crdt::Dot& first, const Turn& turn,
+                            StepId transaction) {
     crdt::Dot dot = store_.next_dot();
     if (!causes_.is_on() || dot == first) return;
     const bool is_one_each = dot.counter - first.counter == ask.steps.size();
@@ -63,7 +102,7 @@ void StateSteps::on_written(const WriteAsk& ask, const crdt::Dot& first, const T
         --dot.counter;
         const WriteStep& step = ask.steps[place];
         if (step.action == WriteAction::publish) {
-            record_event(step, ask.options, dot, turn);
+            record_event(step, ask.options, dot, transaction, turn);
         } else if (!is_one_each) {
             return;
         }
@@ -71,19 +110,21 @@ void StateSteps::on_written(const WriteAsk& ask, const crdt::Dot& first, const T
 }
 
 void StateSteps::on_strict_erase(const std::string& key, std::uint64_t version,
-                                 const WriteOptions& options, Moment now) {
+                                 const WriteOptions& options, Moment now, StepId transaction) {
     if (!has_steps(key)) return;
+    const TransactionLink link(transaction);
     causes_.record({.kind = StepKind::erase,
                     .id = step_id(StepKind::erase, std::string_view(key), version),
                     .cause = cause_in(options.trace),
                     .agent = options.agent,
                     .subject = key,
-                    .reason = options.reason},
+                    .reason = options.reason,
+                    .also = link.causes()},
                    now);
 }
 
 void StateSteps::record_event(const WriteStep& step, const WriteOptions& options,
-                              const crdt::Dot& dot, const Turn& turn) {
+                              const crdt::Dot& dot, StepId transaction, const Turn& turn) {
     const bool is_message = step.key.starts_with(mail_types);
     if (!is_message && step.key.starts_with(reserved_prefix)) return;  // I2
     const auto* id = step.value["id"].as<std::string>();
@@ -96,6 +137,8 @@ void StateSteps::record_event(const WriteStep& step, const WriteOptions& options
                   .subject = id == nullptr ? version : *id,
                   .name = step.key,
                   .reason = options.reason};
+    const TransactionLink link(transaction);
+    note.also = link.causes();
     std::string recipient;
     if (is_message) {
         CloudEvent event;
@@ -113,6 +156,10 @@ void StateSteps::on_change(const crdt::Change& change, const Turn& turn) {
     const Cause handler = handler_of(change);
     const bool is_own = change.cause == crdt::Cause::write;
     if (is_own || handler.step != 0) record_write(change, handler, turn);
+    if (is_own) {
+        transactions_.erase(transactions_.begin(),
+                            transactions_.upper_bound(change.version.counter));
+    }
     if (!is_own && change.contest) record_conflict(*change.contest, turn);
 }
 
@@ -143,6 +190,11 @@ void StateSteps::record_write(const crdt::Change& change, const Cause& handler, 
                                                  : std::string_view(change.author.reason);
     if (!is_act) note.reason = change.author.reason;
     if (handler.step != 0) note.cause = handler;
+    const auto committed = transactions_.find(change.version.counter);
+    const bool is_committed =
+        committed != transactions_.end() && change.version.origin == store_.origin();
+    const TransactionLink link(is_committed ? committed->second : 0);
+    note.also = link.causes();
     causes_.record(note, turn.now);
 }
 
