@@ -1,12 +1,45 @@
 #include "runtime/api/subscription.hpp"
 
 #include "base/limits.hpp"
+#include "node/calls/state.hpp"
 #include "runtime/api/pending.hpp"
 
 #include <utility>
 
 namespace starling {
 namespace detail {
+namespace {
+
+// I4. It holds each entry back until the next item shows whether it is the last.
+Line::Sink as_one_transaction(Line::Sink sink) {
+    struct Listing {
+        std::optional<StateChange> held{};
+        bool is_listing = true;
+    };
+
+    return [sink = std::move(sink), state = std::make_shared<Listing>()](ByteView body, bool last) {
+        auto& [held, is_listing] = *state;
+        if (!is_listing || body.empty()) return sink(body, last);
+        Decoder decoder;
+        auto item = node::answer_from<StateChange>(decoder, body);
+        is_listing = item && item->phase != Phase::caught_up;
+        if (held) {
+            held->partial = !item || is_listing;
+            sink(encoded(node::Ok{*std::exchange(held, std::nullopt)}), false);
+        }
+        if (!is_listing) return sink(body, last);
+        held = std::move(*item);
+    };
+}
+
+}  // namespace
+
+bool lists_keys(ByteView request) {
+    if (!node::is_call<node::WatchAsk>(request)) return false;
+    Decoder decoder;
+    const auto ask = node::request_from<node::WatchAsk>(decoder, request);
+    return ask && !ask->changes_only;
+}
 
 Subscription::Subscription(std::uint64_t number, std::shared_ptr<Inbox> inbox, Line line, Read read,
                            Handler handler)
@@ -18,15 +51,18 @@ Subscription::Subscription(std::uint64_t number, std::shared_ptr<Inbox> inbox, L
 
 bool Subscription::open() {
     std::uint64_t round = 0;
+    bool is_relisting = false;
     {
         const std::scoped_lock held(lock_);
         if (ended_) return false;
         round = ++round_;
+        is_relisting = has_lagged_ && line_.lists_keys;
     }
-    // Items may come before open() returns: the lock is free here.
-    const CallId call = line_.open([self = weak_from_this(), round](ByteView body, bool last) {
+    const Line::Sink sink = [self = weak_from_this(), round](ByteView body, bool last) {
         if (const auto kept = self.lock()) kept->take(round, body, last);
-    });
+    };
+    // Items may come before open() returns: the lock is free here.
+    const CallId call = line_.open(is_relisting ? as_one_transaction(sink) : sink);
     {
         const std::scoped_lock held(lock_);
         // So many items may have come meanwhile that they lag already.
@@ -63,6 +99,7 @@ void Subscription::take(std::uint64_t round, ByteView body, bool) {
         }
         ++round_;  // I1: what waits is dropped when its turn comes
         ++waiting_;
+        has_lagged_ = true;
         put(round_, {});
         call = std::exchange(call_, {});
     }
@@ -95,7 +132,9 @@ std::optional<NodeEvent> Subscription::arrive(std::uint64_t round, const Bytes& 
 std::optional<NodeEvent> Subscription::lag() {
     if (line_.restarts) reopen();
     auto event = read_({});
-    if (event) event->watch = number_;
+    if (!event) return event;
+    event->watch = number_;
+    if (auto* change = std::get_if<StateChange>(&event->what)) change->partial = line_.lists_keys;
     return event;
 }
 

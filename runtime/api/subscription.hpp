@@ -6,6 +6,8 @@
 //   I1  At most limits::events_undelivered items of one subscription wait.
 //   I2  Nothing is delivered after end().
 //   I3  A stream that could not begin anew tries again whenever the program polls.
+//   I4  A lag may fall inside any transaction, so `lagged` and the entries that follow it count as
+//       one: all but the last are `partial`.
 //
 // Thread safe.
 #pragma once
@@ -31,8 +33,12 @@ struct Line {
     std::function<CallId(Sink sink)> open;  // zero when that failed
     std::function<void(CallId call)> end;
     std::function<bool()> closed = [] { return false; };  // open() will never succeed again
-    bool restarts = true;  // after a lag; otherwise the lag is the last thing delivered
+    bool restarts = true;     // after a lag; otherwise the lag is the last thing delivered
+    bool lists_keys = false;  // it begins with current entries, each time (I4)
 };
+
+// Whether the request is that of a watch of keys that begins with the current entries.
+[[nodiscard]] bool lists_keys(ByteView request);
 
 class Subscription : public std::enable_shared_from_this<Subscription> {
 public:
@@ -68,6 +74,7 @@ private:
     std::uint64_t round_ = 0;  // items of earlier rounds are dropped
     std::size_t waiting_ = 0;
     bool ended_ = false;
+    bool has_lagged_ = false;
 };
 
 }  // namespace starling::detail

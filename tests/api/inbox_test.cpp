@@ -1,6 +1,7 @@
 #include "runtime/api/inbox.hpp"
 
 #include "base/limits.hpp"
+#include "node/calls/state.hpp"
 #include "runtime/api/pending.hpp"
 #include "runtime/api/subscription.hpp"
 
@@ -224,6 +225,44 @@ TEST_CASE("a watch of keys reports a lag as an item and restarts", "[api][watch]
     const auto stream = calls::watch("plan");
     CHECK(restarts_after_lag(stream.call->bytes));
     CHECK(stream.read({}, {})->phase == Phase::lagged);
+}
+
+TEST_CASE("a lag of a watch of keys and the entries after it are one transaction", "[api][watch]") {
+    const auto stream = calls::watch("account/");
+    CHECK_FALSE(lists_keys(calls::watch("account/", WatchFrom::now).call->bytes));
+    Feed feed;
+    Line line = feed.line();
+    line.lists_keys = lists_keys(stream.call->bytes);
+    const auto inbox = std::make_shared<Inbox>();
+    std::vector<std::pair<Phase, bool>> items;
+    const auto watch = std::make_shared<Subscription>(
+        5, inbox, line,
+        [&](ByteView body) {
+            return std::optional(NodeEvent{0, *stream.read(body, {})});
+        },
+        [&](const NodeEvent& event) {
+            const auto& item = std::get<StateChange>(event.what);
+            items.emplace_back(item.phase, item.partial);
+        });
+    const auto send = [&](Phase phase) {
+        StateChange item;
+        item.phase = phase;
+        feed.sink(encoded(node::Ok{item}), false);
+    };
+    REQUIRE(watch->open());
+    for (std::size_t i = 0; i <= limits::events_undelivered; ++i) send(Phase::change);
+    inbox->run(0ms);
+    for (const Phase phase :
+         {Phase::current, Phase::change, Phase::current, Phase::caught_up, Phase::change}) {
+        send(phase);
+    }
+    inbox->run(0ms);
+    CHECK(items == decltype(items){{Phase::lagged, true},
+                                   {Phase::current, true},
+                                   {Phase::change, true},
+                                   {Phase::current, false},
+                                   {Phase::caught_up, false},
+                                   {Phase::change, false}});
 }
 
 TEST_CASE("a stream that cannot begin anew tries again at every poll", "[api][watch]") {

@@ -34,7 +34,7 @@ std::vector<std::string> shown(Memory& memory, const std::vector<Value>& events)
             for (const char* field : {"name", "now", "before"}) {
                 if (!text_at(item, field).empty()) text += " " + text_at(item, field);
             }
-            texts.push_back(text);
+            texts.push_back(item["partial"] == Value(true) ? text + " partial" : text);
         }
     }
     return texts;
@@ -75,6 +75,20 @@ TEST_CASE("what was removed and is back is shown", "[cli][follow]") {
     shown(memory, {event("current", "a", "1"), event("caught_up"), event("change", "a", "")});
     static_cast<void>(memory.begin_again());
     CHECK(shown(memory, {event("current", "a", "1"), event("caught_up")}) == Texts{"change a 1"});
+}
+
+TEST_CASE("what a watch of keys has missed is shown as one transaction", "[cli][follow]") {
+    Followed keys = followed;
+    keys.has_transactions = true;
+    Memory memory(keys);
+    CHECK(shown(memory, {event("current", "a", "1"), event("current", "b", "1"),
+                         event("caught_up")}) == Texts{"current a 1", "current b 1", "caught_up"});
+    CHECK(memory.begin_again().empty());
+    CHECK(shown(memory, {event("current", "a", "2"), event("caught_up")}) ==
+          Texts{"change a 2 1 partial", "gone b"});
+    CHECK(shown(memory, {event("lagged"), event("current", "a", "3"), event("current", "c", "1"),
+                         event("caught_up"), event("change", "a", "4")}) ==
+          Texts{"lagged", "current a 3 partial", "current c 1", "caught_up", "change a 4"});
 }
 
 TEST_CASE("a watch of more than it remembers says that changes were missed", "[cli][follow]") {

@@ -51,13 +51,13 @@ struct Reader {
         while (!stream) server->turn(5ms);
     }
 
-    void read() {
+    void read(const std::string& until = "caught up") {
         std::array<char, 65'536> buffer{};
         while (true) {
             server->turn(1ms);
             const auto count = ::recv(client.get(), buffer.data(), buffer.size(), MSG_DONTWAIT);
             if (count > 0) text.append(buffer.data(), static_cast<std::size_t>(count));
-            if (count == 0 || text.find("caught up") != std::string::npos) return;
+            if (count == 0 || text.find(until) != std::string::npos) return;
         }
     }
 
@@ -105,6 +105,23 @@ TEST_CASE("a change of what waits replaces it, one of a later page comes with th
     reader.stream->change({"999", "999", "caught up again"});
     reader.read();
     CHECK(reader.times("changed d") == 1);
+}
+
+TEST_CASE("a new key behind the last page is sent while that page waits", "[cli][stream]") {
+    Reader reader(page_size);
+    reader.stream->change({"999", "999", "new key"});
+    reader.read();
+    CHECK(reader.times("new key") == 1);
+}
+
+TEST_CASE("a stream is not caught up between two changes of a transaction", "[cli][stream]") {
+    Reader reader(page_size);
+    reader.stream->change({"100", "100", "first half"}, true);
+    reader.read("data: 107");
+    reader.stream->change({"101", "101", "second half"});
+    reader.read();
+    CHECK(reader.text.find("second half") < reader.text.find("caught up"));
+    CHECK(reader.times("caught up") == 1);
 }
 
 TEST_CASE("a stream whose changes were dropped says so and begins again", "[cli][stream]") {
