@@ -191,6 +191,7 @@ private:
     // Weak, so that a subscription does not keep the node open.
     detail::Line line_of(Bytes request, Hear hear) {
         const bool restarts = detail::restarts_after_lag(request);
+        const bool lists_keys = detail::lists_keys(request);
         return {[self = weak_from_this(), request = std::move(request),
                  hear = std::move(hear)](detail::Line::Sink sink) {
                     const auto inside = self.lock();
@@ -209,7 +210,7 @@ private:
                     const auto inside = self.lock();
                     return !inside || inside->backend_->closed();
                 },
-                restarts};
+                restarts, lists_keys};
     }
 
     std::shared_ptr<io::Backend> backend_;
