@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import copy
+import os
 from contextlib import ExitStack, suppress
 from types import TracebackType
 from typing import Any
 
+from . import act_scopes, step_pools
 from .errors import Error
 from .leases import NodeLock
 from .named_errors import ActOver, BrokenContract, NotOwner, TypeMismatch
@@ -54,9 +56,10 @@ class Act:
     `set(field=value)` are written when the block exits, unless it raises. `fence` is a fencing
     token that increases with each act on the key; pass it to systems that can check it.
 
-    An act does not block ordinary writes. If another agent changed a field passed to `set`, or
-    deleted the record, the block raises Conflict: nothing is written, and the next act finds this
-    one in `unfinished`. If the block raises LeaseLost, nothing is written either.
+    An act does not block ordinary writes. If a transaction, or a write from outside the block,
+    changed a field passed to `set` or deleted the record, the block raises Conflict: nothing is
+    written, and the next act finds this one in `unfinished`. If the block raises LeaseLost, nothing
+    is written either.
     """
 
     def __init__(self, mesh: Session, key: str, what: str, within: float) -> None:
@@ -71,6 +74,7 @@ class Act:
         self._is_over = False
         self._traceparent = ""  # the act's step, which causes the calls in its block
         self._scope = ExitStack()
+        self._acts: tuple[act_scopes.Scope, ...] = ()  # this one, and those around it
         self._mesh = mesh
         self._lease = NodeLock(mesh, f"act/{key}", within)
 
@@ -130,10 +134,20 @@ class Act:
         fields = self._mesh._signed(self.what, {"id": self.id})
         fields["what"] = fields.pop("reason", "")
         self._lease.path, self._lease.fields = path_of("acts", self.key, "begin"), fields
-        begun = await self._lease.begin(block)
+        connection = self._mesh._node.number
+        own = act_scopes.Scope(self.id, os.getpid(), connection, act_scopes.next_number())
+        self._acts = (own, *act_scopes.current())
+        with act_scopes.inside(self._acts):
+            begun = await self._lease.begin(block)
         self.record, self._before = begun["record"], copy.deepcopy(begun["record"])
         self._owners, self.unfinished = begun["owners"], begun["unfinished"]
         self._traceparent = begun.get("traceparent") or ""
+
+    def _enter_block(self) -> None:
+        """From here on, the calls of this context are made inside the act."""
+        step_pools.install()
+        self._scope.enter_context(caused_by(self._traceparent))
+        self._scope.enter_context(act_scopes.inside(self._acts))
 
     async def conclude(self, error: BaseException | None) -> None:
         """Ends the act. It writes the fields unless the block raised `error`."""
@@ -155,7 +169,7 @@ class Act:
 
     async def __aenter__(self) -> Act:
         await self.begin(asyncio.current_task())
-        self._scope.enter_context(caused_by(self._traceparent))
+        self._enter_block()
         return self
 
     async def __aexit__(

@@ -15,7 +15,6 @@ from .loop_thread import LoopThread
 from .mail import Message
 from .named_errors import LeaseLost
 from .records import Document
-from .tracing import caused_by
 from .watches import LeaseInfo
 
 
@@ -71,7 +70,7 @@ class SyncAct(SyncTurn):
 
     def __enter__(self) -> Self:
         super().__enter__()
-        self._turn._scope.enter_context(caused_by(self._turn._traceparent))
+        self._turn._enter_block()
         return self
 
     def __exit__(

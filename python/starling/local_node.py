@@ -21,7 +21,7 @@ from collections.abc import AsyncGenerator, Callable
 from contextlib import suppress
 from typing import Any, TypeVar
 
-from . import forks, step_ids
+from . import act_scopes, forks, step_ids
 from .backoff import Backoff
 from .errors import Error, Invalid, NotFound, Overloaded, error_of
 from .named_errors import (
@@ -65,6 +65,7 @@ class LocalNode:
         """`parent` is the object that a forked child inherited. The child needs no loop yet."""
         self.path = path
         self.timeout = timeout
+        self.number = act_scopes.next_number()
         self.is_down = False  # the last attempt to connect failed
         self._generation = forks.count
         self._parent = parent  # kept, so that the child never finalizes the parent's transports
@@ -141,7 +142,7 @@ class LocalNode:
         """
         self.check_caller()
         trace = current_trace()
-        request = request_bytes(method, path, fields, _headers_of(trace))
+        request = request_bytes(method, path, fields, _headers_of(trace, self.number))
         if trace is not None and not trace._is_recorded:
             await self._record(trace)
         if isinstance(fields, dict) and "timeout_ms" in fields:
@@ -387,7 +388,7 @@ class LocalNode:
         # A GET opens a stream of deliveries, which outlasts the block that it was opened in.
         trace = None if fields is None else current_trace()
         method = "GET" if fields is None else "POST"
-        request = request_bytes(method, path, fields, _headers_of(trace))
+        request = request_bytes(method, path, fields, _headers_of(trace, self.number))
         if self.is_closed:
             raise self.closed()
         await self._record(trace)
@@ -416,9 +417,9 @@ class LocalNode:
             await asyncio.sleep(0)  # until the loop has closed their sockets
 
 
-def _headers_of(trace: Trace | None) -> str:
+def _headers_of(trace: Trace | None, connection: int) -> str:
     cause = f"traceparent: {trace._traceparent}\r\n" if trace and trace._traceparent else ""
-    return cause + step_ids.header()
+    return cause + step_ids.header() + act_scopes.header(connection)
 
 
 # A stream that ended with one of these errors may succeed when it is opened again.
