@@ -9,12 +9,14 @@ from __future__ import annotations
 import itertools
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from .step_ids import reset
+
+T = TypeVar("T")
 
 NO_ACT = "-"  # without it, the node would judge a write by its traceparent
 
@@ -63,6 +65,14 @@ def inside(scopes: tuple[Scope, ...] = _of_program) -> Iterator[None]:
         yield
     finally:
         reset(token)
+
+
+def call_inside(
+    scopes: tuple[Scope, ...], function: Callable[..., T], /, *arguments: Any, **options: Any
+) -> T:
+    """Calls the function inside these acts, in another thread or process."""
+    with inside(scopes):
+        return function(*arguments, **options)
 
 
 def header(connection: int) -> str:
