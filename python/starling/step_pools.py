@@ -3,7 +3,8 @@
 They do not copy context variables, so the node could not derive ids for the calls of a function
 that a step gives them. Python has no hook for this, so their methods are wrapped when the process
 runs its first step. Outside steps the wrappers do nothing, and they copy no other variable. In a
-thread, that context also names the enclosing step, which owns its chunks and nested calls.
+thread, that context also names the enclosing step, which owns its chunks and nested calls. The
+scopes of acts (act_scopes.py) travel in the same way, from the first act on.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from collections.abc import Callable, Iterable, Iterator
 from types import FunctionType
 from typing import Any
 
-from . import step_ids
+from . import act_scopes, step_ids
 
 _END = object()
 
@@ -48,7 +49,13 @@ def install() -> None:
 
 def bound(function: Callable[..., Any]) -> Callable[..., Any]:
     """Returns a function whose requests belong to the current step, wherever it is called."""
-    return functools.partial(_call_in, step_ids.execution(), os.getpid(), function)
+    return functools.partial(_call_in, step_ids.execution(), os.getpid(), _in_acts(function))
+
+
+def _in_acts(function: Callable[..., Any]) -> Callable[..., Any]:
+    if not act_scopes.is_inside():
+        return function
+    return functools.partial(act_scopes.call_inside, act_scopes.current(), function)
 
 
 def _call_in(
@@ -70,7 +77,7 @@ def _wrap(owner: type, name: str, in_step: Callable[..., Any]) -> None:
         original.__annotations__ = method.__annotations__
 
     def wrapper(*arguments: Any, **options: Any) -> Any:
-        if step_ids.is_inside() or step_ids.execution().enclosing:
+        if step_ids.is_inside() or step_ids.execution().enclosing or act_scopes.is_inside():
             return in_step(original, *arguments, **options)
         return original(*arguments, **options)
 
@@ -99,7 +106,8 @@ def _start_thread(start: Callable[..., None], thread: Any) -> None:
 
 
 def _start_process(start: Callable[..., None], process: Any) -> None:
-    process.run = functools.partial(_run_process, step_ids.execution().for_process(), process.run)
+    run = _in_acts(process.run)
+    process.run = functools.partial(_run_process, step_ids.execution().for_process(), run)
     try:
         start(process)
     finally:
@@ -147,5 +155,5 @@ def _imap(
 
 def _outside(method: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
     """The method may start a pool's workers, which also serve other steps."""
-    with step_ids.inside(""):
+    with step_ids.inside(""), act_scopes.inside():
         return method(*arguments, **options)
