@@ -9,6 +9,7 @@
 #include "server/http/lasting.hpp"
 #include "server/http/message.hpp"
 #include "server/http/server.hpp"
+#include <starling/task_output.hpp>
 #include <starling/task_retry.hpp>
 #include <starling/trace.hpp>
 
@@ -199,6 +200,7 @@ Result<BegunStep> StepClient::begin_step(const std::string& name, std::uint32_t 
         return BegunStep{.failure = *failed};
     }
     const bool has_ended = choices().is_recorded(name) || log_.has("got", name);
+    if (choices().is_on()) list_after_rejection(name, has_ended);
     if (choices().is_on() && !has_ended) return begin_anew(name);
     const auto found = look_up(name);
     if (!found) return tl::unexpected(found.error());
@@ -206,6 +208,32 @@ Result<BegunStep> StepClient::begin_step(const std::string& name, std::uint32_t 
     if (choices().is_on()) return begin_anew(name);
     const Value key = Value::Map{{"key", text_at(log_.last("award"), "id") + '/' + name}};
     return BegunStep{.variables = variables_of(name, key)};
+}
+
+// The node drops the output of the steps that the run does not reach. A later award is not told
+// that the run lists them, because it has not heard of the first ones.
+void StepClient::list_after_rejection(const std::string& name, bool is_skipped) {
+    Value::List chunks;
+    const auto restart = [&](const char* kind, std::string_view scope) {
+        chunks.emplace_back(
+            Value::Map{{kind, std::string(scope)}, {"restarts", true}, {"data", Value()}});
+    };
+    if (log_.last("is_rejected").is_null()) {
+        const Value feedback = log_.read(RunLog::Part::feedback).value_or(Value());
+        const bool is_rejected = !feedback[0].is_null();
+        log_.append("is_rejected", is_rejected);
+        if (is_rejected) restart("part", output_notice::lists_steps);
+    }
+    if (is_skipped && log_.has("is_rejected", true)) restart("step", name);
+    if (chunks.empty()) return;
+    const Value award = log_.last("award");
+    const Value run = Value::Map{
+        {"task", at(award, "id")}, {"epoch", at(award, "epoch")}, {"chunks", std::move(chunks)}};
+    const std::string request =
+        http_request_text("POST", "/v1/output", json_text(Value::Map{{"runs", Value::List{run}}}));
+    for (Pauses pauses; log_.last("award") == award; rest(pauses.next())) {
+        if (const auto report = send(award, request, {}); report || !passes(report.error())) return;
+    }
 }
 
 Result<BegunStep> StepClient::begin_anew(const std::string& name) {

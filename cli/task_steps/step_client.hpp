@@ -99,6 +99,7 @@ private:
     void note_gave_up();
     [[nodiscard]] Result<BegunStep> begin_anew(const std::string& name);
     [[nodiscard]] std::vector<std::string> variables_of(const std::string& name, const Value& key);
+    void list_after_rejection(const std::string& name, bool is_skipped);
     void hand_over_if_draining();
     [[nodiscard]] Result<Value> await_end(const Value::Map& fields);
     [[nodiscard]] Result<std::optional<Value>> look_up(const std::string& name);

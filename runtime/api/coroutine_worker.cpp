@@ -168,6 +168,7 @@ private:
     // A result that the node refuses fails the attempt.
     co::Async<> finish(Result<Value> result) {
         if (!result) co_return leave({.reason = result.error().message});
+        if (auto notice = run_.result_notice()) c_.ask(std::move(*notice));
         const auto report = STARLING_AWAIT(run_.finish_request(*result));
         failure_.reset();  // a notice to stop has come too late
         if (report) co_return;

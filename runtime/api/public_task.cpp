@@ -172,6 +172,8 @@ TaskStop Task::stopped() const {
 Pending<TaskReport> Task::finish(const Value& result) {
     auto call = assigned_->finish_request(result);
     if (!call.call) return detail::failed_call<TaskReport>(assigned_->inbox, call.call.error());
+    if (auto notice = assigned_->result_notice(); notice && !assigned_->ended)
+        static_cast<void>(assigned_->report(std::move(*notice)));
     return end(*assigned_, std::move(call));
 }
 
@@ -207,6 +209,8 @@ std::optional<Value> Task::recorded(const std::string& name) const {
     const std::vector<TaskStep>& all = assigned_->assignment.steps;
     const auto found = std::ranges::find(all, name, &TaskStep::name);
     if (found == all.end()) return std::nullopt;
+    if (auto notice = assigned_->skip_notice(name))
+        static_cast<void>(assigned_->report(std::move(*notice)));
     assigned_->blocks->note_replayed(name);
     assigned_->choices->note_replay();
     assigned_->choices->note_outcome(*found);
@@ -215,6 +219,7 @@ std::optional<Value> Task::recorded(const std::string& name) const {
 
 const std::vector<TaskStep>& Task::steps() const {
     assigned_->choices->note_replay();
+    assigned_->choices->note_listing();
     return assigned_->assignment.steps;
 }
 

@@ -218,6 +218,7 @@ co::Async<bool> StepRunner::try_once(Step& step) {
     if (const auto found = recorded_.find(name); found != recorded_.end()) {
         run_.blocks->note_replayed(name);
         choices.note_replay();
+        if (auto notice = run_.skip_notice(name)) host_->send(std::move(*notice));
         tries.result = found->second->value;
         co_return true;
     }

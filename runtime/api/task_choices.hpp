@@ -9,6 +9,7 @@
 #include <starling/agent.hpp>
 #include <starling/task_choice.hpp>
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -34,6 +35,11 @@ public:
     void note_failure(const std::string& name, bool is_final);
     void note_replay(bool has_read_saved = false);
 
+    // The handler has read all recorded steps at once, so it may skip any of them.
+    void note_listing() { has_listed_steps_ = true; }
+
+    [[nodiscard]] bool has_listed_steps() const { return has_listed_steps_; }
+
     // Takes the next failure of this name that the handler has to repeat.
     [[nodiscard]] std::optional<TaskChoice> take_earlier(const std::string& name);
 
@@ -56,6 +62,7 @@ private:
     std::map<std::string, std::deque<TaskChoice>> earlier_;
     std::set<std::pair<ChoiceKind, std::string>> made_;
     bool has_read_saved_ = false;
+    std::atomic<bool> has_listed_steps_ = false;
     LastFailure last_failure_;
 };
 

@@ -1,8 +1,27 @@
 #include "runtime/api/task_run.hpp"
 
+#include <starling/task_output.hpp>
+
 #include <exception>
+#include <utility>
 
 namespace starling::detail {
+namespace {
+
+std::optional<calls::Request<TaskReport>> notice_after_rejection(const Assignment& assignment,
+                                                                 EmittedChunk notice) {
+    if (assignment.feedback.empty() || assignment.steps.empty() || !assignment.replay)
+        return std::nullopt;
+    const auto request = calls::emit_outputs({{assignment.award, {std::move(notice)}}});
+    const auto brief = [read = request.read](ByteView body, std::chrono::nanoseconds now) {
+        return read(body, now).map([](const EmitReports& reports) {
+            return TaskReport{!reports.items.empty() && reports.items.front().counts};
+        });
+    };
+    return calls::Request<TaskReport>{request.call, brief};
+}
+
+}  // namespace
 
 std::optional<Error> TaskRun::lack_of_replay() const {
     if (assignment.replay) return std::nullopt;
@@ -48,6 +67,17 @@ calls::Request<TaskReport> TaskRun::end_block_request(const std::string& name,
     choices->note_once({.how = ChoiceKind::released, .name = blocks->leave(name), .value = value});
     return as_task_report(
         calls::begin_calls(assignment.award, {}, choices->take().value_or(RunChoices())));
+}
+
+std::optional<calls::Request<TaskReport>> TaskRun::skip_notice(const std::string& step) const {
+    return notice_after_rejection(assignment, {.step = step, .restarts = true});
+}
+
+std::optional<calls::Request<TaskReport>> TaskRun::result_notice() const {
+    if (choices->has_listed_steps()) return std::nullopt;
+    return notice_after_rejection(
+        assignment,
+        {.step = std::string(output_notice::lists_steps), .is_part = true, .restarts = true});
 }
 
 std::string text_of_exception() {

@@ -35,6 +35,12 @@ struct TaskRun {
     [[nodiscard]] calls::Request<TaskReport> failure_request(RunFailure failure) const;
     [[nodiscard]] calls::Request<TaskReport> end_block_request(const std::string& name,
                                                                const Value& value) const;
+
+    // After a rejection, the node drops the output of the steps that the run has not reached. These
+    // name a skipped step, and say before the result that all were named. Nothing: there is no need.
+    [[nodiscard]] std::optional<calls::Request<TaskReport>> skip_notice(
+        const std::string& step) const;
+    [[nodiscard]] std::optional<calls::Request<TaskReport>> result_notice() const;
 };
 
 // REQUIRES: an exception is being handled.
