@@ -12,8 +12,9 @@ constexpr Duration world_step = std::chrono::milliseconds{100};  // it runs this
 
 }  // namespace
 
+// Locks expire by the boot-time clock, and one client process may connect to several nodes.
 ServedMesh::ServedMesh(sim::Plan plan, std::string directory, VirtualClocks clocks)
-    : world_(std::move(plan)),
+    : world_(std::move(plan), sim::BootClocks::shared),
       directory_(std::move(directory)),
       clocks_(clocks),
       stations_(world_.plan().nodes) {

@@ -27,7 +27,7 @@ Rng rng_of(std::uint64_t seed, WorldDraw purpose, std::uint32_t host) {
 
 }  // namespace
 
-World::World(Plan plan)
+World::World(Plan plan, BootClocks clocks)
     : plan_(std::move(plan)),
       identities_(
           make_identities(plan_.seed, plan_.nodes, newcomers_of(plan_), plan_.network.guests)),
@@ -62,7 +62,7 @@ World::World(Plan plan)
         if (Adversary::tells_lies(fault.kind)) adversary_.expect(fault.host);
         plan_.faults[line].number = line + 1;
     }
-    make_hosts();
+    make_hosts(clocks);
     if (has_upgrade(plan_)) {
         for (std::uint32_t host = 0; host < plan_.nodes; ++host) {
             choose_release(host, std::bind_front(&Releases::start, &releases_, host));
@@ -178,7 +178,7 @@ WallTime World::wall_of(std::uint32_t host) const {
     return hosts_.at(host)->moment(now_).wall;
 }
 
-void World::make_hosts() {
+void World::make_hosts(BootClocks clocks) {
     const ProcessModel& process = plan_.process;
     const CoreModel cores{process.cores, process.wake, process.doze, process.rouse};
     if (process.cores > 0) machine_.emplace(cores, timetable_);
@@ -192,8 +192,9 @@ void World::make_hosts() {
         HostSetup setup;
         setup.number = number;
         setup.seed = plan_.seed;
+        const std::uint32_t clock = clocks == BootClocks::shared ? 0 : number;
         setup.boot_offset =
-            rng_of(plan_.seed, WorldDraw::boot, number).between(Duration{0}, boot_offset_max);
+            rng_of(plan_.seed, WorldDraw::boot, clock).between(Duration{0}, boot_offset_max);
         setup.wall_offset =
             plan_epoch +
             rng_of(plan_.seed, WorldDraw::wall, number).between(-wall_error, wall_error);

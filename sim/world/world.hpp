@@ -44,9 +44,12 @@
 
 namespace starling::sim {
 
+// Whether each host's boot-time clock begins at another time, as on separate machines.
+enum class BootClocks : std::uint8_t { separate, shared };
+
 class World final : private Ends, private Watcher, private Clients {
 public:
-    explicit World(Plan plan);
+    explicit World(Plan plan, BootClocks clocks = BootClocks::separate);
     ~World() override;
 
     // Before the first run_until().  Checks and workloads outlive the world.
@@ -133,7 +136,7 @@ private:
         return hosts_.at(host)->sibling_deadlines(key);
     }
 
-    void make_hosts();
+    void make_hosts(BootClocks clocks);
     void start_founders();
     void begin();
     void carry_out(const Appointment& due);
