@@ -191,6 +191,7 @@ class Consumer(Serving):
             # A very large report first meets the general limits of a request, which are higher.
             if getattr(error, "name", "") in ("value_too_long", "body_too_large"):
                 why = "with the handler's keys, at most 32 KiB fit; emit a reference instead"
+            why += f" ({error.name})" if isinstance(error, Error) else ""
             log.error("%s: the handler's output cannot be stored: %s", self.name, why)
             reason = reason_of(f"the output cannot be stored: {why}")
             await self._report({"id": fields["id"], "end": "reject", "reason": reason})

@@ -385,7 +385,7 @@ bool GroupDeliveries::acknowledge(Work& work, const WorkReport& report, CallId c
                                   const Turn& turn) {
     const GroupOptions& options = consumers_.at(work.consumer).options;
     if (const auto fault = fault_in_result(report, options, context_, turn.out)) {
-        fail(work, fault->message, true, turn);
+        fail(work, fault->message + " (" + fault->name + ')', true, turn);
         turn.out.answer(call, Failed{*fault});
         return true;
     }
