@@ -8,6 +8,7 @@
 #include "node/kit/step_ids.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/agreement/lock_ids.hpp"
+#include "node/services/state/state_operations.hpp"
 #include "quorum/record.hpp"
 
 #include <algorithm>
@@ -18,8 +19,6 @@ namespace {
 
 constexpr std::size_t lost_acts_kept = 1024;
 constexpr Duration act_released_within = std::chrono::seconds{1};
-// A write with this condition changes nothing, but succeeds if it repeats an earlier write.
-constexpr std::string_view impossible_condition = ". and . == null";
 
 std::string act_lease(const std::string& key) {
     return "act/" + key;

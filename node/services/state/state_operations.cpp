@@ -81,7 +81,8 @@ Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<cr
     const Value here = view == nullptr ? Value() : detail::unpacked(view->value);
     const bool replaces =
         step.action != WriteAction::patch || step.value.as<Value::Map>() == nullptr;
-    if (BlobRef::from_value(here) && (step.condition || !replaces)) {
+    const bool tests_value = step.condition && *step.condition != impossible_condition;
+    if (BlobRef::from_value(here) && (tests_value || !replaces)) {
         return failure(ErrorCode::invalid, "value_too_long",
                        step.key +
                            ": a patch or a condition needs a value of at most 64 KiB, but "

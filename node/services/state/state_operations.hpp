@@ -13,9 +13,14 @@
 #include <starling/state.hpp>
 
 #include <span>
+#include <string_view>
 #include <vector>
 
 namespace starling::node {
+
+// A write with this condition changes nothing, but succeeds if it repeats an earlier write. Clients
+// send it before an update that has an id.
+inline constexpr std::string_view impossible_condition = ". and . == null";
 
 // The step by itself, whatever its key holds.
 [[nodiscard]] crdt::Operation operation_of(const WriteStep& step);
