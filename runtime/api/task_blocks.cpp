@@ -32,7 +32,7 @@ TaskWait wait_like(std::string name, const Value& details) {
 }  // namespace
 
 calls::Stream<Lease> lock_lease_stream(const std::string& key) {
-    return calls::lease_hold("starling/lock/" + key,
+    return calls::lease_hold("starling/task-lock/" + key,
                              {.term = std::chrono::seconds(5), .wait = std::chrono::days(30)});
 }
 

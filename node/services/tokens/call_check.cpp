@@ -16,7 +16,7 @@ namespace {
 constexpr std::string_view write_scope = "write:";
 constexpr std::string_view act_leases = "act/";
 constexpr std::string_view claim_leases = "claim/";
-constexpr std::string_view task_lock_leases = "starling/lock/";
+constexpr std::string_view task_lock_leases = "starling/task-lock/";
 
 std::string shown_in_refusal(std::string_view name) {
     return "'" + printable(name.substr(0, limits::name_bytes)) + "'";
