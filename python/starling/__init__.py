@@ -116,6 +116,7 @@ from .sql import Rows as Rows
 from .task import HumanAnswer as HumanAnswer
 from .task import Task as Task
 from .task import current_task as current_task
+from .task_blocks import HeldLock as HeldLock
 from .task_blocks import TaskHold as TaskHold
 from .task_locks import TaskLock as TaskLock
 from .tracing import Trace as Trace

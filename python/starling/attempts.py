@@ -18,11 +18,11 @@ from __future__ import annotations
 import asyncio
 import math
 import time
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from contextvars import Context
 from functools import cached_property
-from typing import Any, NoReturn, cast
+from typing import NoReturn, cast
 
 from .choices import Choices
 from .clock import since_boot
@@ -32,7 +32,9 @@ from .errors import Error, NoQuorum, Unknown, error_of
 from .leases import Lease
 from .local_node import LAST_PAUSE, LocalNode, log
 from .named_errors import TimedOut, WaitUnknown
+from .quorum_waits import QuorumWaits
 from .records import Document
+from .run_locks import RunLocks
 from .runs import Run
 from .serving import PASSING
 from .slots import Slots
@@ -83,6 +85,8 @@ class Attempt:
         self.delivery = Delivery(self, self.choices, run)
         self.output: RunOutput | None = None  # once the handler has emitted, or after a rejection
         self.is_saving = False  # then it is not known which chunks a new award would need
+        self.locks = RunLocks(node, run, stop)
+        self._quorum = QuorumWaits(self, node)
         self._node = node
         self._assignment = assignment
         self._run = run
@@ -131,6 +135,7 @@ class Attempt:
         if self._renewed is not None:
             self._renewed.set()
         self.delivery.end()
+        self._quorum.end()
         if self._timer is not None:
             self._timer.cancel()
 
@@ -160,7 +165,7 @@ class Attempt:
 
     def is_current(self) -> bool:
         is_recent = since_boot() - self._confirmed < CURRENT_FOR and not self.is_draining
-        return is_recent or not self.choices.are_stored
+        return (is_recent and not self.locks.lack_lease) or not self.choices.are_stored
 
     def hands_over(self) -> bool:
         return self.is_draining and self.choices.are_stored and self._may_suspend()
@@ -177,6 +182,8 @@ class Attempt:
                 "waits while it holds a lease, an act or a claim, which belongs to this process "
                 "and prevents a suspension; use task.lock()"
             )
+        if self.locks.lack_lease and not all(call.fields for call in calls):
+            calls = await self._take_leases(calls)
         groups = _groups_of(calls) if self.choices.are_stored else [[call] for call in calls]
         await self._begin_groups(groups)
         for call in calls:  # the functions start in the order of their calls
@@ -188,10 +195,12 @@ class Attempt:
             del self._awaits[job]
             job.cancel()
 
-    def store(self, action: str, fields: Document) -> Coroutine[Any, Any, Document]:
-        if len(self.delivery.open) <= 1 and len(self.delivery.running) <= 1:
-            return self._call(action, fields, has_choices=True)
-        return self._store_in_turn(action, fields)
+    async def store(self, action: str, fields: Document) -> Document:
+        with self._quorum:
+            if len(self.delivery.open) <= 1 and len(self.delivery.running) <= 1:
+                return await self._call(action, fields, has_choices=True)
+            async with self._calls:
+                return await self._call(action, fields, has_choices=True)
 
     async def progress(self, note: str) -> bool:
         path = f"{self.path}/progress"
@@ -216,9 +225,15 @@ class Attempt:
     def _calls(self) -> asyncio.Semaphore:
         return asyncio.Semaphore(CALLS_MAX)
 
-    async def _store_in_turn(self, action: str, fields: Document) -> Document:
-        async with self._calls:
-            return await self._call(action, fields, has_choices=True)
+    async def _take_leases(self, calls: list[Call]) -> list[Call]:
+        """Returns the calls that may still begin."""
+        try:
+            with self._quorum:
+                await self.locks.take_leases()
+        except Error as error:
+            for step in (call for call in calls if not call.fields):
+                self.delivery.ended(step, error)
+        return [call for call in calls if call.outcome is None and self.delivery.is_open(call)]
 
     async def _begin_groups(self, groups: list[list[Call]]) -> None:
         start = asyncio.create_task
@@ -364,11 +379,15 @@ class Attempt:
         elif delivery.listening or self._resumer:
             self._on_idle()
 
-    def _on_idle(self) -> None:
-        now = asyncio.get_running_loop().time()
-        if not self._run.is_lent:
-            self._idle_since = now
+    def lend_slot(self, most: float = LENT_MAX) -> bool:
+        if not self._run.is_lent and self._slots.lent < most:
+            self._idle_since = asyncio.get_running_loop().time()
             self._slots.lend(self._run)
+        return self._run.is_lent
+
+    def _on_idle(self) -> None:
+        self.lend_slot(math.inf)
+        now = asyncio.get_running_loop().time()
         left = self._idle_since + self.suspend_after - now
         if self._slots.lent > LENT_MAX and left < math.inf:
             left = 0.0

@@ -21,7 +21,7 @@ from .runs import Run
 from .step_retries import check_function, run_step
 from .step_threads import StepThread
 from .task import Task
-from .task_blocks import LockBlock, SyncBlock, TaskHold
+from .task_blocks import HeldLock, LockBlock, SyncBlock, TaskHold
 
 P = ParamSpec("P")
 V = TypeVar("V")
@@ -109,7 +109,7 @@ class BlockingTask(Generic[T]):
         """Returns the idempotency key of a step. See Task.step_key."""
         return self._task.step_key(name)
 
-    def lock(self, name: str, key: str, *, timeout: Duration | None = None) -> SyncBlock[None]:
+    def lock(self, name: str, key: str, *, timeout: Duration | None = None) -> SyncBlock[HeldLock]:
         """Holds a lock for a `with` block. See Task.lock."""
         thread = threading.current_thread()
         branch = None if thread is self._loop_thread else thread
@@ -119,7 +119,7 @@ class BlockingTask(Generic[T]):
         self, name: str, limit: str, amount: Amount, *, unit: str | None = None
     ) -> SyncBlock[TaskHold]:
         """Reserves for a `with` block, once for all runs. See Task.reserve."""
-        return SyncBlock(self._task.reserve(name, limit, amount, unit=unit), self._call)
+        return SyncBlock(TaskHold(self._task, name, limit, amount, unit), self._call)
 
     def offer(
         self,

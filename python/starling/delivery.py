@@ -29,6 +29,7 @@ from typing import Any, Protocol, TypeAlias, cast
 from .choices import Choices
 from .errors import Error
 from .records import Document
+from .run_locks import Locks
 from .runs import CLOSED, Run, current_run
 
 SETTLE_MAX = 100  # iterations of the event loop; a handler that polls never settles
@@ -80,6 +81,9 @@ class Link(Protocol):
 
     delivery: Delivery
     epoch: str
+
+    @property
+    def locks(self) -> Locks: ...
 
     async def check(self) -> None:
         """Raises if the run was stopped."""
@@ -312,6 +316,12 @@ class Delivery:
 
     # ---- for the link
 
+    @property
+    def only_waits(self) -> bool:
+        """Whether the handler awaits the mesh, and the function of no step runs."""
+        is_waiting = self.open or self.running or self._blocks
+        return bool(is_waiting) and not any(call.is_in_function for call in self.running)
+
     def is_open(self, call: Call) -> bool:
         return self.open.get(call.name) is call
 
@@ -320,7 +330,7 @@ class Delivery:
             return
         if call.kind != "step":
             self.listening[call.name] = call
-        elif self._link.hands_over() and not call.is_nested:
+        elif (self._link.hands_over() and not call.is_nested) or not self._link.has_slot():  # I3
             self.fresh[call.name] = call
         else:
             _wake(call)

@@ -9,6 +9,7 @@ Invariants:
   I2  A block that probably has a record reserves nothing until that turns out to be wrong, so the
       task's own hold does not refuse its replay.
   I3  A block that raised is forgotten, unless the handler went on after it.
+  I4  A new call in a block that an earlier run has settled gets a new reservation.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from decimal import Decimal
 from typing import Any, Protocol
 from weakref import WeakKeyDictionary
 
+from .call_hooks import watching
 from .limit_records import LimitReached, Reservation, ReservationUnreachable, ShareUsed
 from .records import Document
 from .runs import Run, current_run, in_loop
@@ -41,6 +43,8 @@ class _Hold(Protocol):
     _given_id: str | None
     _spent: Decimal | None
     _is_open: bool
+
+    def _renew_id(self) -> None: ...
 
     async def _reserve(self) -> None: ...
 
@@ -121,7 +125,7 @@ class HoldReplay:
         return cls(hold, run, run.job.get_loop()) if is_running else None
 
     def watching(self) -> AbstractContextManager[None]:
-        return self._log.watching(self._on_call)
+        return watching(self._on_call)
 
     def on_settled(self, spent: Decimal) -> None:
         if self._name:
@@ -162,18 +166,25 @@ class HoldReplay:
         hold.reservation = Reservation.of(record)
         hold.id, hold.repeated = record["id"], record["repeated"]
 
-    async def _on_call(self, call: str, _is_replay: bool) -> None:
+    async def _on_call(self, call: str, is_replay: bool) -> None:
         hold, records = self._hold, _records[self._log]
         async with self._first_call:
-            if self._name or not hold._is_open:
+            is_again = self._is_settled and not hold._given_id  # an id names one reservation
+            if (self._name and not is_again) or not hold._is_open:
                 return
-            name = records.numbered(hold.limit, hold._given_id, call)
-            if (record := records.by_name.pop(name, None)) is None:
+            name = records.numbered(hold.limit, self._name if is_again else hold._given_id, call)
+            record = records.by_name.pop(name, None)
+            if is_again:  # I4
+                if record is None and is_replay:
+                    return
+                self._has_own, self._guess, self._place = False, "", ""
+                hold._renew_id()
+            if record is None:
                 await self._reserve()  # I1
                 value = hold.reservation.document | {"repeated": hold.repeated}
                 value |= {"guess": self._guess, "place": self._place}
                 self._log.note("reserved", name, value=value, keep=True)
-                self._name = name
+                self._name, self._is_settled = name, False
                 return
             fresh, self._name, self._is_settled = hold.id, name, record["settled"] is not None
             self._show(record)

@@ -145,6 +145,9 @@ class Hold:
         if self._replay:
             self._watching.enter_context(self._replay.watching())
 
+    def _renew_id(self) -> None:
+        self._fields["id"] = _key(None)
+
     async def _reserve(self) -> None:
         path = path_of("limits", self.limit, "reserve")
         if self._fields["unique"]:

@@ -124,6 +124,10 @@ class Skill(Serving):
         super()._stop(run, why)
         self._attempts[run].end()
 
+    def _give_up(self, run: Run) -> None:
+        self._attempts[run].locks.close()  # from now on, only the fencing token protects
+        super()._give_up(run)
+
     async def _read(self) -> None:
         try:
             try:
@@ -203,6 +207,7 @@ class Skill(Serving):
                 given = task if self._is_async else BlockingTask(task, self._loop, run)
                 outcome = await self._execute(run, self._arguments(task.data, given))
                 attempt.end()
+                attempt.locks.close()
                 if outcome.end == "stopped" and outcome.reason == CLOSED:
                     return  # the node hands the task back when the stream ends
                 report = self._report_on(run, outcome)
@@ -214,6 +219,7 @@ class Skill(Serving):
                 timer.cancel()
             self._runs.discard(run)
             self._attempts.pop(run).end()
+            attempt.locks.close()
             run.item = run.await_lock = None  # breaks a cycle, which would keep the steps in memory
             award = self._awarded_again.pop(run, None)
             if self._newest.get(task.id) is run:
@@ -228,6 +234,8 @@ class Skill(Serving):
 
     def _report_on(self, run: Run, outcome: Outcome) -> Report:
         attempt = self._attempts[run]
+        if attempt.locks.report is not None:
+            return attempt.locks.report
         if run.stopped == SUSPENDED:
             if attempt.suspension:
                 return "suspend", attempt.suspension

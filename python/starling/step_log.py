@@ -15,24 +15,25 @@ import copy
 import functools
 import hashlib
 import time
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, suppress
+from collections.abc import Callable
+from contextlib import AbstractContextManager, suppress
 from contextvars import ContextVar, copy_context
-from typing import Any, TypeAlias
+from typing import Any
 
 from . import step_ids, step_pools
+from .call_hooks import Guard, hooks, pass_guards, setting
 from .call_names import has_exact_names, position
 from .decoding import shape_of
 from .delivery import Call, Link
 from .enclosing import enclosing_step, started_by
 from .errors import Decline, Error, Reject, Retry, ValueMismatch
 from .failures import Failure, Failures, raise_unchanged
-from .named_errors import StepRepeated, TaskEnded, UpgradeNeeded
+from .named_errors import NeedsKey, StepRepeated, TaskEnded, UpgradeNeeded
 from .records import Document
 from .runs import DATA_TYPES
 from .shapes import Shape
 from .stable_values import Defaults, Stable, defaults_in, parts_of
-from .step_values import as_replayed, check_name, may_pass, typed_result
+from .step_values import as_replayed, check_name, may_pass, pending_ms, steps_in, typed_result
 from .stored import is_identical
 from .stored_errors import replayed_error, stored_error
 from .values import from_json, to_json
@@ -41,10 +42,7 @@ SKILL_IN_NAME = 48  # characters of a skill in the default name of a subtask
 
 SIGNALS = (Retry, Reject, Decline)  # they are meant for the task, so a step does not retry them
 
-Hook: TypeAlias = Callable[[str, bool], Awaitable[None]]
-
 _outlives = ContextVar("starling_outlives", default=False)
-_hooks: ContextVar[tuple[Hook, ...]] = ContextVar("starling_call_hooks", default=())
 
 
 def current_step() -> Call | None:
@@ -63,9 +61,11 @@ class StepLog:
         self.has_choices = self.choices.are_stored
         self.failures = Failures()
         self.has_exact_names = has_exact_names(assignment)
-        self.recorded = _steps_in(assignment)
+        self.recorded = steps_in(assignment)
         self.saved: Any = assignment.get("saved")
+        self.guards: list[Guard] = []  # of a blocking handler, for the threads that it starts too
         self._task = assignment.get("id")
+        self._has_key = bool(assignment.get("key"))
         self._delivery = link.delivery
         self._began = time.monotonic()
         self._has_ended = False  # the handler
@@ -80,7 +80,7 @@ class StepLog:
 
     def continues_as(self, assignment: Document) -> bool:
         """Whether another award of the task has exactly the history that this run has made."""
-        steps, saved = _steps_in(assignment), assignment.get("saved")
+        steps, saved = steps_in(assignment), assignment.get("saved")
 
         def is_own(name: str, step: Document) -> bool:
             if step["kind"] != "step":
@@ -118,7 +118,10 @@ class StepLog:
         call.retries, typed = retries, None
         try:
             if not self._open(call):
+                is_replay = call.choice is not None
                 await self._delivery.park(call)
+                if is_replay and call.outcome is None and call.inside is None:
+                    await self._begin_revived(call)
             if call.outcome is None:
                 self._delivery.running[call] = None if in_thread else call.task
                 try:
@@ -169,6 +172,7 @@ class StepLog:
         value = as_replayed("state", state)
         await self.link.check()
         self._refuse_if_ended()
+        self._require_key("task.save")
         work = Call("", "save", 0.0, None)
         await self.link.resume()
         self._delivery.running[work] = asyncio.current_task()
@@ -182,6 +186,7 @@ class StepLog:
         finally:
             del self._delivery.running[work]
             self._delivery.poke()
+        await self.link.resume()
 
     def name_of_call(self, skill: str, payload: Any) -> str:
         """Names a subtask, or a step of a framework. Equal calls are numbered in their order.
@@ -217,9 +222,10 @@ class StepLog:
     # ---- for locks, reservations and adapters
 
     def require_choices(self, feature: str) -> None:
+        self._require_key(feature)
         if not self.has_choices:
             raise UpgradeNeeded(
-                f"{feature} needs protocol level 14, and a task that was offered with a key",
+                f"{feature} needs protocol level 14",
                 "upgrade all nodes, and then run: starling upgrade finish",
             )
 
@@ -242,14 +248,11 @@ class StepLog:
         with self._delivery.blocked():
             await self._delivery.let_cancellations_act()
             await self.link.store("begin", {})
+        await self.link.resume()
 
     def outliving(self) -> AbstractContextManager[None]:
         """A cancellation does not give up the waits that begin in the block."""
-        return _setting(_outlives, True)
-
-    def watching(self, hook: Hook) -> AbstractContextManager[None]:
-        """Each call of the block outside steps first awaits `hook(name, is_replay)`."""
-        return _setting(_hooks, (*_hooks.get(), hook))
+        return setting(_outlives, True)
 
     # ---- the stages of a call
 
@@ -260,18 +263,32 @@ class StepLog:
                 "await each step before the handler returns",
             )
 
+    def _require_key(self, feature: str) -> None:
+        if not self._has_key:
+            error = NeedsKey(
+                f"{feature} is refused: task {self._task} was offered without a quorum or a key",
+                "offer the task with an id, and without quorum=False",
+                code="E527",
+            )
+            self.failures.add(Failure(error, [], is_final=True))
+            raise error
+
     async def _admit(self, name: str, kind: str) -> Call:
         await self.link.check()
         self._refuse_if_ended()
         check_name(name)
+        if not self._has_key:
+            self._require_key(f"the {'step' if kind == 'step' else 'wait'} {name!r}")
         inside = enclosing_step()
         step = inside[1] if inside and inside[0] is self else None
         if step is not None:
             self.choices.nest(name, step.name)
-        elif hooks := _hooks.get():
-            with self._delivery.blocked():
-                for hook in hooks:
+        else:
+            for hook in hooks.get():
+                with self._delivery.blocked():
                     await hook(name, name in self.recorded or bool(self.noted("began", name)))
+            if name not in self._used:
+                await pass_guards(self.guards, name, kind)
         recorded = self.recorded.get(name)
         if name in self._used:
             problem = "this run has already used the name"
@@ -296,7 +313,7 @@ class StepLog:
             choice = self.choices.all[index]
             if choice["how"] == "gave_up":
                 call.choice, call.outcome = choice, step if call.kind == "step" else None
-                delivery.keep_pending(call, _pending_ms(choice) / 1000)
+                delivery.keep_pending(call, pending_ms(choice) / 1000)
                 return False
             error = choice.get("value")
             call.outcome = replayed_error(error) if choice["how"] == "failed" else step
@@ -310,6 +327,12 @@ class StepLog:
             return delivery.begin(call)
         delivery.ended(call, step)
         return False
+
+    async def _begin_revived(self, call: Call) -> None:
+        """The guards took the step for a replay, but this run has not cancelled it."""
+        await pass_guards(self.guards, call.name, call.kind)
+        self._delivery.reopen(call)
+        await self._delivery.park(call)
 
     def _fits(self, read: Callable[[Document], Any], step: Document) -> bool:
         try:
@@ -472,26 +495,3 @@ class StepLog:
         nested = self.choices.rewind(call.name)
         self._used -= {name for name in nested if name not in self._delivery.open}
         return nested
-
-
-@contextmanager
-def _setting(variable: ContextVar[Any], value: Any) -> Iterator[None]:
-    token = variable.set(value)
-    try:
-        yield
-    finally:
-        step_ids.reset(token)
-
-
-def _pending_ms(gave_up: Document) -> int:
-    """A timeout may also span earlier calls, which replay at once. The run's age bounds it."""
-    value = gave_up.get("value")
-    return int((isinstance(value, dict) and value.get("run_ms")) or gave_up.get("open_ms", 0))
-
-
-def _steps_in(assignment: Document) -> dict[str, Document]:
-    """An older node gives no times, so its steps keep the order of the log."""
-    if not assignment.get("steps"):
-        return {}
-    steps = enumerate(assignment["steps"], 1)
-    return {step["name"]: step if step.get("at_ms") else step | {"at_ms": n} for n, step in steps}

@@ -9,6 +9,7 @@ from typing import Any
 from .decoding import decoded
 from .errors import Error, ValueMismatch
 from .named_errors import StepMalformed, StepsFull, ValueTooLong
+from .records import Document
 from .shapes import Shape
 from .values import UNFIT, from_json, snapshot, to_json
 from .wire import not_a_string
@@ -72,3 +73,17 @@ def may_pass(error: Exception) -> bool:
 
 def typed_result(name: str, value: Any, shape: Shape | None) -> Any:
     return value if shape is None else decoded(shape, value, "result", f"step {name!r}")
+
+
+def pending_ms(gave_up: Document) -> int:
+    """A timeout may also span earlier calls, which replay at once. The run's age bounds it."""
+    value = gave_up.get("value")
+    return int((isinstance(value, dict) and value.get("run_ms")) or gave_up.get("open_ms", 0))
+
+
+def steps_in(assignment: Document) -> dict[str, Document]:
+    """An older node gives no times, so its steps keep the order of the log."""
+    if not assignment.get("steps"):
+        return {}
+    steps = enumerate(assignment["steps"], 1)
+    return {step["name"]: step if step.get("at_ms") else step | {"at_ms": n} for n, step in steps}

@@ -18,7 +18,6 @@ from .errors import Invalid
 from .events import Event, moment
 from .generics import UNTYPED, R, T, TypeOf
 from .limits import Amount
-from .named_errors import NeedsKey
 from .offers import TASK_DURATIONS, SubtaskOptions, result_of, subtask_fields
 from .questions import DAY, question_fields
 from .records import Decision, Document, Record, TaskInfo, Vote, time_of
@@ -28,7 +27,7 @@ from .spellings import released
 from .step_log import StepLog
 from .step_retries import check_function, run_step
 from .step_values import as_replayed
-from .task_blocks import Block, LockBlock, TaskHold
+from .task_blocks import Block, HeldLock, LockBlock, TaskHold
 from .tracing import current_trace
 from .votes import VoteOptions, motion_fields
 from .wire import given, milliseconds, not_a_string
@@ -138,7 +137,7 @@ class Task(Generic[T]):
 
         Raises:
             OutputFull: An earlier chunk was refused, because the output would exceed 4 MiB.
-            NeedsKey: The task was offered without a key.
+            NeedsKey: The task has no key or no quorum. If this escapes, the task is dead-lettered.
         """
         await self._emit(data, {})
 
@@ -160,8 +159,6 @@ class Task(Generic[T]):
         log = self._log
         await log.link.check()
         log._refuse_if_ended()
-        if not self.key:
-            raise NeedsKey("output needs a task with a key", "offer the task with a key")
         log.require_choices("task.emit")
         inside = enclosing_step()
         step = inside[1] if inside and inside[0] is log else None
@@ -209,7 +206,7 @@ class Task(Generic[T]):
             ValueMismatch: The result does not fit `returns`.
             ValueTooLong: The result has more than 16 MiB.
             StepsFull: The task has 10,000 steps, or 64 MiB of them.
-            NeedsKey: The task was offered without a key, which only HTTP and C++ clients can do.
+            NeedsKey: As for emit(). The function has not run.
         """
         check_function(name, function)
         result: R = await run_step(self._log, name, function, returns, attempts, backoff, run_limit)
@@ -326,11 +323,12 @@ class Task(Generic[T]):
         answer = await self._log.wait(name, "human", asked, lambda x: _answer_of(x, shape), shape)
         return answer
 
-    def lock(self, name: str, key: str, *, timeout: Duration | None = None) -> Block[None]:
-        """Holds a lock for a block: `async with task.lock("customer", f"customers/{id}"):`.
+    def lock(self, name: str, key: str, *, timeout: Duration | None = None) -> Block[HeldLock]:
+        """Holds a lock for a block: `async with task.lock("customer", key) as lock:`.
 
         The task keeps the lock while it is suspended, and when an attempt fails inside the block.
         Other tasks wait in the order of their requests. The lock is released when the task ends.
+        Steps run under a lease, whose fencing token is `lock.fence`. Losing it stops the run.
 
         Args:
             name: The name of the wait, as for step().

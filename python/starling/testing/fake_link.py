@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import copy
+import itertools
 import math
 import time
 from collections.abc import Collection
@@ -29,6 +30,27 @@ class FakeChunk(NamedTuple):
         return step is not None
 
 
+class FakeLocks:
+    """No other run competes for the lease of a lock. Each block has a higher fencing token."""
+
+    _tokens = itertools.count(1)
+
+    def __init__(self) -> None:
+        self._fences: dict[str, int] = {}
+
+    def enter(self, key: str, block: object, agent: str) -> None:
+        self._fences[key] = next(self._tokens)
+
+    def leave(self, key: str, block: object) -> None:
+        self._fences.pop(key, None)
+
+    def fence(self, key: str) -> int:
+        return self._fences.get(key, 0)
+
+    def end_run(self, action: str, fields: Document) -> None:
+        raise AssertionError("no other task can hold the lock of a fake task")
+
+
 class FakeLink:
     """A Link (delivery.py) without a node. A subclass says how waits end."""
 
@@ -38,6 +60,7 @@ class FakeLink:
     def __init__(self) -> None:
         self.steps: dict[str, Document] = {}
         self.saved: Any = None
+        self.locks = FakeLocks()
         self.chunks: list[FakeChunk] = []
         self._header: list[Any] = []  # the saved chunks that this run may still repeat
         self._choices: list[Document] = []
@@ -69,7 +92,7 @@ class FakeLink:
     def new_log(self, id: str, run: Run | None = None) -> StepLog:
         steps, replay = list(self.steps.values()), {"choices": self._choices}
         assignment = copy.deepcopy(
-            {"id": id, "steps": steps, "saved": self.saved, "replay": replay}
+            {"id": id, "key": id, "steps": steps, "saved": self.saved, "replay": replay}
         )
         self.chunks = [each for each in self.chunks if each.scope or each.is_saved]
         self._header = [each.data for each in self.chunks if not each.scope]
