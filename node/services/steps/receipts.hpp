@@ -1,0 +1,149 @@
+// The receipts of one step, and the rules by which a call of a later execution finds its own.
+//
+// An execution claims each receipt of earlier executions at most once. A call claims, in this order:
+//
+//   1. the oldest receipt whose captured values, before or after its call, lead to those of the call
+//   2. the receipt with its id
+//   3. under other code, a receipt on one of its keys that has its chosen id, or that an operator
+//      has declared to be this call
+//
+// A call that claims nothing is new. It is in doubt if other code has left an unclaimed receipt on
+// one of its keys, or if receipts are missing that the node's ids no longer replace.
+//
+// Invariants:
+//   I1  Calls under the same code, or without one, are never in doubt because of a receipt.
+//   I2  A resent call finds the receipt that it found before.
+//   I3  A new call never gets the id of another call's receipt.
+//
+// Pure. Not thread safe.
+#pragma once
+
+#include "base/fields.hpp"
+#include "node/calls/call.hpp"
+#include "node/kit/receipt_book.hpp"
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+namespace starling::node {
+
+// A node remembers the id of a write for an hour. The rest allows for clocks that differ.
+inline constexpr std::uint64_t ids_trusted_ms = std::uint64_t{55} * 60 * 1000;
+
+enum class ReceiptState : std::uint8_t {
+    sent,     // the outcome is unknown
+    taken,    // the call has taken effect
+    refused,  // it has no effect, and so withdraws its earlier receipt
+};
+
+constexpr ReceiptState last_of(ReceiptState) {
+    return ReceiptState::refused;
+}
+
+// A receipt without an id is a gap: it stands for calls that got no receipt.
+struct Receipt {
+    std::string id{};
+    ReceiptState state{};
+    std::uint64_t execution = 0;
+    std::uint64_t made_ms = 0;
+    std::uint64_t arguments = 0;
+    std::uint64_t after = 0;
+    std::uint64_t chosen = 0;  // a hash of the id that the client chose, or 0
+    std::vector<std::uint64_t> keys{};
+    std::uint64_t shape = 0;
+    std::string code{};
+    std::string label{};
+    std::string node{};  // if its id names it at that node only
+    Bytes response{};
+
+    [[nodiscard]] bool is_gap() const { return id.empty(); }
+
+    [[nodiscard]] bool is_old(std::uint64_t now_ms) const {
+        return now_ms >= made_ms + ids_trusted_ms;
+    }
+
+    // At least as many as its encoding has.
+    [[nodiscard]] std::size_t bytes() const;
+
+    STARLING_FIELDS(id, state, execution, made_ms, arguments, after, chosen, keys, shape, code,
+                    label, node, response)
+};
+
+// LoggedChoices::receipts. A receipt replaces an earlier one with its id.
+struct LoggedReceipts {
+    std::string step;  // its key
+    std::vector<Receipt> receipts{};
+
+    STARLING_FIELDS(step, receipts)
+};
+
+// LoggedChoices::doubt: the call at which the task has stopped.
+struct Doubt {
+    std::string step;  // its key
+    std::string code{};
+    std::uint64_t shape = 0;
+    std::optional<std::uint64_t> earlier_shape{};  // nothing: it has met a gap
+    Error error{};
+
+    STARLING_FIELDS(step, code, shape, earlier_shape, error)
+};
+
+// Whether two values of StepContext::code give one name different hashes.
+[[nodiscard]] bool is_other_code(std::string_view one, std::string_view other);
+
+class Receipts {
+public:
+    struct Found {
+        enum Kind : std::uint8_t {
+            nothing,   // the call is new, and `id` is that of its receipt
+            own,       // of this execution
+            earlier,   // claimed
+            declared,  // claimed, because an operator has said that the call is done
+            doubt,
+        };
+
+        Kind kind{};
+        std::string id{};  // of the receipt
+    };
+
+    // `call` is the receipt that the call would get.
+    [[nodiscard]] Found find(const Receipt& call);
+
+    // Null if there is none.
+    [[nodiscard]] Receipt* at(const std::string& id);
+
+    // Adds, replaces or withdraws a receipt.
+    void put(Receipt receipt);
+
+    // An operator's answer. It covers each call with the code and the shape of the one in doubt.
+    void resolve(const Doubt& doubt, bool is_done);
+
+private:
+    struct Kept {
+        Receipt receipt;
+        std::uint64_t place = 0;
+    };
+
+    struct Execution {
+        std::map<std::uint64_t, std::string> unclaimed{};  // ids by place
+        std::map<std::string, Found> found{};              // I2, by the id of the call
+    };
+
+    [[nodiscard]] Execution& execution_of(const Receipt& call);
+    [[nodiscard]] std::uint64_t origin_of(std::uint64_t arguments) const;
+    [[nodiscard]] const Kept* same_call(const Execution& execution, const Receipt& call) const;
+    [[nodiscard]] Found under_other_code(const Execution& execution, const Receipt& call) const;
+
+    std::map<std::string, Kept> kept_;
+    std::uint64_t places_ = 0;
+    std::set<std::string> codes_;
+    std::map<std::uint64_t, std::uint64_t> origins_;  // arguments, and the first that led to them
+    std::map<std::uint64_t, Execution> executions_;
+    std::vector<std::pair<Doubt, bool>> resolved_;
+};
+
+}  // namespace starling::node
