@@ -1,6 +1,7 @@
 // Task::step on a real node. The test's thread plays the handler.
 #include "tests/server/test_place.hpp"
 #include <starling/node.hpp>
+#include <starling/task_output.hpp>
 #include <starling/task_wait.hpp>
 
 #include <catch2/catch.hpp>
@@ -119,6 +120,43 @@ TEST_CASE("a C++ step does not begin in a draining or stopped run, and fails if 
     while (second.stopped() == TaskStop::none) shop.node.poll(10ms);
     CHECK(outcome_of(second.step("card", shop.pays)) == "task_ended");
     CHECK(shop.keys.empty());
+}
+
+TEST_CASE("the output of a C++ handler lacks the steps of a rejected result", "[api][steps]") {
+    Shop shop;
+    REQUIRE(shop.next_run().finish(Value()).wait(1min));
+    int reviews = 0;
+    const auto editor = shop.node.serve({.skills = {"review"}, .agent = "editor"}, [&](Task&&
+                                                                                           task) {
+        static_cast<void>(task.finish(Value::Map{{"accept", ++reviews == 2}, {"reason", "dull"}}));
+    });
+    REQUIRE(shop.node.offer({.skill = "order", .key = "text", .check = "review"}).wait(1min));
+    const bool lists_steps = GENERATE(false, true);
+    for (const std::string draft : {"first", "second"}) {
+        Task task = shop.next_run();
+        if (lists_steps) static_cast<void>(task.steps());
+        for (const std::string& name : {std::string("intro"), draft, std::string("outro")}) {
+            const auto say = [&](const StepTry&) {
+                CHECK(shop.node.ask(calls::emit_output(task.award(), name)).wait(1min));
+                return Value();
+            };
+            REQUIRE(task.step(name, say));
+        }
+        REQUIRE(task.finish(draft).wait(1min));
+    }
+    while (reviews < 2) shop.node.poll(10ms);
+    std::vector<std::string> steps;
+    for (OutputPage page; !page.ended;) {
+        page = shop.node.ask(calls::task_output("text", page.last)).wait(1min).value();
+        for (const OutputChunk& chunk : page.items) {
+            steps.resize(chunk.index);
+            if (!chunk.is_void) steps.push_back(chunk.step);
+        }
+    }
+    // A handler that has read all steps may have skipped any of them.
+    std::vector<std::string> expected{"intro", "second", "outro"};
+    if (lists_steps) expected.insert(expected.begin() + 1, "first");
+    CHECK(steps == expected);
 }
 
 }  // namespace

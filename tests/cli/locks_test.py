@@ -114,6 +114,15 @@ class Locks(unittest.TestCase):
             body = {"id": f"{number:032}", "patterns": [f"{number}/" + "x" * 20_000]}
             self.assertEqual(self.place.http("POST", "/v1/claims", body)[0], 200)  # without a lease
 
+    def test_a_hook_that_cannot_check_allows_the_edit_with_a_warning(self):
+        question = json.dumps({"cwd": str(self.top), "tool_input": {"file_path": "a.txt"}})
+        for words, given in (["--node", f"unix:{self.top}/none"], question), ([], "{broken"):
+            done = subprocess.run([PROGRAM, "hook", "check", *words], input=given, text=True,
+                                  env=self.place.env, capture_output=True, check=True)
+            self.assertEqual(list(json.loads(done.stdout)), ["systemMessage"])
+            self.assertIn("without checking claims", done.stdout)
+        self.assertEqual(self.command("hook", "check", given=question).stdout, "")
+
     def test_installing_the_hook_keeps_other_settings(self):
         file = self.top / ".claude/settings.json"
         file.parent.mkdir()
