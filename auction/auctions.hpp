@@ -276,6 +276,10 @@ public:
     // The log as it was assigned, which may be null. Nothing: the run is over.
     [[nodiscard]] auto log_of(const Award& award) { return participant_.log_of(award); }
 
+    [[nodiscard]] auto durable_run_of(const TaskId& task) const {
+        return participant_.durable_run_of(task);
+    }
+
     void note_activity(const Award& award) { participant_.note_activity(award); }
 
     [[nodiscard]] RunStanding standing_of(const Award& award, BootTime now) {

@@ -168,6 +168,13 @@ struct RunState {
     const Bytes* checked_payload = nullptr;  // empty unless the task has a check
 };
 
+// A local run that can write to its step log.
+struct DurableRun {
+    Award award;
+    std::shared_ptr<const LogEntries> log;  // as it was assigned
+    BootTime until;                         // its run limit
+};
+
 // Whether a local run may begin a step.
 struct RunStanding {
     bool has_lease = false;  // false: only a write to the voters can show that it still counts

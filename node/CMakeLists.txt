@@ -284,7 +284,9 @@ target_sources(starling_node PRIVATE
   services/steps/event_topics.cpp
   services/steps/graph_service.cpp
   services/steps/owned_waits.cpp
+  services/steps/receipts.cpp
   services/steps/run_steps.cpp
+  services/steps/step_receipts.cpp
   services/steps/step_service.cpp
   services/steps/step_waits.cpp
   services/steps/suspension.cpp

@@ -96,7 +96,8 @@ bool Announcer::store_head(Work& work, Moment now, Effects& out) {
     head.written_ms = wall_ms(now.wall);
     work.segment = work.wakeup == nullptr ? Bytes() : apply_wakeup(*work.wakeup, head);
     if (restarts) {
-        const LoggedChoices logged{.life = restart.life, .restart = restart.step};
+        const LoggedChoices logged{
+            .life = restart.life, .restart = restart.step, .call_done = restart.call_done};
         work.segment = head.append({logged.entry(head.written_ms)});
     }
     work.progress = std::max(work.progress, head.progress);

@@ -108,6 +108,7 @@ public:
     [[nodiscard]] std::optional<RunState> follow_run(const Award& award);
     [[nodiscard]] RunStanding standing_of(const Award& award, BootTime now);
     [[nodiscard]] std::optional<std::shared_ptr<const LogEntries>> log_of(const Award& award);
+    [[nodiscard]] std::optional<DurableRun> durable_run_of(const TaskId& task) const;
     void note_activity(const Award& award);  // the handler is not stuck
     [[nodiscard]] bool has_check(const Award& award) const;
     std::uint64_t write_log(const Award& award, LogChange change, BootTime now);

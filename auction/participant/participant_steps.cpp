@@ -77,6 +77,15 @@ std::optional<std::shared_ptr<const LogEntries>> Participant::log_of(const Award
     return job == nullptr ? std::nullopt : std::optional(job->log);
 }
 
+std::optional<DurableRun> Participant::durable_run_of(const TaskId& task) const {
+    const auto found = jobs_.find(task);
+    if (found == jobs_.end()) return std::nullopt;
+    const Job& job = found->second;
+    const TaskSpec& spec = job.record.spec;
+    if (job.report || job.unstarted || spec.key.empty() || spec.local_key) return std::nullopt;
+    return DurableRun{{task, job.given}, job.log, job.run_until};
+}
+
 void Participant::note_activity(const Award& award) {
     if (Job* job = running(award)) job->is_active = true;
 }

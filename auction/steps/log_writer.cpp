@@ -33,6 +33,7 @@ LogWriter::Pending LogWriter::next_write(Moment now) {
         LogChange& change = queue_.front();
         if (change.entry && !room.takes(*change.entry)) break;
         is_progress = is_progress || (change.entry && change.is_progress);
+        write.awaits_disk = write.awaits_disk || change.awaits_disk;
         if (change.entry) entries.push_back(std::move(*change.entry));
         if (change.saved) head.saved = std::move(*change.saved);
         if (!change.position.empty()) head.position = std::move(change.position);
@@ -60,6 +61,7 @@ std::size_t LogWriter::send(const Members& members, Moment now, Effects& out) {
         return pending_->stored.contains(node) || members.is_away(node, now.boot_time);
     });
     out.send_all(voters, pending_->message);
+    if (pending_->awaits_disk) out.hold_until_durable(Kind::log_write);
     return pending_->sent++;
 }
 

@@ -29,6 +29,7 @@ struct LogChange {
     std::vector<Wait> waits{};  // not empty: the last change, which suspends the task
     Attempts attempts{};        // the attempt that it ends
     bool is_progress = true;    // false: its step does not reset the count of attempts
+    bool awaits_disk = false;   // it leaves only when this node's earlier writes are durable
 };
 
 class LogWriter {
@@ -70,6 +71,7 @@ private:
         std::set<NodeId> stored{};
         std::uint64_t electorate = 0;
         std::size_t sent = 0;
+        bool awaits_disk = false;
     };
 
     [[nodiscard]] Pending next_write(Moment now);

@@ -69,7 +69,13 @@ struct LoggedChoices {
     std::optional<FailureTrace> failure{};  // the attempt has failed
     std::string restart{};                  // the task was requeued from this call
 
-    STARLING_FIELDS_LATER((life, freed, choices), has_saved, struck, failure, restart)
+    // Level 15 (node/services/steps/receipts.hpp).
+    Bytes receipts{};
+    Bytes doubt{};                    // the task has stopped at a call that it may have made
+    std::optional<bool> call_done{};  // it was requeued with this answer to its last doubt
+
+    STARLING_FIELDS_LATER((life, freed, choices), has_saved, struck, failure, restart, receipts,
+                          doubt, call_done)
 
     [[nodiscard]] LogEntry entry(std::uint64_t now_ms) const;
 };

@@ -256,7 +256,10 @@ std::string requeued_graph_text(const Value& requeued) {
 }
 
 Value::Map requeue_body(const Invocation& call) {
-    return call.has("from-step") ? Value::Map{{"from_step", call.text("from-step")}} : Value::Map{};
+    Value::Map body;
+    if (call.has("from-step")) body["from_step"] = call.text("from-step");
+    if (call.has("call-done")) body["call_done"] = call.text("call-done") == "yes";
+    return body;
 }
 
 Result<Exit> requeue_graph(const Invocation& call, const HttpClient& client, Terminal& terminal) {
@@ -278,6 +281,9 @@ Result<Exit> dead_requeue(const Invocation& call, Terminal& terminal) {
         return failure(ErrorCode::invalid, "bad_option", "--from-step: must not be empty",
                        "starling dead show ID lists the steps");
     }
+    if (const auto done = call.text("call-done");
+        call.has("call-done") && done != "yes" && done != "no")
+        return failure(ErrorCode::invalid, "bad_option", "--call-done: must be yes or no");
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
     if (call.has("all")) {
@@ -288,7 +294,7 @@ Result<Exit> dead_requeue(const Invocation& call, Terminal& terminal) {
             });
     }
     if (call.has("dependents")) return requeue_graph(call, *client, terminal);
-    if (!call.has("from-step")) {
+    if (requeue_body(call).empty()) {
         if (auto exit = run_on_dead_event(DeadEventAction::requeue, call, terminal)) return *exit;
     }
     const auto id = task_named(call.words[0], *client, dead_path);
@@ -396,6 +402,10 @@ const std::vector<Command> task_table{
                  {.name = "from-step",
                   .value = "NAME",
                   .help = "forget this step or wait and all that began later, and run them again",
+                  .only_flag = true},
+                 {.name = "call-done",
+                  .value = "yes|no",
+                  .help = "after call_changed: whether the earlier call stands for the new one",
                   .only_flag = true}},
      .examples = {"starling dead requeue 0f3a...", "starling dead requeue parse/line-17",
                   "starling dead requeue parse --all", "starling dead requeue link --dependents",

@@ -147,6 +147,15 @@ struct WriteOptions {
 struct STARLING_EXPORT Written {
     std::string version;       // names this write; opaque
     std::uint32_t copies = 1;  // nodes on which it is known to be durable
+
+    // If a receipt of a task's step has answered a derived write: the value that the first write
+    // left in each key, in the order of the steps.
+    std::vector<Value> values{};
+
+    // If a transaction repeats an id: the node that made the first one, and the
+    // PastChange::sequence that its changes follow.
+    std::string node{};
+    std::uint64_t sequence = 0;
 };
 
 // Of one agent, on one strict key.
@@ -251,6 +260,8 @@ struct PastChange {
 
     std::uint64_t expires_ms = 0;  // put: as in Entry
     bool expired = false;          // erase: a node removed the value because it had expired
+
+    std::uint64_t sequence = 0;  // of a strict key: rises with each change of the writer's process
 };
 
 struct STARLING_EXPORT HistoryPage {

@@ -148,6 +148,9 @@ struct STARLING_EXPORT TaskInfo {
     std::string failed_step{};
     std::string traceback{};
     bool resumable = false;  // a cancelled subtask that its parent can resume
+    // In the response to an offer with a `source`: it has restarted a dead letter, and so has
+    // discarded this many recorded steps.
+    std::uint64_t discarded_steps = 0;
 };
 
 struct TaskQuery {
@@ -317,6 +320,12 @@ public:
                                      const StepOptions& options = {});
     // The idempotency key of a step. Only a deliberate restart of the task changes it.
     [[nodiscard]] std::string step_key(const std::string& name) const;
+
+    // The same after the id of the mesh and a slash, for an outside system that several meshes use.
+    // Error: upgrade_needed.
+    struct WithMesh {};
+
+    [[nodiscard]] Result<std::string> step_key(const std::string& name, WithMesh) const;
 
     // The fencing token of the lock whose wait has this name. It rises with each run that works
     // under the lock. step() takes the lock's lease itself; before an effect that you store with

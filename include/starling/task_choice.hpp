@@ -76,6 +76,7 @@ struct TaskReplay {
     // When the node sent this, in milliseconds since 1970; 0 if the lease was in doubt.
     std::uint64_t sent_ms = 0;
     bool predates_choices = false;  // the task's first call was recorded without choices
+    std::string mesh{};             // the id of the mesh; empty from a node of release 0.2
 };
 
 // Where an attempt has failed.

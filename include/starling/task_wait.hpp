@@ -193,6 +193,22 @@ namespace calls {
 [[nodiscard]] STARLING_EXPORT Request<RequeuedTasks> requeue_with_dependents(
     const std::string& id, const std::string& from_step = {});
 
+struct RequeueOptions {
+    std::string from_step{};  // as for requeue_from_step()
+
+    // For a task that has stopped with call_changed. True: the earlier call stands for the new one,
+    // which gets its response. False: the new call takes effect as well.
+    std::optional<bool> call_done{};
+};
+
+// Errors: those of requeue_from_step(); invalid if `call_done` answers nothing.
+[[nodiscard]] STARLING_EXPORT Request<TaskInfo> requeue(const std::string& id,
+                                                        const RequeueOptions& options);
+
+// As requeue_with_dependents(). The options apply to the first task.
+[[nodiscard]] STARLING_EXPORT Request<RequeuedTasks> requeue_graph(const std::string& id,
+                                                                   const RequeueOptions& options);
+
 // Lists the locks that tasks hold, from this node's replica. Error: record_undecodable.
 [[nodiscard]] STARLING_EXPORT Request<TaskLockPage> task_locks(const std::string& prefix = {},
                                                                const std::string& after = {});

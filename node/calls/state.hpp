@@ -23,7 +23,7 @@ STARLING_DESCRIBE_LATER(WriteStep,
                         only_checks)
 STARLING_DESCRIBE(WriteOptions, agent, reason, trace, copies, within, id, waited, root_signature,
                   seen_by, seen_within)
-STARLING_DESCRIBE(Written, version, copies)
+STARLING_DESCRIBE_LATER(Written, (version, copies), values, node, sequence)
 
 STARLING_DESCRIBE(Act, id, agent, what, began_ms, runs)
 STARLING_DESCRIBE_LATER(Entry,
@@ -42,8 +42,10 @@ STARLING_DESCRIBE(Contest, key, type, values, rung, state)
 STARLING_DESCRIBE(ContestPage, contests, more, last)
 STARLING_DESCRIBE_LATER(StateChange, (phase, entry, removed, remote, lost, staleness, expired),
                         partial)
-STARLING_DESCRIBE(PastChange, action, type, value, amount, version, node, agent, reason, trace,
-                  written_ms, age, value_gone, act, expires_ms, expired)
+STARLING_DESCRIBE_LATER(PastChange,
+                        (action, type, value, amount, version, node, agent, reason, trace,
+                         written_ms, age, value_gone, act, expires_ms, expired),
+                        sequence)
 STARLING_DESCRIBE(HistoryPage, changes, last, more, since_ms)
 
 }  // namespace starling

@@ -123,9 +123,10 @@ struct GraphRequeueAsk {
 
     std::string task;
     std::string from_step{};
+    std::optional<bool> call_done{};  // level 15
 
     Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
-    STARLING_FIELDS_LATER((task), from_step)
+    STARLING_FIELDS_LATER((task), from_step, call_done)
 };
 
 struct TaskLocksAsk {

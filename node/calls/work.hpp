@@ -37,8 +37,9 @@ inline constexpr std::size_t most_listed<StepKey> = limits::task_choices;
 
 STARLING_DESCRIBE(RunChoices, choices, replayed)
 STARLING_DESCRIBE(StepKey, name, key, failures)
-STARLING_DESCRIBE(TaskReplay, choices, next_choice, key_suffix, keys, unfit, sent_ms,
-                  predates_choices)
+STARLING_DESCRIBE_LATER(TaskReplay,
+                        (choices, next_choice, key_suffix, keys, unfit, sent_ms, predates_choices),
+                        mesh)
 STARLING_DESCRIBE_LATER(TaskStep, (name, kind, value, details), at_ms)
 STARLING_DESCRIBE_LATER(TaskStepInfo, (name, kind, recorded_ms, bytes, summary, task), took,
                         failures, error, owned)
@@ -62,7 +63,7 @@ STARLING_DESCRIBE_LATER(TaskInfo,
                          agent, trace, deadline_left, offer, behind, worker, note, bids,
                          bids_omitted, finished_ms, payload_gone, stuck, waits, steps, step_count,
                          parent, after),
-                        failed_step, traceback, resumable)
+                        failed_step, traceback, resumable, discarded_steps)
 STARLING_DESCRIBE(TaskQuery, after, max, state, newest, counts, states, skill, agent, node, trace,
                   text, stuck, follows)
 STARLING_DESCRIBE(TaskCounts, waiting, open, awarded, running, done, dead, cancelled, total, exact)
@@ -282,9 +283,10 @@ struct DeadLetterRequeueAsk {
 
     std::string task;
     std::string from_step{};
+    std::optional<bool> call_done{};  // level 15
 
     Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
-    STARLING_FIELDS_LATER((task), from_step)
+    STARLING_FIELDS_LATER((task), from_step, call_done)
 };
 
 // Answered with a TaskInfo.

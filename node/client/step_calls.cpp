@@ -120,6 +120,14 @@ Request<TaskInfo> requeue_from_step(const std::string& id, const std::string& na
     return detail::request_of(node::DeadLetterRequeueAsk{id, name});
 }
 
+Request<TaskInfo> requeue(const std::string& id, const RequeueOptions& options) {
+    return detail::request_of(node::DeadLetterRequeueAsk{id, options.from_step, options.call_done});
+}
+
+Request<RequeuedTasks> requeue_graph(const std::string& id, const RequeueOptions& options) {
+    return detail::request_of(node::GraphRequeueAsk{id, options.from_step, options.call_done});
+}
+
 Request<TaskReport> record_step(const Award& award, const std::string& name, const Value& value,
                                 const std::optional<RunChoices>& choices,
                                 std::chrono::nanoseconds took) {

@@ -108,17 +108,21 @@ concept IdentifiedInStep = requires(StepRequest& in_step, Ask& ask) {
     in_step.identify(ask);
 };
 
+// Returns whether the request is still to be served.
 template <class Ask>
-void identify_in_step(const Serving& request, Ask& ask) {
+bool identify_in_step(const Serving& request, Ask& ask) {
     // The services of these two derive the id, because the requests have no field for one.
     static_assert(Ask::call.repeat != Repeat::once || IdentifiedInStep<Ask> ||
                   OneOfAsks<Ask, ActEndAsk, ScheduleRunAsk>);
     if constexpr (IdentifiedInStep<Ask>) {
         static_assert(admission_of(Ask::call, Place::step) == Admission::served_in_step);
         if (const auto step = step_of_call(request.turn)) {
-            StepRequest(request.parts.step_ids, request.call, *step).identify(ask);
+            StepRequest in_step(request.parts.step_ids, request.call, *step);
+            in_step.identify(ask);
+            return !in_step.is_answered_by_receipt(request);
         }
     }
+    return true;
 }
 
 // This is compiled once for each of 170 calls, so whatever they share belongs outside it.
@@ -130,7 +134,7 @@ void decode_and_serve(const Serving& request, ByteView bytes, Admission admissio
     if (const auto fault = refusal_at_entry(request, Ask::call, footprint_of(*ask), bytes.size()))
         return refuse_with(request, *fault);
     if (const auto fault = large.take(*ask, bytes)) return refuse_with(request, *fault);
-    if (admission == Admission::served_in_step) identify_in_step(request, *ask);
+    if (admission == Admission::served_in_step && !identify_in_step(request, *ask)) return;
     count_action(request, Ask::call, footprint_of(*ask).actor);
     if constexpr (Ask::call.causes == Causes::carried) adopt_cause(*ask, request.turn);
     if constexpr (Ask::call.causes == Causes::response) {

@@ -14,6 +14,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace starling::node {
 
@@ -70,6 +71,9 @@ void on(const Serving& request, const RegisterCasAsk& ask);
 [[nodiscard]] BlobWrites::Prepare preparation_of(NodeCore::Parts& parts,
                                                  std::shared_ptr<WriteAsk> held);
 
+// The value that each key has after this write, or none if one is not known.
+[[nodiscard]] std::vector<Value> values_after(const Serving& request, const WriteAsk& ask);
+
 // Null if this node has no such delivery.
 [[nodiscard]] const std::string* agent_of_delivery(const NodeCore::Parts& parts,
                                                    const std::string& id);
@@ -85,8 +89,14 @@ void on(const Serving& request, const TaskFinishAsk& ask);
 void on(const Serving& request, const TaskFailAsk& ask);
 void on(const Serving& request, const TaskFailAndPauseAsk& ask);
 void on(const Serving& request, const TaskDeclineAsk& ask);
+void on(const Serving& request, const TaskHandBackAsk& ask);
 void on(const Serving& request, const DeadLetterRequeueAsk& ask);
 void on(const Serving& request, const TaskServeAsk& ask);
+
+// Serves an offer that an earlier execution of its step has made, unless the mesh has forgotten
+// that task, so that it would run again.
+void offer_again(const Serving& request, const TaskOfferAsk& ask);
+void answer_forgotten_offer(const Serving& request, const TaskOfferAsk& ask, const TaskId& task);
 
 // Serves a client's report once the settlements of its task are done.
 void serve_report(const Serving& request, TaskFinishAsk ask);

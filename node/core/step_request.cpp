@@ -1,6 +1,7 @@
 #include "node/core/step_request.hpp"
 
 #include "auction/task/epoch.hpp"
+#include "node/core/serving.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/steps/wait_probes.hpp"
 
@@ -18,6 +19,53 @@ bool is_refused_reservation(Decoder& decoder, ByteView body) {
 std::string vote_id_in_step(const StepContext& step, const std::string& derived) {
     return question_prefix_of({step.task, step.round / auction::Epoch::rounds_of_life}) +
            derived.substr(derived.size() - step_vote_digits);
+}
+
+template <class Answer>
+Bytes response_of(Answer answer) {
+    return encoded(Ok{std::move(answer)});
+}
+
+// Only a result makes the task needless. A task that has failed starts over in a retry.
+std::optional<Bytes> kept_of_offer(Decoder& decoder, ByteView response) {
+    auto task = answer_from<TaskInfo>(decoder, response);
+    if (task && task->state == TaskState::dead) return std::nullopt;
+    if (!task || task->state != TaskState::done || !task->result) return Bytes();
+    task->discarded_steps = 0;
+    return response_of(std::move(*task));
+}
+
+// The response to a repeated id belongs to other values than those of this request.
+OnceCall::Keep keeping_values(std::vector<Value> values) {
+    return [values = std::move(values)](Decoder& decoder, ByteView response) {
+        auto written = answer_from<Written>(decoder, response);
+        if (!written) return std::optional(Bytes());
+        if (written->sequence == 0) written->values = values;
+        return std::optional(response_of(std::move(*written)));
+    };
+}
+
+// The steps of a computed transaction differ between executions, and its probe has no events.
+OnceCall once_call_of(const WriteAsk& ask, bool is_computed) {
+    OnceCall once;
+    for (const WriteStep& each : ask.steps) {
+        const bool is_event = each.action == WriteAction::publish;
+        if (is_event && is_computed) continue;
+        if (!is_computed) once.shape |= std::uint64_t{1} << static_cast<unsigned>(each.action);
+        if (once.label.empty()) {
+            once.label = is_event             ? "event '"
+                         : ask.is_transaction ? "transaction on '"
+                                              : "write of '";
+            once.label += cut_label(each.key) + "'";
+        }
+        if (!is_event) {
+            once.keys.push_back(touched(Touched::key, each.key));
+            continue;
+        }
+        const Bytes about = value_bytes(Value::List{each.value["source"], each.value["subject"]});
+        once.keys.push_back(short_hash(about, touched(Touched::event, each.key)));
+    }
+    return once;
 }
 
 }  // namespace
@@ -39,6 +87,44 @@ bool StepRequest::fill(std::string& id, Call kind, StepIds::IsRefusal is_refusal
     return hash.has_value();
 }
 
+template <class Ask>
+bool StepRequest::fill_once(std::string& id, OnceCall once) {
+    const auto arguments_with = [&](std::string_view end_of_id) {
+        return Hasher(arguments_).add(Ask::call.number).add(end_of_id).finish64();
+    };
+    const bool is_provisional = is_provisional_id(id);
+    once.is_chosen = !id.empty() && !is_provisional;
+    once.arguments = arguments_with(is_provisional ? id.substr(provisional_id_bytes) : "");
+    if (is_provisional && !step_.after.empty()) once.after = arguments_with(step_.after);
+    once.shape = short_hash(view_of(step_.function), once.shape << 16U | Ask::call.number);
+    const bool is_filled = fill(id, Ask::call);
+    if (is_filled || once.is_chosen) once.id = id;
+    once_ = std::move(once);
+    id_ = &id;
+    answer_ = [](const Serving& request, const ReceiptVerdict& done) {
+        request.turn.out.answer(request.call, Ok{done.answer<typename Ask::Answer>()});
+    };
+    return is_filled;
+}
+
+bool StepRequest::is_answered_by_receipt(const Serving& request) {
+    if (!once_) return false;
+    if (derived_ != nullptr) once_->keep = keeping_values(values_after(request, *derived_));
+    const ReceiptVerdict recalled =
+        ids_.receipts().recall(call_, step_, std::move(*once_), request.turn);
+    if (recalled.refusal) {
+        refuse_with(request, *recalled.refusal);
+    } else if (recalled.is_done) {
+        answer_(request, recalled);
+    } else {
+        if (!recalled.id.empty()) *id_ = recalled.id;
+        if (offer_ == nullptr || !recalled.was_made) return false;
+        adopt_cause(*offer_, request.turn);
+        offer_again(request, *offer_);
+    }
+    return true;
+}
+
 // The expected version is no argument, because the write of an earlier execution has changed it.
 void StepRequest::identify(WriteAsk& ask) {
     // A transaction whose steps were computed may do something else to its keys in each execution.
@@ -57,29 +143,53 @@ void StepRequest::identify(WriteAsk& ask) {
                       each.action == WriteAction::publish;
     }
     // A retry may have to set a value again that the failed try, or its clean-up, has replaced.
-    add_arguments(ask.options.reason, accumulates ? 0 : step_.failures);
-    fill(ask.options.id, WriteAsk::call);
+    std::string& id = ask.options.id;
+    if (id.empty() || is_provisional_id(id))
+        add_arguments(ask.options.reason, accumulates ? 0 : step_.failures);
+    if (!accumulates) return static_cast<void>(fill(id, WriteAsk::call));
+    fill_once<WriteAsk>(id, once_call_of(ask, is_computed));
+    if (std::ranges::any_of(ask.steps, &WriteStep::derived)) derived_ = &ask;
 }
 
 void StepRequest::identify(MailSendAsk& ask) {
     Letter& letter = ask.letter;
     add_arguments(letter.to, letter.data, letter.reply_to);
-    fill(letter.id.empty() ? ask.options.id : letter.id, MailSendAsk::call);
+    std::string& id = letter.id.empty() ? ask.options.id : letter.id;
+    fill_once<MailSendAsk>(id, {.keys = {touched(Touched::mailbox, letter.to)},
+                                .label = "message to '" + cut_label(letter.to) + "'"});
+    answer_ = [id](const Serving& request, const ReceiptVerdict& done) {
+        request.turn.out.answer(request.call, Ok{done.answer(Published{id, 1, {}})});
+    };
 }
 
 void StepRequest::identify(MarkAddAsk& ask) {
     add_arguments(ask.key, ask.amount, ask.options.half_life);
-    fill(ask.options.id, MarkAddAsk::call);
+    fill_once<MarkAddAsk>(ask.options.id, {.keys = {touched(Touched::mark, ask.key)},
+                                           .label = "mark on '" + cut_label(ask.key) + "'"});
 }
 
 void StepRequest::identify(TaskOfferAsk& ask) {
     TaskOffer& task = ask.task;
     add_arguments(task.skill, task.payload, task.require, task.after, task.when, task.check);
+    const bool is_filled =
+        fill_once<TaskOfferAsk>(task.key, {.keys = {touched(Touched::skill, task.skill)},
+                                           .label = "offer of '" + cut_label(task.skill) + "'",
+                                           .is_local = !task.quorum,
+                                           .id_lasts = true,
+                                           .keep = kept_of_offer});
     // Only a retry of the step, and not a repetition after a crash, may restart a dead letter.
-    if (!fill(task.key, TaskOfferAsk::call) || !task.quorum) return;
-    task.source = "try " + std::to_string(step_.failures);
+    if (is_filled && task.quorum) task.source = "try " + std::to_string(step_.failures);
+    offer_ = &ask;
+    answer_ = [&ask](const Serving& request, const ReceiptVerdict& done) {
+        if (done.response.empty())
+            return answer_forgotten_offer(request, ask, auction::keyed_id(done.id));
+        const Ok ended{done.answer<TaskInfo>()};
+        if (ask.wait) request.turn.out.stream(request.call, ended);
+        request.turn.out.answer(request.call, ended);
+    };
 }
 
+// A question needs no receipt, because its id is in use for as long as it is retained.
 void StepRequest::identify(QuestionOpenAsk& ask) {
     QuestionRequest& question = ask.request;
     add_arguments(question.text, question.options, question.default_answer, question.to,
@@ -92,7 +202,9 @@ void StepRequest::identify(QuestionOpenAsk& ask) {
 void StepRequest::identify(SettleAsk& ask) {
     if (ask.settlement.kind != SettlementKind::give_back) return;
     add_arguments(ask.options.limit, ask.settlement.id, ask.settlement.amount);
-    fill(ask.settlement.return_id, SettleAsk::call);
+    fill_once<SettleAsk>(ask.settlement.return_id,
+                         {.keys = {touched(Touched::limit, ask.settlement.id)},
+                          .label = "return to '" + cut_label(ask.settlement.id) + "'"});
 }
 
 // The expected version is an argument here, because a refused change is a successful response.

@@ -1,4 +1,5 @@
-// Gives a request from inside a step the id that it lacks (node/kit/step_ids.hpp).
+// Gives a request from inside a step the id that it lacks (node/kit/step_ids.hpp), and the response
+// of its receipt if it has one (node/kit/receipt_book.hpp).
 //
 // The arguments of a request are the fields that say what it does. They omit the agent, the trace
 // and times to wait, which may differ when another worker repeats the step. ActService and
@@ -22,9 +23,13 @@
 #include "node/calls/work.hpp"
 #include "node/kit/step_ids.hpp"
 
+#include <functional>
+#include <optional>
 #include <string>
 
 namespace starling::node {
+
+struct Serving;
 
 class StepRequest {
 public:
@@ -49,17 +54,29 @@ public:
     // A client that stops waiting for its vote knows only the provisional id.
     void identify(DecideShowAsk& ask);
 
+    // Call this after identify(), with the same request. It may change the request's id.
+    [[nodiscard]] bool is_answered_by_receipt(const Serving& request);
+
 private:
     template <class... Fields>
     void add_arguments(const Fields&... fields);
 
     // Returns whether it has set `id`.
     bool fill(std::string& id, Call kind, StepIds::IsRefusal is_refusal = nullptr);
+    // As fill(), for a request that gets a receipt. `once` says what it changes.
+    template <class Ask>
+    bool fill_once(std::string& id, OnceCall once);
 
     Hasher arguments_{"starling/v1/step-arguments"};
     StepIds& ids_;
     CallId call_;
     const StepContext& step_;
+
+    std::optional<OnceCall> once_;
+    std::string* id_ = nullptr;
+    std::function<void(const Serving& request, const ReceiptVerdict& done)> answer_;
+    const WriteAsk* derived_ = nullptr;  // its response is kept with its values
+    TaskOfferAsk* offer_ = nullptr;
 };
 
 }  // namespace starling::node

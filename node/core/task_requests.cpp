@@ -44,8 +44,29 @@ void offer_within_budget(const Serving& request, const TaskOfferAsk& ask) {
     offer_when_ready(request, bounded);
 }
 
+// A later run needs the receipts of this one.
+void write_receipts(const Serving& request, const Award& named) {
+    if (const auto award = award_of(named))
+        request.parts.the<StepService>().receipts().write(award->task, request.turn);
+}
+
+// A run that has met a call in doubt dead-letters its task, however its handler ends.
+template <class Ask>
+std::optional<TaskFailAsk> failure_of_stopped(const Serving& request, const Ask& ask) {
+    const auto award = award_of(ask.award);
+    const Doubt* doubt =
+        award ? request.parts.the<StepService>().receipts().doubt_of(*award) : nullptr;
+    if (doubt == nullptr) return std::nullopt;
+    const Error& error = doubt->error;
+    TaskFailAsk failure{ask.award, error.name + ": " + error.message + "; " + error.hint, false};
+    failure.choices = ask.choices;
+    if constexpr (requires { ask.where; }) failure.where = ask.where;
+    return failure;
+}
+
 template <class Ask>
 void end_without_result(const Serving& request, const Ask& ask, const FailureTrace& where) {
+    write_receipts(request, ask.award);
     request.parts.the<StepService>().prepare_end(ask.award, ask.choices, where, request.turn);
     request.parts.the<WorkerService>().on(request.call, ask, request.turn);
 }
@@ -98,6 +119,9 @@ void on(const Serving& request, const TaskOfferAsk& ask) {
 
 // A wait that came with the call and is refused ends the attempt, because its caller has left it.
 void on(const Serving& request, const TaskSuspendAsk& ask) {
+    if (auto failure = failure_of_stopped(request, ask))
+        return report_when_settled(request, std::move(*failure));
+    write_receipts(request, ask.award);
     const auto suspend = [parts = &request.parts, call = request.call,
                           opens = ask.wait.has_value()](const auction::Award& award,
                                                         Result<std::vector<auction::Wait>> waits,
@@ -121,8 +145,10 @@ void on(const Serving& request, const TaskFinishAsk& ask) {
     WorkerService& workers = parts.the<WorkerService>();
     if (const auto award = award_of(ask.award); award && ask.choices) {
         if (workers.fault_in_result(*award, ask.result)) {
+            write_receipts(request, ask.award);
             parts.the<StepService>().prepare_end(ask.award, ask.choices, FailureTrace{}, turn);
         } else if (parts.auctions.has_check(*award)) {
+            write_receipts(request, ask.award);
             parts.the<StepService>().prepare_end(ask.award, ask.choices, {}, turn);
         }
     }
@@ -142,10 +168,15 @@ void on(const Serving& request, const TaskDeclineAsk& ask) {
     end_without_result(request, ask, {});
 }
 
+void on(const Serving& request, const TaskHandBackAsk& ask) {
+    write_receipts(request, ask.award);
+    request.parts.the<WorkerService>().on(request.call, ask, request.turn);
+}
+
 void on(const Serving& request, const DeadLetterRequeueAsk& ask) {
     const auto& [parts, call, turn] = request;
-    const auto fault =
-        ask.from_step.empty() ? std::nullopt : parts.level.refusal(level_14, parts.gossip);
+    auto fault = ask.from_step.empty() ? std::nullopt : parts.level.refusal(level_14, parts.gossip);
+    if (ask.call_done) fault = parts.level.refusal(level_15, parts.gossip);
     if (fault) return refuse_with(request, *fault);
     parts.the<TaskService>().on(call, ask, turn);
 }
@@ -155,13 +186,43 @@ void on(const Serving& request, const TaskServeAsk& ask) {
     workers.on(request.call, ask, request.turn);
     if (!workers.is_serving(request.call)) return;  // refused
     request.parts.the<AgentService>().on_serving(request.call, ask.options);
+    request.parts.the<StepService>().receipts().on_serving(request.call);
+}
+
+void answer_forgotten_offer(const Serving& request, const TaskOfferAsk& ask, const TaskId& task) {
+    TaskInfo info = info_of(task, TaskState::open);
+    info.skill = ask.task.skill;
+    info.key = ask.task.key;
+    if (!ask.wait) return request.turn.out.answer(request.call, Ok{std::move(info)});
+    refuse_with(request, {ErrorCode::not_found, "result_gone",
+                          "an earlier try of the step has offered this task, and its result is "
+                          "no longer stored",
+                          "to offer it again, requeue this task with --from-step", Changed::yes});
+}
+
+void offer_again(const Serving& request, const TaskOfferAsk& ask) {
+    const auto& [parts, call, turn] = request;
+    const std::string& key = ask.task.key;
+    const TaskId task =
+        ask.task.quorum ? auction::keyed_id(key) : auction::local_id(parts.self(), key);
+    auto go_on = [&parts = parts, call = call, ask, task](const Result<TaskInfo>& found,
+                                                          const Turn& later) {
+        if (!parts.the<StepService>().receipts().is_open(call)) return;
+        const Serving again{parts, call, later};
+        if (found || found.error().name != "task_not_found") return on(again, ask);
+        answer_forgotten_offer(again, ask, task);
+    };
+    parts.calls.ask(TaskPeekAsk{task}, keeping_context(std::move(go_on), turn));
 }
 
 void serve_report(const Serving& request, TaskFinishAsk ask) {
+    if (auto failure = failure_of_stopped(request, ask))
+        return report_when_settled(request, std::move(*failure));
     report_when_settled(request, std::move(ask));
 }
 
 void serve_report(const Serving& request, TaskFailAsk ask) {
+    if (auto failure = failure_of_stopped(request, ask)) ask = std::move(*failure);
     report_when_settled(request, std::move(ask));
 }
 

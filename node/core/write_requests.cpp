@@ -6,7 +6,9 @@
 #include "node/services/groups/group_service.hpp"
 #include "node/services/groups/seen_by_service.hpp"
 #include "node/services/state/state_service.hpp"
+#include "node/services/state/state_values.hpp"
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
@@ -48,6 +50,25 @@ bool uses_disk(const Serving& request, const WriteAsk& ask) {
     // With seen_by, the write comes again as the call of a service.
     return ask.options.seen_by.empty() &&
            request.parts.the<StateService>().uses_disk(ask, request.turn);
+}
+
+// A transaction commits only if the keys that it checks have the versions that it has read here.
+std::vector<Value> values_after(const Serving& request, const WriteAsk& ask) {
+    std::vector<Value> values;
+    for (const WriteStep& step : ask.steps) {
+        if (step.action == WriteAction::publish) continue;
+        const bool is_plain = step.action == WriteAction::put || step.action == WriteAction::erase;
+        if (step.condition || !step.derived || !(is_plain || step.only_checks)) return {};
+        values.push_back(step.only_checks ? Value() : step.value);
+        if (!step.only_checks || step.if_version == "") continue;
+        const auto views = request.parts.store.read(step.key, request.turn.out);
+        const auto copy = std::ranges::find(views, crdt::Type::agreed, &crdt::View::type);
+        if (copy == views.end()) return {};
+        const Entry entry = entry_of(*copy, request.turn.now.wall);
+        if (entry.version != step.if_version) return {};
+        values.back() = entry.value();
+    }
+    return values;
 }
 
 BlobWrites::Prepare preparation_of(NodeCore::Parts& parts, std::shared_ptr<WriteAsk> held) {

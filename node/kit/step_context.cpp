@@ -3,6 +3,7 @@
 #include "base/hash.hpp"
 #include "node/kit/public_values.hpp"
 
+#include <algorithm>
 #include <charconv>
 
 namespace starling::node {
@@ -10,10 +11,30 @@ namespace {
 
 constexpr std::string_view derived_id_prefix = "step-";
 constexpr std::size_t derived_id_digits = 24;
+constexpr std::size_t step_code_bytes = 512;
 
 bool is_prefixed_hex(std::string_view id, std::string_view prefix, std::size_t size) {
     return id.size() == size && id.starts_with(prefix) &&
            id.find_first_not_of("0123456789abcdef", prefix.size()) == std::string_view::npos;
+}
+
+bool take_step_code(std::string_view items, StepContext& step) {
+    if (items.size() > step_code_bytes) return false;
+    while (!items.empty()) {
+        if (!items.starts_with(',')) return false;
+        const std::string_view item = items.substr(1, items.find(',', 1) - 1);
+        items.remove_prefix(item.size() + 1);
+        const std::size_t border = item.find('=');
+        if (border == std::string_view::npos) return false;
+        if (item.starts_with("function=")) {
+            step.function = item.substr(border + 1);
+        } else if (item.starts_with("after=")) {
+            step.after = item.substr(border + 1);
+        } else {
+            step.code.append(step.code.empty() ? "" : ",").append(item);
+        }
+    }
+    return true;
 }
 
 }  // namespace
@@ -25,13 +46,16 @@ std::optional<StepContext> StepContext::from(std::string_view text) {
     std::uint64_t count = 0;
     const char* end = text.data() + text.size();
     const auto [next, error] = std::from_chars(text.data() + border + 1, end, count);
-    if (!epoch || error != std::errc() || next == end || *next != ';') return std::nullopt;
-    const std::string_view rest(next + 1, end);
-    const auto id = TaskId::from_hex(rest.substr(0, rest.find('/')));
+    const char* code_end = std::find(next, end, ';');
+    if (!epoch || error != std::errc() || code_end == end) return std::nullopt;
+    const std::string_view key(code_end + 1, end);
+    const auto id = TaskId::from_hex(key.substr(0, key.find('/')));
     if (!id) return std::nullopt;
-    return StepContext{*id, epoch->round, count,
-                       Hasher("starling/v1/step-execution").add(text).finish64(),
-                       std::string(rest)};
+    Hasher execution("starling/v1/step-execution");
+    execution.add(std::string_view(text.data(), next)).add(key);
+    StepContext step{*id, epoch->round, count, execution.finish64(), std::string(key)};
+    if (!take_step_code({next, code_end}, step)) return std::nullopt;
+    return step;
 }
 
 std::optional<StepContext> step_of_call(const Turn& turn) {

@@ -20,10 +20,16 @@ struct StepContext {
     TaskId task{};
     std::uint32_t round = 0;      // of the run's epoch
     std::uint64_t failures = 0;   // the earlier tries of the step that failed
-    std::uint64_t execution = 0;  // a hash of the whole context
+    std::uint64_t execution = 0;  // a hash of the epoch, the failures and the key
     std::string key{};
 
-    // Nothing unless the text has the form of step_context().
+    // What the client says about the code that makes this call. Each may be empty.
+    std::string code{};      // NAME=HASH for each source file, with commas between them
+    std::string function{};  // a hash of the function that computes the call's values
+    std::string after{};     // the end of its provisional id, had the function run before
+
+    // Nothing unless the text has the form of step_context(). FAILURES may be followed by items
+    // of the form ,NAME=HASH. The names `function` and `after` set those fields.
     [[nodiscard]] static std::optional<StepContext> from(std::string_view text);
 };
 

@@ -1,9 +1,18 @@
 #include "node/kit/step_ids.hpp"
 
+#include "base/characters.hpp"
 #include "base/hash.hpp"
 #include "node/calls/call.hpp"
 
 namespace starling::node {
+
+std::string cut_label(std::string_view name, std::size_t bytes) {
+    std::string label = printable(name.substr(0, bytes + 1));
+    if (label.size() <= bytes) return label;
+    std::size_t size = bytes - 3;
+    while (size > 0 && (static_cast<unsigned char>(label[size]) & 0xc0U) == 0x80U) --size;
+    return label.substr(0, size) + "...";
+}
 
 std::optional<Hash256> StepIds::derive(CallId call, const StepContext& step,
                                        std::uint64_t arguments, std::string_view name,
@@ -62,6 +71,7 @@ void StepIds::trim(const std::function<bool(const TaskId&)>& runs_here) {
 }
 
 void StepIds::on_answers(const Effects& out, Decoder& decoder) {
+    if (receipts_ != nullptr) receipts_->on_answers(out, decoder);
     if (unanswered_.empty()) return;
     for (const Answer& answer : out.answers()) {
         const auto answered = unanswered_.extract(answer.call);

@@ -15,6 +15,7 @@
 
 #include "base/codec.hpp"
 #include "base/effects.hpp"
+#include "node/kit/receipt_book.hpp"
 #include "node/kit/step_context.hpp"
 
 #include <cstdint>
@@ -47,6 +48,11 @@ public:
     // Forgets a few of the oldest executions if there are more than requests_max requests in all.
     void trim(const std::function<bool(const TaskId&)>& runs_here);
 
+    // The book outlives all calls.
+    void keep_receipts_in(ReceiptBook& book) { receipts_ = &book; }
+
+    [[nodiscard]] ReceiptBook& receipts() const { return *receipts_; }
+
     void on_answers(const Effects& out, Decoder& decoder);
 
     void on_call_ended(CallId call) { unanswered_.erase(call); }
@@ -77,6 +83,7 @@ private:
     std::deque<std::uint64_t> oldest_first_;
     std::size_t requests_ = 0;
     std::map<CallId, Unanswered> unanswered_;
+    ReceiptBook* receipts_ = nullptr;
 };
 
 }  // namespace starling::node

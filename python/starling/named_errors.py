@@ -523,6 +523,14 @@ class LockInterrupted(Conflict):
     """Another task has held the lock since this task was interrupted inside the lock's block."""
 
 
+class CallChanged(Conflict):
+    """Other code has made a call on the same keys in this step, so the task is dead-lettered."""
+
+
+class OfferedElsewhere(Conflict):
+    """An earlier try of the step has offered this task at another node, without a quorum."""
+
+
 class Deadlock(Conflict):
     """Tasks wait for each other, and this wait was ended. `cycle` lists the ids of the tasks."""
 

@@ -263,6 +263,14 @@ std::string Task::step_key(const std::string& name) const {
                    : award().task + '/' + name;
 }
 
+Result<std::string> Task::step_key(const std::string& name, WithMesh) const {
+    if (replay() && !replay()->mesh.empty()) return replay()->mesh + '/' + step_key(name);
+    return failure(ErrorCode::invalid, "upgrade_needed",
+                   "a step key with the id of the mesh needs a node of release 0.3, protocol level "
+                   "14, and a task that was offered with a key",
+                   "upgrade all nodes, and then run: starling upgrade finish");
+}
+
 Pending<TaskReport> Task::end_block(const std::string& name, const Value& value) {
     if (const auto lack = assigned_->lack_of_replay()) {
         return detail::failed_call<TaskReport>(assigned_->inbox, *lack);

@@ -62,9 +62,19 @@ Value::Map document_of(const Entry& entry) {
     return document;
 }
 
+Value::Map document_of(const Written& written) {
+    Value::Map document{{"version", written.version}, {"copies", number_value(written.copies)}};
+    if (!written.values.empty()) document["values"] = written.values;
+    if (written.sequence == 0) return document;
+    document["node"] = written.node;
+    document["sequence"] = number_value(written.sequence);
+    return document;
+}
+
 Value::Map document_of(const PastChange& change) {
     Value::Map document = all_fields(change);
     if (change.act.empty()) document.erase("act");
+    if (change.sequence == 0) document.erase("sequence");
     return document;
 }
 
@@ -99,6 +109,7 @@ Value::Map document_of(const TaskInfo& task) {
     Value::Map document = all_fields(task);
     if (!task.result) document.erase("result");
     if (!task.offer) document.erase("offer");
+    if (task.discarded_steps == 0) document.erase("discarded_steps");
     const TaskCause cause = task.state == TaskState::dead ? task_cause(task.why) : TaskCause::none;
     if (cause != TaskCause::none) document["cause"] = std::string(name_of(cause));
     document["scheduled_at"] = time_value(scheduled_ms(task.key));

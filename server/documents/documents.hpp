@@ -25,6 +25,7 @@ namespace starling::cli {
 [[nodiscard]] Value::Map document_of(const Status& status);
 [[nodiscard]] Value::Map document_of(const MemberEvent& event);  // a phase, or a member as well
 [[nodiscard]] Value::Map document_of(const Entry& entry);        // `value` by type; siblings of mv
+[[nodiscard]] Value::Map document_of(const Written& written);    // later fields only when there
 [[nodiscard]] Value::Map document_of(const PastChange& change);  // `act` only when there
 [[nodiscard]] Value::Map document_of(const StateChange& change);
 [[nodiscard]] Value::Map document_of(const RegisterState& state);  // with `present`

@@ -350,7 +350,14 @@ std::string under_prefix(std::string_view prefix, std::string_view request) {
 
 std::string step_header_in(const HttpRequest& request) {
     const auto found = request.headers.find("starling-step");
-    return found == request.headers.end() ? std::string() : percent_decoded(found->second);
+    if (found == request.headers.end()) return {};
+    std::string context = percent_decoded(found->second);
+    // It has a header of its own, because an earlier release would refuse it in the context.
+    const auto code = request.headers.find("starling-code");
+    const std::size_t border = context.find(';', context.find(';') + 1);
+    if (code != request.headers.end() && !code->second.empty() && border != std::string::npos)
+        context.insert(border, ',' + code->second);
+    return context;
 }
 
 std::string percent_encoded(std::string_view text) {

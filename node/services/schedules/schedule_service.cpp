@@ -143,6 +143,16 @@ void ScheduleService::on(CallId call, const ScheduleRunAsk& ask, const Turn& tur
     if (const auto step = step_of_call(turn); step && level_.current() >= level_14) {
         const auto arguments = Hasher("starling/v1/step-schedule").add(ask.name).finish64();
         if (const auto hash = step_ids_.derive(call, *step, arguments, {})) id = derived_id(*hash);
+        const ReceiptVerdict recalled =
+            step_ids_.receipts().recall(call, *step,
+                                        {.id = id,
+                                         .arguments = arguments,
+                                         .keys = {touched(Touched::schedule, ask.name)},
+                                         .shape = ScheduleRunAsk::call.number,
+                                         .label = "run of '" + cut_label(ask.name) + "'"},
+                                        turn);
+        if (recalled.refusal) return turn.out.answer(call, Failed{*recalled.refusal});
+        if (recalled.is_done) return turn.out.answer(call, Ok{recalled.answer<TaskInfo>()});
     }
     const auto on_look = [this, call, id](const Result<Look>& look, const Turn& at) {
         if (!look) return at.out.answer(call, Failed{look.error()});

@@ -283,10 +283,33 @@ void ActService::on(CallId call, const ActEndAsk& ask, const Turn& turn) {
         if (Duration(turn.now.boot_time.time_since_epoch()) < act.until) ending.fence = act.fence;
         ending.is_counted = true;
         ++act.ends_in_flight;
+        identify_in_step(ending, turn);
         return write_end(ending);
     }
     if (std::ranges::find(lost_, name, &Lost::name) == lost_.end()) return check_lease(ending);
+    identify_in_step(ending, turn);
     write_end(ending);
+}
+
+// The changes are no argument: a repeated act computes them from a record that has them.
+void ActService::identify_in_step(Ending& ending, const Turn& turn) {
+    auto& [key, id, end] = ending.ask;
+    if (!ending.step || end.failed) return;
+    const auto arguments =
+        Hasher("starling/v1/step-act").add(key).add(ending.options.reason).finish64();
+    const auto hash = step_ids_.derive(ending.caller, *ending.step, arguments, id + ' ' + key);
+    if (end.changes.is_null()) return;
+    if (hash) ending.write_id = derived_id(*hash);
+    ReceiptVerdict recalled =
+        step_ids_.receipts().recall(ending.caller, *ending.step,
+                                    {.id = ending.write_id,
+                                     .arguments = arguments,
+                                     .keys = {touched(Touched::key, key)},
+                                     .shape = ActEndAsk::call.number,
+                                     .label = "act on '" + cut_label(key) + "'"},
+                                    turn);
+    if (recalled.refusal || recalled.is_done) end.changes = {};  // I4
+    ending.refusal = std::move(recalled.refusal);
 }
 
 // The act has ended already, or this node restarted and the caller has not resumed the act.
@@ -298,13 +321,17 @@ void ActService::check_lease(const Ending& ending) {
             lease.session == lock_session(next.ask.id) && lease.node == setup_.key.id().hex();
         const bool is_lost = std::ranges::find(lost_, next.name(), &Lost::name) != lost_.end();
         if (lease.held && is_own && !is_lost) next.fence = lease.fence;
+        identify_in_step(next, turn);
         write_end(next);
     };
     calls_.ask(GetAsk{ending.ask.key, KeyType::strict, true},
-               [this, ending, on_shown](const Result<EntryPage>& page, const Turn&) {
+               [this, ending, on_shown](const Result<EntryPage>& page, const Turn& turn) {
                    const Act* act = running_act(page, ending.ask.id);
-                   if (act == nullptr) return write_end(ending);
                    Ending next = ending;
+                   if (act == nullptr) {
+                       identify_in_step(next, turn);
+                       return write_end(next);
+                   }
                    next.options = {.agent = act->agent, .reason = act->what};
                    calls_.ask(LeaseShowAsk{act_lease(ending.ask.key), ending.ask.end.timeout},
                               [next, on_shown](const Result<LeaseAnswer>& shown, const Turn& at) {
@@ -321,13 +348,7 @@ void ActService::write_end(const Ending& ending) {
         step.condition = impossible_condition;  // I1
     WriteOptions options = ending.options;
     options.within = end.timeout;
-    if (ending.step && !end.failed) {
-        // The changes are no argument: a repeated act computes them from a record that has them.
-        const auto arguments =
-            Hasher("starling/v1/step-act").add(key).add(options.reason).finish64();
-        const auto hash = step_ids_.derive(ending.caller, *ending.step, arguments, id + ' ' + key);
-        if (hash && !end.changes.is_null()) options.id = derived_id(*hash);
-    }
+    if (!end.changes.is_null()) options.id = ending.write_id;
     const auto then = [this, ending, is_derived = !options.id.empty()](
                           const Result<Written>& written, const Turn& turn) {
         if (!is_derived || !repeats_earlier_act(ending.name(), written)) {
@@ -380,6 +401,7 @@ void ActService::on_end_written(const Ending& ending, Result<Written> written, c
     } else if (written && found != acts_.end() && found->second.options.fence != 0) {
         release(name, turn);  // it was resumed meanwhile
     }
+    if (ending.refusal) written = tl::unexpected(*ending.refusal);
     const auto respond = [caller = ending.caller, written](const Turn& at) {
         if (written) return at.out.answer(caller, Ok{*written});
         at.out.answer(caller, Failed{written.error()});

@@ -84,6 +84,8 @@ private:
         std::uint64_t fence = 0;  // 0: the act has no lease
         bool is_counted = false;  // in Section::ends_in_flight
         std::optional<StepContext> step{};
+        std::string write_id{};          // derived from the step
+        std::optional<Error> refusal{};  // the act ends without its changes, and gets this
 
         [[nodiscard]] Name name() const { return {ask.key, ask.id}; }
     };
@@ -106,6 +108,7 @@ private:
     void close_unfinished(const Name& name);
 
     void check_lease(const Ending& ending);
+    void identify_in_step(Ending& ending, const Turn& turn);
     void write_end(const Ending& ending);
     [[nodiscard]] bool repeats_earlier_act(const Name& name, const Result<Written>& written) const;
     void on_end_written(const Ending& ending, Result<Written> written, const Turn& turn);

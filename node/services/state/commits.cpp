@@ -67,7 +67,10 @@ Result<std::optional<Written>> Commits::earlier(const quorum::Commit& commit, Mo
     const auto known = store_.known_write({commit_marker(0)}, {{}, {}, {}, commit.id}, now);
     if (!known) return tl::unexpected(known.error());
     if (!*known) return std::nullopt;
-    return written_as(store_.first_agreed(commit.id, commit_marker(0)));
+    Written first = written_as(store_.first_agreed(commit.id, commit_marker(0)));
+    first.node = (*known)->origin.node.hex();
+    first.sequence = (*known)->counter;
+    return first;
 }
 
 std::vector<crdt::Operation> Commits::values_of(const quorum::Commit& commit, const Ends& locked,

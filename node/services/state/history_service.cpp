@@ -76,6 +76,7 @@ PastChange change_of(const crdt::Batch& batch, const crdt::Section& section,
         }
         const bool removes = operation.value.empty() && !operation.piece;
         if (removes || operation.is_expiry) change.action = WriteAction::erase;
+        change.sequence = place.dot.counter;
         change.version = std::to_string(std::exchange(change.amount, 0));
     }
     change.node = batch.origin.node.hex();

@@ -67,13 +67,13 @@ void GraphService::on_found(CallId call, const Turn& turn) {
 // ---------------------------------------------------------------------------------------- requeue
 
 void GraphService::on(CallId call, const GraphRequeueAsk& ask, const Turn& /*turn*/) {
-    calls_.ask(TaskShowAsk{ask.task}, [this, call, from_step = ask.from_step](
-                                          const Result<TaskInfo>& root, const Turn& turn) {
-        if (!root) return turn.out.answer(call, Failed{root.error()});
-        requeues_[call] = {root->id, root->state == TaskState::dead, {root->id}};
-        requeues_[call].from_step = from_step;
-        search(call, {});
-    });
+    calls_.ask(TaskShowAsk{ask.task},
+               [this, call, ask](const Result<TaskInfo>& root, const Turn& turn) {
+                   if (!root) return turn.out.answer(call, Failed{root.error()});
+                   requeues_[call] = {root->id, root->state == TaskState::dead, {root->id}};
+                   requeues_[call].of_root = {root->id, ask.from_step, ask.call_done};
+                   search(call, {});
+               });
 }
 
 void GraphService::search(CallId call, const std::string& after) {
@@ -128,7 +128,7 @@ void GraphService::requeue_next(CallId call, const Turn& turn) {
     }
     const std::string task = requeuing.order.front();
     requeuing.order.pop_front();
-    calls_.ask(DeadLetterRequeueAsk{task, task == requeuing.root ? requeuing.from_step : ""},
+    calls_.ask(task == requeuing.root ? requeuing.of_root : DeadLetterRequeueAsk{task},
                [this, call, task](const Result<TaskInfo>& done, const Turn& later) {
                    RequeuedTasks& requeued = requeues_.at(call).requeued;
                    // Somebody else may have requeued or dropped a dependent meanwhile.

@@ -52,7 +52,7 @@ private:
         std::map<std::string, std::set<std::string>> dependents{};  // and their predecessors
         std::deque<std::string> order{};
         RequeuedTasks requeued{};
-        std::string from_step{};  // of the root
+        DeadLetterRequeueAsk of_root{};
     };
 
     [[nodiscard]] bool is_here_with_key(const TaskId& task) const;

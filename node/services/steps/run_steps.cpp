@@ -75,6 +75,21 @@ std::optional<Error> fault_in_wait(const TaskWait& wait) {
     return wait.kind == Kind::event ? fault_in_event_wait(wait) : std::nullopt;
 }
 
+bool is_allowed_in_doubt(const RunSteps& run, const StepRecordAsk& ask, const std::string& key) {
+    std::set<std::string> seen{ask.step};
+    for (std::vector left{ask.step}; !left.empty();) {
+        const std::string name = std::move(left.back());
+        left.pop_back();
+        if (run.history.key_of(run.award.task, run.first_life, name).key == key) return false;
+        const CallRecord* call = run.history.find(name);
+        if (call == nullptr) continue;
+        for (const std::string& inner : call->nested) {
+            if (seen.insert(inner).second) left.push_back(inner);
+        }
+    }
+    return true;
+}
+
 TaskStep NamedStep::ended() const {
     return public_step(*result, wait ? wait->until_ms : 0);
 }

@@ -124,6 +124,17 @@ private:
     std::map<std::uint64_t, std::pair<std::string, std::string>> taken_;  // type and subject
 };
 
+// A run that has stopped inside the step with this key only records its other running steps.
+[[nodiscard]] bool is_allowed_in_doubt(const RunSteps& run, const StepRecordAsk& ask,
+                                       const std::string& key);
+
+template <class Ask>
+[[nodiscard]] bool is_allowed_in_doubt(const RunSteps& /*run*/, const Ask& ask,
+                                       const std::string& /*key*/) {
+    if constexpr (std::same_as<Ask, CallsBeginAsk>) return ask.steps.empty() && ask.waits.empty();
+    return false;
+}
+
 [[nodiscard]] std::optional<Error> fault_in_wait(const TaskWait& wait);
 [[nodiscard]] Error step_malformed(std::string message);
 [[nodiscard]] Error wait_unknown(const std::string& name);

@@ -30,7 +30,8 @@ StepService::StepService(const Cores& cores)
       here_(cores.store),
       probes_(cores),
       owned_(cores),
-      duties_(cores, probes_, owned_) {}
+      duties_(cores, probes_, owned_),
+      receipts_(cores) {}
 
 // ------------------------------------------------------------------------------------------- runs
 
@@ -59,6 +60,7 @@ Result<RunSteps*> StepService::run_for(const auction::Award& award, const Turn& 
     RunSteps& run = runs_.emplace(award.task, std::move(fresh)).first->second;
     for (const auto& [name, wait] : std::map(run.releasing)) release({award, name}, turn);
     blocks_.catch_up(run, turn);
+    if (run.history.is_in_doubt()) receipts_.load(award.task);
     return &run;
 }
 
@@ -70,7 +72,9 @@ RunSteps* StepService::run_for(CallId call, const Ask& ask, const Turn& turn) {
         turn.out.answer(call, Ok{typename Ask::Answer{}});
         return nullptr;
     }
-    const auto fault = run ? take_choices(**run, ask.choices, turn) : run.error();
+    auto fault = run ? take_choices(**run, ask.choices, turn) : run.error();
+    const Doubt* doubt = fault ? nullptr : receipts_.doubt_of((*run)->award);
+    if (doubt != nullptr && !is_allowed_in_doubt(**run, ask, doubt->step)) fault = doubt->error;
     if (fault) turn.out.answer(call, Failed{*fault});
     return fault ? nullptr : *run;
 }
@@ -127,6 +131,8 @@ std::optional<Error> StepService::take_choices(RunSteps& run, const std::optiona
             run.history.skip(choice);
             return fault;
         }
+        if (choice.how == ChoiceKind::failed || choice.how == ChoiceKind::gave_up)
+            receipts_.write(run.award.task, turn);
         if (auto fault = run.choose(choice)) return fault;
         if (is_urgent(choice) || run.is_batch_full()) run.urgent = write(run, {}, turn);
         if (discards) discard({run.award, choice.name});
@@ -272,6 +278,8 @@ void StepService::on(CallId call, const StepRecordAsk& ask, const Turn& turn) {
         }
         step.result = entry;
         step.change = write(*run, {{}, entry}, turn);
+        if (const TaskId& task = run->award.task; receipts_.has_run_of(task))
+            receipts_.on_recorded(task, run->history.key_of(task, run->first_life, ask.step).key);
     }
     const auto answer = [call](bool counts, const Turn& later) {
         later.out.answer(call, Ok{TaskReport{counts}}, Gate::open);  // the voters have stored it
@@ -403,6 +411,7 @@ void StepService::end_await(CallId call) {
 
 void StepService::on_call_ended(CallId call) {
     end_await(call);
+    receipts_.on_call_ended(call);
 }
 
 // ------------------------------------------------------------------------------------ suspensions
@@ -458,6 +467,7 @@ void StepService::on_tick(const Turn& turn) {
         answerable_.insert(*call);
     }
     duties_.on_tick(turn);
+    receipts_.on_tick(turn);
     blocks_.on_tick(turn);
     owned_.on_tick(turn);
     probes_.events.on_tick(turn);
@@ -469,7 +479,7 @@ std::optional<BootTime> StepService::next_deadline() const {
     if (has_new_answers_ || auctions_.has_log_news() || probes_.events.is_due()) return BootTime{};
     const auto owned = earlier(owned_.next_deadline(), blocks_.next_deadline());
     return earlier(earlier(timers_.next(), timeouts_.next()),
-                   earlier(duties_.next_deadline(), owned));
+                   earlier(earlier(duties_.next_deadline(), receipts_.next_deadline()), owned));
 }
 
 STARLING_REGISTER_SERVICE(StepService)

@@ -19,6 +19,7 @@
 #include "node/services/gates/permits.hpp"
 #include "node/services/steps/block_choices.hpp"
 #include "node/services/steps/run_steps.hpp"
+#include "node/services/steps/step_receipts.hpp"
 #include "node/services/steps/voter_duties.hpp"
 
 #include <functional>
@@ -63,6 +64,10 @@ public:
     void when_ready(RunSteps& run, std::function<void(RunSteps* run, const Turn& turn)> then,
                     const Turn& turn);
     void on_call_ended(CallId call) override;
+
+    void drain() override { receipts_.drain(); }
+
+    [[nodiscard]] StepReceipts& receipts() { return receipts_; }
 
     void on(CallId call, const TaskLocksAsk& ask, const Turn& turn) {
         owned_.list_locks(call, ask, turn);
@@ -160,6 +165,7 @@ private:
     OwnedWaits owned_;
     BlockChoices blocks_{owned_};
     VoterDuties duties_;
+    StepReceipts receipts_;
     std::map<TaskId, RunSteps> runs_;
     Timers<StepKey> timers_;                                 // of sleeps, timeouts and retries
     std::set<std::pair<std::uint64_t, StepKey>> listeners_;  // waits that are tested, by topic

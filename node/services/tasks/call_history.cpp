@@ -92,6 +92,7 @@ void CallHistory::read(auction::LoggedChoices logged, const auction::LogEntry& e
         fail_attempt(last_failure_.escaped);
     }
     if (!logged.restart.empty()) restart_from(logged.restart);
+    if (!logged.doubt.empty()) doubted_in_ = life_;
 }
 
 CallRecord& CallHistory::call_named(const std::string& name) {

@@ -91,6 +91,9 @@ public:
 
     [[nodiscard]] const FailureTrace& last_failure() const { return last_failure_; }
 
+    // Whether the task has stopped in this life, at a call that it may have made before.
+    [[nodiscard]] bool is_in_doubt() const { return doubted_in_ == life_; }
+
     [[nodiscard]] std::uint32_t next_choice() const { return next_choice_; }
 
     [[nodiscard]] std::size_t choice_count() const { return choices_.size(); }
@@ -124,6 +127,7 @@ private:
     std::size_t last_setback_ = 0;
     std::size_t last_save_ = 0;
     std::uint32_t life_ = 0;
+    std::optional<std::uint32_t> doubted_in_;
     std::uint32_t next_choice_ = 0;
     bool predates_choices_ = false;
 };

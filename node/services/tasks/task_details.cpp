@@ -35,14 +35,15 @@ bool precedes_last_save(std::span<const auction::LogEntry> entries, const std::s
 void TaskService::read_details(Details details, const Turn& turn) {
     const auction::LogTip tip = details.shown.view->log;
     if (tip.segments == 0) return tell_details(details, {}, turn);
-    const std::uint64_t read = auctions_.read_last_steps(
-        details.shown.task, tip, details.step.empty() ? segments_shown : tip.segments);
+    const bool needs_all = !details.step.empty() || details.call_done.has_value();
+    const std::uint64_t read = auctions_.read_last_steps(details.shown.task, tip,
+                                                         needs_all ? tip.segments : segments_shown);
     details_.emplace(read, std::move(details));
 }
 
 void TaskService::tell_details(const Details& details, const auction::LogEntries& entries,
                                const Turn& turn) {
-    const auto& [shown, wanted, name] = details;
+    const auto& [shown, wanted, name, call_done] = details;
     const bool is_unread = entries.empty() && shown.view->log.segments > 0;
     if (wanted != Wanted::step && wanted != Wanted::requeue) {
         TaskInfo info = shown_info(shown);
@@ -59,6 +60,12 @@ void TaskService::tell_details(const Details& details, const auction::LogEntries
     if (wanted == Wanted::step) {
         if (auto step = step_named(entries, name))
             return turn.out.answer(shown.call, Ok{std::move(*step)});
+    } else if (call_done && !CallHistory(entries, shown.view->epoch.life()).is_in_doubt()) {
+        return turn.out.answer(
+            shown.call, task_failure(ErrorCode::invalid, "invalid",
+                                     "task " + shown.task.hex() +
+                                         " has not stopped at a call that it may have made before",
+                                     "requeue it without saying whether a call is done"));
     } else if (precedes_last_save(entries, name)) {
         return turn.out.answer(
             shown.call,
@@ -66,10 +73,11 @@ void TaskService::tell_details(const Details& details, const auction::LogEntries
                          "cannot requeue from '" + printable(name) +
                              "': the task has saved a value since, and would resume from that",
                          "name a step after the last save, or offer the task again to start over"));
-    } else if (CallHistory(entries, 0).find(name) != nullptr) {
+    } else if (name.empty() ? call_done.has_value()
+                            : CallHistory(entries, 0).find(name) != nullptr) {
         auction::DeadLetter letter{*shown.record, shown.view->epoch, shown.view->attempts,
                                    shown.view->text};
-        letter.record.restart = {name, letter.epoch.next_life()};
+        letter.record.restart = {name, letter.epoch.next_life(), call_done};
         return requeue(shown.call, letter, turn);
     }
     turn.out.answer(shown.call, step_not_found(shown.task, name));

@@ -180,11 +180,12 @@ void TaskService::on(CallId call, const DeadLetterShowAsk& ask, const Turn& turn
 }
 
 void TaskService::on(CallId call, const DeadLetterRequeueAsk& ask, const Turn& turn) {
-    if (show(call, ask.task, Wanted::requeue, turn)) named_steps_[call] = ask.from_step;
+    if (show(call, ask.task, Wanted::requeue, turn))
+        named_steps_[call] = {.step = ask.from_step, .call_done = ask.call_done};
 }
 
 void TaskService::on(CallId call, const TaskStepAsk& ask, const Turn& turn) {
-    if (show(call, ask.task, Wanted::step, turn)) named_steps_[call] = ask.step;
+    if (show(call, ask.task, Wanted::step, turn)) named_steps_[call] = {ask.step};
 }
 
 void TaskService::on(CallId call, const DeadLetterDropAsk& ask, const Turn& turn) {
@@ -347,6 +348,7 @@ void TaskService::tell_end(const auction::Finished& finished, bool behind, const
     TaskInfo info = finished_info(finished.task, finished.outcome);
     info.skill = offers_.at(finished.call).skill;
     info.key = offers_.at(finished.call).key;
+    info.discarded_steps = offers_.at(finished.call).discarded_steps;
     end_wait(finished.call);
     if (const auto missing = missing_result(info, info.why))
         return turn.out.answer(finished.call, *missing);
@@ -398,7 +400,7 @@ void TaskService::tell_shown(const Turn& turn) {
         if (!shown.view && continues_lookup(shown.call, wanted, shown.partial, turn)) continue;
         lookups_.erase(shown.call);
         const auto named = named_steps_.extract(shown.call);
-        const std::string step = named ? named.mapped() : std::string();
+        const auction::Restart asked = named ? named.mapped() : auction::Restart();
         if (wanted == Wanted::watch || wanted == Wanted::output) {
             wanted == Wanted::watch ? tell_watched(shown, turn) : tell_output_place(shown, turn);
             continue;
@@ -428,14 +430,14 @@ void TaskService::tell_shown(const Turn& turn) {
                                      : task_not_shown(shown.task.hex(), shown.partial, gossip_));
             continue;
         }
-        if (acts && step.empty()) {
+        if (acts && asked == auction::Restart()) {
             const auction::DeadLetter letter{*shown.record, shown.view->epoch, shown.view->attempts,
                                              shown.view->text};
             if (wanted == Wanted::requeue) requeue(shown.call, letter, turn);
             if (wanted == Wanted::drop) auctions_.drop(letter, shown.call, turn.now, turn.out);
             continue;
         }
-        read_details({shown, wanted, step}, turn);
+        read_details({shown, wanted, asked.step, asked.call_done}, turn);
     }
 }
 

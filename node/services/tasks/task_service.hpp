@@ -115,6 +115,7 @@ private:
         std::shared_ptr<const OfferTerms> terms{};
         // It has joined a task of this node, which a successor may have dead-lettered.
         bool may_be_displaced = false;
+        std::uint64_t discarded_steps = 0;
     };
 
     struct CutOffOffer {
@@ -146,6 +147,7 @@ private:
         auction::Shown shown;
         Wanted wanted{};
         std::string step{};
+        std::optional<bool> call_done{};
     };
 
     struct Listing {
@@ -236,7 +238,7 @@ private:
     std::vector<std::uint64_t> awards_ = std::vector<std::uint64_t>(16);
     std::vector<std::uint64_t> queue_times_ = awards_;
     std::vector<std::uint64_t> auction_times_ = awards_;
-    std::map<CallId, std::string> named_steps_;  // of calls that have not found their task yet
+    std::map<CallId, auction::Restart> named_steps_;  // of calls that have not found their task
 };
 
 }  // namespace starling::node

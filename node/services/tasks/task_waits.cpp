@@ -127,6 +127,8 @@ void TaskService::apply_terms(CallId call, const OfferTerms& terms, const auctio
     } else {
         auction::TaskSpec spec = *terms.spec;
         spec.sources = letter.record.spec.sources;
+        if (action == OfferAction::restart && !shown.view->dropped)
+            offers_.at(call).discarded_steps = shown.view->log.steps;
         const auto offered = action == OfferAction::restart
                                  ? auctions_.restart(letter, spec, call, turn.now, turn.out)
                                  : auctions_.offer(spec, call, turn.now, turn.out, 0);
@@ -143,6 +145,7 @@ void TaskService::tell_acknowledged(const auction::Acknowledged& acknowledged, T
     const bool waits = found->second.waits;
     info.skill = found->second.skill;
     info.key = found->second.key;
+    info.discarded_steps = found->second.discarded_steps;
     if (acknowledged.verdict == auction::AckVerdict::recorded && waits) {
         turn.out.stream(acknowledged.call, Ok{std::move(info)});
         found->second.acknowledged = true;

@@ -346,6 +346,7 @@ void WorkerService::add_history(Assignment& told, const auction::Assignment& awa
     add_log(told, awarded, history);
     if (task.spec.key.empty() || level_.current() < level_14) return;
     told.replay = history.replay(task.id, task.first_life);
+    told.replay->mesh = mesh_;
     if (history.has_releases()) {
         calls_.ask(CallsBeginAsk{told.award});  // the first request of a run repeats them
     } else if (auctions_.standing_of({task.id, awarded.epoch}, now.boot_time).has_lease) {

@@ -50,6 +50,7 @@ public:
           permits_(cores.permits),
           level_(cores.level),
           node_name_(cores.setup.name),
+          mesh_(cores.setup.genesis.mesh_id().hex()),
           hooks_(cores.hooks),
           here_(cores.store),
           slots_(cores.auctions) {}
@@ -178,6 +179,7 @@ private:
     Permits& permits_;
     const MeshLevel& level_;
     std::string node_name_;
+    std::string mesh_;  // its id
     const WriteHooks& hooks_;
     Position here_;
     Early<Arrival> assignments_;

@@ -187,9 +187,10 @@ void post_task_suspension(Node& node, const HttpRequest& request, const Exchange
 void post_graph_requeue(Node& node, const HttpRequest& request, const Exchange& exchange) {
     const std::string id = path_rest(request, "/v1/dead-letters/", "/requeue-graph");
     Fields in = Fields::of_body(request);
-    const std::string from_step = in.text("from_step");
+    calls::RequeueOptions options{in.text("from_step")};
+    if (in.has("call_done")) options.call_done = in.flag("call_done");
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.ask(calls::requeue_with_dependents(id, from_step)), exchange, shown_document);
+    answer_with(node.ask(calls::requeue_graph(id, options)), exchange, shown_document);
 }
 
 void get_task_locks(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -298,7 +299,9 @@ const std::vector<Route> step_route_table{
      "RequeuedTasks",
      "retries a dead-lettered task, and those that were dead-lettered because they depend on it",
      post_graph_requeue,
-     {{"from_step", "the first task forgets this step or wait, and all that began later"}},
+     {{"from_step", "the first task forgets this step or wait, and all that began later"},
+      {"call_done", "after call_changed: whether the earlier call stands for the new one",
+       Field::flag}},
      Answer::late},
     {"GET",
      "/v1/task-locks",

@@ -179,10 +179,11 @@ void dead_letter(Node& node, const HttpRequest& request, const Exchange& exchang
 void requeue_letter(Node& node, const HttpRequest& request, const Exchange& exchange) {
     const std::string rest = path_rest(request, dead_letter_path);
     Fields in = Fields::of_body(request);
-    const std::string from_step = in.text("from_step");
+    calls::RequeueOptions options{in.text("from_step")};
+    if (in.has("call_done")) options.call_done = in.flag("call_done");
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.ask(calls::requeue_from_step(rest.substr(0, rest.rfind('/')), from_step)),
-                exchange, shown_document);
+    answer_with(node.ask(calls::requeue(rest.substr(0, rest.rfind('/')), options)), exchange,
+                shown_document);
 }
 
 void drop_letter(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -338,7 +339,9 @@ const std::vector<Route> task_route_table{
      "Task",
      "retries a dead-lettered task",
      requeue_letter,
-     {{"from_step", "the task forgets this step or wait, and all that began later"}}},
+     {{"from_step", "the task forgets this step or wait, and all that began later"},
+      {"call_done", "after call_changed: whether the earlier call stands for the new one",
+       Field::flag}}},
 };
 
 }  // namespace
