@@ -213,8 +213,12 @@ private:
             message.method == "tools/call" ? text_at(message.params, "name") : "";
         const bool locks = tool == "act_begin" || tool == "claim_acquire";
         locks_.on_request(sender);
+        // A write is an act's own if it has the act's session.
+        const std::string at_node = locks                        ? locks_.attach(sender, agent)
+                                    : tool.starts_with("state_") ? locks_.session_of(sender)
+                                                                 : "";
         const std::uint64_t call = server_.take(
-            message, {agent, locks ? locks_.attach(sender, agent) : "", allow_policy_, traceparent},
+            message, {agent, at_node, allow_policy_, traceparent},
             [exchange, session, stateless](const Value::Map& response) {
                 const auto code = error_code_of(response);
                 const bool unknown = code == static_cast<std::int64_t>(RpcCode::method_unknown);

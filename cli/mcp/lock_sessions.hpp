@@ -31,6 +31,12 @@ public:
         return presence.session();
     }
 
+    // Empty unless the client is attached.
+    [[nodiscard]] std::string session_of(const std::string& client) const {
+        const auto found = all_.find(client);
+        return found == all_.end() ? std::string() : found->second.presence.session();
+    }
+
     void on_request(const std::string& client) {
         const auto found = all_.find(client);
         if (found != all_.end()) found->second.heard = Presence::Clock::now();

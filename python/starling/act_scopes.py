@@ -75,10 +75,10 @@ def call_inside(
         return function(*arguments, **options)
 
 
-def header(connection: int) -> str:
+def header(connection: int, model_scope: str) -> str:
     """The header line for a request through this connection, or "" outside acts."""
     scopes = _current.get()
-    if not scopes:
+    if not scopes and not model_scope:
         return ""
-    ids = ",".join(scope.id for scope in scopes if scope.includes(connection))
-    return f"Starling-Act: {ids or NO_ACT}\r\n"
+    ids = [scope.id for scope in scopes if scope.includes(connection)]
+    return f"Starling-Act: {','.join([*ids, model_scope or NO_ACT])}\r\n"

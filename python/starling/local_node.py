@@ -59,6 +59,7 @@ GRACE = 0.5  # more than the node takes for a call that has this timeout
 
 class LocalNode:
     is_remote = False
+    model_scope = ""  # the scope of the acts that a model has begun with tools
     moves = 0  # from one node to another, which only a remote client makes
 
     def __init__(self, path: str, timeout: float, parent: LocalNode | None = None) -> None:
@@ -142,7 +143,7 @@ class LocalNode:
         """
         self.check_caller()
         trace = current_trace()
-        request = request_bytes(method, path, fields, _headers_of(trace, self.number))
+        request = request_bytes(method, path, fields, _headers_of(trace, self))
         if trace is not None and not trace._is_recorded:
             await self._record(trace)
         if isinstance(fields, dict) and "timeout_ms" in fields:
@@ -388,7 +389,7 @@ class LocalNode:
         # A GET opens a stream of deliveries, which outlasts the block that it was opened in.
         trace = None if fields is None else current_trace()
         method = "GET" if fields is None else "POST"
-        request = request_bytes(method, path, fields, _headers_of(trace, self.number))
+        request = request_bytes(method, path, fields, _headers_of(trace, self))
         if self.is_closed:
             raise self.closed()
         await self._record(trace)
@@ -417,9 +418,9 @@ class LocalNode:
             await asyncio.sleep(0)  # until the loop has closed their sockets
 
 
-def _headers_of(trace: Trace | None, connection: int) -> str:
+def _headers_of(trace: Trace | None, node: LocalNode) -> str:
     cause = f"traceparent: {trace._traceparent}\r\n" if trace and trace._traceparent else ""
-    return cause + step_ids.header() + act_scopes.header(connection)
+    return cause + step_ids.header() + act_scopes.header(node.number, node.model_scope)
 
 
 # A stream that ended with one of these errors may succeed when it is opened again.

@@ -74,6 +74,8 @@ async def run_tool(
         except ValueError as broken:
             return _refusal("json_malformed", f"the arguments are not valid JSON: {broken}"), True
     fields |= {"arguments": arguments, "agent": mesh.agent, "session": mesh._session}
+    if name == "act_begin":  # the program may write the record for its model
+        mesh._node.model_scope = mesh._session
     trace = current_trace()
     if trace is not None:
         fields["trace"] = trace.id

@@ -166,9 +166,12 @@ Value::Map text_document(Value::Map document, bool is_error) {
 
 // The call's own traceparent, else the task that the model holds, else the request's header.
 std::string cause_of_call(const Served& served, const ToolRequest& request) {
-    const std::string cause = request.trace.empty()
-                                  ? served.taken->traceparent_of(request.agent, request.session)
-                                  : valid_traceparent(request.trace);
+    std::string cause = request.trace.empty()
+                            ? served.taken->traceparent_of(request.agent, request.session)
+                            : valid_traceparent(request.trace);
+    // An MCP client over HTTP takes tasks without a session, and writes with that of its locks.
+    if (cause.empty() && request.trace.empty())
+        cause = served.taken->traceparent_of(request.agent, {});
     return cause.empty() ? current_context().traceparent : cause;
 }
 
@@ -185,7 +188,12 @@ void run_tool(const Served& served, const Tool& tool, const ToolRequest& request
     ToolCall call{*served.node,  served.taken,  served.acts,     Fields(std::move(*arguments)),
                   request.agent, request.trace, request.session, answer,
                   tool};
-    const TraceScope scope({cause, request.agent, {}, request.session});
+    // A model's act belongs to its session, and its program may have begun acts around the call.
+    const std::string& outer = current_context().act;
+    const TraceScope scope({cause,
+                            request.agent,
+                            {},
+                            outer.empty() ? request.session : request.session + ',' + outer});
     tool.handler(call);
 }
 
