@@ -37,7 +37,7 @@ struct TaskRun {
                                                                const Value& value) const;
 
     // After a rejection, the node drops the output of the steps that the run has not reached. These
-    // name a skipped step, and say before the result that all were named. Nothing: there is no need.
+    // name a skipped step, and say before the result that all were named. Nothing: no rejection.
     [[nodiscard]] std::optional<calls::Request<TaskReport>> skip_notice(
         const std::string& step) const;
     [[nodiscard]] std::optional<calls::Request<TaskReport>> result_notice() const;
