@@ -104,10 +104,13 @@ void GroupPartition::skip_twins(std::vector<QueueKey>& batch, BootTime now) {
     });
 }
 
+// An unfinished event may not be queued yet: it has moved behind its twin, or found no room.
 void GroupPartition::forget_finished_twins() {
     if (twins.empty()) return;
     const std::set<Floor> queued = queue.places();
-    std::erase_if(twins, [&](const auto& each) { return !queued.contains(each.first); });
+    std::erase_if(twins, [&](const auto& each) {
+        return !queued.contains(each.first) && record.checkpoint.has(each.first, UINT64_MAX, 0);
+    });
 }
 
 // I2. It does not gather while a report or a subject waits for the commit.
