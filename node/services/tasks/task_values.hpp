@@ -15,7 +15,7 @@ namespace starling::node {
 [[nodiscard]] Failed task_failure(ErrorCode code, std::string name, std::string message,
                                   std::string hint, Changed changed = Changed::no);
 [[nodiscard]] Failed no_such_task(const std::string& word, bool partial);
-// As no_such_task(), but it names the offline members, because one of them may be the task's only replica.
+// As no_such_task(), but it names the offline members, which may be a task's only replicas.
 [[nodiscard]] Failed task_not_shown(const std::string& word, bool partial,
                                     const gossip::Gossip& gossip);
 [[nodiscard]] Failed invalid_offer(auction::SpecFault fault);
