@@ -120,7 +120,7 @@ std::string task_waits_text(const Value& task) {
     }
     const std::string check = printable(text_at(offer, "check"));
     if (!check.empty()) text += "  checked by " + check + '\n';
-    if (flag_at(task, "stuck")) text += "  stuck: no step, save, progress or lock within stuck_after\n";
+    if (flag_at(task, "stuck")) text += "  stuck: no step, progress or lock within stuck_after\n";
     for (const Value& wait : list_at(task, "waits")) {
         const std::string kind = text_at(wait, "kind");
         const bool is_named = kind != "check" && kind != "offer";
