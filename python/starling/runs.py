@@ -55,6 +55,7 @@ class Run:
     item: Any  # the task, or the list of events
     keys: tuple[Hashable, ...] = ()  # runs that share a key never overlap
     job: asyncio.Task[Any] | None = None
+    handler: object = None  # once it has been called
     stopped: str = ""  # why it must stop
     has_slot: bool = False  # its code has begun and has not ended
     is_cancellable: bool = False

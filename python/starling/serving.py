@@ -201,7 +201,7 @@ class Serving:
         """Calls the handler as soon as the run has a slot (I1, I2)."""
         token = current_run.set(run)
         handler, is_coroutine = self._handler, self._is_async  # adopt() may change them meanwhile
-        run.is_cancellable = True
+        run.is_cancellable, run.handler = True, handler
         try:
             while not run.stopped and not run.has_slot and self._take_slot(run) is not None:
                 await asyncio.sleep(SLOT_LOOK)

@@ -10,7 +10,6 @@ from datetime import UTC, datetime
 from typing import Any, TypedDict, Unpack
 
 from . import step_ids
-from .call_names import digest_of_change
 from .durations import Duration
 from .errors import Conflict, Error, Invalid
 from .named_errors import KeyMissing
@@ -18,6 +17,7 @@ from .records import Document, Record
 from .spellings import released
 from .state_fields import changed_value, check_type, steps_of, ttl_field, write_options
 from .state_reads import StateReads
+from .step_code import Change
 from .stored import is_identical
 from .wire import given, path_of
 
@@ -197,11 +197,11 @@ class State(StateReads):
         began = time.monotonic()
         earlier_ms = more["waited_ms"] = waited_ms or 1  # above 0, the update takes turns
         may_skip = not id and more.keys() <= _INCIDENTAL
-        if provisional := None if id else step_ids.provisional():
-            id = provisional + digest_of_change(change)
-        async with step_ids.update_lock(key) if provisional else nullcontext():
+        call = Change(change, id)
+        async with step_ids.update_lock(key) if call.is_derived else nullcontext():
             while True:
-                record = await self._try_update(key, change, id, reason, more, may_skip)
+                with step_ids.marked(call.marks):
+                    record = await self._try_update(key, call, call.id, reason, more, may_skip)
                 if record is not None:
                     return record
                 elapsed_ms = int((time.monotonic() - began) * 1000)
@@ -218,8 +218,11 @@ class State(StateReads):
     ) -> Record | None:
         """None: another agent wrote the key meanwhile."""
         record = await self.get(key)
-        if id and (version := await self._version_under(id, record, reason, more)):
-            return await self._record_at(key, version) or await self.get(key)
+        if id and (repeated := await self._written_under(id, record, reason, more)):
+            version = repeated["version"]
+            if not (first := await self._record_at(key, version)) and "values" in repeated:
+                return Record(key, repeated["values"][0], version, self.agent, reason or "")
+            return first or await self.get(key)
         value = changed_value(record.value, change)
         if record and is_identical(value, record.value) and may_skip:
             if record.document.get("type") != "strict":
@@ -250,16 +253,17 @@ class State(StateReads):
         known["written_at"] = datetime.now(UTC).isoformat(timespec="milliseconds")
         return Record.of(self._signed(reason, known))
 
-    async def _version_under(
+    async def _written_under(
         self, id: str, record: Record, reason: str | None, more: dict[str, Any]
-    ) -> str | None:
+    ) -> Document | None:
         """Repeats the update with this id if there was one, and writes nothing otherwise."""
         step = {"key": record.key, "value": record.value, "derived": True, "if": _NEVER}
         step |= ttl_field(more.get("ttl"))
         options = {name: more[name] for name in more.keys() - {"type", "derived", "ttl"}}
         try:
             fields = self._signed(reason, {"steps": [step], "id": id, **options})
-            return await self._write("POST", "/v1/state", fields)
+            written: Document = await self._node.call("POST", "/v1/state", fields, safe=True)
+            return written
         except Conflict as refusal:
             if refusal.name not in ("condition_false", "conflict"):
                 raise

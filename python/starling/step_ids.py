@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 import importlib
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from contextvars import ContextVar, Token
 from functools import cached_property
 from typing import Any
@@ -17,6 +18,7 @@ from urllib.parse import quote
 from weakref import WeakValueDictionary
 
 from .clock import since_boot
+from .named_errors import UpgradeNeeded
 
 LEFTOVER_SECONDS = 3600.0  # as long as a node remembers the id of a write
 
@@ -29,6 +31,7 @@ class Execution:
     """
 
     enclosing: Any = None  # the step as step_log.py knows it, for the threads of this process
+    find_marks: Callable[[], dict[str, str]] = dict  # of its code (step_code.py)
     _until: float | None = None
     _success: Any = None  # a pipe that becomes readable, for other processes
 
@@ -71,6 +74,10 @@ class Execution:
         return _OfParent(self.context(), self._success)
 
     @cached_property
+    def marks(self) -> dict[str, str]:
+        return self.find_marks()
+
+    @cached_property
     def offers(self) -> dict[str, int]:
         return {}
 
@@ -99,6 +106,7 @@ class _OfParent(Execution):
 # A program that `starling task step` starts is inside that step as a whole.
 _of_program = Execution(os.environ.get("STARLING_STEP_CONTEXT", ""))
 _current: ContextVar[Execution] = ContextVar("starling_step_ids", default=_of_program)
+_call_marks: ContextVar[dict[str, str] | None] = ContextVar("starling_call_marks", default=None)
 
 
 def inside(context: str) -> Execution:
@@ -127,8 +135,32 @@ def current() -> str:
 
 
 def header() -> str:
-    context = _current.get().context()
-    return f"Starling-Step: {quote(context)}\r\n" if context else ""
+    step = _current.get()
+    if not (context := step.context()):
+        return ""
+    marks = step.marks | (_call_marks.get() or {})
+    code = ",".join(f"{name}={digest}" for name, digest in marks.items())
+    return f"Starling-Step: {quote(context)}\r\n" + (f"Starling-Code: {code}\r\n" if code else "")
+
+
+@contextmanager
+def marked(marks: dict[str, str]) -> Iterator[None]:
+    """The requests of the block carry these marks, as they are at that time."""
+    token = _call_marks.set(marks)
+    try:
+        yield
+    finally:
+        reset(token)
+
+
+def mesh_of(assignment: dict[str, Any]) -> str:
+    """The id of the mesh that has assigned a task."""
+    if mesh := assignment.get("replay", {}).get("mesh"):
+        return str(mesh)
+    raise UpgradeNeeded(
+        "a step key with the id of the mesh needs a node of release 0.3, and protocol level 14",
+        "upgrade all nodes, and then run: starling upgrade finish",
+    )
 
 
 def provisional() -> str | None:

@@ -19,7 +19,9 @@ from .durations import Duration, in_seconds
 from .errors import Invalid
 from .failures import Failure, StepFailed
 from .runs import reason_of
+from .step_code import run_marked
 from .step_log import SIGNALS, StepLog, current_step
+from .step_threads import StepThread
 from .step_values import NAME_BYTES, awaited, check_name
 from .timeouts import time_limit
 
@@ -52,6 +54,9 @@ def run_step(
     """Checks the options of Task.step, and returns the coroutine of the step."""
     backoff, run_limit = in_seconds(backoff), in_seconds(run_limit)
     shape = log.shape_of(name, returns)
+    source = function._function if isinstance(function, StepThread) else function
+    run = log.link.delivery.run
+    function = functools.partial(run_marked, run and run.handler, source, function)
     if run_limit is not None:
         _check_seconds("run_limit", run_limit, 0.001)
     if attempts is not None:

@@ -7,19 +7,20 @@ import inspect
 import secrets
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from typing import Any, TypeAlias
 
 from . import step_ids
-from .call_names import digest_of_change
 from .decoding import shape_of
 from .durations import Duration, in_seconds
-from .errors import Conflict, Invalid
+from .errors import Conflict, Error, Invalid
+from .first_values import values_in_history
 from .records import Document, Record
 from .session import Session
 from .state import _NEVER
 from .state_fields import ttl_field
 from .state_reads import _typed
+from .step_code import Change
 from .stored import as_stored, is_identical
 from .wire import milliseconds
 
@@ -65,7 +66,7 @@ class Transactions(Session):
         reason: str | None = None,
         id: str | None = None,
         timeout: Duration | None = None,
-    ) -> None:
+    ) -> list[Any]:
         """Applies a function to up to 32 strict keys, all or nothing.
 
         The function runs again after a conflict, so it must have no other effect. If it raises for
@@ -83,7 +84,12 @@ class Transactions(Session):
                 repetition does not call the function.
             timeout: How long each try waits for the voters. The default is 4 seconds.
 
+        Returns:
+            The new value of each key, in order. A repetition returns those of the first call, or
+            the current ones if neither a step's receipt nor the history has them.
+
         Raises:
+            CallChanged: In a step, other code has already made a call on one of the keys.
             KeyNotStrict: A key is shared.
             KeyRepeated: A key is named twice.
             TooLarge: There are more than 32 keys, or the new values exceed 128 KiB.
@@ -93,24 +99,41 @@ class Transactions(Session):
         names = _key_list(keys)
         if not callable(change) or inspect.iscoroutinefunction(change):
             raise TypeError(f"transact() needs a plain function, but got {change!r:.60}")
-        if provisional := None if id else step_ids.provisional():
-            id = provisional + digest_of_change(change)
-        fields = self._signed(reason, {"id": id or secrets.token_hex(16), "derived": True})
+        call = Change(change, id)
+        fields = self._signed(reason, {"id": call.id or secrets.token_hex(16), "derived": True})
         fixed = [] if callable(events) else _event_steps(events)
         expiry = ttl_field(in_seconds(ttl))
+        values: list[Any] | None = None
 
         def steps_for(records: list[Record[Any]]) -> list[Document]:
-            values = _new_values(records, change)
+            nonlocal values
+            values = _new_values(records, call)
             steps = [_step_for(x, value, expiry) for x, value in zip(records, values, strict=True)]
             return steps + (_event_steps(events(*values)) if callable(events) else fixed)
 
         async with AsyncExitStack() as locks:
-            for key in sorted(set(names)) if provisional else ():
+            for key in sorted(set(names)) if call.is_derived else ():
                 await locks.enter_async_context(step_ids.update_lock(key))
+            locks.enter_context(step_ids.marked(call.marks))
             # The node tests the id before the conditions, so this succeeds only for a repetition.
             probe = [{"key": key, "action": "check", "if": _NEVER} for key in names]
-            if not id or await self._try_commit(fields | {"steps": probe}, timeout) is not None:
-                await self._retry(names, steps_for, fields, timeout)
+            written = call.id and await self._try_commit(fields | {"steps": probe}, timeout)
+            if not written or "version" not in written:
+                written = await self._retry(names, steps_for, fields, timeout)
+        if values is None or written.keys() & {"values", "sequence"}:
+            return await self._first_values(names, written)
+        return values
+
+    async def _first_values(self, keys: list[str], written: Document) -> list[Any]:
+        """The values of the transaction that a call has repeated."""
+        if len(written.get("values", ())) == len(keys):
+            return list(written["values"])
+        with suppress(Error):  # it has committed, whatever happens to these reads
+            if "sequence" in written and (
+                values := await values_in_history(self._pages, keys, written)
+            ):
+                return values
+        return [record.value for record in await self.get_many(keys)]
 
     async def commit(
         self,
@@ -164,7 +187,7 @@ class Transactions(Session):
         steps_for: Callable[[list[Record[Any]]], list[Document]],
         fields: Document,
         timeout: Duration | None,
-    ) -> None:
+    ) -> Document:
         began, records, is_latest = time.monotonic(), await self.get_many(keys), False
         while True:
             versions = [record.version for record in records]
@@ -182,21 +205,21 @@ class Transactions(Session):
             page = await self._try_commit(
                 fields | {"steps": steps, "waited_ms": waited_ms}, timeout
             )
-            if page is None:
-                return
+            if "version" in page:
+                return page
             records = _records_in(page, keys) if page else await self.get_many(keys)
             if is_latest := versions == [record.version for record in records]:
                 records = await self.get_many(keys, latest=True, timeout=timeout)
 
-    async def _try_commit(self, fields: Document, timeout: Duration | None) -> Document | None:
-        """Returns None after a commit, and otherwise the snapshot that came with the conflict."""
+    async def _try_commit(self, fields: Document, timeout: Duration | None) -> Document:
+        """Returns the write, which has a `version`, or the snapshot that came with the conflict."""
         try:
-            await self._post_within("/v1/transactions", fields, timeout)
+            written: Document = await self._post_within("/v1/transactions", fields, timeout)
         except Conflict as refusal:
             if refusal.name not in ("conflict", "condition_false"):
                 raise
             return refusal.current
-        return None
+        return written
 
     async def _post_within(self, path: str, fields: Document, timeout: Duration | None) -> Any:
         if (seconds := in_seconds(timeout)) is not None:

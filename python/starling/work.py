@@ -168,6 +168,7 @@ class Work(Session):
             TaskCancelled: The task was cancelled.
             ValueMismatch: The task is done, but its result does not fit `returns`.
             TaskNotFound: A task in `after` does not exist.
+            OfferedElsewhere: Without a quorum, an earlier try of the step used another node.
             Deadlock: The handler that waits here is part of a cycle of waiting tasks.
             TimedOut: The task has not ended after `within` plus the timeout of connect().
         """
@@ -209,6 +210,17 @@ class Work(Session):
         return "quorum" not in fields or not self._node.is_remote
 
     async def _submit(self, fields: dict[str, Any], waits: float = 0.0) -> Any:
+        task = await self._post_offer(fields, waits)
+        if (count := task.get("discarded_steps")) and "if_dead" not in fields:
+            log.warning(
+                "the offer of %r restarted a dead letter, and discarded its recorded steps (%d); "
+                'to keep them, pass if_dead="resume" or requeue it',
+                fields["key"],
+                count,
+            )
+        return task
+
+    async def _post_offer(self, fields: dict[str, Any], waits: float) -> Any:
         if not self._may_repeat(fields):
             return await self._node.call("POST", "/v1/tasks", fields, waits=waits)
         now = asyncio.get_running_loop().time()
