@@ -105,9 +105,9 @@ class BlockingTask(Generic[T]):
         result: R = self._call(run_step(self._task._log, name, function, *options), thread)
         return result
 
-    def step_key(self, name: str) -> str:
+    def step_key(self, name: str, *, with_mesh: bool = False) -> str:
         """Returns the idempotency key of a step. See Task.step_key."""
-        return self._task.step_key(name)
+        return self._task.step_key(name, with_mesh=with_mesh)
 
     def lock(self, name: str, key: str, *, timeout: Duration | None = None) -> SyncBlock[HeldLock]:
         """Holds a lock for a `with` block. See Task.lock."""

@@ -24,6 +24,7 @@ from .records import Decision, Document, Record, TaskInfo, Vote, time_of
 from .runs import current_run
 from .shapes import Shape
 from .spellings import released
+from .step_ids import mesh_of
 from .step_log import StepLog
 from .step_retries import check_function, run_step
 from .step_values import as_replayed
@@ -212,7 +213,7 @@ class Task(Generic[T]):
         result: R = await run_step(self._log, name, function, returns, attempts, backoff, run_limit)
         return result
 
-    def step_key(self, name: str) -> str:
+    def step_key(self, name: str, *, with_mesh: bool = False) -> str:
         """Returns the idempotency key of a step, which is the same in all its tries and runs.
 
         It is `f"{task.id}/{name}"`, with a suffix after a deliberate restart of the step: a requeue
@@ -220,8 +221,14 @@ class Task(Generic[T]):
 
         Args:
             name: The name of the step.
+            with_mesh: Begin the key with the mesh's id and a slash. Use it if several meshes call
+                one outside system, because tasks with the same `id=` have the same keys.
+
+        Raises:
+            UpgradeNeeded: With `with_mesh`, the node is of release 0.2 or the mesh below level 14.
         """
-        return self._log.choices.key_of(name)
+        key = self._log.choices.key_of(name)
+        return f"{mesh_of(self.document)}/{key}" if with_mesh else key
 
     async def save(self, state: Any) -> None:
         """Replaces `saved`, and returns when a quorum has stored the value.

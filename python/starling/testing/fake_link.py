@@ -90,7 +90,7 @@ class FakeLink:
         raise NotImplementedError
 
     def new_log(self, id: str, run: Run | None = None) -> StepLog:
-        steps, replay = list(self.steps.values()), {"choices": self._choices}
+        steps, replay = list(self.steps.values()), {"choices": self._choices, "mesh": "fake"}
         assignment = copy.deepcopy(
             {"id": id, "key": id, "steps": steps, "saved": self.saved, "replay": replay}
         )
