@@ -94,6 +94,7 @@ target_sources(starling_cli PRIVATE
   exec/lease_keeper.cpp
   exec/lease_run.cpp
   exec/leased_child.cpp
+  exec/lock_leases.cpp
   exec/programs.cpp
   exec/results.cpp
   exec/run.cpp
@@ -166,11 +167,14 @@ target_sources(starling_cli PRIVATE
   transfer/text_lines.cpp
   systemd_notifier.cpp
   socket_group.cpp
+  task_steps/block_guard.cpp
+  task_steps/block_log.cpp
   task_steps/choice_log.cpp
   task_steps/commands.cpp
   task_steps/inspection.cpp
   task_steps/owned_commands.cpp
   task_steps/run_log.cpp
+  task_steps/slot_loan.cpp
   task_steps/step_client.cpp
   task_steps/step_command.cpp
   task_steps/step_input.cpp

@@ -46,10 +46,11 @@ namespace starling::quorum {
     return std::string(register_name.substr(std::min<std::size_t>(2, register_name.size())));
 }
 
-// Leases that belong to something else which has a list of its own: an act on a key, a claim.  Only
-// who asks for names that begin so is told them.
+// Leases that belong to something else which has a list of its own: an act, a claim, a task's lock.
+// Only who asks for names that begin so is told them.
 [[nodiscard]] inline bool is_beside(std::string_view register_name, std::string_view asked_prefix) {
-    constexpr std::array<std::string_view, 2> beginnings{"l/act/", "l/claim/"};
+    constexpr std::array<std::string_view, 3> beginnings{"l/act/", "l/claim/",
+                                                         "l/starling/task-lock/"};
     return std::ranges::any_of(beginnings, [&](std::string_view beginning) {
         return register_name.starts_with(beginning) && !asked_prefix.starts_with(beginning);
     });

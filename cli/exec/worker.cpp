@@ -1,8 +1,11 @@
 #include "cli/exec/worker.hpp"
 
 #include "cli/causes/traces.hpp"
+#include "cli/task_steps/block_guard.hpp"
+#include "cli/task_steps/block_log.hpp"
 #include "cli/task_steps/choice_log.hpp"
 #include "cli/task_steps/step_client.hpp"
+#include "server/common/catalogue.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/fields.hpp"
@@ -68,10 +71,24 @@ Report handed_over_report(std::string said) {
     return {"suspend", {{"choices", Value::List()}}, std::move(said), true};
 }
 
+// The report of a program that was stopped because of a lock.
+std::optional<Report> report_on_locks(RunLog& log) {
+    if (const Value failed = log.last("interrupted"); !failed.is_null()) {
+        return Report{"fail", map_of(failed), text_at(failed, "reason")};
+    }
+    if (!log.has("lease_lost", {})) return std::nullopt;
+    return handed_over_report("handed over: the lease of a lock was lost");
+}
+
 // Says where the program failed. If no failure escaped, the node strikes them all, which must not
 // happen to a program that was killed. Its report therefore has an empty name, which no call has.
-void add_failure_trace(Report& report, const ProgramEnd& end, const Value& last_call) {
+void add_failure_trace(Report& report, const ProgramEnd& end, RunLog& log) {
     const bool has_exited = end.how == ProgramEnd::How::exited;
+    if (has_exited && end.number == static_cast<int>(Exit::usage) && log.has("needed_key", {})) {
+        report.body["retry"] = false;
+    }
+    if (!ChoiceLog(log).is_on()) return;
+    const Value last_call = log.last("outcome");
     const bool has_failed = has_exited && flag_at(last_call, "failed");
     if (has_failed) report.body["step"] = at(last_call, "name");
     if (has_failed) report.body["escaped"] = Value::List{at(last_call, "name")};
@@ -192,6 +209,8 @@ void Worker::on_run_log() {
     const std::scoped_lock held(lock_);
     for (Run& run : runs_) {
         if (!run.log || !run.has_slot || run.stopped || !run.waits.empty() || ending_) continue;
+        if (run.leases) run.leases->follow_log();
+        if (!run.log->last("interrupted").is_null()) run.halt.ask();
         if (run.log->has("lost", run.epoch)) {
             run.why = stop_text("lost");
             run.stopped = true;
@@ -278,7 +297,8 @@ Report Worker::report_on(Run& run) {
     if (behind != nullptr && *behind) variables.emplace_back("STARLING_BEHIND=1");
     variables.push_back("STARLING_SCHEDULED_AT=" + text_at(task, "scheduled_at"));
     variables.push_back(fmt::format("{}={}", run_log_variable, log));
-    for (const char* name : {step_name_variable, step_key_variable, "STARLING_STEP_CONTEXT"}) {
+    for (const char* name : {step_name_variable, step_key_variable, "STARLING_STEP_CONTEXT",
+                             lock_fence_variable, lock_fences_variable}) {
         variables.push_back(fmt::format("{}=", name));
     }
     const std::chrono::milliseconds limit = timeout_of(task, work_.limit);
@@ -294,35 +314,37 @@ Report Worker::report_on(Run& run) {
         halted = run.stopped;
     }
     --taken_;
+    run.leases.reset();  // I9
     run.has_slot = false;
     if (run.log) run.log->release(RunLog::Mark::program);
     run.halt.reset();
     changed_.notify_all();
     Value::List waits = std::exchange(run.waits, {});
-    if (std::exchange(run.hands_over, false) && halted && !run.stopped) {
+    const bool hands_over = std::exchange(run.hands_over, false);
+    if (auto report = run.stopped ? std::nullopt : report_on_locks(*run.log)) return *report;
+    if (hands_over && halted && !run.stopped) {
         return handed_over_report("handed over: the worker is shutting down");
     }
     if (halted && !waits.empty() && !run.stopped) return suspended_report(std::move(waits));
     if (halted) return stopped_report(run.why);
     const ProgramEnd brief{.how = end.how, .number = end.number, .errors = std::move(end.errors)};
     Report report = work_.report_of(std::move(end));
-    if (report.action == "fail" && run.log && ChoiceLog(*run.log).is_on()) {
-        add_failure_trace(report, brief, run.log->last("outcome"));
-    }
+    if (report.action == "fail") add_failure_trace(report, brief, *run.log);
     return report;
 }
 
-// Returns the log's address for the program. It is empty if the task has no key.
+// Returns the log's address for the program.
 std::string Worker::open_log(Run& run) {
     const std::scoped_lock held(lock_);
     if (run.later) run.task = std::move(*run.later);
     run.later.reset();
-    if (text_at(run.task, "key").empty()) return {};
     const bool is_crowded = taken_ > work_.slots + waiting_programs_max;
     run.suspend_after = is_crowded ? std::chrono::milliseconds() : work_.suspend_after;
     run.suspend_by_ms = suspension_deadline(timeout_of(run.task, work_.limit));
     std::string address = run.log.emplace(RunLog::create(run.task)).address();
     ChoiceLog(*run.log).start(run.task);
+    BlockLog(*run.log).start(run.task);
+    run.leases.emplace(client_, *run.log, run.halt);
     log_award(run);
     return address;
 }

@@ -18,11 +18,14 @@
 //       report that overtook the node's timer would record the timeout as an ordinary failure.
 //   I8  A run that the worker itself ends is handed over if the node can do that. Reporting a
 //       failure would make the next run repeat the steps whose failures the program went past.
+//   I9  The leases of a task's locks last until its program has ended. A program that loses one is
+//       stopped.
 //
 // One thread calls the public methods; programs run in threads of their own.
 #pragma once
 
 #include "cli/exec/bid_program.hpp"
+#include "cli/exec/lock_leases.hpp"
 #include "cli/exec/programs.hpp"
 #include "cli/exec/results.hpp"
 #include "cli/exec/runner.hpp"
@@ -88,7 +91,8 @@ private:
         std::thread thread{};
         Halt halt{};
         std::optional<Value> later{};  // an assignment that replaces `task` for the next program
-        std::optional<RunLog> log{};   // of the latest program, if the task has a key
+        std::optional<RunLog> log{};   // of the latest program
+        std::optional<LockLeases> leases{};  // while that program runs
         std::chrono::milliseconds suspend_after{};
         std::int64_t suspend_by_ms = 0;
         Value::List waits{};           // the program is being stopped to suspend the task on these

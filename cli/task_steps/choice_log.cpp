@@ -3,6 +3,7 @@
 #include "cli/client/asking.hpp"
 #include "server/common/json.hpp"
 #include "server/documents/fields.hpp"
+#include <starling/task_retry.hpp>
 
 #include <algorithm>
 #include <cstdint>
@@ -16,6 +17,18 @@ bool is_gave_up(const Value& choice) {
 }
 
 }  // namespace
+
+bool is_refused_call(const Value& failed) {
+    return flag_at(at(failed, "value"), "refused");
+}
+
+Value failure_of_wait(const Value& step) {
+    for (const TaskStepKind kind : {TaskStepKind::human, TaskStepKind::subtask}) {
+        if (name_of(kind) != text_at(step, "kind")) continue;
+        return stored_failure(TaskStep{{}, kind, at(step, "value"), at(step, "details")});
+    }
+    return {};
+}
 
 void ChoiceLog::start(const Value& task) {
     const Value& replay = at(task, "replay");
@@ -52,6 +65,13 @@ bool ChoiceLog::continues(const Value& later) {
     return !replay.is_null() && text_at(replay, "key_suffix") == text_at(start, "suffix") &&
            stored >= 0 && stored <= std::ssize(*own.as<Value::List>()) &&
            std::ranges::all_of(list_at(replay, "choices"), is_own);
+}
+
+bool ChoiceLog::has_earlier(const std::string& name) {
+    const std::size_t taken = log_.all(RunLog::kind_for("taken", name)).size();
+    return std::ranges::any_of(
+        log_.all(RunLog::kind_for("earlier", name), taken),
+        [&](const Value& each) { return !(flag_at(each, "before_save") && has_read_saved()); });
 }
 
 std::optional<Value> ChoiceLog::take_earlier(const std::string& name) {

@@ -21,6 +21,11 @@
 
 namespace starling::cli {
 
+// Whether a choice `failed` is about the call itself, and not about a command or an outcome.
+[[nodiscard]] bool is_refused_call(const Value& failed);
+// The value of the choice `failed` for a wait that has ended without a result; otherwise null.
+[[nodiscard]] Value failure_of_wait(const Value& step);
+
 class ChoiceLog {
 public:
     explicit ChoiceLog(RunLog& log) : log_(log) {}
@@ -36,6 +41,8 @@ public:
     // Whether the assignment had a result for this call.
     [[nodiscard]] bool is_recorded(const std::string& name) { return log_.has("recorded", name); }
 
+    // Whether the program has to repeat a `failed` or `gave_up` of this name.
+    [[nodiscard]] bool has_earlier(const std::string& name);
     // Takes the next `failed` or `gave_up` of this name that the program has to repeat.
     [[nodiscard]] std::optional<Value> take_earlier(const std::string& name);
 

@@ -110,7 +110,10 @@ const std::vector<Command> owned_table{
      .examples = {"starling task lock customer customers/c-17"},
      .notes = "The task holds the lock on KEY until starling task unlock NAME, or until it ends. "
               "It keeps the lock while it is suspended, and when an attempt fails. Other tasks "
-              "wait in the order of their requests, and are suspended as in starling task sleep.",
+              "wait in the order of their requests, and are suspended as in starling task sleep. "
+              "Steps run under a lease on the lock, and a program that loses it is stopped. Their "
+              "commands find the fencing token of the latest lock in STARLING_LOCK_FENCE, and "
+              "those of all locks in STARLING_LOCK_FENCES, as a JSON object by NAME.",
      .run = task_lock},
     {.name = "task unlock",
      .group = "work",

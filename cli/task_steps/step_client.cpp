@@ -1,6 +1,8 @@
 #include "cli/task_steps/step_client.hpp"
 
-#include "cli/client/remote.hpp"
+#include "cli/task_steps/block_guard.hpp"
+#include "cli/task_steps/block_log.hpp"
+#include "cli/task_steps/slot_loan.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
@@ -59,31 +61,10 @@ tl::unexpected<Error> program_is_stopping() {
                    "the task's next run continues with its steps, locks and reservations");
 }
 
-// The path for an HttpChannel, from a value of STARLING_NODE.
-Result<std::string> path_of_award(const Value& award) {
-    constexpr std::string_view local = "unix:";
-    const std::string node = text_at(award, "node");
-    if (node.starts_with(local)) return node.substr(local.size());
-    return open_url(node);
-}
-
 // The try of the step inside which this command runs. Both fields are empty outside steps.
 Value enclosing_try() {
     return Value::Map{{"step", environment_value(step_name_variable).value_or("")},
                       {"context", environment_value("STARLING_STEP_CONTEXT").value_or("")}};
-}
-
-// Whether a choice `failed` is about the call itself, and not about a command or an outcome.
-bool is_refused_call(const Value& failed) {
-    return flag_at(at(failed, "value"), "refused");
-}
-
-Value failure_of_wait(const Value& step) {
-    for (const TaskStepKind kind : {TaskStepKind::human, TaskStepKind::subtask}) {
-        if (name_of(kind) != text_at(step, "kind")) continue;
-        return stored_failure(TaskStep{{}, kind, at(step, "value"), at(step, "details")});
-    }
-    return {};
 }
 
 }  // namespace
@@ -96,6 +77,13 @@ Result<StepClient> StepClient::open(Terminal& terminal) {
 
 Result<std::string> StepClient::node_path() {
     return path_of_award(log_.last("award"));
+}
+
+Result<void> StepClient::guard(const std::string& name, bool begins_block) {
+    if (log_.last("entered").is_null() || !text_at(enclosing_try(), "step").empty()) return {};
+    if (log_.has("stopping", {})) return program_is_stopping();
+    defer_sigterm();
+    return guard_blocks(log_, name, begins_block, *terminal_, [this](auto time) { rest(time); });
 }
 
 // I1.
@@ -189,6 +177,7 @@ Result<BegunStep> StepClient::begin_step(const std::string& name, std::uint32_t 
         return failure(ErrorCode::invalid, "upgrade_needed",
                        "--attempts needs a mesh at protocol level 14", "starling help upgrade");
     }
+    if (const auto open = guard(name); !open) return tl::unexpected(open.error());
     log_.hold(RunLog::Mark::step);
     if (const auto claimed = claim("step", name); !claimed) return tl::unexpected(claimed.error());
     const std::string tries = RunLog::kind_for("try", name);
@@ -239,6 +228,8 @@ void StepClient::list_after_rejection(const std::string& name, bool is_skipped) 
 Result<BegunStep> StepClient::begin_anew(const std::string& name) {
     hand_over_if_draining();
     note_began(name, "step");
+    auto variables = await_lock_leases(log_, [this](auto time) { rest(time); });
+    if (!variables) return fail(name, variables.error());
     const auto report = post("begin", {{"steps", Value::List{name}}});
     if (!report) return fail(name, report.error());
     const Value& refusal = at(at(*report, "refused")[0], "error");
@@ -251,7 +242,8 @@ Result<BegunStep> StepClient::begin_anew(const std::string& name) {
     if (flag_at(*report, "suspend")) log_.append("draining", {});
     hand_over_if_draining();
     since_ = Clock::now();
-    return BegunStep{.variables = variables_of(name, at(*report, "keys")[0])};
+    for (auto& each : variables_of(name, at(*report, "keys")[0])) variables->push_back(each);
+    return BegunStep{.variables = std::move(*variables)};
 }
 
 std::vector<std::string> StepClient::variables_of(const std::string& name, const Value& key) {
@@ -321,6 +313,15 @@ Result<void> StepClient::save(const Value& value) {
 }
 
 Result<Value> StepClient::wait(const Value::Map& fields) {
+    const bool begins_block = fields.contains("key") || fields.contains("reservation");
+    auto step = guard(text_at(fields, "name"), begins_block).and_then([&] {
+        return wait_unguarded(fields);
+    });
+    if (step) BlockLog(log_).enter(*step);
+    return step;
+}
+
+Result<Value> StepClient::wait_unguarded(const Value::Map& fields) {
     const std::string name = text_at(fields, "name");
     if (const auto claimed = claim("wait", name); !claimed) return tl::unexpected(claimed.error());
     const bool has_ended = !log_.last(RunLog::kind_for("ended", name)).is_null();
@@ -345,7 +346,11 @@ Result<Value> StepClient::wait(const Value::Map& fields) {
 
 Result<void> StepClient::release(const std::string& name, Value value) {
     if (log_.has("stopping", {})) return program_is_stopping();
-    if (log_.has("released", name)) return {};
+    const std::string opening = BlockLog(log_).last_opening(name);
+    if (log_.has("released", opening)) {
+        BlockLog(log_).leave(name);
+        return {};
+    }
     if (auto valid = StepOptions().check(name); !valid) return valid;
     // The node would accept the name in a later run, because an earlier one has used it further on.
     if (!log_.has("wait", name) && !choices().has_read_saved()) {
@@ -354,8 +359,12 @@ Result<void> StepClient::release(const std::string& name, Value value) {
                        "lock or reserve first, and pass the name that you used there, and not the "
                        "key or the limit");
     }
-    choices().note("released", name, {{"value", std::move(value)}});
-    return post("begin", {}).map([&](const Value&) { log_.append("released", name); });
+    if (text_at(value, "kind") == "lock") log_.tell_worker("unlease", opening);
+    choices().note("released", opening, {{"value", std::move(value)}});
+    return post("begin", {}).map([&](const Value&) {
+        BlockLog(log_).leave(name);
+        log_.append("released", opening);
+    });
 }
 
 Result<Value> StepClient::await_end(const Value::Map& fields) {
@@ -400,16 +409,24 @@ Result<Value> StepClient::post(std::string_view action, Value::Map body,
                                const Interrupts& interrupts) {
     defer_sigterm();
     Pauses pauses;
+    SlotLoan loan(log_);
+    const Interrupts lends = [&] {
+        loan.lend_if_due();
+        return false;
+    };
     bool has_warned = false;
     while (true) {
         const Value award = log_.last("award");
         body["epoch"] = at(award, "epoch");
         const std::size_t sent = choices().add_to(body, award);
         const std::string target = fmt::format("/v1/tasks/{}/{}", text_at(award, "id"), action);
-        auto report = send(award, http_request_text("POST", target, json_text(body)), interrupts);
+        auto report = send(award, http_request_text("POST", target, json_text(body)),
+                           interrupts ? interrupts : lends);
+        const bool is_last = report ? flag_at(*report, "counts") : !passes(report.error());
         if (report && flag_at(*report, "interrupted")) return report;
         if (report && flag_at(*report, "counts")) choices().acknowledge(award, sent);
-        if (report ? flag_at(*report, "counts") : !passes(report.error())) return report;
+        while (is_last && !loan.reclaim()) rest(SlotLoan::interval);
+        if (is_last) return report;
         if (report) {
             await_next_award(award);
             continue;

@@ -59,6 +59,8 @@ public:
     [[nodiscard]] static bool is_signalled();
     void end_if_signalled();
 
+    [[nodiscard]] bool has_lost_lock() { return log_.has("lease_lost", {}); }
+
     // Notes that the step's command has failed, and returns the choice.
     [[nodiscard]] Value fail_step(const std::string& name, Value error, bool retries);
     [[nodiscard]] std::uint32_t failed_tries(const std::string& name);  // replayed or new
@@ -78,6 +80,8 @@ public:
 
     // Takes the fields of POST /v1/tasks/ID/wait, and returns the step when the wait has ended.
     [[nodiscard]] Result<Value> wait(const Value::Map& fields);
+    // The same for the wait that opens a block again (block_guard.hpp).
+    [[nodiscard]] Result<Value> wait_unguarded(const Value::Map& fields);
 
     // Stores that the program returns what a wait had acquired.
     [[nodiscard]] Result<void> release(const std::string& name, Value value);
@@ -90,6 +94,7 @@ private:
 
     [[nodiscard]] ChoiceLog choices() { return ChoiceLog(log_); }
 
+    [[nodiscard]] Result<void> guard(const std::string& name, bool begins_block = false);
     [[nodiscard]] Result<void> claim(std::string_view kind, const std::string& name);
     [[nodiscard]] std::optional<Value> earlier_failure(const std::string& name);
     void note_began(const std::string& name, const Value& kind);

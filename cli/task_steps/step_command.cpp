@@ -77,7 +77,8 @@ Result<TriedStep> try_step(const Invocation& call, const StepOptions& options, S
     const StepProcess process{{call.words.begin() + 1, call.words.end()},
                               begun->variables,
                               std::chrono::ceil<std::chrono::milliseconds>(options.run_limit),
-                              StepClient::is_signalled};
+                              StepClient::is_signalled,
+                              [&] { return client.has_lost_lock(); }};
     auto end = run_step_process(process, input);
     client.end_if_signalled();
     if (!end) return client.fail(name, end.error());

@@ -24,6 +24,9 @@ using StepClock = std::chrono::steady_clock;
 
 constexpr int exit_of_late_step = 124;  // as with timeout(1)
 
+// Another run gets the lease of the lock soon after it is lost here.
+constexpr std::chrono::milliseconds grace_without_lock{100};
+
 pid_t start_in_this_group(const StepProcess& process, int input, int output) {
     constexpr int cannot_start = 127;
     std::vector<std::string> words = process.words;
@@ -98,8 +101,11 @@ Result<StepEnd> run_step_process(const StepProcess& process, StepInput& input) {
     if (!is_complete) {
         const pid_t target = is_limited ? -pid : pid;
         ::kill(target, SIGTERM);
-        child.follow(StepClock::now() + Programs::grace, {});
+        child.follow(StepClock::now() + Programs::grace, process.has_lost_lock);
+        const bool has_lost_lock = process.has_lost_lock && process.has_lost_lock();
+        if (has_lost_lock) child.follow(StepClock::now() + grace_without_lock, {});
         ::kill(target, SIGKILL);
+        if (has_lost_lock) ::kill(0, SIGKILL);
     }
     int status = is_limited ? reap_program(pid) : 0;
     while (!is_limited && ::waitpid(pid, &status, 0) < 0 && errno == EINTR) {

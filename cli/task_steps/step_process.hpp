@@ -21,6 +21,8 @@ struct StepProcess {
     std::vector<std::string> variables{};  // NAME=VALUE, over those of this process
     std::chrono::milliseconds limit{};     // zero: none
     std::function<bool()> is_stopped{};    // true sends SIGTERM, and ends the wait for the command
+    // Then true shortens the grace period, and kills the whole program at its end.
+    std::function<bool()> has_lost_lock{};
 };
 
 struct StepEnd {

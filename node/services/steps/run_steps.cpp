@@ -117,6 +117,7 @@ RunSteps::RunSteps(const auction::Award& given, const auction::RunState& state)
         if (const auction::LogEntry* result = history.result_of(call)) {
             step.result = *result;
             note_event(*result);
+            note_lock(*result);
             makes_progress = false;
         }
         if (call.kind == TaskStepKind::owned && (call.was_given_up || call.result != nullptr)) {
@@ -218,6 +219,7 @@ std::optional<Error> RunSteps::admit(const auction::LogEntry& entry) {
     if (bytes + saved_bytes_ > limits::task_steps_bytes) return too_many_step_bytes();
     bytes_ = bytes;
     note_event(entry);
+    note_lock(entry);
     return std::nullopt;
 }
 
@@ -225,6 +227,18 @@ std::optional<Error> RunSteps::admit_saved(const Bytes& saved) {
     if (bytes_ + whole_size(saved) > limits::task_steps_bytes) return too_many_step_bytes();
     saved_bytes_ = whole_size(saved);
     return std::nullopt;
+}
+
+void RunSteps::note_lock(const auction::LogEntry& entry) {
+    if (entry.kind != TaskStepKind::owned || entry.is_opening) return;
+    if (detail::unpacked(entry.details)["kind"] == Value("lock")) locks_.insert(entry.name);
+}
+
+bool RunSteps::holds_lock() const {
+    return std::ranges::any_of(locks_, [&](const std::string& name) {
+        const auto block = history.blocks().all().find(name);
+        return block == history.blocks().all().end() || block->second.end == 0;
+    });
 }
 
 void RunSteps::note_event(const auction::LogEntry& entry) {

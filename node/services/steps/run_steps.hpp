@@ -92,6 +92,8 @@ public:
 
     [[nodiscard]] bool has_taken(std::uint64_t event) const { return taken_.contains(event); }
 
+    [[nodiscard]] bool holds_lock() const;
+
     // The wait of an open step, with the events that it must skip.
     [[nodiscard]] auction::Wait wait_of(const NamedStep& step) const;
 
@@ -117,11 +119,13 @@ public:
 
 private:
     void note_event(const auction::LogEntry& entry);
+    void note_lock(const auction::LogEntry& entry);
 
     std::size_t bytes_ = 0;  // of the payload and the entries
     std::size_t saved_bytes_ = 0;
     std::size_t unwritten_bytes_ = 0;
     std::map<std::uint64_t, std::pair<std::string, std::string>> taken_;  // type and subject
+    std::set<std::string> locks_;  // the waits that have acquired one
 };
 
 // A run that has stopped inside the step with this key only records its other running steps.

@@ -194,8 +194,12 @@ void StepService::on(CallId call, const CallsBeginAsk& ask, const Turn& turn) {
     RunSteps* run = run_for(call, ask, turn);
     if (run == nullptr) return;
     // A request that begins nothing returns when a quorum has the output of its run.
-    if (ask.steps.empty() ? ask.waits.empty() && !hooks_.output_of(run->award.task).empty()
-                          : !auctions_.standing_of(run->award, turn.now.boot_time).has_lease) {
+    // A replaced run may get the lease of a lock that is now another task's.
+    const bool is_in_doubt =
+        run->holds_lock() ||
+        (ask.steps.empty() ? !hooks_.output_of(run->award.task).empty()
+                           : !auctions_.standing_of(run->award, turn.now.boot_time).has_lease);
+    if (is_in_doubt && (!ask.steps.empty() || ask.waits.empty())) {
         run->urgent = auctions_.write_log(run->award, {}, turn.now.boot_time);  // tests the epoch
     }
     const auto begun = std::make_shared<Beginning>(Beginning{ask, ask.waits.size() + 1});
