@@ -7,7 +7,6 @@ import os
 import signal
 import subprocess
 import time
-from contextlib import closing
 from typing import Any
 
 import pytest
@@ -64,10 +63,8 @@ def test_the_blocking_client_and_the_command_resume_with_one_transaction() -> No
         mesh.transact(keys, lambda *_: (50, 50))
         program = os.environ.get("STARLING_PROGRAM", "starling")
         words = [program, "watch", "account/", "--json", "--node", nodes.address()]
-        with (
-            subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as command,
-            closing(mesh.watch("account/")) as records,
-        ):
+        records = mesh.watch("account/")
+        with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as command:
             try:
                 assert command.stdout is not None
                 lines = map(json.loads, command.stdout)

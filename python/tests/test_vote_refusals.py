@@ -72,9 +72,11 @@ async def test_no_read_of_its_key_reveals_a_sealed_vote_before_it_closes(dev: Pr
             functools.partial(mesh.register_get, key),
             watch_register,
         ]
-        for read in [*reads, functools.partial(mesh.ask_human, "Well?", keys=[key], within=1)]:
+        for read in reads:
             with pytest.raises(starling.VoteSealed):
                 await read()
+        with pytest.raises(starling.VoteSealed):
+            await mesh.ask_human("Well?", keys=[key], within=1)
         for prefix in "starling/", "starling/vote/sec":
             assert [x.value for x in await mesh.ls(prefix) if x.key == key] == [None]
         assert (await anext(changes)).value is None
