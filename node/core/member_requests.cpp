@@ -83,10 +83,13 @@ void on(const Serving& request, const DiagnoseAsk&) {
     auto diagnose = [&parts = parts, call = call](std::vector<Finding> found, const Turn& later) {
         parts.the<ScheduleService>().find_ahead(found, later);
         parts.the<LimitService>().find_ahead(found, later);
-        find_stranded_shares(found, parts.store, parts.gossip, later);
         parts.the<DoctorService>().diagnose(call, parts.differing, std::move(found), later);
     };
-    parts.the<StorageService>().audit(call, std::move(diagnose), turn);
+    auto add_shares = [&parts = parts, diagnose](std::vector<Finding> found, const Turn& later) {
+        find_stranded_shares(std::move(found), parts.store, parts.gossip, parts.calls, diagnose,
+                             later);
+    };
+    parts.the<StorageService>().audit(call, std::move(add_shares), turn);
 }
 
 std::optional<Place> place_of(const Serving& request) {

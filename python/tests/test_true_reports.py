@@ -182,3 +182,27 @@ async def test_the_doctor_names_the_share_of_a_removed_node_and_how_to_free_it(
         await asyncio.sleep(15)
         assert await findings(mesh, "limits") == []
         assert (await mesh.limit("tokens")).free == 990
+
+
+@scripted()
+async def test_the_doctor_names_a_share_after_a_restore_but_not_after_a_restart(
+    sim: Simulation,
+) -> None:
+    async with starling.connect("boss") as mesh:
+        await mesh.set_limit("tokens", 1000)
+        async with mesh.reserve("tokens", 100) as held:
+            held.settle(10)
+    await sim.backup()
+    sim.kill(1)
+    await asyncio.sleep(1)
+    sim.heal()
+    await asyncio.sleep(5)
+    async with starling.connect("boss") as mesh:
+        assert await findings(mesh, "limits") == []
+    await sim.restore()
+    async with starling.connect("boss") as mesh:
+        (finding,) = await findings(mesh, "limits")
+        assert "for an earlier disk of the node" in finding["message"]
+        assert (await mesh.reconcile_limit("tokens", finding["node"], 10)).free == 990
+        await asyncio.sleep(1)
+        assert await findings(mesh, "limits") == []

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -16,6 +17,8 @@ namespace starling::node {
 namespace {
 
 constexpr std::size_t stranded_shares_named = 32;  // keeps all findings within one response
+constexpr std::size_t doubted_limits_max = 64;
+constexpr Duration doubted_limit_timeout = std::chrono::seconds{1};
 
 // The stranded shares of one node in one limit.
 struct StrandedShare {
@@ -40,21 +43,36 @@ void each_strict_record(crdt::Store& store, std::string_view prefix, const Turn&
     }
 }
 
-std::map<NodeId, StrandedShare> stranded_in(const std::string& name, const LimitRecord& record,
-                                            const gossip::Gossip& gossip) {
+bool has_unspent_part(const ShareStatement& share) {
+    return share.size > share.used - share.held;
+}
+
+// Only a node that has restarted can have lost its disk.
+bool may_be_lost(const ShareStatement& share, const gossip::Gossip& gossip) {
+    const auto member = gossip.member(share.node);
+    return has_unspent_part(share) && member && member->boot() > share.boot &&
+           member->state == gossip::MemberState::alive;
+}
+
+// `shown` has the states that the holders have reported.
+void add_stranded(std::vector<StrandedShare>& shares, const std::string& name,
+                  const LimitRecord& record, const std::vector<LimitShare>& shown,
+                  const gossip::Gossip& gossip) {
     std::map<NodeId, StrandedShare> by_node;
     for (const ShareStatement& share : record.shares) {
-        const auto replaces = [&](const ShareStatement& other) {
-            return other.node == share.node && other.boot > share.boot;
+        const auto is_lost = [&](const LimitShare& each) {
+            return each.state == ShareState::lost && each.size.millionths == share.size &&
+                   each.node == share.node.hex();
         };
-        if (!gossip.is_removed(share.node) && std::ranges::none_of(record.shares, replaces))
-            continue;
+        const bool is_stranded =
+            gossip.is_removed(share.node) ||
+            (may_be_lost(share, gossip) && std::ranges::any_of(shown, is_lost));
+        if (!is_stranded || !has_unspent_part(share)) continue;
         StrandedShare& sum = by_node.try_emplace(share.node, name, share.node).first->second;
         sum.size = amount_sum(sum.size, share.size);
         sum.spent = amount_sum(sum.spent, share.used - share.held);
     }
-    std::erase_if(by_node, [](const auto& each) { return each.second.size == each.second.spent; });
-    return by_node;
+    for (auto& [node, sum] : by_node) shares.push_back(std::move(sum));
 }
 
 // By limit. The record of a task's reservation stays until its node has the settlement.
@@ -94,28 +112,58 @@ Finding stranded_finding(const StrandedShare& share, Millionths undelivered,
     return finding;
 }
 
+struct StrandedSearch {
+    crdt::Store& store;
+    const gossip::Gossip& gossip;
+    std::vector<Finding> found;
+    FindingsThen then;
+    std::vector<StrandedShare> shares{};
+    std::size_t awaited = 1;  // the scan itself, and the limits whose holders are asked
+
+    void count_answer(const Turn& turn) {
+        if (--awaited > 0) return;
+        if (!shares.empty()) add_findings(turn);
+        then(std::move(found), turn);
+    }
+
+    void add_findings(const Turn& turn) {
+        std::ranges::stable_sort(shares, {}, &StrandedShare::limit);
+        auto undelivered = undelivered_settlements(store, turn);
+        const std::size_t named = std::min(shares.size(), stranded_shares_named);
+        for (std::size_t i = 0; i < named; ++i)
+            found.push_back(stranded_finding(shares[i], undelivered[shares[i].limit], gossip));
+        if (named == shares.size()) return;
+        found.push_back({"limits", "share_stranded", Severity::warning, "",
+                         "further limits count shares that no node reports",
+                         "reconcile the shares above, then run starling doctor again"});
+    }
+};
+
 }  // namespace
 
-void find_stranded_shares(std::vector<Finding>& found, crdt::Store& store,
-                          const gossip::Gossip& gossip, const Turn& turn) {
+void find_stranded_shares(std::vector<Finding> found, crdt::Store& store,
+                          const gossip::Gossip& gossip, ServiceCalls& calls, FindingsThen then,
+                          const Turn& turn) {
     const std::int64_t now_ms = count_ms(turn.now.wall.time_since_epoch());
-    std::vector<StrandedShare> shares;
-    const auto add = [&](const std::string& name, const LimitRecord& record) {
+    const auto search = std::make_shared<StrandedSearch>(
+        StrandedSearch{store, gossip, std::move(found), std::move(then)});
+    const auto examine = [&](const std::string& name, const LimitRecord& record) {
         // The next request begins a new period, which frees every share.
         if (record.period_ms > 0 && record.ends_ms <= now_ms) return;
-        for (auto& each : stranded_in(name, record, gossip)) shares.push_back(each.second);
+        const auto is_in_doubt = [&](const auto& share) { return may_be_lost(share, gossip); };
+        if (search->awaited > doubted_limits_max ||
+            std::ranges::none_of(record.shares, is_in_doubt))
+            return add_stranded(search->shares, name, record, {}, gossip);
+        ++search->awaited;
+        calls.ask(LimitShowAsk{name, doubted_limit_timeout},
+                  [search, name, record](const Result<LimitState>& state, const Turn& later) {
+                      add_stranded(search->shares, name, record,
+                                   state.value_or(LimitState{}).shares, search->gossip);
+                      search->count_answer(later);
+                  });
     };
-    each_strict_record<LimitRecord>(store, limit_prefix, turn, add);
-    if (shares.empty()) return;
-    auto undelivered = undelivered_settlements(store, turn);
-    const std::size_t named = std::min(shares.size(), stranded_shares_named);
-    for (std::size_t i = 0; i < named; ++i)
-        found.push_back(stranded_finding(shares[i], undelivered[shares[i].limit], gossip));
-    if (named == shares.size()) return;
-    found.push_back(
-        {"limits", "share_stranded", Severity::warning, "",
-         "further shares that no node reports: " + std::to_string(shares.size() - named),
-         "reconcile the shares above, then run starling doctor again"});
+    each_strict_record<LimitRecord>(store, limit_prefix, turn, examine);
+    search->count_answer(turn);
 }
 
 }  // namespace starling::node

@@ -10,12 +10,17 @@
 #include "node/kit/service.hpp"
 #include <starling/diagnosis.hpp>
 
+#include <functional>
 #include <vector>
 
 namespace starling::node {
 
-// Reads this node's replica, so it needs no quorum.
-void find_stranded_shares(std::vector<Finding>& found, crdt::Store& store,
-                          const gossip::Gossip& gossip, const Turn& turn);
+using FindingsThen = std::function<void(std::vector<Finding> found, const Turn& turn)>;
+
+// Passes `found` on with its own findings. It asks the holders of shares that have restarted since
+// their last statement, and needs no quorum. The references outlive the calls.
+void find_stranded_shares(std::vector<Finding> found, crdt::Store& store,
+                          const gossip::Gossip& gossip, ServiceCalls& calls, FindingsThen then,
+                          const Turn& turn);
 
 }  // namespace starling::node
