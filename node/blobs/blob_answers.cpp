@@ -151,16 +151,19 @@ bool BlobAnswers::send(const Held& held, Effects& out) {
 }
 
 // A page waits less than blob_patience, which would outlast the timeouts of most clients.
-// While blobs of the page arrive, the others may only be waiting for their turn.
+// While blobs of the page arrive, the others may only be waiting for their turn. Pages that follow
+// an omission do not wait, so that a long listing waits only once.
 void BlobAnswers::omit_lost(Held& held, BootTime now) {
     std::set<BlobRef> lost;
     std::size_t arrived = 0;
     for (const Gap& gap : held.gaps) {
-        if (store_.has(gap.blob)) ++arrived;
+        if (downloads_.await(gap.blob, now)) ++arrived;
         if (downloads_.is_failing(gap.blob)) lost.insert(gap.blob);
     }
     if (std::exchange(held.arrived, arrived) < arrived) held.since = now;
-    if (lost.empty() || now < held.since + listed_blobs_retried_for) return;
+    const bool waits = now < held.since + listed_blobs_retried_for && now >= omits_at_once_until_;
+    if (lost.empty() || waits) return;
+    omits_at_once_until_ = now + listed_blobs_retried_for;
     held.body = held.omit(held.body, lost);
     held.gaps.clear();
     Reader fields = decoder_.parse(held.body);

@@ -104,6 +104,7 @@ private:
     std::map<CallId, LaneOf> lanes_;
     std::map<CallId, Error> failures_;
     std::map<CallId, Omit> listings_;  // of this turn
+    BootTime omits_at_once_until_{};
     std::uint64_t last_number_ = 0;
     std::size_t read_bytes_ = 0;
     std::size_t sent_bytes_ = 0;  // in this turn
