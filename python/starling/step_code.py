@@ -35,9 +35,9 @@ def run_marked(handler: object, source: object, function: Callable[[], Any]) -> 
 def _marks_of_step(handler: object, function: object) -> Marks:
     marks: Marks = {}
     if code := _code_of(handler):
-        marks["handler"] = _source_digest(id(code), code) or _short(_code_digest(code))
+        marks["handler"] = _source_digest(code) or _short(_code_digest(code))
     if code := _code_of(function):
-        if digest := _source_digest(id(code), code):
+        if digest := _source_digest(code):
             marks[_module_of(function)] = digest
         elif code.co_name != "<lambda>":
             marks[_short(code.co_qualname)[:6]] = _short(_code_digest(code))
@@ -55,7 +55,7 @@ class Change:
         self.id = provisional + self._digest if provisional else id
         if step_ids.is_inside() and (code := _code_of(change)):
             own = self.marks["function"] = _short(_code_digest(code))
-            source = _source_digest(id(code), code)
+            source = _source_digest(code)
             self.marks[_module_of(change) if source else "change"] = source or own
 
     def __call__(self, *values: Any) -> Any:
@@ -81,9 +81,14 @@ def _short(text: str) -> str:
     return hashlib.sha256(text.encode(errors="backslashreplace")).hexdigest()[:12]
 
 
+def _source_digest(code: CodeType) -> str | None:
+    """None without source text."""
+    return _digest_of_source(id(code), code)
+
+
 @functools.lru_cache(maxsize=1024)
-def _source_digest(identity: int, code: CodeType) -> str | None:
-    """None without source text. `identity` tells apart equal functions of a reloaded module."""
+def _digest_of_source(identity: int, code: CodeType) -> str | None:
+    """`identity` tells apart equal functions of a reloaded module."""
     source = next(_sources_of(code, None), None)
     if source is None:
         return None
