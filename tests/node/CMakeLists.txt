@@ -10,6 +10,7 @@ starling_test(node_fleets PROGRAM node_test
     volatile_keys_test.cpp volatile_order_test.cpp)
 
 starling_test(node_test PROGRAM node_test SOURCES
+  act_scopes_test.cpp
   acts_test.cpp
   agents_test.cpp
   asking_test.cpp
@@ -25,6 +26,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   overview_test.cpp
   envelope_test.cpp
   event_identity_test.cpp
+  message_twins_test.cpp
   event_keeper_test.cpp
   event_rules_test.cpp
   events_test.cpp
