@@ -120,7 +120,8 @@ async def requeue_dead_letters(mesh):
                 if (delay := note("requeue_in", letter.skill, letter.why)) is not None:
                     await asyncio.sleep(delay)
                     note("requeues", letter.why)
-                    await mesh.requeue_dead_letter(letter.id)
+                    is_done = "call_changed" in letter.why or None
+                    await mesh.requeue_dead_letter(letter.id, call_done=is_done)
 
 
 async def staff():
@@ -199,9 +200,12 @@ class Client(Calls):
         note("tally", op.name, 1, 0)
 
     async def stepless(self, op):
-        with suppress(starling.DeadLettered):
+        try:
             await self.mesh.offer("stepless", op.name, id=op.name, quorum=False)
-            note("fail", f"{op.name} ended although its step was refused")
+        except starling.DeadLettered as dead:
+            if dead.cause == "failed":
+                return
+        note("fail", f"the refusal of the step did not end {op.name}")
 
     async def result(self, op):
         """Follows the output while the task runs."""

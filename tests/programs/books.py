@@ -86,15 +86,14 @@ class Books:
 
     def uses(self, key, worker, run, fence, tick):
         """A pause can follow any check, so only the fence protects against a paused worker."""
-        if fence is not None:
-            assert self.holders.setdefault((key, fence), run) == run, f"two runs had {fence=}"
+        assert self.holders.setdefault((key, fence), run) == run, f"two runs had {fence=}"
         if self.faults.has_paused(worker, within=1):
             return
         users = self.users[key]
         last, last_fence = users[-1] if users else (run, fence)
         is_back = run != last and any(run == user for user, _ in users)
         assert not is_back, f"{run[0]} used its lock after {last[0]} had entered"
-        assert fence is None or fence >= last_fence, f"the fence of {run[0]} is not the highest"
+        assert fence >= last_fence, f"the fence of {run[0]} is not the highest"
         users.append((run, fence))
 
     def overtook(self, key):
@@ -139,7 +138,10 @@ class Books:
         """Returns None for a task that stays dead. The offerer judges those."""
         if skill in ("advise", "stepless") or (skill == "job" and "deadline" in why):
             return None
-        assert "will requeue" in why, f"a task is a dead letter: {why}"
+        edits = (self.ops[name] for name in self.requeued if self.ops[name].has("edit"))
+        is_edited = any(op.name in why and not op.has("named") for op in edits)
+        is_due = is_edited if "call_changed" in why else "will requeue" in why
+        assert is_due, f"a task is a dead letter: {why}"
         self.tries["dead letters"] += 1
         return self.until_requeue()
 

@@ -3,6 +3,7 @@
 import asyncio
 import time
 from collections import defaultdict
+from contextlib import suppress
 
 import starling
 from world import EXPERT, ON_DISK, OPTIONS, PATIENT, InterferenceError, note
@@ -89,7 +90,8 @@ class Calls:
         return await self.mesh.offer("errand", op.name, **PATIENT, **self.id(op))
 
     async def loose(self, op):
-        await self.mesh.offer("chore", op.name, quorum=False, wait=False, **self.id(op))
+        with suppress(starling.OfferedElsewhere):  # an earlier try has offered it
+            await self.mesh.offer("chore", op.name, quorum=False, wait=False, **self.id(op))
 
     async def ordered(self, op):
         """Writes a key behind a backlog, and offers a task that reads it."""

@@ -199,8 +199,7 @@ class Handler:
             for tick in range(16 if op.has("slow") and note("is_first", op.name) else 1):
                 if self.task.stopped:  # a thread cannot be cancelled
                     raise asyncio.CancelledError
-                fence = getattr(held, "fence", None)
-                note("uses", op.key, self.worker.number, (op.name, self.id), fence, tick)
+                note("uses", op.key, self.worker.number, (op.name, self.id), int(held.fence), tick)
                 await self.pause(TICK if tick else op.seconds / 4)
             return await self.outside("read", op.key)
 

@@ -27,7 +27,7 @@ CONTEXTS = {
     "retry": CALLS,  # the step fails after its call, and retries by itself
     "attempt": CALLS,  # the step fails after its call, which fails the task's attempt
     "requeue": CALLS,  # the step dead-letters its task after its call
-    "edit": ONCE,  # the same, and the requeued task has other code
+    "edit": ("update", "transact"),  # the same, and the requeued task has other code
     "named": ONCE,  # the call's id is the step's key
     "captures": ("update", "transact"),  # the function changes a variable that it captures
     "pool": (*CALLS, "emit"),  # another thread or asyncio task does the step's work

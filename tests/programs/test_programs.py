@@ -62,7 +62,7 @@ async def run_program(sim, nodes, label):
     for name, node in zip(AGENTS, homes, strict=True):
         sim.start(f"actors:{name}", node=node)
     await books.has_ended.wait()
-    if known:
+    if known or books.faults.is_rehearsal:
         return
     await sim.settle()
     async with starling.connect("auditor") as mesh:

@@ -48,6 +48,8 @@ class Alarm(logging.Handler):
     def emit(self, record):
         print(record.getMessage())
         error = record.exc_info[1] if record.exc_info else None
+        if isinstance(error, starling.NeedsKey) and "stepless" in record.getMessage():
+            return
         if record.name == "asyncio" or not (error is None or is_expected(error)):
             note("fail", f"an agent logged {record.getMessage()}: {error!r}")
 
