@@ -2,9 +2,12 @@
 
 #include "node/calls/locks.hpp"
 
+#include <sodium.h>
+
+#include <array>
 #include <atomic>
 #include <cstdint>
-#include <random>
+#include <functional>
 #include <string>
 #include <utility>
 
@@ -13,8 +16,9 @@ namespace {
 
 std::string act_scope_of(const Inbox& client) {
     static const std::string process = [] {
-        std::random_device entropy;
-        return std::to_string(entropy()) + '.' + std::to_string(entropy()) + '.';
+        std::array<std::uint8_t, 8> random{};
+        randombytes_buf(random.data(), random.size());
+        return to_hex(random);
     }();
     return process + std::to_string(std::hash<const Inbox*>()(&client));
 }

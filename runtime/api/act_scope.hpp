@@ -12,7 +12,7 @@ namespace starling::detail {
 
 class Inbox;
 
-// Adds the scope to the beginning of an act, and to a write once this process has begun such an act.
+// Adds the scope to the beginning of an act, and to writes once this process has begun one.
 [[nodiscard]] Bytes with_act_scope(const Inbox& client, Bytes request);
 
 }  // namespace starling::detail

@@ -64,7 +64,7 @@ public:
           decisions_(cores.decisions),
           steps_(cores),
           disk_(cores),
-          strict_(cores.quorum, cores.calls, cores.store, rules_, cores.level, steps_),
+          strict_(cores, steps_),
           transactions_(cores, strict_, steps_),
           reclaimer_(cores.store, cores.gossip, strict_),
           volatile_(cores) {}

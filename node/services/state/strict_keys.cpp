@@ -72,9 +72,13 @@ void keep_time_of_write(AgreedCopy& copy, std::uint64_t agreed_ms) {
 
 }  // namespace
 
-StrictKeys::StrictKeys(quorum::Quorum& quorum, ServiceCalls& calls, crdt::Store& store,
-                       const StandingRules& rules, const MeshLevel& level, StateSteps& steps)
-    : quorum_(quorum), calls_(calls), store_(store), rules_(rules), level_(level), steps_(steps) {
+StrictKeys::StrictKeys(const Cores& cores, StateSteps& steps)
+    : quorum_(cores.quorum),
+      calls_(cores.calls),
+      store_(cores.store),
+      rules_(cores.rules),
+      level_(cores.level),
+      steps_(steps) {
     quorum_.judge_by(rules_);
 }
 

@@ -29,6 +29,7 @@
 #include "node/calls/state.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/position.hpp"
+#include "node/kit/service.hpp"
 #include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
 #include "node/policy/standing_rules.hpp"
@@ -59,8 +60,7 @@ struct AgreedCopy {
 class StrictKeys {
 public:
     // All outlive it.
-    StrictKeys(quorum::Quorum& quorum, ServiceCalls& calls, crdt::Store& store,
-               const StandingRules& rules, const MeshLevel& level, StateSteps& steps);
+    StrictKeys(const Cores& cores, StateSteps& steps);
 
     static constexpr std::size_t reclaims_max = 64;  // in flight
 
