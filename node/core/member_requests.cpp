@@ -13,6 +13,8 @@
 #include "node/services/voters/voter_service.hpp"
 
 #include <algorithm>
+#include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -80,16 +82,18 @@ void on(const Serving& request, const MetricsAsk&) {
 
 void on(const Serving& request, const DiagnoseAsk&) {
     const auto& [parts, call, turn] = request;
-    auto diagnose = [&parts = parts, call = call](std::vector<Finding> found, const Turn& later) {
+    // Both searches may wait for silent members, so they run side by side.
+    const auto first = std::make_shared<std::optional<std::vector<Finding>>>();
+    const auto diagnose = [&parts = parts, call = call, first](std::vector<Finding> found,
+                                                               const Turn& later) {
+        if (!*first) return static_cast<void>(first->emplace(std::move(found)));
+        found.insert(found.begin(), (*first)->begin(), (*first)->end());
         parts.the<ScheduleService>().find_ahead(found, later);
         parts.the<LimitService>().find_ahead(found, later);
         parts.the<DoctorService>().diagnose(call, parts.differing, std::move(found), later);
     };
-    auto add_shares = [&parts = parts, diagnose](std::vector<Finding> found, const Turn& later) {
-        find_stranded_shares(std::move(found), parts.store, parts.gossip, parts.calls, diagnose,
-                             later);
-    };
-    parts.the<StorageService>().audit(call, std::move(add_shares), turn);
+    parts.the<StorageService>().audit(call, diagnose, turn);
+    find_stranded_shares(parts.store, parts.gossip, parts.calls, diagnose, turn);
 }
 
 std::optional<Place> place_of(const Serving& request) {

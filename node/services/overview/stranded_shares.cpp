@@ -115,8 +115,8 @@ Finding stranded_finding(const StrandedShare& share, Millionths undelivered,
 struct StrandedSearch {
     crdt::Store& store;
     const gossip::Gossip& gossip;
-    std::vector<Finding> found;
     FindingsThen then;
+    std::vector<Finding> found{};
     std::vector<StrandedShare> shares{};
     std::size_t awaited = 1;  // the scan itself, and the limits whose holders are asked
 
@@ -141,12 +141,11 @@ struct StrandedSearch {
 
 }  // namespace
 
-void find_stranded_shares(std::vector<Finding> found, crdt::Store& store,
-                          const gossip::Gossip& gossip, ServiceCalls& calls, FindingsThen then,
-                          const Turn& turn) {
+void find_stranded_shares(crdt::Store& store, const gossip::Gossip& gossip, ServiceCalls& calls,
+                          FindingsThen then, const Turn& turn) {
     const std::int64_t now_ms = count_ms(turn.now.wall.time_since_epoch());
-    const auto search = std::make_shared<StrandedSearch>(
-        StrandedSearch{store, gossip, std::move(found), std::move(then)});
+    const auto search =
+        std::make_shared<StrandedSearch>(StrandedSearch{store, gossip, std::move(then)});
     const auto examine = [&](const std::string& name, const LimitRecord& record) {
         // The next request begins a new period, which frees every share.
         if (record.period_ms > 0 && record.ends_ms <= now_ms) return;

@@ -17,10 +17,9 @@ namespace starling::node {
 
 using FindingsThen = std::function<void(std::vector<Finding> found, const Turn& turn)>;
 
-// Passes `found` on with its own findings. It asks the holders of shares that have restarted since
-// their last statement, and needs no quorum. The references outlive the calls.
-void find_stranded_shares(std::vector<Finding> found, crdt::Store& store,
-                          const gossip::Gossip& gossip, ServiceCalls& calls, FindingsThen then,
-                          const Turn& turn);
+// Asks the holders that have restarted since their last statement, and needs no quorum. The
+// references outlive those calls.
+void find_stranded_shares(crdt::Store& store, const gossip::Gossip& gossip, ServiceCalls& calls,
+                          FindingsThen then, const Turn& turn);
 
 }  // namespace starling::node
