@@ -57,7 +57,8 @@ class Alarm(logging.Handler):
 def is_expected(error):
     if isinstance(error, ExceptionGroup):
         return all(map(is_expected, error.exceptions))
-    return isinstance(error, (*PASSING, ConnectionError))
+    # The books judge the dead letter that follows a CallChanged.
+    return isinstance(error, (*PASSING, ConnectionError, starling.CallChanged))
 
 
 def load():
