@@ -201,8 +201,10 @@ std::string offer_source_of(const Invocation& call) {
     const auto variable = [](const char* name) { return environment_value(name).value_or(""); };
     const std::string step = variable("STARLING_STEP_CONTEXT");  // EPOCH;FAILURES;KEY
     if (!step.empty()) return step.substr(step.find(';', step.find(';') + 1) + 1);
-    if (variable("STARLING_EVENT_ID").empty()) return variable("STARLING_TASK_ID");
-    return variable("STARLING_EVENT_SOURCE") + ' ' + variable("STARLING_EVENT_ID");
+    if (!variable("STARLING_EVENT_ID").empty())
+        return variable("STARLING_EVENT_SOURCE") + ' ' + variable("STARLING_EVENT_ID");
+    // Only an offer with a source learns that it has discarded steps.
+    return variable("STARLING_TASK_ID").empty() ? fresh_key("cli") : variable("STARLING_TASK_ID");
 }
 
 Result<Value> await_task_result(const Invocation& call, const HttpClient& client,
@@ -252,6 +254,11 @@ Result<Exit> offer(const Invocation& call, Terminal& terminal) {
             "the task may still run; repeat the command with --key {0} to get its "
             "result, or see starling task show {0}",
             shell_word(printable(key)));
+    }
+    if (answer && !call.has("if-dead") && number_at(*answer, "discarded_steps") > 0) {
+        terminal.note(
+            "warning: this offer restarted a dead letter, and discarded its recorded "
+            "steps; to keep them, add --if-dead resume or requeue it");
     }
     if (answer && call.has("wait")) return print_task_end(call, *client, *answer, terminal);
     return print(answer, terminal,
