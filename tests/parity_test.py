@@ -3,6 +3,9 @@
     parity_test.py               compares parity_table.py with the headers, a node and the package
     parity_test.py --markdown    does the same, then prints the table
 
+It also checks that the table of tests/combinations has a row for each request that a step may
+repeat, a column for each place of a call, and a kind of key for each kind of storage.
+
 STARLING_PROGRAM names the program whose routes, commands and tools are compared.
 """
 import os
@@ -11,7 +14,7 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-sys.path.insert(0, str(ROOT / "scripts"))
+sys.path[:0] = [str(ROOT / "scripts"), str(ROOT / "tests/combinations")]
 
 from manual.sources import Program, python_package  # noqa: E402  (the path above)
 from parity_table import OUTSIDE, TABLE, Gap  # noqa: E402
@@ -114,6 +117,40 @@ def check_that_faults_are_found(real, functions, requests):
         assert any(faults(table, real, functions, requests)), table[0]
 
 
+def members_of(enum, header):
+    body = re.search(rf"enum class {enum}\b[^{{]*\{{(.*?)\}}", code_in(header), re.S)[1]
+    return set(re.findall(r"\w+", body))
+
+
+def declared_for_combinations():
+    """By part of the table, the names that the node declares."""
+    calls = re.findall(r"struct (\w+) \{\s*static constexpr Call call\{(.*?)\}",
+                       code_in("node/calls/*.hpp"), re.S)
+    repeated = {name for name, rules in calls
+                if re.search(r"Repeat::(once|again)\b", rules) and "Effect::none" not in rules}
+    return {"row": repeated, "column": members_of("Place", "node/calls/call.hpp"),
+            "kind of key": members_of("KeyStorage", "node/policy/key_storage.hpp")}
+
+
+def covered_by_combinations():
+    python_package()
+    from contexts import CONTEXTS
+    from table import OPERATIONS
+    from writes import KINDS
+    return {"row": {name for each in OPERATIONS for name in each.requests.split()},
+            "column": {each.place for each in CONTEXTS},
+            "kind of key": {each.storage for each in KINDS}}
+
+
+def faults_of_combinations():
+    covered = covered_by_combinations()
+    for part, declared in declared_for_combinations().items():
+        yield from (f"tests/combinations has no {part} for {name}"
+                    for name in sorted(declared - covered[part]))
+        yield from (f"tests/combinations has a {part} for {name}, which needs none"
+                    for name in sorted(covered[part] - declared))
+
+
 def markdown():
     reasons = []
 
@@ -136,6 +173,8 @@ def main():
     found = list(faults(TABLE, real, functions, requests))
     if found:
         sys.exit("\n".join([*found, "close the gap, or update tests/parity_table.py"]))
+    if found := list(faults_of_combinations()):
+        sys.exit("\n".join([*found, "see Combinations in docs/internals/testing.md"]))
     check_that_faults_are_found(real, functions, requests)
     if "--markdown" in sys.argv:
         print(markdown())

@@ -1,0 +1,63 @@
+"""The cells whose result does not follow from the class of their operation.
+
+Each rule has patterns for contexts and operations, and the first rule that matches applies.
+"""
+
+from __future__ import annotations
+
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+
+from calls import WHOLE_SHARE
+
+
+class Refused(NamedTuple):
+    """Each execution raises this error with `changed: no`, after `effects` have happened."""
+
+    error: str
+    effects: int = 0
+
+
+class Kept(NamedTuple):
+    """A documented limit gives this count."""
+
+    effects: int
+    limit: str
+
+
+RULES: list[tuple[str, str, Refused | Kept]] = [
+    ("node-is-leaving", "*", Refused("node_closed")),
+    ("*", "delete-volatile patch-volatile update-volatile", Refused("invalid")),
+    ("*", "add-volatile insert-volatile", Refused("type_mismatch")),
+    ("*", "add-strict insert-strict", Refused("strict_key")),
+    ("*", "patch-large insert-large", Refused("value_too_long")),
+    ("*", "transact-large", Refused("key_not_strict value_too_long")),
+    ("*", "transact-[!s]* transact-shared act-[!s]* act-shared", Refused("key_not_strict")),
+    ("task-without-a-quorum", "task-*", Refused("needs_key")),
+    ("step pool-thread", "task-lock task-reserve", Refused("invalid")),
+    ("redelivered-event", "set-large", Refused("value_too_long")),
+    ("redelivered-event", "set-strict", Refused("strict_key")),
+    ("redelivered-event", "set-volatile", Refused("volatile_key")),
+    ("ephemeral-*", "offer-without-quorum", Refused("invalid")),
+    ("step-retried-elsewhere", "offer-without-quorum", Refused("offered_elsewhere", 1)),
+    ("requeued-*", "task-lock", Refused("lock_interrupted", 1)),
+    ("requeued-*", "update-* transact-*", Refused("call_changed", 1)),
+    ("node-cut-off", "add-* mark", Kept(2, "a shared write needs no quorum")),
+    ("resent-*", "set-volatile", Kept(2, "only its node knows the id of a volatile write")),
+    ("resent-* node-cut-off", "offer-without-quorum", Kept(2, "its key holds at one node")),
+    ("ephemeral-*", "reserve task-reserve", Kept(WHOLE_SHARE, "a removed node's share counts")),
+]
+
+# "CONTEXT OPERATION" of the cells that fail. The test also fails if one of them passes.
+KNOWN_FAILURES: set[str] = set()
+
+
+def _matches(patterns: str, name: str) -> bool:
+    return any(fnmatchcase(name, pattern) for pattern in patterns.split())
+
+
+def verdict_of(context: str, operation: str) -> Refused | Kept | None:
+    for contexts, operations, verdict in RULES:
+        if _matches(contexts, context) and _matches(operations, operation):
+            return verdict
+    return None
