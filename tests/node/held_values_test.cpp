@@ -68,7 +68,7 @@ struct Archive : LargeMesh {
 
 TEST_CASE("a node leaves only when another has its values, whoever wrote them", "[held_values]") {
     Archive mesh;
-    const std::size_t writer = GENERATE(leaver, std::size_t{2});
+    const std::size_t writer = GENERATE(true, false) ? leaver : 2;
     mesh.write_without_copies(writer, leaver);
     if (writer != leaver) mesh.kill(writer);
     const Error error = refusal(mesh.ask<Done>(leaver, LeaveForeverAsk{5s}));
@@ -120,6 +120,7 @@ TEST_CASE("listings and doctor name a value that no node has, until it is back",
     CHECK(found->message == "no node holds 1 value, such as 'doc/1'");
 
     mesh.drops = {};
+    mesh.run(2100ms);  // the requests whose answers were lost time out
     CHECK_FALSE(mesh.finding(1, "value_missing"));
     CHECK_FALSE(must(mesh.ask<EntryPage>(2, ListAsk{"doc/", "", 10})).entries.at(0).unavailable);
 }
