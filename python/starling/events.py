@@ -13,6 +13,7 @@ from typing import Any, ClassVar, Generic, TypeAlias
 
 from .durations import Duration
 from .errors import Invalid, error_of
+from .fences import refuse_fence
 from .generics import T
 from .inputs import Undecodable
 from .local_node import log
@@ -182,6 +183,7 @@ class Events(Session):
             IdDiffers: The id was used with other data.
             NotSeen: `timeout` has passed. The error names the groups that lack the event.
         """
+        refuse_fence("publish()", data)
         fields = {"type": type, "data": data, "subject": subject, "id": id}
         if timeout is not None:
             timeout_ms = milliseconds("timeout", timeout) or 1

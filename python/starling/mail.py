@@ -18,6 +18,7 @@ from urllib.parse import unquote
 from . import step_ids
 from .durations import Duration, in_seconds
 from .errors import Error, Invalid, error_of
+from .fences import refuse_fence
 from .generics import T
 from .local_node import LAST_PAUSE, log
 from .named_errors import ConnectionLost, MessageMissing, NodeUnreachable, NotReady
@@ -250,6 +251,7 @@ class Mail(Session):
             Invalid: The client has no agent name.
         """
         self._needs_name()
+        refuse_fence("send()", data)
         keep = KEEP if keep_ms is None else keep_ms / 1000
         provisional = None if id else step_ids.provisional()
         note = Note(id or provisional or secrets.token_hex(5), to, "kept", keep)

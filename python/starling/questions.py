@@ -14,6 +14,7 @@ from . import step_ids
 from .decoding import decoded, shape_of
 from .durations import Duration
 from .errors import Error, Invalid, error_of
+from .fences import refuse_fence
 from .generics import UNTYPED, T, TypeOf
 from .records import Document, Record, Vote, shown, time_of
 from .runs import current_run
@@ -178,6 +179,7 @@ class Questions(Session):
         return asked
 
     async def _put_question(self, fields: Document, id: str | None, wait: bool) -> Any:
+        refuse_fence("ask_human()", None if id else fields)
         provisional = step_ids.provisional()
         name = id or provisional or secrets.token_hex(6)
         fields = {**fields, "id": name, "agent": self.agent}

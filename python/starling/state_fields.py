@@ -8,6 +8,7 @@ from typing import Any
 
 from .durations import Duration, in_seconds
 from .errors import Invalid
+from .fences import Fence, refuse_fence
 from .stored import as_stored, is_identical
 from .wire import given, milliseconds
 
@@ -28,6 +29,8 @@ def _step(step: Any) -> dict[str, Any]:
 
 def steps_of(steps: Iterable[Any], ttl: Duration | None) -> list[dict[str, Any]]:
     fields = [_step(step) for step in steps]
+    if Fence.is_in_use and any(step["action"] == "add" for step in fields):
+        refuse_fence("a write that adds", fields)
     if ttl is None:
         return fields
     if all(step["action"] != "set" for step in fields):

@@ -23,6 +23,7 @@ from .call_hooks import guarding, watching
 from .durations import Duration, in_seconds
 from .errors import Invalid
 from .failures import Failure
+from .fences import new_fence
 from .hold_replay import note_spent_in_step, spent_in_step
 from .limits import Amount, _cost, _settled_once
 from .records import Document
@@ -156,12 +157,6 @@ class _Block:
             await log.flush()
 
 
-class _Fence(int):
-    """The ids of a step's updates ignore a captured value of this class (call_names.py)."""
-
-    __slots__ = ()
-
-
 class HeldLock:
     """A lock that a task holds: `async with task.lock("customer", key) as lock:`."""
 
@@ -178,7 +173,8 @@ class HeldLock:
     def fence(self) -> int:
         """The fencing token, which rises with each run that works under the lock.
 
-        Read it in the function of a step, and pass it to systems that can check it.
+        Read it in the function of a step, and pass it to systems that can check it. A call
+        that takes effect once, such as send(), refuses it as data, but accepts `int(lock.fence)`.
 
         Raises:
             Invalid: No step of the block is running this code.
@@ -189,7 +185,7 @@ class HeldLock:
                 f"the lock {self.key!r} has a fencing token only inside a step of its block",
                 'read it in the function: task.step("write", lambda: write(lock.fence))',
             )
-        return _Fence(fence)
+        return new_fence(fence)
 
 
 class LockBlock(_Block):
