@@ -16,6 +16,7 @@ from .enclosing import enclosing_step
 from .encoding import sorting_sets
 from .errors import Invalid
 from .events import Event, moment
+from .fences import refuse_fence
 from .generics import UNTYPED, R, T, TypeOf
 from .limits import Amount
 from .offers import TASK_DURATIONS, SubtaskOptions, result_of, subtask_fields
@@ -425,6 +426,7 @@ class Task(Generic[T]):
         """
         if not isinstance(skill, str):
             raise not_a_string("skill", skill)
+        refuse_fence("task.offer()", None if name else data)
         with sorting_sets(self._log.has_exact_names):
             payload, trace = as_replayed("payload", data), current_trace()
         fields = {"skill": skill, "payload": payload, **subtask_fields(options)}

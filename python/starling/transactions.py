@@ -14,6 +14,7 @@ from . import step_ids
 from .decoding import shape_of
 from .durations import Duration, in_seconds
 from .errors import Conflict, Error, Invalid
+from .fences import refuse_fence
 from .first_values import values_in_history
 from .records import Document, Record
 from .session import Session
@@ -177,6 +178,8 @@ class Transactions(Session):
                 "commit(if_versions=) needs an id in a step, whose values may differ in a retry",
                 'pass id=task.step_key("NAME"), or use transact()',
             )
+        if not versions and len(fields["steps"]) > len(parts):
+            refuse_fence("commit() with events", fields["steps"])
         fields["derived"] = bool(versions)
         fields["id"] = fields["id"] or secrets.token_hex(16)  # so that the request can be resent
         await self._post_within("/v1/transactions", self._signed(reason, fields), timeout)

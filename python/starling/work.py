@@ -15,6 +15,7 @@ from .bids import BidEntry
 from .decoding import shape_of
 from .durations import Duration, in_seconds
 from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown, error_of
+from .fences import refuse_fence
 from .generics import UNTYPED, T, TypeOf
 from .local_node import log
 from .named_errors import TimedOut, TooManyConnections
@@ -178,6 +179,7 @@ class Work(Session):
         if id and not isinstance(id, str):
             raise not_a_string("id", id)
         shape = None if returns is None else _result_shape(skill, returns, wait)
+        refuse_fence("offer()", None if id else data)
         fresh = fresh_id()
         fields = {"skill": skill, "payload": data, "key": id or step_ids.provisional() or fresh}
         if quorum:

@@ -2,10 +2,10 @@ starling_test(api PROGRAM runtime_test
   SOURCES calls_test.cpp claims_test.cpp described_test.cpp draining_test.cpp host_test.cpp
     inbox_test.cpp named_errors_test.cpp service_errors_test.cpp stop_marks_test.cpp
     task_steps_test.cpp throwing_test.cpp value_test.cpp values_test.cpp winning_test.cpp
-    typed_test.cpp own_writes_test.cpp)
+    typed_test.cpp own_writes_test.cpp task_locks_test.cpp)
 
 starling_test(coroutines PROGRAM agents_test
-  SOURCES coroutines_test.cpp coroutine_tasks_test.cpp)
+  SOURCES coroutines_test.cpp coroutine_locks_test.cpp coroutine_tasks_test.cpp)
 
 # Headers say what code and tests know.
 starling_script_test(header_errors
