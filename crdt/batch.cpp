@@ -132,6 +132,13 @@ std::size_t Batch::operations() const {
     return count;
 }
 
+bool Batch::has_event() const {
+    return std::ranges::any_of(sections, [](const Section& section) {
+        return std::ranges::find(section.operations, Type::event, &Operation::type) !=
+               section.operations.end();
+    });
+}
+
 std::uint64_t Batch::copies() const {
     std::uint64_t most = 1;
     for (const Section& section : sections) most = std::max(most, section.copies);

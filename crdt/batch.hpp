@@ -81,6 +81,8 @@ struct Batch {
 
     [[nodiscard]] Dot dot_of(std::size_t operation) const { return {origin, first + operation}; }
 
+    [[nodiscard]] bool has_event() const;
+
     // The most that one of its writers waits for.
     [[nodiscard]] std::uint64_t copies() const;
 

@@ -37,7 +37,8 @@ struct Batches {
 
     Freshness freshness{};
     std::vector<SealedBatch> batches;
-    // From level 15, with a new batch that has an event: the last volatile write of its origin.
+    // From level 15, the volatile write of the batches' origin that their events follow. A log does
+    // not store it, so a node that serves its log names the last one that it has reached.
     std::uint64_t volatile_write = 0;
 
     void encode(Writer& out) const;

@@ -16,20 +16,21 @@ namespace {
 
 constexpr std::uint64_t tag_base = first_tag(Fetcher::state_batches);
 
-// Room for the headers of the two lists around the batches.
+// Room for the headers of the two lists around the batches, and for the volatile write.
 constexpr std::size_t frame_room = limits::body_bytes - 16;
 
 // Room for the headers of one batch or piece.
 constexpr std::size_t header_room = 16;
 
 // A BATCHES body made of batches as they were stored: nothing is encoded again.
-Bytes body_of(std::span<const ByteView> stored) {
+Bytes body_of(std::span<const ByteView> stored, std::uint64_t volatile_write = 0) {
     Bytes body;
     Writer out(body);
-    out.list(2);
+    out.list(volatile_write == 0 ? 2 : 3);
     out.uint(static_cast<std::uint64_t>(Freshness::stored));
     out.list(stored.size());
     for (const ByteView batch : stored) body.insert(body.end(), batch.begin(), batch.end());
+    if (volatile_write != 0) out.uint(volatile_write);
     return body;
 }
 
@@ -75,7 +76,8 @@ bool Serves::full(const NodeId& peer) const {
            (running != running_for_.end() && running->second >= limits::serves_per_peer);
 }
 
-WantVerdict Serves::on_want(const NodeId& from, const Want& want, Effects& out) {
+WantVerdict Serves::on_want(const NodeId& from, const Want& want, const VolatileOrder& order,
+                            Effects& out) {
     for (const Range& range : want.ranges) {
         if (full(from)) {
             STARLING_PROBE(want_refused);
@@ -84,7 +86,7 @@ WantVerdict Serves::on_want(const NodeId& from, const Want& want, Effects& out) 
             return WantVerdict::too_many;
         }
         const std::uint64_t tag = tag_base | next_tag_++;
-        running_.emplace(tag, Running{from, want.evidence, {}});
+        running_.emplace(tag, Running{from, want.evidence, {}, order.number_of(range.origin)});
         ++running_for_[from];
         out.fetch(tag, Table::batches, key_of(Dot{range.origin, range.from}),
                   key_of(Dot{range.origin, range.to}));
@@ -102,7 +104,8 @@ bool Serves::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Eff
     } else if (const auto run = stored.first(fitting(stored)); !run.empty()) {
         const bool needs_pieces = !serve.evidence && std::ranges::any_of(run, has_pieces);
         if (needs_pieces && fetch_pieces(tag, body_of(run), out)) return true;
-        if (!needs_pieces) out.send_encoded(peer, Kind::batches, body_of(run));
+        if (!needs_pieces)
+            out.send_encoded(peer, Kind::batches, body_of(run, serve.volatile_write));
     }
     running_.erase(running);
     const auto count = running_for_.find(peer);
@@ -128,7 +131,7 @@ void Serves::send_whole(const Running& running, std::span<const ByteView> pieces
     Decoder decoder;
     auto stored = decoded<Batches>(decoder, running.batch);
     if (!stored) return;
-    Batches whole{Freshness::stored, {}};
+    Batches whole{Freshness::stored, {}, running.volatile_write};
     std::size_t bytes = 0;
     for (SealedBatch& sealed : stored->batches) {
         auto batch = batch_in(sealed);

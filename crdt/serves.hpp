@@ -13,6 +13,7 @@
 
 #include "base/effects.hpp"
 #include "crdt/messages.hpp"
+#include "crdt/volatile_order.hpp"
 
 #include <cstdint>
 #include <map>
@@ -25,7 +26,8 @@ enum class WantVerdict : std::uint8_t { served, too_many };
 class Serves {
 public:
     // too_many: ranges past the bound were left out.
-    [[nodiscard]] WantVerdict on_want(const NodeId& from, const Want& want, Effects& out);
+    [[nodiscard]] WantVerdict on_want(const NodeId& from, const Want& want,
+                                      const VolatileOrder& order, Effects& out);
 
     // `stored`: values of Table::batches, ascending.  False when the tag is none of ours.
     bool on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Effects& out);
@@ -39,6 +41,7 @@ private:
         NodeId peer;
         bool evidence = false;
         Bytes batch;  // a BATCHES body, whose pieces are being fetched
+        std::uint64_t volatile_write = 0;
     };
 
     static void send_whole(const Running& running, std::span<const ByteView> pieces, Effects& out);

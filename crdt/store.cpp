@@ -53,7 +53,7 @@ WantVerdict Store::on_want(const NodeId& from, const Want& message, Effects& out
         range.from = std::max(range.from, begin);
         if (range.from <= range.to) stored.ranges.push_back(range);
     }
-    return serves_.on_want(from, stored, out);
+    return serves_.on_want(from, stored, volatile_order_, out);
 }
 
 bool Store::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Effects& out) {

@@ -20,6 +20,13 @@ bool follows(const Batch& batch, const Head* head) {
     return batch.first == 1 || (head != nullptr && batch.previous == head->chain);
 }
 
+// A node that catches up on old events must not wait with each frame.
+std::uint64_t volatile_write_of(const Batch& batch, const Batches& message, WallTime now) {
+    if (message.volatile_write == 0 || !batch.has_event()) return 0;
+    const bool is_old = batch.time.ms() < wall_ms(now - VolatileOrder::grace);
+    return message.freshness == Freshness::stored && is_old ? 0 : message.volatile_write;
+}
+
 }  // namespace
 
 BatchVerdict Store::on_batches(const NodeId& from, const Batches& message,
@@ -54,7 +61,7 @@ BatchVerdict Store::receive(const NodeId& from, const SealedBatch& sealed, const
     parcel.body = copy_of(sealed.body);
     parcel.signature = sealed.signature;
     parcel.freshness = message.freshness;
-    parcel.volatile_write = message.volatile_write;
+    parcel.volatile_write = volatile_write_of(parcel.batch, message, step.now.wall);
     parcel.came = step.now.boot_time;
     parcel.from = from;
     const Dot dot = parcel.batch.dot_of(0);
@@ -113,14 +120,16 @@ BatchVerdict Store::place(Parcel parcel, const Step& step) {
         STARLING_PROBE(dependency_parked);
         return park(std::move(parcel), *missing, step);
     }
-    // A copy that was pulled from a log names no volatile write, but the one that came first may.
+    // Of two copies of a batch, the first one decides how long it waits.
     const Parcel* twin = waiting_.front(batch.origin);
-    if (twin != nullptr && twin->batch.first == batch.first && awaits_volatile(*twin, step)) {
+    const bool is_held =
+        twin != nullptr && twin->batch.first == batch.first
+            ? awaits_volatile(*twin, step)
+            : awaits_volatile(parcel, step) && waiting_.park(parcel) != ParkVerdict::no_room;
+    if (is_held) {
         if (parcel.freshness == Freshness::stored) pulls_.parked(batch.origin);
         return BatchVerdict::waiting;
     }
-    if (awaits_volatile(parcel, step) && waiting_.park(parcel) != ParkVerdict::no_room)
-        return BatchVerdict::waiting;
     apply(parcel, step);
     wake(parcel.batch.origin, step);
     return BatchVerdict::applied;

@@ -252,11 +252,8 @@ void Store::seal_open(Effects& out) {
     parcel.signature = sealed(key_, parcel.body, parcel.chain).signature;
     parcel.freshness = reach_ == Reach::all ? Freshness::direct : Freshness::live;
     parcel.from = own_.node;
-    if (const auto& last = volatile_order_.last_write()) {
-        parcel.batch.each_operation([&](const Section&, const Operation& operation, const Dot&) {
-            if (operation.type == Type::event) parcel.volatile_write = last->number;
-        });
-    }
+    if (const auto& last = volatile_order_.last_write(); last && parcel.batch.has_event())
+        parcel.volatile_write = last->number;
     keep(parcel, out);
     events_.keep_end(out);
     out.trace(Event::batch_committed, own_.node.prefix(), parcel.batch.first,

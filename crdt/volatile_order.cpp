@@ -37,9 +37,9 @@ void VolatileOrder::drop_expired(BootTime now) {
     for (const auto& [origin, known] : reached_) sweep_at_ = earlier(sweep_at_, known.until);
 }
 
-bool VolatileOrder::has(const Dot& write) const {
-    const auto known = reached_.find(write.origin);
-    return write.counter <= (known == reached_.end() ? 0 : known->second.number);
+std::uint64_t VolatileOrder::number_of(const Origin& origin) const {
+    const auto known = reached_.find(origin);
+    return known == reached_.end() ? 0 : known->second.number;
 }
 
 bool VolatileOrder::holds(const Dot& write, BootTime since, BootTime now) {

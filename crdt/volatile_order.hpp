@@ -1,7 +1,7 @@
 // How far this node has the volatile writes of each origin, so that a task or an event does not
 // overtake them. The writes themselves travel apart from the store (services/state/volatile_keys).
 //
-//   a live batch with an event names the last volatile write of its origin ──> it waits for that
+//   a recent batch with an event comes with a volatile write of its origin ──> it waits for that
 //
 // Invariants:
 //   I1  A node that has reached a write has the value of that and each earlier write of the origin,
@@ -53,7 +53,12 @@ public:
 
     [[nodiscard]] const std::map<Origin, Reached>& reached() const { return reached_; }
 
-    [[nodiscard]] bool has(const Dot& write) const;
+    // 0: none is known.
+    [[nodiscard]] std::uint64_t number_of(const Origin& origin) const;
+
+    [[nodiscard]] bool has(const Dot& write) const {
+        return write.counter <= number_of(write.origin);
+    }
 
     // Whether a batch that came at `since` must still wait for this write. If so, take_held() gives
     // its origin.

@@ -74,7 +74,12 @@ TEST_CASE("a restarted worker's node learns which volatile writes it has", "[vol
 TEST_CASE("an event follows its sender's volatile writes", "[volatile_order]") {
     Fleet mesh(GENERATE(3U, 12U));
     mesh.delay_rows(300ms);
-    for (int cell = 0; cell < 500; ++cell)  // more than the frames that may be under way
+    if (GENERATE(false, true)) {  // the robot then pulls the event from another node's log
+        mesh.drops = [](std::size_t from, std::size_t to, Kind kind) {
+            return from == 0 && to == robot && kind == Kind::batches;
+        };
+    }
+    for (int cell = 0; cell < 2000; ++cell)  // more than the frames that may be under way
         mesh.call(0, WriteAsk{{WriteStep::set("map/cell-" + std::to_string(cell), 1)}});
     mesh.set_goal(1);
     mesh.publish(0, "r1", 1);
