@@ -74,7 +74,7 @@ async def perform_in_handler(operation: Operation, site: Site) -> None:
 class Column:
     def __init__(self, sim: Simulation, nodes: int, operations: Iterable[Operation]) -> None:
         self.sim = sim
-        self.nodes = list(range(1, nodes + 1))  # that are members
+        self.nodes = range(1, nodes + 1)
         self.operations = {each.name: each for each in operations}
         self.office: starling.Mesh
         self._loop = asyncio.get_running_loop()

@@ -34,6 +34,7 @@ class Context(NamedTuple):
     intents: int = 1  # how many effects the program means to have
     drafts: int = 1  # only the last one's output remains
     has_id: bool = False  # all executions pass the same explicit id
+    is_crash: bool = False  # the step did not fail, so a node may recognize any repeated call
     needs_spare: bool = False  # the last node must not be a voter
     ephemeral: int | None = None
 
@@ -66,6 +67,12 @@ def failing(failed: set[str]) -> Handler:
     return handler
 
 
+def slow_down(column: Column, node: int) -> None:
+    for other in column.nodes:
+        if other != node:
+            column.sim.slow(node, other, FAR_SECONDS)
+
+
 async def run_tasks(column: Column, **options: Any) -> None:
     await column.each(lambda operation: column.offer(operation, **options))
     await column.each(column.await_result)
@@ -79,9 +86,7 @@ async def resent_at_another_node(column: Column) -> None:
         await column.each(lambda each: perform(each, Site(column, mesh, node, id=each.name)))
         await column.finish_spawned()
 
-    for node in column.nodes:
-        if node != 2:
-            column.sim.slow(2, node, FAR_SECONDS)
+    slow_down(column, 2)
     async with column.worker(2, skill="carry") as mesh:
         for batch in range(5):
             await mesh.write([("set", f"{PREFIX}volatile/{batch}-{n}", n) for n in range(200)])
@@ -130,25 +135,63 @@ def edited_code(folder: str) -> ModuleType:
     return module
 
 
-@context("step", 2)
-async def requeued_after_two_hours_with_edited_code(column: Column) -> None:
-    failed: set[str] = set()
-    async with column.worker(2, failing(failed)):
-        await column.each(lambda each: column.offer(each, attempts=1))
-        await until(lambda: len(failed) == len(column.operations))
-        await asyncio.sleep(10)
+async def skip_two_hours(column: Column) -> None:
     await column.close_office()
     await column.sim.skip(2 * 3600)
     await asyncio.sleep(10)
     await column.open_office()
     await make_other_calls(column)
+
+
+async def requeue_after_two_hours(column: Column, node: int, code: ModuleType) -> None:
+    async def handler(operation: Operation, site: Site) -> None:
+        await perform_in_handler(operation, replace(site, code=code))
+
+    failed: set[str] = set()
+    async with column.worker(2, failing(failed)):
+        await column.each(lambda each: column.offer(each, attempts=1))
+        await until(lambda: len(failed) == len(column.operations))
+        await asyncio.sleep(10)
+    await skip_two_hours(column)
+    async with column.worker(node, handler):
+        await column.each(lambda each: column.office.requeue_dead_letter(f"work-{each.name}"))
+        await column.each(column.await_result)
+
+
+@context("step", 2)
+async def requeued_elsewhere_after_two_hours(column: Column) -> None:
+    await requeue_after_two_hours(column, 3, deployed)
+
+
+@context("step", 2)
+async def requeued_after_two_hours_with_edited_code(column: Column) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        code = edited_code(folder)
-        async with column.worker(
-            2, lambda each, at: perform_in_handler(each, replace(at, code=code))
-        ):
-            await column.each(lambda each: column.office.requeue_dead_letter(f"work-{each.name}"))
-            await column.each(column.await_result)
+        await requeue_after_two_hours(column, 2, edited_code(folder))
+
+
+@context("step", 2, is_crash=True)
+async def resumed_two_hours_after_a_crash(column: Column) -> None:
+    """The worker's node dies some seconds after the effect, while the step is still running."""
+    waiting: set[str] = set()
+
+    async def handler(operation: Operation, site: Site) -> None:
+        async def hang() -> None:
+            waiting.add(operation.name)
+            await asyncio.sleep(PATIENCE)
+
+        await perform_in_handler(operation, replace(site, after=hang))
+
+    async with column.worker(2, handler):
+        await column.each(column.offer)
+        await until(lambda: len(waiting) == len(column.operations))
+        await asyncio.sleep(5)
+        column.sim.kill(2)
+        await asyncio.sleep(10)
+    column.sim.heal()
+    await asyncio.sleep(5)
+    await skip_two_hours(column)
+    async with column.worker(3):
+        await column.each(column.await_result)
 
 
 async def make_other_calls(column: Column) -> None:
@@ -286,10 +329,10 @@ async def node_cut_off(column: Column) -> None:
             await asyncio.sleep(10)
 
 
-async def suspend_at_last_node(column: Column, operations: list[Operation]) -> None:
+async def suspend_at(column: Column, node: int, operations: list[Operation]) -> None:
     """Carries the operations out there in tasks, which then wait for resume(), blocks open."""
     waiting: set[str] = set()
-    async with column.worker(column.nodes[-1], suspending(waiting), suspend_after=0):
+    async with column.worker(node, suspending(waiting), suspend_after=0):
         await asyncio.gather(*map(column.offer, operations))
         await until(lambda: len(waiting) == len(operations))
         await asyncio.sleep(3)
@@ -316,12 +359,11 @@ async def resume(column: Column, operations: list[Operation]) -> None:
         await asyncio.gather(*map(column.await_result, operations))
 
 
-@context("step", 1, needs_spare=True)
-async def node_leaves(column: Column) -> None:
+async def leave_after_writing_offline(column: Column, node: int) -> None:
     """What needs no peer is written offline. The node leaves as soon as a slow link is back."""
-    node, operations = column.nodes[-1], list(column.operations.values())
+    operations = list(column.operations.values())
     online = [each for each in operations if each.needs_peers]
-    await suspend_at_last_node(column, online)
+    await suspend_at(column, node, online)
     column.sim.cut(node)
     await asyncio.sleep(5)
     async with column.connect(node) as mesh:
@@ -330,11 +372,10 @@ async def node_leaves(column: Column) -> None:
         offline = [each for each in operations if each not in online]
         await asyncio.gather(*(perform(each, Site(column, mesh, node)) for each in offline))
     column.sim.heal()
-    for other in column.nodes[:-1]:
-        column.sim.slow(node, other, FAR_SECONDS)
+    slow_down(column, node)
     while not await column.office.ls(ballast[0], values=False):
         await asyncio.sleep(0.05)
-    await column.sim.leave(column.nodes.pop())
+    await column.sim.leave(node)
     await resume(column, online)
     records = await asyncio.gather(*map(column.office.get, ballast), return_exceptions=True)
     if lost := sum(isinstance(record, Exception) or not record for record in records):
@@ -343,12 +384,22 @@ async def node_leaves(column: Column) -> None:
                 each.flaws.append(f"{lost} values that were written beside it are lost")
 
 
+@context("step", 1)
+async def voter_leaves(column: Column) -> None:
+    await leave_after_writing_offline(column, 3)
+
+
+@context("step", 1, needs_spare=True)
+async def spare_leaves(column: Column) -> None:
+    await leave_after_writing_offline(column, column.nodes[-1])
+
+
 @context("step", 1, needs_spare=True, ephemeral=EPHEMERAL_SECONDS)
 async def ephemeral_node_vanishes(column: Column) -> None:
     operations = list(column.operations.values())
-    await suspend_at_last_node(column, operations)
-    column.sim.kill(column.nodes.pop())
-    while len(await column.office.members()) > len(column.nodes):
+    await suspend_at(column, column.nodes[-1], operations)
+    column.sim.kill(column.nodes[-1])
+    while len(await column.office.members()) == len(column.nodes):
         await asyncio.sleep(1)
     await resume(column, operations)
 
@@ -357,8 +408,7 @@ async def ephemeral_node_vanishes(column: Column) -> None:
 async def node_is_leaving(column: Column) -> None:
     """The node has sent its farewell, but it is cut off, and gets no confirmation."""
     node = column.nodes[-1]
-    for other in column.nodes[:-1]:
-        column.sim.slow(node, other, FAR_SECONDS)
+    slow_down(column, node)
     async with column.connect(node) as mesh:
         leaving = asyncio.create_task(column.sim.leave(node))
         with suppress(starling.NodeClosed):
@@ -371,4 +421,3 @@ async def node_is_leaving(column: Column) -> None:
         await column.each(lambda each: perform(each, Site(column, mesh, node)))
     column.sim.heal()
     await asyncio.sleep(10)
-    column.nodes.pop()

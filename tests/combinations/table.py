@@ -49,7 +49,8 @@ def expected_counts(context: Context, operation: Operation) -> range:
         repeat = Repeat.ONCE if operation.takes_id else Repeat.AGAIN
     if repeat is Repeat.AGAIN:
         changes = [outcome.changed for outcome in operation.outcomes]
-        return range(changes.count("yes"), len(changes) - changes.count("no") + 1)
+        least = 1 if context.is_crash else changes.count("yes")
+        return range(least, len(changes) - changes.count("no") + 1)
     count = {
         Repeat.ONCE: context.intents,
         Repeat.SETTLES: 1,

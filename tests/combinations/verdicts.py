@@ -12,9 +12,9 @@ from calls import WHOLE_SHARE
 
 
 class Refused(NamedTuple):
-    """Each execution raises this error with `changed: no`, after `effects` have happened."""
+    """Each execution raises the error with `changed: no`, except the first `effects` ones."""
 
-    error: str
+    error: str  # its name, or several if the order of two checks depends on the context
     effects: int = 0
 
 
@@ -32,16 +32,17 @@ RULES: list[tuple[str, str, Refused | Kept]] = [
     ("*", "add-strict insert-strict", Refused("strict_key")),
     ("*", "patch-large insert-large", Refused("value_too_long")),
     ("*", "transact-large", Refused("key_not_strict value_too_long")),
-    ("*", "transact-[!s]* transact-shared act-[!s]* act-shared", Refused("key_not_strict")),
+    ("*", "transact-shared transact-disk transact-volatile", Refused("key_not_strict")),
+    ("*", "act-shared act-large act-disk act-volatile", Refused("key_not_strict")),
     ("task-without-a-quorum", "task-*", Refused("needs_key")),
     ("step pool-thread", "task-lock task-reserve", Refused("invalid")),
     ("redelivered-event", "set-large", Refused("value_too_long")),
     ("redelivered-event", "set-strict", Refused("strict_key")),
     ("redelivered-event", "set-volatile", Refused("volatile_key")),
     ("ephemeral-*", "offer-without-quorum", Refused("invalid")),
-    ("step-retried-elsewhere", "offer-without-quorum", Refused("offered_elsewhere", 1)),
+    ("*-elsewhere* *-a-crash", "offer-without-quorum", Refused("offered_elsewhere", 1)),
     ("requeued-*", "task-lock", Refused("lock_interrupted", 1)),
-    ("requeued-*", "update-* transact-*", Refused("call_changed", 1)),
+    ("*-edited-code", "update-* transact-*", Refused("call_changed", 1)),
     ("node-cut-off", "add-* mark", Kept(2, "a shared write needs no quorum")),
     ("resent-*", "set-volatile", Kept(2, "only its node knows the id of a volatile write")),
     ("resent-* node-cut-off", "offer-without-quorum", Kept(2, "its key holds at one node")),
