@@ -1,8 +1,8 @@
 // The receipts of one step, and the rules by which a call of a later execution finds its own.
 //
-// An execution claims each receipt of earlier executions at most once. A call claims, in this order:
+// An execution claims each receipt of earlier executions at most once. A call tries in turn:
 //
-//   1. the oldest receipt whose captured values, before or after its call, lead to those of the call
+//   1. the oldest receipt whose captured values, before or after its call, lead to its own
 //   2. the receipt with its id
 //   3. under other code, a receipt on one of its keys that has its chosen id, or that an operator
 //      has declared to be this call
