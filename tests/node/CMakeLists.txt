@@ -66,6 +66,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   owned_waits_test.cpp
   step_faults_test.cpp
   step_ids_test.cpp
+  receipts_test.cpp
   step_waits_test.cpp
   steps_test.cpp
   choices_test.cpp
