@@ -14,7 +14,9 @@ from typing import Any
 
 from .encoding import TooDeep, plain
 from .fingerprints import _argument, _unwrapped, fingerprint_of
+from .values import to_json
 
+SKILL_IN_NAME = 48  # characters of a skill in the default name of a subtask
 _CONTENTS = "key", "value", "data", "result", "answer", "answers", "outcome", "option"
 
 # A framework that resumes from checkpoints of its own sets a function that says where it is.
@@ -29,6 +31,15 @@ def has_exact_names(assignment: Mapping[str, Any]) -> bool:
     """
     replay = assignment.get("replay")
     return replay is not None and not replay.get("predates_choices")
+
+
+def numbered_name(is_exact: bool, call: list[Any], counts: dict[str, int]) -> str:
+    """Names a call, which begins with its skill, and counts it among the equal ones."""
+    if is_exact:
+        call += position.get()()
+    digest = hashlib.sha256(to_json(call)).hexdigest()[:16]
+    count = counts[digest] = counts.get(digest, 0) + 1
+    return f"{call[0][:SKILL_IN_NAME]}-{digest}-{count}"
 
 
 def digest_of_change(change: Callable[[Any], Any]) -> str:

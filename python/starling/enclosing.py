@@ -20,3 +20,14 @@ started_by: ContextVar[Enclosing | None] = ContextVar("starling_step", default=N
 def enclosing_step() -> Enclosing | None:
     """The innermost one. Threads and pools get no variable but that of step_ids.py."""
     return step_ids.execution().enclosing or started_by.get()
+
+
+def is_thread_of_step() -> bool:
+    return step_ids.execution().enclosing is not None and started_by.get() is None
+
+
+def apart_from_step() -> step_ids.Execution:
+    """The calls of the block keep the ids of their step, but it does not enclose them."""
+    execution = step_ids.inside(step_ids.current())
+    execution.find_marks = step_ids.execution().find_marks
+    return execution

@@ -13,19 +13,19 @@ from __future__ import annotations
 import asyncio
 import copy
 import functools
-import hashlib
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
 from contextvars import ContextVar, copy_context
+from functools import partial
 from typing import Any
 
 from . import step_ids, step_pools
 from .call_hooks import Guard, hooks, pass_guards, setting
-from .call_names import has_exact_names, position
+from .call_names import has_exact_names, numbered_name
 from .decoding import shape_of
 from .delivery import Call, Link
-from .enclosing import enclosing_step, started_by
+from .enclosing import enclosing_step, is_thread_of_step, started_by
 from .errors import Decline, Error, Reject, Retry, ValueMismatch
 from .failures import Failure, Failures, raise_unchanged
 from .named_errors import NeedsKey, StepRepeated, TaskEnded, UpgradeNeeded
@@ -38,7 +38,6 @@ from .stored import is_identical
 from .stored_errors import replayed_error, stored_error
 from .values import from_json, to_json
 
-SKILL_IN_NAME = 48  # characters of a skill in the default name of a subtask
 
 SIGNALS = (Retry, Reject, Decline)  # they are meant for the task, so a step does not retry them
 
@@ -193,16 +192,20 @@ class StepLog:
 
         The payload must come from as_replayed(). Stored tasks depend on the form of the name.
         """
-        call, counts = [skill, payload], self._offers
-        if (inside := enclosing_step()) and inside[0] is self:
-            call.append(inside[1].name)
-            if self.has_choices:  # a replay skips the failed tries, so each try counts from one
-                counts = inside[2]
-        if self.has_exact_names:
-            call += position.get()()
-        digest = hashlib.sha256(to_json(call)).hexdigest()[:16]
-        count = counts[digest] = counts.get(digest, 0) + 1
-        return f"{skill[:SKILL_IN_NAME]}-{digest}-{count}"
+        inside, numbered = enclosing_step(), partial(numbered_name, self.has_exact_names)
+        if not (inside and inside[0] is self):
+            return numbered([skill, payload], self._offers)
+        # A replay skips the failed tries, so each try counts from one.
+        counts = inside[2] if self.has_choices else self._offers
+        name = numbered([skill, payload, inside[1].name], counts)
+        if is_thread_of_step() and not self._has_begun(name):
+            # Release 0.2 named the calls of a step's threads as if they were outside the step.
+            if self._has_begun(numbered([skill, payload], dict(self._offers))):
+                return numbered([skill, payload], self._offers)
+        return name
+
+    def _has_begun(self, name: str) -> bool:
+        return name in self.recorded or bool(self.noted("began", name))
 
     async def close(self, grace: float | None) -> None:
         """Returns when no step runs. If the handler has raised, they get `grace` seconds."""
@@ -286,7 +289,7 @@ class StepLog:
         else:
             for hook in hooks.get():
                 with self._delivery.blocked():
-                    await hook(name, name in self.recorded or bool(self.noted("began", name)))
+                    await hook(name, self._has_begun(name))
             if name not in self._used:
                 await pass_guards(self.guards, name, kind)
         recorded = self.recorded.get(name)

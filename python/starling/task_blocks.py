@@ -21,6 +21,7 @@ from typing import Any, Generic, NoReturn, Protocol, TypeAlias, TypeVar
 
 from .call_hooks import guarding, watching
 from .durations import Duration, in_seconds
+from .enclosing import apart_from_step, is_thread_of_step
 from .errors import Invalid
 from .failures import Failure
 from .fences import new_fence
@@ -372,9 +373,14 @@ class SyncBlock(Generic[V]):
         self._block = block
         self._call = call
         self._guarding = ExitStack()
+        self._apart = ExitStack()
 
     def __enter__(self) -> V:
-        entered: V = self._call(self._block.__aenter__())
+        with ExitStack() as apart:
+            if is_thread_of_step():  # release 0.2 allowed a block there
+                apart.enter_context(apart_from_step())
+            entered: V = self._call(self._block.__aenter__())
+            self._apart = apart.pop_all()
         run, guard = current_run.get(), self._block._guard
         if run is not None and run.thread is threading.current_thread():
             guards = self._block._task._log.guards  # the threads that it starts lack its context
@@ -386,7 +392,10 @@ class SyncBlock(Generic[V]):
 
     def __exit__(self, *raised: Any) -> None:
         self._guarding.close()
-        self._call(self._block.__aexit__(*raised))
+        try:
+            self._call(self._block.__aexit__(*raised))
+        finally:
+            self._apart.__exit__(*raised)
 
     # A coroutine under a plain decorator also gets a BlockingTask.
     async def __aenter__(self) -> V:
