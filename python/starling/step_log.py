@@ -64,7 +64,7 @@ class StepLog:
         self.saved: Any = assignment.get("saved")
         self.guards: list[Guard] = []  # of a blocking handler, for the threads that it starts too
         self._task = assignment.get("id")
-        self._has_key = bool(assignment.get("key"))
+        self._has_key = bool(assignment.get("key", True))  # if it does not say, the node decides
         self._delivery = link.delivery
         self._began = time.monotonic()
         self._has_ended = False  # the handler

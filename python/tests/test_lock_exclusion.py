@@ -2,12 +2,15 @@
 
 import asyncio
 import json
+import tempfile
 import time
 from collections.abc import Awaitable, Callable
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, ExitStack
+from pathlib import Path
 from typing import Any
 
 import pytest
+from token_mesh import TokenMesh
 
 import starling
 from starling import BlockingTask, Mesh, Task
@@ -309,3 +312,13 @@ async def test_a_run_goes_on_only_when_the_task_in_its_slot_has_ended(sim: Simul
         await robot.result("shelf")
     assert legs[:2] == [["shelf"], ["charger"]]
     assert all(each == ["shelf"] for each in legs[2:])
+
+
+def test_the_lease_of_a_lock_needs_the_rights_of_the_lock() -> None:
+    with ExitStack() as stack:
+        mesh = TokenMesh(Path(stack.enter_context(tempfile.TemporaryDirectory())), stack)
+        worker, writer = mesh.agent("ann", "work,write:shop/"), mesh.agent("bob", "write:shop/")
+        acquire = "POST /v1/leases/starling/task-lock/{}/acquire"
+        assert worker.refusal(acquire.format("pay/7"), term_ms=5000) == "scope_missing"
+        assert writer.refusal(acquire.format("shop/7"), term_ms=5000) == "scope_missing"
+        assert worker(acquire.format("shop/7"), term_ms=5000)["fence"] > 0

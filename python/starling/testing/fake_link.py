@@ -92,7 +92,7 @@ class FakeLink:
     def new_log(self, id: str, run: Run | None = None) -> StepLog:
         steps, replay = list(self.steps.values()), {"choices": self._choices, "mesh": "fake"}
         assignment = copy.deepcopy(
-            {"id": id, "key": id, "steps": steps, "saved": self.saved, "replay": replay}
+            {"id": id, "steps": steps, "saved": self.saved, "replay": replay}
         )
         self.chunks = [each for each in self.chunks if each.scope or each.is_saved]
         self._header = [each.data for each in self.chunks if not each.scope]
