@@ -236,7 +236,7 @@ async def test_a_handler_cannot_go_past_a_changed_call(
         @mesh.skill("job", suspend_after=0)
         async def handle(_: None, task: Task[None]) -> str:
             async def work() -> None:
-                with suppress(starling.CallChanged if how == "inside" else ()):
+                with suppress(*[starling.CallChanged] * (how == "inside")):
                     await paying(mesh, pay)
                 assert is_edited
 
@@ -407,7 +407,7 @@ async def test_an_offer_that_restarts_a_dead_letter_warns_of_its_steps(sim: Simu
 
         for if_dead, count in (None, 0), (None, 1), ("resume", 1), ("restart", 1):
             with pytest.raises(starling.DeadLettered):
-                await mesh.offer("job", id="job", if_dead=if_dead)  # type: ignore[call-overload]
+                await mesh.offer("job", id="job", if_dead=if_dead)  # type: ignore[arg-type]
             assert warnings() == count
         prefix = (await mesh._node.call("GET", "/v1/status"))["mesh"]
         task = await mesh.task("job")
