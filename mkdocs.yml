@@ -126,6 +126,7 @@ nav:
           - internals/design/bids.md
           - internals/design/events.md
           - internals/design/limits.md
+          - internals/design/locks.md
           - internals/design/conflicts.md
           - internals/design/schedules.md
           - internals/design/features.md

@@ -102,8 +102,8 @@ TEST_CASE("every kind of fault is read as it was printed, whatever its amount",
 TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     // Whoever adds a member adds its row to plan_fields(), and a name here.
     const Plan plan;
-    [[maybe_unused]] const auto& [seed, nodes, duration, healed, buggify, network, disk, process,
-                                  load, faults] = plan;
+    [[maybe_unused]] const auto& [seed, nodes, duration, healed, buggify, upgrade_from, network,
+                                  disk, process, load, faults] = plan;
     [[maybe_unused]] const auto& [latency, spread, jitter, unacked, retransmit, linger, pipe,
                                   bandwidth, regions, loss, guests] = network;
     [[maybe_unused]] const auto& [journal, sync_min, sync_mean, read, work, pieces, log, history,
@@ -116,7 +116,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
                                   walls, fleet, transactions, outputs, large, schedules, limited] =
         load;
     [[maybe_unused]] const auto& [fail, silent, late, twice, poison] = workers;
-    CHECK(plan_fields().size() == 5 + 10 + 9 + 13 + 29 + 5);
+    CHECK(plan_fields().size() == 6 + 10 + 9 + 13 + 29 + 5);
 
     Plan before = drawn_plan(100);
     before.faults.clear();
