@@ -1,4 +1,4 @@
-// Lends the slot of a program that only awaits the voters, so that tasks without a quorum still run.
+// Lends the slot of a program that only awaits the voters, so that tasks without a quorum can run.
 //
 //   waiting ──a second, and no other step runs──> lent ──a response──> has a slot again
 //

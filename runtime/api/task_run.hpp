@@ -28,8 +28,8 @@ struct TaskRun {
     // No attempt of a task without a key could make this call, so a failure after it is final.
     void note_need_of_key(const std::string& call) const;
 
-    // Each takes the choices that the run has not sent yet. If the run has lost the lease of a lock,
-    // its result and its failure are replaced by a hand-over, whose report never counts.
+    // Each takes the choices that the run has not sent yet. If the run has lost a lock's lease,
+    // a hand-over replaces its result or its failure, and the report does not count.
     [[nodiscard]] calls::Request<TaskReport> hand_over_request() const;
     [[nodiscard]] calls::Request<TaskReport> finish_request(const Value& result) const;
     [[nodiscard]] calls::Request<TaskReport> failure_request(RunFailure failure) const;
