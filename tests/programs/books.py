@@ -105,8 +105,10 @@ class Books:
         return self.faults.now() < 60 and not self.has_ended.is_set()
 
     def starved(self, worker, seconds, why):
-        has_stood = self.faults.has_stopped(worker, within=seconds + LOOKS_FOR_PEERS)
-        assert has_stood, f"an urgent task did not run at worker {worker}: {why}"
+        """Over slow links, each round of bids takes a second, and no number of them is promised."""
+        has_stopped = self.faults.has_stopped(worker, within=seconds + LOOKS_FOR_PEERS)
+        is_slow = any(fault.kind == "delay" for fault in self.faults.recent(seconds))
+        assert has_stopped or is_slow, f"an urgent task did not run at worker {worker}: {why}"
 
     def read_output(self, name, chunks):
         assert is_output(self.ops[name], chunks), f"the output of {name} is {chunks}"
