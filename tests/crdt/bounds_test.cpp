@@ -137,7 +137,7 @@ TEST_CASE("what does not fit into one frame waits for the next question", "[crdt
     Serves serves;
     Effects out;
     const Range range{origin_of(1), 1, 9};
-    REQUIRE(serves.on_want(NodeId{}, {{range}}, out) == WantVerdict::served);
+    REQUIRE(serves.on_want(NodeId{}, {{range}}, VolatileOrder(), out) == WantVerdict::served);
     const Bytes large = encoded(SealedBatch{Bytes(limits::batch_bytes - 100), {}});
     const std::vector<ByteView> stored(3, large);
     REQUIRE(serves.on_fetched(out.fetches()[0].tag, stored, out));
