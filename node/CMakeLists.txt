@@ -61,6 +61,7 @@ target_sources(starling_node PRIVATE
   core/member_requests.cpp
   core/requests.cpp
   core/rollback_vouching.cpp
+  core/stall_guard.cpp
   core/step_request.cpp
   core/task_requests.cpp
   core/token_requests.cpp
