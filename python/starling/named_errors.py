@@ -585,6 +585,14 @@ class DiskLow(Overloaded):
     """The data directory's disk has less than 64 MiB free. Nothing changed."""
 
 
+class DiskStalled(Overloaded):
+    """The node has paused itself, because its disk completed no write for 5 s. Nothing changed."""
+
+
+class CommitStalled(Unknown):
+    """The node's disk stalled while the request was pending. The request may still take effect."""
+
+
 class EventsFull(Overloaded):
     """The event log is full, and the policy refuses further events of this type."""
 

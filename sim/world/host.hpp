@@ -23,12 +23,14 @@
 //   I6  Each disk has a journal with an id of its own.
 //   I7  A process that hears of a higher boot of its own ends, and leaves that boot on its disk.
 //   I8  A process with a chosen release ends when its core finds the mesh's level unsupported.
+//   I9  A process whose disk has stalled pauses its core (node/core/stall_guard.hpp).
 //
 // Not thread safe.
 #pragma once
 
 #include "base/effects.hpp"
 #include "node/core/core.hpp"
+#include "node/core/stall_guard.hpp"
 #include "sim/checks/check.hpp"
 #include "sim/disk/disk.hpp"
 #include "sim/disk/outbox.hpp"
@@ -205,6 +207,9 @@ public:
 
     [[nodiscard]] bool ready() const;
 
+    // I9. Its state() is still `running`.
+    [[nodiscard]] bool is_stalled() const { return stall_.is_stalled(); }
+
     // The protocol level that its process knows; 0 if it is down.
     [[nodiscard]] std::uint8_t level() const { return core_ ? core_->level() : std::uint8_t{0}; }
 
@@ -269,6 +274,10 @@ private:
     void accept(Input input, Duration now);
     void schedule_turn(Duration now);
     void turn(Duration now);
+    void observe_disk(Duration now);
+    [[nodiscard]] bool waits_for_disk(Duration now);
+    void answer(CallId call, ByteView body, bool last);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
     Duration begin_turn(Duration now);
     Taken take_inputs(Duration now);
     [[nodiscard]] Duration time_of(const Taken& taken, std::uint64_t signatures) const;
@@ -332,6 +341,8 @@ private:
     std::unique_ptr<node::NodeCore> core_;
     Effects own_effects_;  // on a machine, where others' turns begin before one ends
     Effects& effects_;     // of the turn that is under way
+    node::StallGuard stall_;
+    std::uint64_t calls_refused_ = 0;  // up to this one, the inbox has no call to refuse
     Fifo<Input> inbox_;
     Outbox<Held> outbox_;
     bool turn_due_ = false;
