@@ -27,6 +27,7 @@ target_sources(starling_sim PRIVATE
   checks/head_check.cpp
   checks/history.cpp
   world/host.cpp
+  world/host_stall.cpp
   world/host_threads.cpp
   world/identities.cpp
   network/latency_matrix.cpp

@@ -78,6 +78,7 @@ void Host::crash(Duration now) {
         if (const auto* frame = std::get_if<HeldFrame>(&held)) around_.bodies.release(frame->body);
     });
     disk_.crash();
+    stall_ = {};
     turn_due_ = false;
     synced_in_pause_ = false;
     wake_due_.reset();
@@ -142,7 +143,7 @@ void Host::thaw(Duration now) {
 
 void Host::drift(Duration gain, Duration now) {
     clock_.drift(gain, now);
-    if (core_) wake_at(core_->next_deadline(), now);
+    if (core_) wake_at(next_deadline(), now);
 }
 
 void Host::on_arrival(const Arrival& arrival, Duration now) {
@@ -187,6 +188,7 @@ std::optional<CallId> Host::call(Bytes request, Duration now) {
 }
 
 void Host::end_call(CallId call) {
+    stall_.on_call_ended(call);
     if (core_) core_->on_call_ended(call);
 }
 
@@ -195,7 +197,7 @@ const NodeId& Host::id() const {
 }
 
 bool Host::ready() const {
-    return core_ && core_->ready();
+    return core_ && core_->ready() && !is_stalled();
 }
 
 void Host::accept(Input input, Duration now) {
@@ -212,7 +214,7 @@ void Host::schedule_turn(Duration now) {
 
 void Host::turn(Duration now) {
     turn_due_ = false;
-    if (state_ != ProcessState::running) return;
+    if (state_ != ProcessState::running || waits_for_disk(now)) return;
     busy_until_ = now + begin_turn(now);
     if (gives_way()) return;
     end_turn(now);
@@ -282,6 +284,7 @@ void Host::take(const node::LinkEvent& event, Duration now) {
 }
 
 void Host::take(const Call& call, Duration now) {
+    stall_.on_call(call.id, call.request);
     core_->on_call(call.id, call.request, moment(now), effects_);
 }
 
@@ -297,16 +300,6 @@ void Host::take(const OwnFrame& own, Duration now) {
     around_.bodies.release(own.body);
 }
 
-void Host::report_health(Duration now) {
-    node::DriverHealth health;
-    if (const auto oldest = disk_.oldest_waiting()) health.oldest_batch = now - *oldest;
-    health.last_turn = last_turn_;
-    health.free_bytes = free_bytes_;
-    health.handed = disk_.written();
-    health.durable = disk_.durable();
-    core_->on_health(health, effects_);
-}
-
 void Host::end_turn(Duration now) {
     for (const TraceRecord& record : effects_.traced()) {
         around_.hash.add(now, setup_.number, record);
@@ -320,7 +313,8 @@ void Host::end_turn(Duration now) {
     carry_out_answers(gate);
     effects_.clear();
     start_disk(now);
-    wake_at(core_->next_deadline(), now);
+    observe_disk(now);
+    wake_at(next_deadline(), now);
 }
 
 void Host::carry_out_links(Duration now) {
@@ -380,12 +374,12 @@ Told Host::told(const NodeId& peer, Kind kind, Bodies::Handle body, Duration now
 }
 
 void Host::carry_out_answers(std::uint64_t gate) {
-    for (const Answer& answer : effects_.answers()) {
-        const ByteView body = effects_.view(answer.body);
-        if (answer.gate == Gate::open || gate <= disk_.durable()) {
-            around_.watcher.on_answer(setup_.number, answer.call, body, answer.last);
+    for (const Answer& each : effects_.answers()) {
+        const ByteView body = effects_.view(each.body);
+        if (each.gate == Gate::open || gate <= disk_.durable()) {
+            answer(each.call, body, each.last);
         } else {
-            outbox_.hold(gate, HeldAnswer{answer.call, answer.last, copy_of(body)});
+            outbox_.hold(gate, HeldAnswer{each.call, each.last, copy_of(body)});
         }
     }
 }
@@ -409,6 +403,7 @@ void Host::on_synced(Duration now) {
     }
     auto finished = disk_.finish();
     if (!finished) return around_.watcher.on_failed(setup_.number);
+    observe_disk(now);
     if (around_.machine == nullptr) release_held(now);
     for (Disk::Fetched& fetched : finished->fetched) accept(std::move(fetched), now);
     start_disk(now);
@@ -423,8 +418,8 @@ void Host::leave(const Held& held, Duration now) {
     if (const auto* frame = std::get_if<HeldFrame>(&held)) {
         send(*frame, now);
         around_.bodies.release(frame->body);
-    } else if (const auto* answer = std::get_if<HeldAnswer>(&held)) {
-        around_.watcher.on_answer(setup_.number, answer->call, answer->body, answer->last);
+    } else if (const auto* response = std::get_if<HeldAnswer>(&held)) {
+        answer(response->call, response->body, response->last);
     }
 }
 
@@ -442,7 +437,7 @@ void Host::on_wake(Duration now) {
     if (wake_due_ != now) return;  // an earlier one took its place
     wake_due_.reset();
     if (state_ != ProcessState::running) return;  // resume() takes a turn
-    const auto deadline = core_->next_deadline();
+    const auto deadline = next_deadline();
     if (deadline && *deadline <= moment(now).boot_time) return schedule_turn(now);
     wake_at(deadline, now);
 }

@@ -47,6 +47,9 @@ std::optional<Duration> Host::drive(Duration now) {
         const bool more = !inbox_.empty() || (deadline && *deadline <= moment(now).boot_time);
         if (!more) return std::nullopt;
     }
+    if (waits_for_disk(now)) {
+        return calls_refused_ == calls_ ? std::nullopt : std::optional(around_.process.turn);
+    }
     driver.working = true;
     return begin_turn(now);
 }
