@@ -1,11 +1,11 @@
 #include "cli/exec/worker.hpp"
 
 #include "cli/causes/traces.hpp"
+#include "cli/client/asking.hpp"
 #include "cli/task_steps/block_guard.hpp"
 #include "cli/task_steps/block_log.hpp"
 #include "cli/task_steps/choice_log.hpp"
 #include "cli/task_steps/step_client.hpp"
-#include "server/common/catalogue.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/fields.hpp"
@@ -82,13 +82,8 @@ std::optional<Report> report_on_locks(RunLog& log) {
 
 // Says where the program failed. If no failure escaped, the node strikes them all, which must not
 // happen to a program that was killed. Its report therefore has an empty name, which no call has.
-void add_failure_trace(Report& report, const ProgramEnd& end, RunLog& log) {
+void add_failure_trace(Report& report, const ProgramEnd& end, const Value& last_call) {
     const bool has_exited = end.how == ProgramEnd::How::exited;
-    if (has_exited && end.number == static_cast<int>(Exit::usage) && log.has("needed_key", {})) {
-        report.body["retry"] = false;
-    }
-    if (!ChoiceLog(log).is_on()) return;
-    const Value last_call = log.last("outcome");
     const bool has_failed = has_exited && flag_at(last_call, "failed");
     if (has_failed) report.body["step"] = at(last_call, "name");
     if (has_failed) report.body["escaped"] = Value::List{at(last_call, "name")};
@@ -321,7 +316,8 @@ Report Worker::report_on(Run& run) {
     changed_.notify_all();
     Value::List waits = std::exchange(run.waits, {});
     const bool hands_over = std::exchange(run.hands_over, false);
-    if (auto report = run.stopped ? std::nullopt : report_on_locks(*run.log)) return *report;
+    if (auto report = run.log && !run.stopped ? report_on_locks(*run.log) : std::nullopt)
+        return *report;
     if (hands_over && halted && !run.stopped) {
         return handed_over_report("handed over: the worker is shutting down");
     }
@@ -329,15 +325,18 @@ Report Worker::report_on(Run& run) {
     if (halted) return stopped_report(run.why);
     const ProgramEnd brief{.how = end.how, .number = end.number, .errors = std::move(end.errors)};
     Report report = work_.report_of(std::move(end));
-    if (report.action == "fail") add_failure_trace(report, brief, *run.log);
+    if (report.action == "fail" && run.log && ChoiceLog(*run.log).is_on()) {
+        add_failure_trace(report, brief, run.log->last("outcome"));
+    }
     return report;
 }
 
-// Returns the log's address for the program.
+// Returns the log's address for the program. It is empty if the task has no key.
 std::string Worker::open_log(Run& run) {
     const std::scoped_lock held(lock_);
     if (run.later) run.task = std::move(*run.later);
     run.later.reset();
+    if (text_at(run.task, "key").empty()) return {};
     const bool is_crowded = taken_ > work_.slots + waiting_programs_max;
     run.suspend_after = is_crowded ? std::chrono::milliseconds() : work_.suspend_after;
     run.suspend_by_ms = suspension_deadline(timeout_of(run.task, work_.limit));

@@ -91,7 +91,7 @@ private:
         std::thread thread{};
         Halt halt{};
         std::optional<Value> later{};  // an assignment that replaces `task` for the next program
-        std::optional<RunLog> log{};   // of the latest program
+        std::optional<RunLog> log{};   // of the latest program, if the task has a key
         std::optional<LockLeases> leases{};  // while that program runs
         std::chrono::milliseconds suspend_after{};
         std::int64_t suspend_by_ms = 0;

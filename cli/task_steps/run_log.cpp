@@ -81,13 +81,6 @@ std::set<std::string> recorded_names(const Value& task) {
     return names;
 }
 
-tl::unexpected<Error> program_needs_key() {
-    return failure(
-        ErrorCode::invalid, "needs_key",
-        "the task was offered without a key or without a quorum, so it cannot have steps",
-        "offer the task with a key, and with a quorum");
-}
-
 }  // namespace
 
 RunLog RunLog::create(const Value& task) {
@@ -101,20 +94,12 @@ RunLog RunLog::create(const Value& task) {
         fmt::format("{}\n{}\n{}\n", json_text(at(task, "saved")), json_text(at(task, "inputs")),
                     json_text(at(task, "feedback")));
     if (append_to_file(run.values_, values) && append_to_file(run.log_, run.address_ + '\n')) {
-        if (text_at(task, "key").empty()) run.append("keyless", {});
         run.hold(Mark::program);
     }
     return run;
 }
 
 Result<RunLog> RunLog::open() {
-    auto run = open_for_any_task();
-    if (!run || !run->has("keyless", {})) return run;
-    run->append("needed_key", {});
-    return program_needs_key();
-}
-
-Result<RunLog> RunLog::open_for_any_task() {
     const auto address = environment_value(run_log_variable);
     const auto parts = split(address.value_or(""), ':');
     if (parts.size() != 4 && environment_value("STARLING_TASK_ID").value_or("").empty()) {
@@ -123,7 +108,11 @@ Result<RunLog> RunLog::open_for_any_task() {
                        "starling run --skill SKILL -- ./script.sh; events and messages have no "
                        "steps, so offer a task from their handlers");
     }
-    if (parts.size() != 4) return program_needs_key();  // under a worker of release 0.2.0
+    if (parts.size() != 4) {
+        return failure(ErrorCode::invalid, "needs_key",
+                       "the task was offered without a key or a quorum, so it cannot have steps",
+                       "offer the task with a key, and with a quorum");
+    }
     RunLog run;
     run.address_ = address.value_or("");
     run.worker_ = static_cast<pid_t>(parse_number(parts[0]).value_or(0));
@@ -142,7 +131,7 @@ Result<RunLog> RunLog::open_for_any_task() {
 }
 
 std::optional<RunLog> RunLog::pin() {
-    auto run = open_for_any_task();
+    auto run = open();
     if (!run) return std::nullopt;
     run->hold(Mark::pin);
     return std::move(*run);

@@ -88,7 +88,6 @@ public:
     [[nodiscard]] Result<void> replace_saved(const Value& saved) const;
 
 private:
-    [[nodiscard]] static Result<RunLog> open_for_any_task();
     [[nodiscard]] std::string_view text();
 
     Descriptor log_;
