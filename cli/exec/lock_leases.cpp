@@ -1,5 +1,6 @@
 #include "cli/exec/lock_leases.hpp"
 
+#include "cli/client/asking.hpp"
 #include "cli/exec/lease_keeper.hpp"
 #include "server/common/json.hpp"
 #include "server/common/random_name.hpp"
