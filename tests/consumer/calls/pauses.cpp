@@ -8,6 +8,7 @@ void use_pause_calls(starling::Node& node, starling::Task& task) {
     use(node.ask(calls::paused_skills()));
     use(node.ask(calls::resume_skill("llm")));
     use(node.ask(calls::yield_permit(task.award(), true)));
+    use(node.ask(calls::yield_slot(task.award(), true)));
     use(node.ask(calls::fail_and_pause(task.release(), "429", 30s)));
 }
 

@@ -40,6 +40,7 @@ void use_steps_of_task(starling::Task& task) {
     if (!paid)
         use(task.fail(starling::replayed_error(starling::stored_failure(paid.error())).message));
     if (options.check(task.step_key("pay"))) use(task.suspend(options.backoff("pay", 1, 1)));
+    if (!task.fence("customer")) return;
     if (starling::stored_failure(task.steps().at(0)).is_null()) use(task.end_block("customer"));
     use(task.suspend(starling::TaskWait::event("payment", {"order.paid"})));
 }
