@@ -223,7 +223,7 @@ async def pool_thread(column: Column) -> None:
                 with ThreadPoolExecutor(1) as pool:
                     pool.submit(job).result()
 
-            task.step("outer", in_pool, attempts=2, backoff=0.1)
+            task.step("outer", in_pool, attempts=2, backoff=0)  # a pause could end the run
 
         await run_tasks(column)
 

@@ -36,7 +36,7 @@ RULES: list[tuple[str, str, Refused | Kept]] = [
     ("*", "act-shared act-large act-disk act-volatile", Refused("key_not_strict")),
     ("task-without-a-quorum", "task-*", Refused("needs_key")),
     ("step", "task-lock task-reserve", Refused("invalid")),
-    ("pool-thread", "task-lock", Refused("step_repeated", 1)),
+    ("pool-thread", "task-lock task-reserve", Refused("step_repeated", 1)),
     ("redelivered-event", "set-large", Refused("value_too_long")),
     ("redelivered-event", "set-strict", Refused("strict_key")),
     ("redelivered-event", "set-volatile", Refused("volatile_key")),
