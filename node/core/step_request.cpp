@@ -3,6 +3,7 @@
 #include "auction/task/epoch.hpp"
 #include "node/core/serving.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/services/state/state_values.hpp"
 #include "node/services/steps/wait_probes.hpp"
 
 namespace starling::node {
@@ -35,14 +36,47 @@ std::optional<Bytes> kept_of_offer(Decoder& decoder, ByteView response) {
     return response_of(std::move(*task));
 }
 
-// The response to a repeated id belongs to other values than those of this request.
-OnceCall::Keep keeping_values(std::vector<Value> values) {
-    return [values = std::move(values)](Decoder& decoder, ByteView response) {
+// In a receipt, each value follows its key, because an edit may reorder the keys. The response to a
+// repeated id belongs to other values than those of this request.
+OnceCall::Keep keeping_values(const WriteAsk& ask, std::vector<Value> values) {
+    std::vector<Value> named;
+    for (const WriteStep& step : ask.steps) {
+        if (values.empty() || step.action == WriteAction::publish) continue;
+        Value& value = values.at(named.size() / 2);
+        named.emplace_back(step.key);
+        named.push_back(std::move(value));
+    }
+    return [named = std::move(named)](Decoder& decoder, ByteView response) {
         auto written = answer_from<Written>(decoder, response);
         if (!written) return std::optional(Bytes());
-        if (written->sequence == 0) written->values = values;
+        if (written->sequence == 0) written->values = named;
         return std::optional(response_of(std::move(*written)));
     };
+}
+
+Value current_strict_value(const Serving& request, const std::string& key) {
+    const auto views = request.parts.store.read(key, request.turn.out);
+    const auto copy = std::ranges::find(views, crdt::Type::agreed, &crdt::View::type);
+    return copy == views.end() ? Value() : entry_of(*copy, request.turn.now.wall).value();
+}
+
+// A key of a transaction that the receipt lacks gets its current value.
+Written with_values_of(const Serving& request, const WriteAsk& ask, Written written) {
+    const std::vector<Value> named = std::exchange(written.values, {});
+    const bool is_derived = std::ranges::any_of(ask.steps, &WriteStep::derived);
+    if (!is_derived || written.sequence != 0) return written;
+    for (const WriteStep& step : ask.steps) {
+        if (step.action == WriteAction::publish) continue;
+        std::size_t place = 0;
+        while (place + 1 < named.size() && named[place] != Value(step.key)) place += 2;
+        if (place + 1 < named.size()) {
+            written.values.push_back(named[place + 1]);
+        } else if (ask.is_transaction) {
+            written.values.push_back(current_strict_value(request, step.key));
+        }
+    }
+    if (encoded(Ok{written}).size() > limits::page_bytes) written.values.clear();
+    return written;
 }
 
 // The steps of a computed transaction differ between executions, and its probe has no events.
@@ -50,9 +84,8 @@ OnceCall once_call_of(const WriteAsk& ask, bool is_computed) {
     OnceCall once;
     for (const WriteStep& each : ask.steps) {
         const bool is_event = each.action == WriteAction::publish;
-        if (is_event && is_computed) continue;
         if (!is_computed) once.shape |= std::uint64_t{1} << static_cast<unsigned>(each.action);
-        if (once.label.empty()) {
+        if (once.label.empty() && !(is_event && is_computed)) {
             once.label = is_event             ? "event '"
                          : ask.is_transaction ? "transaction on '"
                                               : "write of '";
@@ -63,7 +96,8 @@ OnceCall once_call_of(const WriteAsk& ask, bool is_computed) {
             continue;
         }
         const Bytes about = value_bytes(Value::List{each.value["source"], each.value["subject"]});
-        once.keys.push_back(short_hash(about, touched(Touched::event, each.key)));
+        (is_computed ? once.further : once.keys)
+            .push_back(short_hash(about, touched(Touched::event, each.key)));
     }
     return once;
 }
@@ -109,7 +143,8 @@ bool StepRequest::fill_once(std::string& id, OnceCall once) {
 
 bool StepRequest::is_answered_by_receipt(const Serving& request) {
     if (!once_) return false;
-    if (derived_ != nullptr) once_->keep = keeping_values(values_after(request, *derived_));
+    if (derived_ != nullptr)
+        once_->keep = keeping_values(*derived_, values_after(request, *derived_));
     const ReceiptVerdict recalled =
         ids_.receipts().recall(call_, step_, std::move(*once_), request.turn);
     if (recalled.refusal) {
@@ -149,6 +184,10 @@ void StepRequest::identify(WriteAsk& ask) {
     if (!accumulates) return static_cast<void>(fill(id, WriteAsk::call));
     fill_once<WriteAsk>(id, once_call_of(ask, is_computed));
     if (std::ranges::any_of(ask.steps, &WriteStep::derived)) derived_ = &ask;
+    answer_ = [&ask](const Serving& request, const ReceiptVerdict& done) {
+        request.turn.out.answer(request.call,
+                                Ok{with_values_of(request, ask, done.answer<Written>())});
+    };
 }
 
 void StepRequest::identify(MailSendAsk& ask) {

@@ -39,13 +39,14 @@ struct OnceCall {
     std::string id{};        // empty: the step has made too many calls to get one
     bool is_chosen = false;  // by the client
     std::uint64_t arguments = 0;
-    std::uint64_t after = 0;            // the same with StepContext::after, or 0
-    std::vector<std::uint64_t> keys{};  // from touched()
-    std::uint64_t shape = 0;            // its kind and function, without keys and values
-    std::string label{};                // for messages, such as "write of 'stock'"
-    bool is_local = false;              // its id names it at this node only
-    bool id_lasts = false;              // its id is remembered for as long as its effect
-    Keep keep{};                        // null: the response is kept as it is
+    std::uint64_t after = 0;               // the same with StepContext::after, or 0
+    std::vector<std::uint64_t> keys{};     // from touched()
+    std::vector<std::uint64_t> further{};  // the same, but a repetition may have others
+    std::uint64_t shape = 0;               // its kind and function, without keys and values
+    std::string label{};                   // for messages, such as "write of 'stock'"
+    bool is_local = false;                 // its id names it at this node only
+    bool id_lasts = false;                 // its id is remembered for as long as its effect
+    Keep keep{};                           // null: the response is kept as it is
 };
 
 struct ReceiptVerdict {

@@ -265,6 +265,43 @@ async def test_a_handler_cannot_go_past_a_changed_call(
         assert await value(mesh, "s/paid") == 20
 
 
+@pytest.mark.parametrize("id", [None, "o-17"])
+@scripted
+async def test_a_receipt_gives_each_key_its_value_after_an_edit_of_the_keys(
+    sim: Simulation, tmp_path: Path, id: str | None
+) -> None:
+    async with starling.connect("shop") as mesh:
+        keys, pay = ["s/a", "s/b"], module(tmp_path, "pay = lambda a, b: (1, 2)\n")["pay"]
+        job = Job(mesh, lambda mesh: mesh.transact(keys, pay, id=id))
+        await job.fail()
+        await mesh.transact(["s/a", "s/c"], lambda a, c: (7, 3))
+        keys = ["s/c", "s/b", "s/a"]
+        pay = module(tmp_path, "pay = lambda c, b, a: (c, 2, 1)\n")["pay"]
+        if id is None:
+            await job.stops()
+        await job.requeue(call_done=None if id else True)
+        assert job.results == [[1, 2], [3, 2, 1]]
+
+
+@pytest.mark.parametrize("id", [None, "o-17"])
+@pytest.mark.parametrize("order", [1, -1])
+@scripted
+async def test_an_event_that_moves_into_or_out_of_a_transaction_stops_the_task(
+    sim: Simulation, tmp_path: Path, order: int, id: str | None
+) -> None:
+    calls = [
+        "mesh.publish('paid', 1)",
+        f"mesh.transact(['s/a'], lambda a: [1], events=[('paid', 1)], id={id!r})",
+    ]
+    async with starling.connect("shop") as mesh:
+        job = Job(mesh, all_calls)
+        ends: list[Callable[[], Awaitable[None]]] = [job.fail, job.stops]
+        for call, end in zip(calls[::order], ends, strict=True):
+            scope = module(tmp_path, f"async def work():\n    await {call}\n    assert False\n")
+            scope["mesh"], vars(job)["work"] = mesh, scope["work"]
+            await end()
+
+
 @scripted
 async def test_unchanged_code_that_skips_finished_items_books_the_others(sim: Simulation) -> None:
     booked: set[int] = set()

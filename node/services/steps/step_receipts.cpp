@@ -123,6 +123,8 @@ Receipt StepReceipts::receipt_for(const StepContext& step, const OnceCall& once,
         for (const std::uint64_t key : receipt.keys) id.add(key);
         receipt.id = derived_id(id.add(once.id).finish());
     }
+    receipt.keys.insert(receipt.keys.end(), once.further.begin(), once.further.end());
+    std::ranges::sort(receipt.keys);
     if (receipt.keys.size() > limits::page_items) receipt.keys.resize(limits::page_items);
     return receipt;
 }
