@@ -74,9 +74,10 @@ TEST_CASE("a restarted worker's node learns which volatile writes it has", "[vol
 TEST_CASE("an event follows its sender's volatile writes", "[volatile_order]") {
     Fleet mesh(GENERATE(3U, 12U));
     mesh.delay_rows(300ms);
-    if (GENERATE(false, true)) {  // the robot then pulls the event from another node's log
-        mesh.drops = [](std::size_t from, std::size_t to, Kind kind) {
-            return from == 0 && to == robot && kind == Kind::batches;
+    if (GENERATE(false, true)) {  // the robot may then pull the event from another node's log
+        mesh.delays = [rows = mesh.delays](std::size_t from, std::size_t to, Kind kind) {
+            const bool is_late = from == 0 && to == robot && kind == Kind::batches;
+            return is_late ? Duration{3s} : rows(from, to, kind);
         };
     }
     for (int cell = 0; cell < 2000; ++cell)  // more than the frames that may be under way
