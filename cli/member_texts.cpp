@@ -86,11 +86,12 @@ std::string margin_text(const Value& status) {
     return fmt::format("{} more may fail", margin);
 }
 
-std::string awaited_voters_text(const Value& status) {
+// Empty if the list is.
+std::string member_names_text(const Value& status, std::string_view list, const char* lead) {
     std::string text;
-    for (const Value& voter : list_at(status, "voters_awaited")) {
-        const auto* name = voter.as<std::string>();
-        if (name != nullptr) text += (text.empty() ? " · waiting for " : ", ") + printable(*name);
+    for (const Value& member : list_at(status, list)) {
+        const auto* name = member.as<std::string>();
+        if (name != nullptr) text += (text.empty() ? lead : ", ") + printable(*name);
     }
     return text;
 }
@@ -100,7 +101,8 @@ std::string voters_text(const Value& status) {
                        number_at(status, "voters"), margin_text(status),
                        counted(number_at(status, "vacant_seats"), "vacant"),
                        counted(number_at(status, "removed_voters"), "removed"),
-                       counted(number_at(status, "spares"), "spare"), awaited_voters_text(status));
+                       counted(number_at(status, "spares"), "spare"),
+                       member_names_text(status, "voters_awaited", " · waiting for "));
 }
 
 // Whether there are enough spares for a mesh that survives more failures.
@@ -199,7 +201,9 @@ std::string status_text(const Value& status, const std::string& rules) {
         {"address", first_address(status) + "  (bound to " + text_at(status, "bound") + ")"},
         {"mode",
          text_at(status, "mode") + (flag_at(status, "voter") ? ", votes in registers" : "")},
-        {"members", fmt::format("{} alive{}", number_at(status, "alive"), trouble_text(status))},
+        {"members",
+         fmt::format("{} alive{}{}", number_at(status, "alive"), trouble_text(status),
+                     member_names_text(status, "stalled_members", " · disk stalled on "))},
         {"voters", voters_text(status)},
         {"links", links_text(status)},
         {"state", replica_text(status)},

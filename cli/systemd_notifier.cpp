@@ -71,7 +71,12 @@ void SystemdNotifier::report(Node& node) {
     if (asked_ && asked_->ready()) {
         const auto status = asked_->wait();
         asked_.reset();
-        if (status) on_status(*status);
+        if (status) {
+            on_status(*status);
+        } else if (status.error().name == "disk_stalled") {
+            if (!is_stopping_) show("paused, because its disk has stalled");
+            on_response();
+        }
     }
     if (!asked_ && Clock::now() >= ask_at_) asked_.emplace(node.status());
 }
@@ -79,7 +84,11 @@ void SystemdNotifier::report(Node& node) {
 void SystemdNotifier::on_status(const Status& status) {
     if (!is_stopping_) show(service_status_line(status));
     if (status.ready && !is_ready_ && !is_stopping_) is_ready_ = send("READY=1");
-    if (watchdog_ && status.oldest_batch < *watchdog_) send("WATCHDOG=1");
+    on_response();
+}
+
+void SystemdNotifier::on_response() {
+    if (watchdog_) send("WATCHDOG=1");
     const auto pause = std::min(status_line_period, watchdog_.value_or(status_line_period * 4) / 4);
     ask_at_ = Clock::now() + (is_ready_ ? pause : std::chrono::microseconds{});
 }

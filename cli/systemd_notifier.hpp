@@ -2,8 +2,8 @@
 //
 // Invariants:
 //   I1  READY=1 is sent once, when the node has joined its mesh and has the state.
-//   I2  WATCHDOG=1 is sent only when the node's event loop has answered a request, and no write has
-//       waited for the disk for longer than the watchdog's period.
+//   I2  WATCHDOG=1 is sent only when the node's event loop has answered a request. A stalled
+//       disk does not stop it, or one storage outage would restart every node.
 //
 // It never blocks: a message that cannot be sent is repeated with the next report. Not thread safe.
 #pragma once
@@ -34,6 +34,7 @@ private:
     using Clock = std::chrono::steady_clock;
 
     void on_status(const Status& status);
+    void on_response();
     bool send(const std::string& message);
 
     std::string address_;

@@ -216,6 +216,7 @@ std::optional<MemberView> Gossip::member(const NodeId& id) const {
     view.addresses = record->shared_addresses();
     if (!opinions_.empty()) view.accusers = opinions_.accusers(id);
     view.last_heard = peers_.last_heard(id);
+    view.had_stalled_disk = peers_.had_stalled_disk(id);
     if (const Peer* peer = peers_.find(id)) {
         if (peer->heard != BootTime{}) view.heard = peer->heard;
         view.lag = peer->lag;

@@ -69,6 +69,7 @@ Verdict Gossip::on_ping(const NodeId& from, const Ping& ping, Moment now, Effect
     }
     if (ping.sequence >= measuring_ping) return Verdict::taken;  // no later ping would end a lag
     on_lag(from, ping.lag());
+    peers_.note_disk_wait(from, std::chrono::milliseconds{ping.batch_age_ms}, now.boot_time);
     on_roots(from, ping.roots, false, now, out);
     return Verdict::taken;
 }
@@ -95,6 +96,7 @@ Verdict Gossip::on_pong(const NodeId& from, const Pong& pong, Moment now, Effect
         heartbeats_.on_promised(from, judged + std::chrono::milliseconds{pong.next_ms});
     }
     on_lag(from, pong.lag());
+    peers_.note_disk_wait(from, std::chrono::milliseconds{pong.batch_age_ms}, now.boot_time);
     const bool is_beat = pong.sequence == 0 && pong.next_ms != 0;
     if (pong.sequence == 0 && !is_beat) questions_.answered(from, now.boot_time, rest());
     on_roots(from, pong.roots, false, now, out);

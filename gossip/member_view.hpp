@@ -27,6 +27,7 @@ struct MemberView {
     Duration lag{};                 // of its disk or loop, when it last told
     std::vector<NodeId> accusers;
     std::optional<BootTime> last_heard{};  // like `heard`, but it outlasts the link; for display
+    bool had_stalled_disk = false;         // when it was last heard; for display
 
     [[nodiscard]] Boot boot() const { return claim ? claim->boot : Boot{}; }
 
@@ -35,6 +36,11 @@ struct MemberView {
     }
 
     [[nodiscard]] Mode mode() const { return claim ? claim->mode : Mode::up; }
+
+    // As far as this node can know, it is silent because it has paused itself.
+    [[nodiscard]] bool is_stalled() const {
+        return had_stalled_disk && (state == MemberState::suspect || state == MemberState::dead);
+    }
 
     [[nodiscard]] bool is_ephemeral() const { return claim && claim->is_ephemeral(); }
 };

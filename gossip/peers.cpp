@@ -49,6 +49,23 @@ std::optional<BootTime> Peers::last_heard(const NodeId& id) const {
     return lost == lost_.end() ? std::nullopt : std::optional(lost->second);
 }
 
+// A node pauses itself after 5 s (node/core/stall_guard.hpp), and sends two heartbeats a second.
+void Peers::note_disk_wait(const NodeId& id, Duration wait, BootTime now) {
+    constexpr Duration long_wait = std::chrono::seconds{3};
+    constexpr std::size_t stalling_max = 64;
+    std::erase_if(stalling_, [&](const auto& each) { return each.first == id; });
+    if (wait < long_wait) return;
+    if (stalling_.size() == stalling_max) stalling_.erase(stalling_.begin());
+    stalling_.emplace_back(id, now);
+}
+
+bool Peers::had_stalled_disk(const NodeId& id) const {
+    constexpr Duration silent_within = std::chrono::seconds{5};
+    const auto told = std::ranges::find(stalling_, id, &std::pair<NodeId, BootTime>::first);
+    if (told == stalling_.end()) return false;
+    return last_heard(id).value_or(told->second) - told->second < silent_within;
+}
+
 bool Peers::is_up(const NodeId& id) const {
     const Peer* peer = find(id);
     return peer != nullptr && peer->is_up;

@@ -81,6 +81,12 @@ public:
     // Its last frame. Only the last 64 peers that were erased are remembered.
     [[nodiscard]] std::optional<BootTime> last_heard(const NodeId& id) const;
 
+    // Its heartbeat has told for how long its oldest write has waited for the disk.
+    void note_disk_wait(const NodeId& id, Duration wait, BootTime now);
+
+    // Whether that was long when it was last heard. This outlasts the link, like last_heard().
+    [[nodiscard]] bool had_stalled_disk(const NodeId& id) const;
+
     [[nodiscard]] bool is_up(const NodeId& id) const;
 
     // Everybody a frame can be sent to now, ascending.
@@ -95,6 +101,7 @@ private:
     HashIndex<NodeId, Peer> peers_;
     std::vector<NodeId> links_;
     std::vector<std::pair<NodeId, BootTime>> lost_;  // with their last frame, the oldest first
+    std::vector<std::pair<NodeId, BootTime>> stalling_;  // with the heartbeat that told it
 };
 
 }  // namespace starling::gossip

@@ -67,6 +67,9 @@ struct STARLING_EXPORT Status {
 
     // The names, or else the short ids, of the voters that are not available.
     std::vector<std::string> voters_awaited{};
+
+    // Likewise, the members that fell silent while their writes were waiting for their disks.
+    std::vector<std::string> stalled_members{};
 };
 
 // One page of a listing, in the order of ids.

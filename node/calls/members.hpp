@@ -58,7 +58,7 @@ STARLING_DESCRIBE_LATER(Status,
                          last_turn, free_bytes, history_bytes, history_limit, vacant_seats,
                          unreached, voters, voters_available, voters_needed, failures_tolerated,
                          spares, needs_recovery, recovered_ms, removed, removed_voters, rotations),
-                        voters_awaited)
+                        voters_awaited, stalled_members)
 STARLING_DESCRIBE(Metric, name, value)
 STARLING_DESCRIBE(Histogram, name, bounds, counts, sum)
 STARLING_DESCRIBE(Metrics, counters, gauges, histograms)

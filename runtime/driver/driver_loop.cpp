@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -27,6 +28,11 @@ Error stalled(Duration within) {
         ErrorCode::failed, "node_stalled",
         "the event loop has stalled for " + std::to_string(within / std::chrono::seconds{1}) + " s",
         "this is a bug: please report it with the log", Changed::unknown};
+}
+
+LogRecord stall_record(Duration waited) {
+    return {
+        LogLevel::error, 0, "node.disk_stalled", {{"waited_ms", std::to_string(count_ms(waited))}}};
 }
 
 }  // namespace
@@ -51,8 +57,10 @@ DriverLoop::DriverLoop(Parts parts, node::Setup setup)
     watchdog_ = std::make_unique<Watchdog>(watching(parts));
     journal_ = std::make_unique<JournalThread>(std::move(parts.journal),
                                                [this](const Error& why) { end_by_itself(why); });
-    poller_->add(journal_->fd(), Interest::readable, nudge_);
-    poller_->add(calls_.fd(), Interest::readable, nudge_);
+    for (Poller* poller : {poller_.get(), &stall_poller_}) {
+        poller->add(journal_->fd(), Interest::readable, nudge_);
+        poller->add(calls_.fd(), Interest::readable, nudge_);
+    }
     if (!read_failure_) carry_out(std::move(first), now);
 }
 
@@ -96,12 +104,51 @@ bool DriverLoop::is_turning() const {
 void DriverLoop::run() {
     while (!stopping_) {
         wait();
-        turn();
+        if (!waits_for_disk()) turn();
     }
     finish();
 }
 
+// I7
+bool DriverLoop::waits_for_disk() {
+    const bool was_stalled = stall_.is_stalled();
+    if (was_stalled) journal_->quieten();
+    const Moment now = read_clocks();
+    stall_.observe(handed_, journal_->durable(), now.boot_time);
+    if (!stall_.is_stalled()) return false;
+    ready_ = false;
+    if (!was_stalled) {
+        release(now);
+        if (const LogHandler write = log_.writer()) write(stall_record(stall_.waited()));
+    }
+    refuse_calls();
+    watchdog_->turned();
+    publish(now, Duration{0});
+    return true;
+}
+
+void DriverLoop::refuse_calls() {
+    for (const auto& [call, response] : stall_.abandon_calls()) {
+        calls_.answer(call, response, true);
+        core_->on_call_ended(call);
+    }
+    for (PostedCall& call : calls_.take()) waiting_calls_.push_back(std::move(call));
+    std::set<CallId> kept;  // the end of such a call must not overtake it
+    for (PostedCall& call : std::exchange(waiting_calls_, {})) {
+        if (call.has_ended && !kept.contains(call.id)) {
+            end_call(call.id);
+        } else if (const auto refusal =
+                       call.has_ended ? std::nullopt : stall_.refusal_of(call.request)) {
+            calls_.answer(call.id, *refusal, true);
+        } else {
+            kept.insert(call.id);
+            waiting_calls_.push_back(std::move(call));
+        }
+    }
+}
+
 void DriverLoop::wait() {
+    if (stall_.is_stalled()) return stall_poller_.wait(idle_max);
     if (backlog_ == node::Backlog::left || transport_->busy() || !own_frames_.empty()) {
         poller_->wait(Duration{0});
         return;
@@ -190,8 +237,14 @@ node::Backlog DriverLoop::take_calls(Moment now, Effects& out) {
 }
 
 void DriverLoop::take_call(const PostedCall& call, Moment now, Effects& out) {
-    if (!call.has_ended) return core_->on_call(call.id, call.request, now, out);
-    if (calls_.forget(call.id)) core_->on_call_ended(call.id);
+    if (call.has_ended) return end_call(call.id);
+    stall_.on_call(call.id, call.request);
+    core_->on_call(call.id, call.request, now, out);
+}
+
+void DriverLoop::end_call(CallId call) {
+    stall_.on_call_ended(call);
+    if (calls_.forget(call)) core_->on_call_ended(call);
 }
 
 void DriverLoop::take_fetched(Moment now, Effects& out) {
@@ -274,7 +327,8 @@ void DriverLoop::keep_own(Kind kind, ByteView body, Moment now) {
 
 void DriverLoop::answer(const Effects& turn, Gate gate) {
     for (const Answer& each : turn.answers()) {
-        if (each.gate == gate) calls_.answer(each.call, turn.view(each.body), each.last);
+        if (each.gate != gate || !stall_.on_answer(each.call, each.last)) continue;
+        calls_.answer(each.call, turn.view(each.body), each.last);
     }
 }
 

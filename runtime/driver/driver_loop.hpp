@@ -13,12 +13,14 @@
 //   I5  A loop that cannot keep what it promises ends by itself: open calls get no answer, nothing
 //       that waits for the disk leaves, and `on_failure` is told why, once, from any thread.
 //   I6  Every frame and call of a turn had arrived when the turn read the clock.
+//   I7  While the disk has stalled, the loop turns only to refuse calls (node/core/stall_guard.hpp).
 //
 // Made by one thread, then run() by one other; the numbers, call queue and stop() by any.
 #pragma once
 
 #include "base/crypto.hpp"
 #include "node/core/core.hpp"
+#include "node/core/stall_guard.hpp"
 #include "runtime/driver/call_queue.hpp"
 #include "runtime/driver/journal_thread.hpp"
 #include "runtime/driver/own_address.hpp"
@@ -109,12 +111,15 @@ public:
 
 private:
     void turn();
+    [[nodiscard]] bool waits_for_disk();
+    void refuse_calls();
     void wait();
     [[nodiscard]] std::optional<BootTime> wake_at() const;
     node::Backlog take_in(Moment now, Effects& out);
     node::Backlog take_calls(Moment now, Effects& out);
     void take_fetched(Moment now, Effects& out);
     void take_call(const PostedCall& call, Moment now, Effects& out);
+    void end_call(CallId call);
     void tell_health(Moment now, Effects& out);
 
     void carry_out(TurnStore::Turn turn, Moment now);
@@ -152,6 +157,8 @@ private:
     std::unique_ptr<JournalThread> journal_;  // these two use what stands above
     std::unique_ptr<Watchdog> watchdog_;
     Nudge nudge_;
+    node::StallGuard stall_;
+    Poller stall_poller_;  // without the sockets, which stay readable in a stall
 
     std::deque<PostedCall> waiting_calls_;
     std::vector<Bytes> own_frames_;  // of this node to itself: the next turn takes them in

@@ -65,8 +65,10 @@ public:
         folding_.copy_to(std::move(path), std::move(done), std::move(mark));
     }
 
-    // Readable after progress, until take_fetched().
+    // Readable after progress, until take_fetched() or quieten().
     [[nodiscard]] int fd() const { return wake_.fd(); }
+
+    void quieten() { wake_.quiet(); }
 
     [[nodiscard]] std::vector<Fetched> take_fetched();
 

@@ -157,6 +157,7 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
         const auto heard = member ? member->heard : std::nullopt;
         peer.is_heard = heard && *heard >= round.survey.began() - heard_recently;
         peer.is_dialled = std::ranges::binary_search(turn.links, id);
+        peer.had_stalled_disk = member && member->had_stalled_disk;
         const bool has_vanished = !peer.vitals && !peer.is_heard && !peer.is_dialled;
         if (has_vanished && member && member->is_ephemeral()) continue;
         examination.peers.push_back(std::move(peer));

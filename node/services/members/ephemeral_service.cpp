@@ -5,18 +5,26 @@
 #include "quorum/quorum.hpp"
 
 #include <algorithm>
+#include <string_view>
+#include <utility>
 
 namespace starling::node {
 namespace {
 
 constexpr Duration gone_look_period = std::chrono::milliseconds{500};
 constexpr Duration gone_look_gap = std::chrono::seconds{3};  // then this process has stood still
+constexpr Duration disk_test_period = std::chrono::seconds{5};
+constexpr std::string_view disk_test_key = "disk_test";  // never stored
 constexpr Duration time_for_farewell = std::chrono::seconds{2};
 
 }  // namespace
 
 EphemeralService::EphemeralService(const Cores& cores)
-    : gossip_(cores.gossip), quorum_(cores.quorum), verifier_(cores.verifier), calls_(cores.calls) {
+    : gossip_(cores.gossip),
+      quorum_(cores.quorum),
+      verifier_(cores.verifier),
+      calls_(cores.calls),
+      health_(cores.health) {
     if (gossip_.present_count() == gossip_.known_count()) return;
     for (const NodeId& node : gossip_.ids_after(std::nullopt, limits::members)) {
         if (!gossip_.is_present(node)) note_gone(node, cores.now.boot_time);
@@ -38,7 +46,7 @@ void EphemeralService::stop(CallId call, const StopAsk& ask) {
 
 void EphemeralService::note_gone(const NodeId& node, BootTime now) {
     const auto member = gossip_.member(node);
-    if (member && member->is_ephemeral()) gone_.try_emplace(node, now);
+    if (member && member->is_ephemeral()) gone_.try_emplace(node, Absence{now});
 }
 
 void EphemeralService::on_member(const gossip::MemberChange& change, const Turn& turn) {
@@ -55,16 +63,38 @@ void EphemeralService::on_tick(const Turn& turn) {
     if (gone_.empty() || now - looked_ < gone_look_period) return;
     looked_ = now;
     if (has_quorum && !quorum_since_) quorum_since_ = now;
+    if (has_quorum) test_disk(turn);
     std::erase_if(gone_,
                   [&](const auto& each) { return remove_if_due(each.first, each.second, turn); });
 }
 
+// I2. An idle voter would not notice that its disk has stalled. With this write it pauses itself.
+void EphemeralService::test_disk(const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    if (test_batch_ && health_.durable < std::min(*test_batch_, health_.handed)) return;
+    const bool has_passed = std::exchange(test_batch_, std::nullopt).has_value();
+    bool is_due = now - tested_ >= disk_test_period;
+    for (auto& [node, absence] : gone_) {
+        if (absence.has_disk_worked) continue;
+        absence.has_disk_worked = has_passed && absence.since <= tested_;
+        if (!absence.has_disk_worked) {
+            is_due = true;
+        } else if (now - tested_ > 2 * gone_look_period) {
+            absence.since = now;
+        }
+    }
+    if (!is_due) return;
+    turn.out.erase(Table::meta, view_of(disk_test_key));
+    tested_ = now;
+    test_batch_ = health_.handed + 1;
+}
+
 // Returns whether the node needs no more attention.
-bool EphemeralService::remove_if_due(const NodeId& node, BootTime gone_since, const Turn& turn) {
+bool EphemeralService::remove_if_due(const NodeId& node, const Absence& absence, const Turn& turn) {
     const auto member = gossip_.member(node);
     if (!member || !member->is_ephemeral() || gossip_.is_present(node)) return true;
-    if (!quorum_since_) return false;
-    const Duration seen_gone = turn.now.boot_time - std::max(gone_since, *quorum_since_);
+    if (!quorum_since_ || !absence.has_disk_worked) return false;
+    const Duration seen_gone = turn.now.boot_time - std::max(absence.since, *quorum_since_);
     if (seen_gone < member->claim->ephemeral) return false;
     const gossip::Removal removal{node, node, {}, member->claim->removal};
     if (gossip::is_signed(removal, verifier_)) {

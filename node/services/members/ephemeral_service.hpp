@@ -4,6 +4,7 @@
 // Invariants:
 //   I1  The voter has seen the node gone for the node's whole time, while it ran and reached a
 //       quorum without a break. A minority therefore never removes the other side of a partition.
+//   I2  The voter's own disk has worked in that time. A stall of all disks therefore removes nobody.
 //
 // Not thread safe.
 #pragma once
@@ -28,16 +29,25 @@ public:
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
 private:
+    struct Absence {
+        BootTime since{};
+        bool has_disk_worked = false;
+    };
+
     void note_gone(const NodeId& node, BootTime now);
-    [[nodiscard]] bool remove_if_due(const NodeId& node, BootTime gone_since, const Turn& turn);
+    void test_disk(const Turn& turn);
+    [[nodiscard]] bool remove_if_due(const NodeId& node, const Absence& absence, const Turn& turn);
 
     gossip::Gossip& gossip_;
     const quorum::Quorum& quorum_;
     const Verifier& verifier_;
     ServiceCalls& calls_;
-    std::map<NodeId, BootTime> gone_;       // ephemeral members, and since when
+    const DriverHealth& health_;
+    std::map<NodeId, Absence> gone_;        // ephemeral members
     std::optional<BootTime> quorum_since_;  // while some are gone
     BootTime looked_{};
+    BootTime tested_{};                        // when test_disk() last wrote
+    std::optional<std::uint64_t> test_batch_;  // of that write, until it is durable
 };
 
 }  // namespace starling::node

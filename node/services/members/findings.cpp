@@ -162,6 +162,7 @@ Findings check_reachability(const Examination& exam) {
     }
     for (const ProbedPeer& peer : exam.peers) {
         if (peer.vitals || peer.has_other_protocol) continue;
+        if (peer.had_stalled_disk) continue;  // check_disks() names it
         found.push_back(silent_peer_finding(peer, exam.status));
     }
     std::string passed = "connections work in both directions between " + respondents_text(exam);
@@ -277,7 +278,15 @@ Findings check_disks(const Examination& exam) {
     }
     check_disk_of(exam.status.id, "this node", exam.own, found);
     for (const ProbedPeer& peer : exam.peers) {
-        if (peer.vitals) check_disk_of(peer.id, peer_label(peer), *peer.vitals, found);
+        if (peer.vitals) {
+            check_disk_of(peer.id, peer_label(peer), *peer.vitals, found);
+        } else if (peer.had_stalled_disk) {
+            found.push_back(finding_about(
+                peer.id, Severity::problem, "disk_stalled",
+                peer_label(peer) +
+                    " does not respond, and its disk had stalled when it was last heard",
+                "repair its disk; the node has paused itself, and rejoins once a write completes"));
+        }
     }
     return or_passed(std::move(found),
                      "at least 1 GiB is free and writes keep up, on " + respondents_text(exam));

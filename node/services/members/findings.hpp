@@ -43,6 +43,7 @@ struct ProbedPeer {
     std::optional<Vitals> vitals{};  // nothing: it did not respond
     std::int64_t ahead_ms = 0;       // its clock minus this node's (I2)
     bool is_draining = false;
+    bool had_stalled_disk = false;  // when it was last heard
 };
 
 struct Examination {

@@ -112,6 +112,10 @@ void count_state(Status& answer, MemberState state) {
     }
 }
 
+std::string name_or_short_id(const gossip::MemberView& member) {
+    return member.claim && !member.claim->name.empty() ? member.claim->name : member.id.brief();
+}
+
 }  // namespace
 
 Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
@@ -119,6 +123,7 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
     for (const gossip::MemberView& view : gossip_.members()) {
         count_state(answer, shown_state(view.state));
         if (is_fit_to_vote(view) && !is_voter(view.id)) ++answer.spares;
+        if (view.is_stalled()) answer.stalled_members.push_back(name_or_short_id(view));
         if (view.id != gossip_.id()) continue;
         answer.mode = shown_mode(view.mode());
         answer.addresses = *view.addresses;
@@ -142,8 +147,7 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
             continue;
         }
         const auto member = gossip_.member(node);
-        const bool is_named = member && member->claim && !member->claim->name.empty();
-        answer.voters_awaited.push_back(is_named ? member->claim->name : node.brief());
+        answer.voters_awaited.push_back(member ? name_or_short_id(*member) : node.brief());
     }
     answer.voters_needed = static_cast<std::uint32_t>(electorate.majority());
     answer.failures_tolerated =

@@ -57,12 +57,18 @@ std::string voters_sentence(const OverviewQuorum& quorum) {
            std::to_string(quorum.voters) + "; a quorum is " + std::to_string(quorum.needed) + ".";
 }
 
-void attend_to_node(AttentionItems& items, const OverviewNode& node, const OverviewQuorum& quorum) {
+void attend_to_node(AttentionItems& items, const OverviewNode& node, const OverviewQuorum& quorum,
+                    bool is_stalled) {
     const std::string title = "Node " + excerpt_of(node.name);
     std::string detail = node.last_heard ? "Last heard " + rough_time(*node.last_heard) + " ago."
                                          : "This node has not heard from it directly.";
     if (node.voter) detail += " " + voters_sentence(quorum);
-    if (node.state == MemberState::dead) {
+    if (is_stalled) {
+        items.push_back({"node_disk", Severity::problem, "node", node.name,
+                         "The disk of node " + excerpt_of(node.name) + " has stalled",
+                         "The node has paused itself until a write completes. " + detail,
+                         "starling doctor"});
+    } else if (node.state == MemberState::dead) {
         items.push_back({"node_dead", Severity::problem, "node", node.name, title + " is dead",
                          detail, "starling doctor"});
     } else if (node.state == MemberState::suspect) {
@@ -76,7 +82,7 @@ void attend_to_node(AttentionItems& items, const OverviewNode& node, const Overv
 
 void attend_to_nodes(AttentionItems& items, const Overview& overview, const MeshSurvey& survey) {
     for (const OverviewNode& node : overview.nodes) {
-        attend_to_node(items, node, overview.quorum);
+        attend_to_node(items, node, overview.quorum, survey.stalled.contains(node.id));
         const auto found = survey.reports.find(NodeId::from_hex(node.id).value_or(NodeId{}));
         if (found == survey.reports.end() || !found->second.report.is_disk_full) continue;
         items.push_back({"node_disk", Severity::problem, "node", node.name,

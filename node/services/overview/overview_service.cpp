@@ -130,6 +130,7 @@ void OverviewService::add_members(MeshSurvey& survey, BootTime now) const {
         if (member.last_heard && !node.self) {
             node.last_heard = std::max(now - *member.last_heard, Duration{0});
         }
+        if (member.is_stalled()) survey.stalled.insert(node.id);
         survey.members.emplace(member.id, std::move(node));
     }
 }

@@ -20,6 +20,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -41,6 +42,7 @@ struct MeshSurvey {
     TaskPage stuck{};                   // only its counts matter
     std::optional<GroupList> groups{};  // nothing: the first measurement is still running
     std::vector<std::string> former_workers{};
+    std::set<std::string> stalled{};  // ids of members that have paused for their disks
     std::size_t local_reads =
         0;  // of status, questions, conflicts and tasks that are not answered yet
 

@@ -26,6 +26,9 @@ void readiness(Node& node, const HttpRequest&, const Exchange& exchange) {
     if (node.ready()) return exchange.reply(plain(200, "ready\n"));
     if (!node.healthy()) return exchange.reply(plain(503, "joining\n"));
     node.status().then([exchange](const Result<Status>& status) {
+        if (!status && status.error().name == "disk_stalled") {
+            return exchange.reply(plain(503, "disk stalled\n"));
+        }
         const bool is_leaving =
             status ? status->mode == MemberMode::draining : status.error().name == "node_closed";
         if (is_leaving) return exchange.reply(plain(503, "leaving\n"));
