@@ -51,7 +51,8 @@ target_sources(starling_runtime PRIVATE
   driver/driver_loop.cpp
   driver/duplicates.cpp
   driver/event_tail.cpp
-    driver/fold_thread.cpp
+  driver/file_writer.cpp
+  driver/fold_thread.cpp
   driver/journal_thread.cpp
   driver/log_causes.cpp
   driver/log_record.cpp

@@ -32,8 +32,9 @@ std::string lease_path(const Invocation& call) {
 
 // Whether who waits for a lease asks again after this.
 bool may_pass(const Error& error) {
-    constexpr std::array names{"not_applied", "no_quorum",       "overloaded",      "timed_out",
-                               "unknown",     "connection_lost", "node_unreachable"};
+    constexpr std::array names{"not_applied",      "no_quorum",    "overloaded",
+                               "timed_out",        "unknown",      "connection_lost",
+                               "node_unreachable", "disk_stalled", "commit_stalled"};
     return std::ranges::find(names, error.name) != names.end();
 }
 

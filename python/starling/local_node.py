@@ -426,8 +426,10 @@ def _headers_of(trace: Trace | None, node: LocalNode) -> str:
 # A stream that ended with one of these errors may succeed when it is opened again.
 _PASSING_ERRORS = (
     "calls_waiting",
+    "commit_stalled",
     "connection_lost",
     "disk_low",
+    "disk_stalled",
     "node_closed",
     "node_unreachable",
     "not_ready",

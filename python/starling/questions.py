@@ -281,4 +281,11 @@ class Questions(Session):
 
 
 # After these, the stream is opened again.
-_PASSING = ("node_closed", "not_ready", "overloaded", "calls_waiting", "too_many_connections")
+_PASSING = (
+    "node_closed",
+    "not_ready",
+    "overloaded",
+    "calls_waiting",
+    "too_many_connections",
+    "disk_stalled",
+)

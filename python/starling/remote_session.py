@@ -24,7 +24,7 @@ from . import forks
 from .clock import since_boot
 from .connection_string import AUTHORITY_PIN, ConnectionString, host_and_port, pin_of
 from .errors import Error
-from .named_errors import NodeUnreachable, NotReady, ServerUntrusted
+from .named_errors import DiskStalled, NodeUnreachable, NotReady, ServerUntrusted
 from .proxies import is_proxy_failure, under_prefix
 from .tracing import fresh_id
 from .wire import HOST_HEADER, document_in, request_bytes
@@ -158,11 +158,15 @@ class RemoteSession:
                 beats += 1
                 if beats == CALM:
                     self.slowness = 1
-                with suppress(Error):  # the node is alive; the client's own calls report the error
+                try:
                     if beats % HEARTBEATS and not self._awaiting_pin:
                         self._heartbeat("/v1/endpoints?max=0")
                     else:
                         self._list_endpoints()
+                except DiskStalled:
+                    break
+                except Error:
+                    pass  # the node is alive; the client's own calls report the error
         except TimeoutError:
             self.next_slowness = min(2 * self.slowness, SLOWNESS_MAX)
         except _BROKEN:

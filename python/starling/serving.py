@@ -21,6 +21,7 @@ from .errors import Error, Failed, Overloaded
 from .handlers import is_async
 from .local_node import LAST_PAUSE, log
 from .named_errors import (
+    CommitStalled,
     ConnectionLost,
     NodeClosed,
     NodeUnreachable,
@@ -38,7 +39,15 @@ from .timeouts import time_limit
 
 FAREWELL = 1.0  # seconds that a stopping client waits for a node that does not respond
 
-PASSING = (NodeUnreachable, ConnectionLost, NotReady, NodeClosed, TimedOut, Overloaded)
+PASSING = (
+    NodeUnreachable,
+    ConnectionLost,
+    NotReady,
+    NodeClosed,
+    TimedOut,
+    Overloaded,
+    CommitStalled,
+)
 
 
 class Serving:

@@ -1,9 +1,6 @@
 #include "runtime/driver/peer_file.hpp"
 
-#include "runtime/identity/key_file.hpp"
-
 #include <algorithm>
-#include <filesystem>
 #include <utility>
 
 namespace starling::io {
@@ -38,13 +35,9 @@ void PeerFile::follow(std::span<const TraceRecord> traced, CallQueue& calls) {
 
 void PeerFile::store(const MeshFile& mesh, bool follows_removal) {
     if (mesh.members.size() > 1) {
-        std::string text = text_of(mesh);
-        if (text == written_) return;
-        if (write_file(path_, text, Secrecy::secret, Existing::replace)) written_ = std::move(text);
+        writer_.replace(text_of(mesh));
     } else if (follows_removal) {
-        std::error_code ignored;
-        std::filesystem::remove(path_, ignored);
-        written_.clear();
+        writer_.replace(std::nullopt);
     }
 }
 

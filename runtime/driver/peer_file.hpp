@@ -13,6 +13,7 @@
 
 #include "base/effects.hpp"
 #include "runtime/driver/call_queue.hpp"
+#include "runtime/driver/file_writer.hpp"
 #include "runtime/identity/mesh_file.hpp"
 
 #include <span>
@@ -22,7 +23,8 @@ namespace starling::io {
 
 class PeerFile {
 public:
-    explicit PeerFile(const std::string& directory) : path_(directory + "/peers.json") {}
+    explicit PeerFile(const std::string& directory)
+        : path_(directory + "/peers.json"), writer_(path_) {}
 
     // Adds the file's members to a mesh file that names only one.
     void add_to(MeshFile& mesh) const;
@@ -34,7 +36,7 @@ private:
     void store(const MeshFile& mesh, bool follows_removal);
 
     std::string path_;
-    std::string written_;
+    FileWriter writer_;
 };
 
 }  // namespace starling::io

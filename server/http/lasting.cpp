@@ -11,10 +11,10 @@
 namespace starling::cli {
 
 bool passes(const Error& error) {
-    constexpr std::array<std::string_view, 9> names{
-        "node_unreachable",     "connection_lost", "timed_out",
-        "too_many_connections", "calls_waiting",   "overloaded",
-        "node_closed",          "not_ready",       "disk_low"};
+    constexpr std::array<std::string_view, 11> names{
+        "node_unreachable", "connection_lost", "timed_out",     "too_many_connections",
+        "calls_waiting",    "overloaded",      "node_closed",   "not_ready",
+        "disk_low",         "disk_stalled",    "commit_stalled"};
     return std::ranges::find(names, error.name) != names.end();
 }
 

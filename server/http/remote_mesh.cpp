@@ -343,6 +343,7 @@ void RemoteMesh::keep_alive(const std::shared_ptr<NodeSession>& session, TlsSock
             slowness_ = std::min(2 * slowness_.load(), slowness_max);
             break;
         }
+        if (!answer && answer.error().name == "disk_stalled") break;
         const std::scoped_lock held(lock_, session->lock);
         if (answer && lists) {
             endpoints_ = std::move(*answer);

@@ -35,6 +35,8 @@ constexpr auto next_steps = std::to_array<Step>({
      "do not repeat the call: it took effect here, and reaches other nodes when they reconnect"},
     {"not_ready", "the node is starting: call again in a few seconds"},
     {"overloaded", "call again in a few seconds"},
+    {"disk_stalled",
+     "call again in a minute; if it lasts, tell a person that the disk has stalled"},
     {"disk_low", "tell a person: the disk of this node is full"},
     {"memory_low", "tell a person: the memory of this node is full"},
     {"no_quorum", "too few nodes are reachable: call again in a few seconds, then tell a person"},

@@ -68,7 +68,8 @@ void list_endpoints(Node& node, const HttpRequest& request, const Exchange& exch
     const std::uint64_t max = in.number("max", 7, {0, 1000});
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto listing = std::make_shared<EndpointListing>(node, exchange, max);
-    if (max == 0) return listing->reply();
+    // A node whose disk has stalled fails the read, which makes the client move to another node.
+    if (max == 0 && node.ready()) return listing->reply();
     listing->read("");
 }
 

@@ -223,7 +223,8 @@ const std::vector<Route> node_route_table{
     {"GET",
      "/readyz",
      open_route,
-     "string\n503 string The node is joining or leaving, or it needs a recovery.",
+     "string\n503 string The node is joining or leaving, needs a recovery, or its disk has "
+     "stalled.",
      "returns 200 once the node has joined and has the mesh's state",
      readiness,
      {},
