@@ -41,7 +41,7 @@ std::optional<std::vector<std::int64_t>> numbers_of_order(const std::vector<std:
 // `text` is a line of a scenario without its times. The world ends other kinds by their times.
 bool inject_from_text(ServedMesh& mesh, std::uint32_t nodes, const std::string& text) {
     using enum sim::FaultKind;
-    constexpr std::array kinds{crash, pause, cut, delay, remove};
+    constexpr std::array kinds{crash, pause, cut, delay, stall_disk, remove};
     const auto plan =
         sim::plan_from("[run] nodes=" + std::to_string(nodes) + "\n[at 0s] " + text + " for 1s\n");
     if (!plan || plan->faults.size() != 1) return false;
@@ -175,18 +175,19 @@ const std::vector<Command> sim_serve_table{
      .summary = "serve a simulated mesh to the agents of a Python test",
      .usage = "PLAN DIR",
      .examples = {"starling sim serve my.plan sockets"},
-     .notes = "starling.testing.simulate runs this command, with the library of starling sim "
-              "library in LD_PRELOAD. Node N serves the HTTP API at DIR/node-N. The scenario's "
-              "load and duration do not apply. The first line of output has each node's "
-              "CLOCK_BOOTTIME at time 0. Time advances only at the input line run "
-              "TIME, in nanoseconds. The mesh then runs until that time or until a client may "
-              "have input, and prints the time. After the line crash NODE COUNT TIME, the node "
-              "crashes instead of sending its COUNTth response, unless TIME comes first; its "
-              "number is then printed after the time. The line inject FAULT begins a crash, "
-              "pause, partition, delay or remove, written as in a scenario but without times, "
-              "and lift N ends the Nth of those. POST /simulation/backup backs a node up, and "
-              "the line restore NODE recovers the mesh from that backup alone. At the end of "
-              "the input, the command prints the trace hash.",
+     .notes =
+         "starling.testing.simulate runs this command, with the library of starling sim "
+         "library in LD_PRELOAD. Node N serves the HTTP API at DIR/node-N. The scenario's "
+         "load and duration do not apply. The first line of output has each node's "
+         "CLOCK_BOOTTIME at time 0. Time advances only at the input line run "
+         "TIME, in nanoseconds. The mesh then runs until that time or until a client may "
+         "have input, and prints the time. After the line crash NODE COUNT TIME, the node "
+         "crashes instead of sending its COUNTth response, unless TIME comes first; its "
+         "number is then printed after the time. The line inject FAULT begins a crash, "
+         "pause, partition, delay, stall or remove, written as in a scenario but without "
+         "times, and lift N ends the Nth of those. POST /simulation/backup backs a node up, and "
+         "the line restore NODE recovers the mesh from that backup alone. At the end of "
+         "the input, the command prints the trace hash.",
      .run = sim_serve},
     {.name = "sim library",
      .group = "simulate",

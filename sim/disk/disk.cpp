@@ -61,7 +61,7 @@ std::optional<Duration> Disk::begin(Duration now) {
     begun_ = shelf_->begin(turns);
     ++syncs_;
     const Duration sync = (model_.sync_min + rng_.exponential(model_.sync_mean)) * slowness_;
-    return std::max(sync, stalled_until_ - now);
+    return hangs() ? sync : std::max(sync, stalled_until_ - now);
 }
 
 Result<Disk::Finished> Disk::finish() {

@@ -42,11 +42,15 @@ std::uint32_t World::inject(Fault fault) {
     fault.number = static_cast<std::uint32_t>(plan_.faults.size() + 1);
     in_force_.push_back(false);
     carry_out(plan_.faults.emplace_back(std::move(fault)), Phase::begins);
-    return plan_.faults.back().number;
+    const Fault& begun = plan_.faults.back();
+    if (begun.kind == FaultKind::stall_disk) hosts_.at(begun.host)->stall_disk(Duration::max());
+    return begun.number;
 }
 
 void World::lift(std::uint32_t number) {
-    carry_out(plan_.faults.at(number - 1), Phase::ends);
+    const Fault& fault = plan_.faults.at(number - 1);
+    if (fault.kind == FaultKind::stall_disk) hosts_.at(fault.host)->stall_disk(now_);
+    carry_out(fault, Phase::ends);
 }
 
 void World::recover_from_kept_disk(std::uint32_t host) {

@@ -13,6 +13,7 @@ namespace starling::sim {
 namespace {
 
 constexpr std::string_view boot_key = "boot";
+constexpr Duration hang_poll = std::chrono::milliseconds{100};
 
 // Purposes of a host's draws.
 constexpr std::uint64_t disk_stream = 1ULL << 60U;
@@ -397,6 +398,7 @@ void Host::start_disk(Duration now) {
 }
 
 void Host::on_synced(Duration now) {
+    if (disk_.hangs() && disk_.is_committing()) return schedule(Happening::synced, now + hang_poll);
     if (state_ == ProcessState::paused) {
         synced_in_pause_ = true;
         return;

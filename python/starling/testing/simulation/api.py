@@ -236,8 +236,13 @@ class Simulation:
             raise Invalid(f"invalid seconds={seconds!r}", f"use at most {DELAY_MAX}, or cut()")
         self._stage.machines().slow(node, other, seconds)
 
+    def stall(self, node: int) -> None:
+        """Makes a node's disk complete no write until `heal()`. The node then pauses itself."""
+        self._check_nodes(node)
+        self._stage.machines().stall(node)
+
     def heal(self) -> None:
-        """Ends what `kill`, `cut` and `slow` began. The nodes need some seconds to reconnect."""
+        """Ends what `kill`, `cut`, `slow` and `stall` began. Nodes take seconds to reconnect."""
         self._stage.machines().heal()
 
     async def leave(self, node: int) -> None:

@@ -37,6 +37,10 @@ class Machines:
         delay = f"delay {self._sides(node, other)} {max(1, round(seconds * 1000))}ms"
         self._faults.append(self._mesh.inject(delay))
 
+    def stall(self, node: int) -> None:
+        self._note(node, "has a stalled disk")
+        self._faults.append(self._mesh.inject(f"stall node {node}"))
+
     def heal(self) -> None:
         while self._faults:
             self._mesh.lift(self._faults.pop())
