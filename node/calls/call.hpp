@@ -104,8 +104,8 @@ struct Call {
     Causes causes;
 };
 
-// Where a request is made, as far as its node can tell. The calls of a group's handler, and of a run
-// without a quorum, are those of a client.
+// Where a request is made, as far as its node can tell. The calls of a group's handler, and of a
+// run without a quorum, are those of a client.
 enum class Place : std::uint8_t {
     client,
     step,
