@@ -211,7 +211,7 @@ class Attempt:
         await (self.output or self._open_output()).add(fields, step, size)
 
     def _open_output(self) -> RunOutput:
-        is_open = self.delivery.is_open
+        is_open = self.delivery.may_be_recorded
         self.output = RunOutput(self._node, self._assignment, self.epoch, self.choices, is_open)
         return self.output
 

@@ -322,6 +322,11 @@ class Delivery:
         is_waiting = self.open or self.running or self._blocks
         return bool(is_waiting) and not any(call.is_in_function for call in self.running)
 
+    def may_be_recorded(self, step: Call) -> bool:
+        """A step can outlast its call: after the handler has raised, or while it is stored."""
+        working = (each.inside if each.kind == "save" else each for each in self.running)
+        return self.is_open(step) or (not self.is_over and step in working)
+
     def is_open(self, call: Call) -> bool:
         return self.open.get(call.name) is call
 
