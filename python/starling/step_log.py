@@ -24,7 +24,7 @@ from . import step_ids, step_pools
 from .call_hooks import Guard, hooks, pass_guards, setting
 from .call_names import has_exact_names, numbered_name
 from .decoding import shape_of
-from .delivery import Call, Link
+from .delivery import STEPS_LOOK, Call, Link
 from .enclosing import enclosing_step, is_thread_of_step, started_by
 from .errors import Decline, Error, Reject, Retry, ValueMismatch
 from .failures import Failure, Failures, raise_unchanged
@@ -367,7 +367,7 @@ class StepLog:
                     await self._delivery.let_waits_pass(call)
                 call.outcome = await self._store(fields)
             except asyncio.CancelledError:
-                self._store_anyway(fields)
+                self._store_anyway(call, fields)
                 raise
         except Exception as error:
             call.outcome, call.is_unfit = error, has_returned and not may_pass(error)
@@ -407,10 +407,11 @@ class StepLog:
         step = self.recorded[name] = {"name": name, "kind": "step", "value": fields["value"]}
         return step
 
-    def _store_anyway(self, fields: Document) -> None:
+    def _store_anyway(self, call: Call, fields: Document) -> None:
         """The effect of a cancelled step has happened, so a later try must not repeat it."""
 
         async def store() -> None:
+            await asyncio.sleep(STEPS_LOOK)  # a failing handler first drops its unsent gave_up
             with suppress(Error):
                 await self._store(fields)
 
@@ -419,8 +420,7 @@ class StepLog:
             self._delivery.poke()
 
         if not self._delivery.is_over:
-            work = Call("", "save", 0.0, None)
-            self._delivery.running[work] = None
+            self._delivery.running[work := Call("", "save", 0.0, call)] = None
             self._delivery.spawn(store()).add_done_callback(forget)
 
     def _take(self, call: Call, read: Callable[[Document], Any]) -> Any:
