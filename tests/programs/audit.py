@@ -118,7 +118,7 @@ async def requests(books, mesh):
     raced = {each.question for each in questions} & {*names(books, "race")}
     asked, voted = names(books, "question", "ask_human"), names(books, "vote", "decide")
     votes = Counter(each.question for each in decisions)
-    for name in votes.keys() & names(books, "vote"):
+    for name in votes.keys() & {op.name for op in books.program.all() if op.kind == "vote"}:
         votes[name] = max(1, votes[name] - books.interruptions[name])
     outcomes = {(each.question, each.outcome) for each in decisions}
     return {
