@@ -139,6 +139,7 @@ void Announcer::leave_round(Work& work, Effects& out) {
 
 Verdict Announcer::on_propose(const NodeId& from, const Propose& message, Moment now,
                               Effects& out) {
+    if (shared_.digests.on_answered(from)) look_everywhere_ = true;
     Work* work = find(message.task);
     const bool open = work != nullptr && work->round && message.epoch == work->epoch;
     if (work != nullptr && shared_.digests.on_told(from, work->record.spec.skill, message.free)) {
@@ -235,6 +236,7 @@ Work* Announcer::first_waiting(const std::string& skill, const NodeId& bidder, B
 }
 
 Verdict Announcer::on_refuse(const NodeId& from, const Refuse& message, Moment now, Effects& out) {
+    if (shared_.digests.on_answered(from)) look_everywhere_ = true;
     Work* work = find(message.task);
     if (work == nullptr) return Verdict::unknown_task;
     if (shared_.digests.on_told(from, work->record.spec.skill, message.free)) {
@@ -276,6 +278,7 @@ void Announcer::decide(Work& work, Moment now, Effects& out) {
 void Announcer::decline(Work& work, Moment now, Effects& out) {
     const bool only_busy = work.round->found_only_busy();
     const bool too_short = work.round->was_too_short();
+    for (const NodeId& node : work.round->silent()) shared_.digests.on_missed(node, now.boot_time);
     close_round(work);
     if (work.intent == Intent::resume) work.intent = Intent::award;
     if (only_busy) work.queued += now.boot_time - work.since;  // no worker was free meanwhile

@@ -78,6 +78,8 @@ public:
     // Some may be too far away for a round like this.
     [[nodiscard]] bool was_too_short() const { return !waiting_.empty(); }
 
+    [[nodiscard]] const std::set<NodeId>& silent() const { return waiting_; }
+
     // Best first.
     [[nodiscard]] std::vector<Bid> ranking() const;
 

@@ -16,6 +16,8 @@ constexpr std::size_t digest_message_bytes = 96 * 1024;
 constexpr Duration brief_per_member = std::chrono::milliseconds{20};
 constexpr Duration brief_max = std::chrono::seconds{1};
 
+constexpr std::uint32_t misses_until_silent = 3;
+
 std::size_t size_of(const NodeDigest& digest) {
     std::size_t size = 64;
     for (const SkillCount& count : digest.skills) size += count.skill.size() + 28;
@@ -231,11 +233,15 @@ void Digests::send_notices(BootTime now, Effects& out) {
 std::optional<BootTime> Digests::next_deadline() const {
     auto next = earlier(flood_at_, earlier(notify_at_, repeat_at_));
     for (const auto& [skill, time] : shown_busy_at_) next = earlier(next, time);
+    for (const auto& [node, misses] : misses_) next = earlier(next, misses.busy_until);
     return next;
 }
 
 void Digests::on_tick(BootTime now, Effects& out) {
     show_busy(now);
+    for (auto& [node, misses] : misses_) {
+        if (misses.busy_until && now >= *misses.busy_until) misses.busy_until.reset();
+    }
     if (notify_at_ && now >= *notify_at_) send_notices(now, out);
     if (repeat_at_ && now >= *repeat_at_) {
         must_flood_ = true;
@@ -294,13 +300,38 @@ const SkillCount* Digests::count_of(const NodeId& node, const std::string& skill
     return count == found->second.skills.end() ? nullptr : &count->second;
 }
 
+void Digests::on_missed(const NodeId& node, BootTime now) {
+    if (node == members_.self() || !known_.contains(node)) return;
+    Misses& misses = misses_[node];
+    misses.count = std::min(misses.count + 1, misses_until_silent);
+    if (is_silent(node)) misses.busy_until = now + timing_.idle_look;
+}
+
+bool Digests::on_answered(const NodeId& node) {
+    const auto misses = misses_.extract(node);
+    return misses && misses.mapped().busy_until;
+}
+
+bool Digests::is_silent(const NodeId& node) const {
+    const auto misses = misses_.find(node);
+    return misses != misses_.end() && misses->second.count == misses_until_silent;
+}
+
+bool Digests::is_passed_over(const NodeId& node, const std::string& skill) const {
+    const auto misses = misses_.find(node);
+    if (misses == misses_.end() || !misses->second.busy_until) return false;
+    return std::ranges::any_of(known_, [&](const auto& other) {
+        return is_able(other.first, skill) && !is_silent(other.first);
+    });
+}
+
 std::vector<NodeId> Digests::candidates(const std::string& skill, std::size_t count, Busy busy,
                                         Rng& rng) const {
     std::vector<std::pair<std::uint32_t, NodeId>> able;
     for (const auto& [node, known] : known_) {
         const SkillCount* found = count_of(node, skill);
         if (found == nullptr || members_.is_behind(node)) continue;
-        const std::uint32_t free = free_at(node, *found);
+        const std::uint32_t free = is_passed_over(node, skill) ? 0 : free_at(node, *found);
         if (free > 0 || busy == Busy::included) able.emplace_back(free, node);
     }
     // Shuffled first, so that equally free nodes are asked equally often.
@@ -320,7 +351,8 @@ std::uint64_t Digests::free_workers(const std::string& skill) const {
     std::uint64_t sum = 0;
     for (const auto& [node, known] : known_) {
         const SkillCount* found = count_of(node, skill);
-        if (found != nullptr && !members_.is_behind(node)) sum += free_at(node, *found);
+        if (found == nullptr || members_.is_behind(node) || is_passed_over(node, skill)) continue;
+        sum += free_at(node, *found);
     }
     return sum;
 }

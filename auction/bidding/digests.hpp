@@ -15,6 +15,9 @@
 //   I3  A node that told anybody "none free" tells them as soon as one is free again. From level 14
 //       it sends them a notice, and floods only later, in case that is lost.
 //   I4  Nodes and skills per node are bounded; what is over a bound is not advertised.
+//   I5  A node that has missed three rounds in a row is silent until it answers one, however late.
+//       It may be alive behind a broken link. After each further miss its workers count as busy
+//       for a while, if a node that is not silent has the skill.
 //
 // Not thread safe.
 #pragma once
@@ -58,7 +61,16 @@ public:
 
     void link_down(const NodeId& node) { links_.erase(node); }
 
-    void forget(const NodeId& node) { known_.erase(node); }
+    void forget(const NodeId& node) {
+        known_.erase(node);
+        misses_.erase(node);
+    }
+
+    // I5. A round of this node has reached its deadline without an answer of the other one.
+    void on_missed(const NodeId& node, BootTime now);
+    // True if its workers counted as busy until now.
+    bool on_answered(const NodeId& node);
+    [[nodiscard]] bool is_silent(const NodeId& node) const;
 
     void on_tick(BootTime now, Effects& out);
 
@@ -96,6 +108,12 @@ private:
         std::map<std::string, Count, std::less<>> skills;
     };
 
+    struct Misses {
+        std::uint32_t count = 0;
+        std::optional<BootTime> busy_until{};
+    };
+
+    [[nodiscard]] bool is_passed_over(const NodeId& node, const std::string& skill) const;
     [[nodiscard]] const SkillCount* count_of(const NodeId& node, const std::string& skill) const;
     [[nodiscard]] std::uint32_t free_at(const NodeId& node, const SkillCount& count) const;
     [[nodiscard]] NodeDigest digest_of(const NodeId& node, const Known& known) const;
@@ -116,6 +134,7 @@ private:
     const Members& members_;
     const Timing& timing_;
     std::map<NodeId, Known> known_;
+    std::map<NodeId, Misses> misses_;
     std::set<NodeId> links_;
     std::set<NodeId> fresh_;                               // digests to pass on
     std::map<std::string, bool, std::less<>> shown_free_;  // own skills: whether free, as told last

@@ -163,7 +163,12 @@ void Market::start_rounds(Moment now, Effects& out) {
 
 void Market::on_tick(Moment now, Effects& out) {
     review_workers();
-    while (const auto request = round_ends_.take_due(now.boot_time)) close(*request, now, out);
+    while (const auto request = round_ends_.take_due(now.boot_time)) {
+        for (const NodeId& node : rounds_.at(*request).round.silent()) {
+            shared_.digests.on_missed(node, now.boot_time);
+        }
+        close(*request, now, out);
+    }
     while (const auto task = pauses_.take_due(now.boot_time)) unpark(tasks_.at(*task));
     while (const auto id = probes_.take_due(now.boot_time)) {
         Lane& lane = lanes_.at(*id);

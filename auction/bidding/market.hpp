@@ -13,6 +13,7 @@
 //       has a free slot, or after a pause of 5 s that doubles to 1 min.
 //   I3  A lane that waits for a busy worker asks again without news, because a notice can be lost.
 //   I4  A round serves one task.
+//   I5  A round asks silent nodes (digests.hpp), but does not wait for them once it has a bid.
 //
 // Not thread safe.
 #pragma once
@@ -142,6 +143,7 @@ private:
     [[nodiscard]] std::vector<NodeId> nodes_for(const std::string& skill);
     OpenRound* ask(QuoteWanted wanted, bool needs_bids, Moment now, Effects& out);
     bool ask_for(Entry& entry, Moment now, Effects& out);
+    [[nodiscard]] bool is_complete(const OpenRound& open) const;
     void close(std::uint64_t request, Moment now, Effects& out);
     void sell(const TaskId& task, const Ranking& ranking);
     void keep_waiting(Entry& entry, const OpenRound& open, const Ranking& ranking, Moment now,

@@ -107,13 +107,14 @@ Verdict Market::on_quotes(const NodeId& from, const Quotes& message, Moment now,
         on_notice(from, message);
         return Verdict::done;
     }
+    shared_.digests.on_answered(from);
     const auto open = rounds_.find(message.request);
     if (open == rounds_.end()) return Verdict::too_late;
     QuoteRound& round = open->second.round;
     if (!round.on_quotes(from, message)) return Verdict::not_invited;
     // Nobody can beat a worker that has the task already, so slow bids need not hold it up.
     const bool is_decided = message.standing != Standing::able;
-    if (round.has_all_answers() || is_decided) close(message.request, now, out);
+    if (is_complete(open->second) || is_decided) close(message.request, now, out);
     return Verdict::done;
 }
 
@@ -121,9 +122,19 @@ void Market::on_member_gone(const NodeId& node, Moment now, Effects& out) {
     std::vector<std::uint64_t> complete;
     for (auto& [request, open] : rounds_) {
         open.round.on_gone(node);
-        if (open.round.has_all_answers()) complete.push_back(request);
+        if (is_complete(open)) complete.push_back(request);
     }
     for (const std::uint64_t request : complete) close(request, now, out);
+}
+
+// After an adoption a silent node may be running the task, so it gets the whole round.
+bool Market::is_complete(const OpenRound& open) const {
+    if (open.round.has_all_answers()) return true;
+    const auto is_silent = [this](const NodeId& node) { return shared_.digests.is_silent(node); };
+    if (!std::ranges::all_of(open.round.silent(), is_silent)) return false;
+    const bool resumes =
+        !open.task.is_zero() && tasks_.at(open.task).work->intent == Intent::resume;
+    return !resumes && open.round.has_taker();
 }
 
 void Market::close(std::uint64_t request, Moment now, Effects& out) {

@@ -75,6 +75,10 @@ void QuoteRound::on_gone(const NodeId& node) {
     }
 }
 
+bool QuoteRound::has_taker() const {
+    return std::ranges::any_of(table_.rows, could_take_it);
+}
+
 void QuoteRound::adjust(Quote& quote, const PastAttempts& past) const {
     const auto awarded = awarded_.find(quote.key());
     if (STARLING_MUTANT(274, awarded != awarded_.end(), false)) {  // I3

@@ -59,6 +59,11 @@ public:
 
     [[nodiscard]] bool has_all_answers() const { return silent_.empty(); }
 
+    [[nodiscard]] const std::set<NodeId>& silent() const { return silent_; }
+
+    // Whether a worker that has answered could take the task, now or when it has a free slot.
+    [[nodiscard]] bool has_taker() const;
+
     // The table is moved out, so call this once.
     [[nodiscard]] Ranking rank(const PastAttempts& past);
 
