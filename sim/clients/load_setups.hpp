@@ -66,6 +66,13 @@ inline LoadSetup wall_setup(const Plan& plan, const LostWrites& lost) {
     return setup;
 }
 
+// Its jobs are judged only during faults.
+inline LoadSetup progress_setup(const Plan& plan) {
+    LoadSetup setup = load_setup(plan, plan.load.progress, tasks_settle);
+    setup.until = std::min(setup.until, plan.healed_at);
+    return setup;
+}
+
 // Of those who watch what all others write.
 inline LoadSetup watcher_setup(const Plan& plan) {
     return load_setup(plan, plan.load.puts + plan.load.edits, writes_settle);

@@ -51,6 +51,10 @@ Duration resumed_within(const Plan& plan) {
     return 17s + 16 * longest_way(plan);
 }
 
+Duration progress_within(const Plan& plan) {
+    return plan.load.progress_within + 32 * longest_way(plan);
+}
+
 std::size_t fewest_voters(const Plan& plan) {
     std::int64_t fewest = voters_among(plan.nodes);
     for (const Fault& fault : plan.faults) {

@@ -25,6 +25,9 @@ namespace starling::sim {
 // How long a durable task may stand still on a healed mesh.
 [[nodiscard]] Duration resumed_within(const Plan& plan);
 
+// How long work on healthy hosts may take during a fault (docs/concepts/failures.md).
+[[nodiscard]] Duration progress_within(const Plan& plan);
+
 // The size of the smallest electorate.
 [[nodiscard]] std::size_t fewest_voters(const Plan& plan);
 

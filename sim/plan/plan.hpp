@@ -64,6 +64,8 @@ struct Load {
     std::uint32_t large = 0;         // keys, events and tasks with values above 64 KiB
     std::uint32_t schedules = 0;     // requests that set or read one of two schedules
     std::uint32_t limited = 0;       // tasks of skills that the policy limits
+    std::uint32_t progress = 0;      // jobs of every kind, which must end during a fault
+    Duration progress_within = std::chrono::seconds{15};  // not a rate: see deadlines.hpp
 };
 
 // A kind of operation as people name it.
