@@ -149,11 +149,21 @@ Result<Token> token_of(const std::string& directory) {
 Result<std::optional<MeshId>> mesh_of(const std::string& directory) {
     const auto opened = open_journal(directory);
     if (!opened) return tl::unexpected<Error>(opened.error());
-    const auto mesh = opened->journal->read(Table::meta, view_of(mesh_key));
+    const auto mesh = mesh_of(*opened->journal);
     if (auto readable = check_readable(*opened->journal); !readable) {
         return tl::unexpected<Error>(std::move(readable.error()));
     }
+    return mesh;
+}
+
+std::optional<MeshId> mesh_of(const journal::Journal& journal) {
+    const auto mesh = journal.read(Table::meta, view_of(mesh_key));
     return mesh ? MeshId::from_bytes(*mesh) : std::nullopt;
+}
+
+void keep_owner(const JournalOwner& owner, Effects& out) {
+    out.persist(Table::meta, view_of(owner_key), owner.node.view());
+    out.persist(Table::meta, view_of(mesh_key), owner.mesh.view());
 }
 
 std::optional<NodeId> owner_of(const journal::Journal& journal) {
@@ -183,8 +193,7 @@ Result<Boot> begin_boot(journal::Journal& journal, const JournalOwner& owner, Wa
     const std::uint64_t next = last && last->size() == 8 ? load_u64(*last) + 1 : 0;
     const Boot boot{std::max(next, wall_ms(wall))};
     Effects effects;
-    effects.persist(Table::meta, view_of(owner_key), owner.node.view());
-    effects.persist(Table::meta, view_of(mesh_key), owner.mesh.view());
+    keep_owner(owner, effects);
     keep_boot(boot, effects);
     if (auto kept = commit(journal, effects); !kept) {  // I3
         return tl::unexpected<Error>(std::move(kept.error()));

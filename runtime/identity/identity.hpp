@@ -102,6 +102,10 @@ struct JournalOwner {
 // The mesh that the journal of a directory belongs to; nothing before its first start.
 [[nodiscard]] Result<std::optional<MeshId>> mesh_of(const std::string& directory);
 
+[[nodiscard]] std::optional<MeshId> mesh_of(const journal::Journal& journal);
+
+void keep_owner(const JournalOwner& owner, Effects& out);
+
 // Takes the number of this start: max(last + 1, wall ms).  Errors: `journal_foreign` when the
 // journal belongs to another node, whose votes and tasks these would be; `mesh_foreign` when it
 // belongs to another mesh.
