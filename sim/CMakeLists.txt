@@ -123,6 +123,9 @@ target_sources(starling_sim PRIVATE
   plan/deadlines.cpp
   plan/swarm_events.cpp
   plan/swarm_fleet.cpp
+  plan/swarm_lasting.cpp
+  plan/periods.cpp
+  clients/progress_load.cpp
   plan/swarm_losses.cpp
   plan/swarm_services.cpp
   plan/swarm_upgrade.cpp

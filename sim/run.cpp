@@ -41,6 +41,7 @@
 #include "sim/clients/member_watch.hpp"
 #include "sim/clients/name_survey.hpp"
 #include "sim/clients/output_load.hpp"
+#include "sim/clients/progress_load.hpp"
 #include "sim/clients/question_load.hpp"
 #include "sim/clients/record_load.hpp"
 #include "sim/clients/recovery_load.hpp"
@@ -183,6 +184,7 @@ struct Programs {
           large(step_setup(plan, plan.load.large, lost, retention), plan, findings),
           schedules(load_setup(plan, plan.load.schedules, writes_settle), plan, findings),
           gates(step_setup(plan, plan.load.limited, lost, retention), plan, findings),
+          progress(progress_setup(plan), plan, findings),
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
@@ -192,7 +194,7 @@ struct Programs {
                 &mail,      &watches, &members,      &names,    &bids,     &retries,   &asks,
                 &questions, &votes,   &reservations, &features, &tokens,   &steps,     &marks,
                 &expiries,  &choices, &walls,        &fleet,    &bank,     &outputs,   &large,
-                &schedules, &gates};
+                &schedules, &gates,   &progress};
     }
 
     Survey survey;
@@ -230,6 +232,7 @@ struct Programs {
     LargeLoad large;
     ScheduleLoad schedules;
     GateLoad gates;
+    ProgressLoad progress;
     WatchLoad watches;
     MemberWatch members;
 };

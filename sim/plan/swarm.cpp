@@ -4,6 +4,7 @@
 #include "sim/plan/swarm_events.hpp"
 #include "sim/plan/swarm_fading.hpp"
 #include "sim/plan/swarm_fleet.hpp"
+#include "sim/plan/swarm_lasting.hpp"
 #include "sim/plan/swarm_losses.hpp"
 #include "sim/plan/swarm_moves.hpp"
 #include "sim/plan/swarm_newcomers.hpp"
@@ -64,6 +65,8 @@ enum class SwarmDraw : std::uint64_t {
     fleet = 560,
     services = 580,
     losses = 600,
+    lasting = 620,
+    progress,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -341,14 +344,14 @@ void choose_agreements_and_edits(Plan& plan) {
     plan.load.edits = rate(rng, 20'000);
 }
 
-void choose_facts(Plan& plan) {
-    Rng rng = rng_of(plan.seed, SwarmDraw::facts);
-    plan.load.facts = rate(rng, 3000);
-}
-
-void choose_bids(Plan& plan) {
-    Rng rng = rng_of(plan.seed, SwarmDraw::bids);
-    plan.load.bids = rate(rng, 3000);
+void choose_facts_bids_and_records(Plan& plan) {
+    const auto rate_for = [&](SwarmDraw purpose, std::int64_t most) {
+        Rng rng = rng_of(plan.seed, purpose);
+        return rate(rng, most);
+    };
+    plan.load.facts = rate_for(SwarmDraw::facts, 3000);
+    plan.load.bids = rate_for(SwarmDraw::bids, 3000);
+    plan.load.records = rate_for(SwarmDraw::records, 8000);
 }
 
 void choose_asks(Plan& plan) {
@@ -377,11 +380,6 @@ void choose_tokens(Plan& plan) {
     Rng rng = rng_of(plan.seed, SwarmDraw::tokens);
     if (company_of(plan.seed).quiet != Quiet::no || !rng.chance(1, 6)) return;
     plan.load.tokens = static_cast<std::uint32_t>(scaled(rng, 500, 2000));
-}
-
-void choose_records(Plan& plan) {
-    Rng rng = rng_of(plan.seed, SwarmDraw::records);
-    plan.load.records = rate(rng, 8000);
 }
 
 void choose_reservations(Plan& plan) {
@@ -451,14 +449,12 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     choose_models(plan);
     choose_load(plan);
     choose_agreements_and_edits(plan);
-    choose_facts(plan);
+    choose_facts_bids_and_records(plan);
     choose_features(plan);
     choose_tokens(plan);
     choose_conflicts(plan);
     choose_reservations(plan);
-    choose_bids(plan);
     choose_asks(plan);
-    choose_records(plan);
     choose_questions(plan);
     choose_votes(plan);
     add_steps(plan, rng_of(plan.seed, SwarmDraw::steps));
@@ -494,6 +490,8 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     add_services(plan, options.focus, rng_of(plan.seed, SwarmDraw::services));
     if (!alone && options.focus == Focus::none)
         lose_members(plan, rng_of(plan.seed, SwarmDraw::losses));
+    if (options.focus == Focus::progress)
+        judge_progress(plan, rng_of(plan.seed, SwarmDraw::progress));
     return plan;
 }
 

@@ -13,6 +13,8 @@
 //           ──> in one of ten: a rolling upgrade (swarm_upgrade.hpp)
 //           ──> in about a tenth each: large values, schedules, limited skills (swarm_services.hpp)
 //           ──> in one of thirty each: a removal, or a forced recovery (swarm_losses.hpp)
+//           ──> in one of six: a disk hangs or a link breaks for long (swarm_lasting.hpp)
+//           ──> in one of twelve: nothing else goes wrong, and progress is judged meanwhile
 //
 //      0   faults of all kinds, by chance at once    faulty      nothing but repair  duration
 //      |────────────────────────────────────────────────|──────────────────────────────────|
@@ -40,11 +42,11 @@
 namespace starling::sim {
 
 // The only load of a plan. With those before `walls`, the voters also change more often.
-enum class Focus : std::uint8_t { none, steps, bank, services, walls, fleet };
+enum class Focus : std::uint8_t { none, steps, bank, services, walls, fleet, progress };
 
 // The flags of `starling sim` that choose them.
-inline constexpr std::array<std::string_view, 6> focus_flags{"swarm",    "durable", "bank",
-                                                             "services", "walls",   "fleet"};
+inline constexpr std::array<std::string_view, 7> focus_flags{
+    "swarm", "durable", "bank", "services", "walls", "fleet", "progress"};
 
 struct SwarmOptions {
     std::uint32_t nodes = 7;

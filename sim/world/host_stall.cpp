@@ -16,6 +16,7 @@ void Host::report_health(Duration now) {
 }
 
 void Host::observe_disk(Duration now) {
+    if (!around_.process.stall_guard) return;
     const bool was_stalled = is_stalled();
     stall_.observe(disk_.written(), disk_.durable(), moment(now).boot_time);
     if (!was_stalled || is_stalled()) return;
