@@ -18,6 +18,7 @@ target_sources(starling_runtime PRIVATE
   api/public_backup.cpp
   api/public_journal.cpp
   api/public_task.cpp
+  api/rehearsal.cpp
   api/step_runner.cpp
   api/task_blocks.cpp
   api/task_choices.cpp

@@ -93,7 +93,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "The node shut down because its event loop stalled for 30 s.",
      "report this bug with the log; the process can reopen the node"},
     {"E226", "node_duplicate", Exit::not_permitted,
-     "The node did not start, because a copy of its data directory is running.",
+     "The node did not start, or its backup was not restored, because a copy of it is running.",
      "stop one of the two, and let it join with an empty data directory"},
     {"E230", "lagged", Exit::failed,
      "A stream ended, or a client was disconnected, because the client read too slowly.",
