@@ -75,13 +75,42 @@ std::set<std::string> replaced_journals(const std::string& directory) {
     return paths;
 }
 
+Result<Exit> report_rehearsal(const BackupInfo& info, const std::string& directory,
+                              Terminal& terminal) {
+    if (!info.complete) terminal.note(incomplete_backup);
+    const Value taken = time_value(info.taken_ms);
+    const auto text = [&] {
+        const auto* when = taken.as<std::string>();
+        return fmt::format(
+            "restored the backup{} into {} as a separate mesh, with new keys\n"
+            "Its schedules fire and its waiting tasks run, so a worker that you connect repeats\n"
+            "the side effects of the original mesh.\n"
+            "next: starling node --dir {} --name rehearsal\n",
+            when == nullptr ? "" : " of " + *when, printable(directory),
+            shell_word(printable(directory)));
+    };
+    terminal.result({{"directory", directory},
+                     {"taken_at", taken},
+                     {"complete", info.complete},
+                     {"recover", true},
+                     {"rehearse", true}},
+                    text);
+    return Exit::ok;
+}
+
 Result<Exit> restore(const Invocation& call, Terminal& terminal) {
     const auto directory = call.has("dir") ? call.text("dir") : state_dir("node");
     if (!directory) return tl::unexpected(directory.error());
     const bool recovers = call.has("recover");
     const auto replaced_earlier = replaced_journals(*directory);
-    const auto info = restore_backup(call.words[0], *directory, recovers);
+    const RestoreOptions options{recovers, call.has("force"), call.has("rehearse")};
+    if (options.rehearse && !call.has("dir")) {
+        return failure(ErrorCode::invalid, "bad_option", "--rehearse needs --dir",
+                       "name an empty directory for the rehearsal");
+    }
+    const auto info = restore_backup(call.words[0], *directory, options);
     if (!info) return tl::unexpected(info.error());
+    if (options.rehearse) return report_rehearsal(*info, *directory, terminal);
     if (recovers && !info->complete) terminal.note(incomplete_backup);
     for (const std::string& path : replaced_journals(*directory)) {
         if (replaced_earlier.contains(path)) continue;
@@ -102,7 +131,8 @@ Result<Exit> restore(const Invocation& call, Terminal& terminal) {
     terminal.result({{"directory", *directory},
                      {"taken_at", taken},
                      {"complete", info->complete},
-                     {"recover", recovers}},
+                     {"recover", recovers},
+                     {"rehearse", false}},
                     text);
     return Exit::ok;
 }
@@ -195,14 +225,19 @@ const std::vector<Command> backup_table{
      .usage = "FILE",
      .options = {{"dir", "DIR",
                   "an empty directory, or that of the same node (default STATE/starling/node)"},
-                 {"recover", "", "when the node starts, recover the mesh from a lost majority"}},
+                 {"recover", "", "when the node starts, recover the mesh from a lost majority"},
+                 {"rehearse", "", "restore as a separate mesh, which never contacts the original"},
+                 {"force", "", "restore although the backup's node is running; the copy stops it"}},
      .examples = {"starling restore monday.db --dir /var/lib/starling",
-                  "starling restore monday.db --dir /var/lib/starling --recover"},
+                  "starling restore monday.db --dir /var/lib/starling --recover",
+                  "starling restore monday.db --dir /tmp/rehearsal --rehearse"},
      .notes = "An existing journal is renamed to journal.db.replaced, with a number if that name "
               "is taken. A single-node mesh recovers by itself when it starts. In a larger mesh "
               "the node catches up from the others, "
               "and does not use its old votes. If the mesh has lost its quorum, add --recover at "
-              "one node.",
+              "one node. The command refuses while it can reach the backup's node. To try a "
+              "backup beside the running mesh, use --rehearse with an empty directory: the copy "
+              "gets new keys and a new mesh id, and accepts no token of the original.",
      .run = restore},
     {.name = "mesh recover",
      .group = "run",

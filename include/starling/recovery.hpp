@@ -37,11 +37,26 @@ struct BackupInfo {
 // Errors: file_missing, journal_damaged.
 [[nodiscard]] STARLING_EXPORT Result<BackupInfo> inspect_backup(const std::string& file);
 
+struct RestoreOptions {
+    // The node recovers the mesh when it starts, unless a quorum of the voters responds.
+    bool recover = false;
+    // Restores even though the backup's node is running, which stops when this copy starts.
+    bool force = false;
+    // Restores into an unused directory as a separate mesh of one node. It has new keys and a new
+    // id, and never contacts the original mesh. It excludes the other options.
+    bool rehearse = false;
+};
+
 // Makes the backup the journal of a data directory, and adds the keys and the mesh file if they are
-// missing. An existing journal is renamed to journal.db.replaced. With `recover`, the node recovers
-// the mesh when it starts, unless a quorum of the voters responds. Errors: those above,
-// key_missing, journal_foreign (the directory is another node's), journal_locked, journal_newer,
-// level_unsupported, file_unwritable.
+// missing. An existing journal is renamed to journal.db.replaced. Errors: those above, key_missing,
+// journal_foreign (the directory is another node's), journal_locked, journal_newer, node_duplicate
+// (the backup's node is running), level_unsupported, file_unwritable, and for a rehearsal
+// file_exists and bad_option.
+[[nodiscard]] STARLING_EXPORT Result<BackupInfo> restore_backup(const std::string& file,
+                                                                const std::string& data_dir,
+                                                                const RestoreOptions& options);
+
+// The same with only RestoreOptions::recover.
 [[nodiscard]] STARLING_EXPORT Result<BackupInfo> restore_backup(const std::string& file,
                                                                 const std::string& data_dir,
                                                                 bool recover = false);

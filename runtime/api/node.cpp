@@ -2,6 +2,7 @@
 #include "node/kit/public_values.hpp"
 #include "node/links/envelope.hpp"
 #include "runtime/api/node_inside.hpp"
+#include "runtime/api/rehearsal.hpp"
 #include "runtime/cluster/cluster_start.hpp"
 #include "runtime/identity/identity.hpp"
 #include "runtime/identity/key_file.hpp"
@@ -182,6 +183,9 @@ Result<Node> Node::Inside::open(const Options& options) {
     if (options.data_dir.empty()) {
         return failure(ErrorCode::invalid, "data_dir_missing", "Options::data_dir is empty",
                        "name a directory for the node's keys and journal");
+    }
+    if (auto apart = io::check_rehearsal_options(options); !apart) {
+        return tl::unexpected<Error>(std::move(apart.error()));
     }
     // Of which the driver tells at once when it closes by itself: nobody polls for nothing.
     const auto inbox = std::make_shared<detail::Inbox>();

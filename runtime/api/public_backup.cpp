@@ -1,12 +1,17 @@
 // Reading a backup, exporting its keys, and making it the journal of a data directory.
 #include "base/stored.hpp"
+#include "gossip/members.hpp"
 #include "node/calls/recovery.hpp"
 #include "node/kit/departures.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/services/state/key_export.hpp"
+#include "runtime/api/rehearsal.hpp"
+#include "runtime/driver/duplicates.hpp"
 #include "runtime/identity/identity.hpp"
 #include "runtime/identity/key_file.hpp"
+#include "runtime/identity/mesh_file.hpp"
 #include "runtime/os/clocks.hpp"
+#include <starling/local_nodes.hpp>
 #include <starling/recovery.hpp>
 
 #include "journal/backup.hpp"
@@ -22,6 +27,7 @@
 #include <system_error>
 #include <tuple>
 #include <utility>
+#include <vector>
 
 namespace starling {
 namespace {
@@ -134,18 +140,85 @@ Result<OpenedJournal> open_temporary_copy(const std::string& file) {
     return copy;
 }
 
-Result<void> stage_backup(const std::string& file, const std::string& staged,
-                          const node::BackupMark& mark, const std::string& directory) {
+// Where the backup's node listened, and where its mesh file expects it.
+std::vector<std::string> owner_addresses(const journal::Journal& copy, const NodeId& owner,
+                                         const node::BackupMark& mark) {
+    std::vector<std::string> addresses;
+    gossip::Members members(0);
+    const auto stored = copy.read(Table::members, owner.view());
+    if (stored && members.load(*stored, io::read_clocks())) {
+        if (const auto member = members.find(owner)) addresses = member->addresses();
+    }
+    const auto file = std::ranges::find(mark.files, "mesh.json", &node::BackupFile::name);
+    if (file == mark.files.end()) return addresses;
+    const auto mesh = io::parse_mesh_file(text_of(file->contents), file->name);
+    const node::Contact* listed = mesh ? mesh->find(owner) : nullptr;
+    if (listed == nullptr) return addresses;
+    for (const std::string& address : listed->addresses) {
+        if (std::ranges::count(addresses, address) == 0) addresses.push_back(address);
+    }
+    return addresses;
+}
+
+Result<io::Identity> backup_identity(const node::BackupMark& mark, const std::string& directory) {
+    const auto key_in = [&](const std::string& name) -> Result<SigningKey::Seed> {
+        const auto file = std::ranges::find(mark.files, name, &node::BackupFile::name);
+        const std::string_view text = file == mark.files.end() ? "" : text_of(file->contents);
+        if (const auto key = Hash256::from_hex(text.substr(0, 2 * Hash256::size)))
+            return key->bytes;
+        return io::read_key(directory + '/' + name);
+    };
+    const auto seed = key_in("node.key");
+    if (!seed) return tl::unexpected<Error>(seed.error());
+    return key_in("curve.key").map([&](const SigningKey::Seed& secret) {
+        return io::Identity{SigningKey(*seed), io::CurvePair::of(secret)};
+    });
+}
+
+// The restored copy would supersede that node. Returns where it may still appear.
+Result<io::RivalProcess> check_owner_stopped(const journal::Journal& copy,
+                                             const node::BackupMark& mark,
+                                             const std::string& directory) {
+    const auto identity = backup_identity(mark, directory);
+    if (!identity) return tl::unexpected<Error>(identity.error());
+    const NodeId owner = identity->key.id();
+    io::RivalProcess rival{owner_addresses(copy, owner, mark)};
+    auto found = io::find_rival(*identity, rival.addresses);
+    if (!found) return tl::unexpected<Error>(found.error());
+    // A node without a fixed port has moved if it has restarted since the backup.
+    if (!*found) {
+        if (const auto socket = detail::find_node(owner.hex(), "")) *found = "unix:" + *socket;
+    }
+    if (!*found) return rival;
+    return failure(ErrorCode::failed, "node_duplicate",
+                   "the backup's node " + owner.brief() + " is running at " + **found +
+                       ", and a restored copy would stop it and take its place",
+                   "pass --rehearse to restore a separate mesh; to replace the node, stop it "
+                   "first or pass --force");
+}
+
+Result<io::RivalProcess> stage_backup(const std::string& file, const std::string& staged,
+                                      node::BackupMark mark, const std::string& directory,
+                                      const RestoreOptions& options) {
     const auto copy = open_copy(file, staged);
     if (!copy) return backup_failure(copy.error(), file);
-    if (auto owned = check_backup_owner(**copy, mark, directory); !owned) return owned;
-    if (auto supported = check_backup_level(**copy); !supported) return supported;
     Effects marking;
+    Result<io::RivalProcess> rival;
+    auto done = options.rehearse ? Result<void>() : check_backup_owner(**copy, mark, directory);
+    if (done) done = check_backup_level(**copy);
+    if (done && options.rehearse) done = io::found_rehearsal(**copy, directory, marking);
+    if (!done) return tl::unexpected<Error>(done.error());
+    if (!options.rehearse && !options.force) rival = check_owner_stopped(**copy, mark, directory);
+    if (!rival) return rival;
+    if (options.rehearse) mark.files.clear();
+    mark.recovers = options.recover || options.rehearse;
     marking.persist(Table::meta, view_of(node::backup_mark_key), mark);
     // A mesh that needs a recovery may have no member left to confirm a departure.
     if (mark.recovers) marking.erase(Table::meta, view_of(node::farewell_key));
     const Effects* turns[] = {&marking};
-    return (*copy)->commit(turns).and_then([&] { return (*copy)->end_commits(); });
+    return (*copy)->commit(turns).and_then([&] { return (*copy)->end_commits(); }).and_then([&] {
+        return rival;
+    });
 }
 
 Result<void> write_missing_files(const node::BackupMark& mark, const std::string& directory) {
@@ -206,9 +279,22 @@ Result<void> export_backup(const std::string& file, const std::string& prefix,
 
 Result<BackupInfo> restore_backup(const std::string& file, const std::string& data_dir,
                                   bool recover) {
-    auto mark = backup_mark_of(file);
-    if (!mark) return tl::unexpected<Error>(std::move(mark.error()));
-    mark->recovers = recover;
+    return restore_backup(file, data_dir, RestoreOptions{.recover = recover});
+}
+
+Result<BackupInfo> restore_backup(const std::string& file, const std::string& data_dir,
+                                  const RestoreOptions& options) {
+    if (options.rehearse && (options.recover || options.force)) {
+        return failure(ErrorCode::invalid, "bad_option",
+                       std::string("--rehearse cannot be combined with ") +
+                           (options.force ? "--force" : "--recover"),
+                       "a rehearsal recovers by itself, and replaces no node");
+    }
+    const auto mark = backup_mark_of(file);
+    if (!mark) return tl::unexpected<Error>(mark.error());
+    if (auto unused = io::check_unused_directory(data_dir); options.rehearse && !unused) {
+        return tl::unexpected<Error>(std::move(unused.error()));
+    }
     if (auto prepared = io::prepare_directory(data_dir); !prepared) {
         return tl::unexpected<Error>(std::move(prepared.error()));
     }
@@ -221,11 +307,16 @@ Result<BackupInfo> restore_backup(const std::string& file, const std::string& da
     }
     if (old && *old) std::ignore = (*old)->end_commits();  // else its logs are moved with it
     const std::string staged = path + ".restoring";
-    const auto done = stage_backup(journal::link_target(file), staged, *mark, data_dir)
-                          .and_then([&] { return write_missing_files(*mark, data_dir); })
-                          .and_then([&] { return replace_journal(staged, path); });
+    const auto rival = stage_backup(journal::link_target(file), staged, *mark, data_dir, options);
+    Result<void> done = rival.map([](const io::RivalProcess&) {});
+    if (done && !options.rehearse) done = write_missing_files(*mark, data_dir);
+    if (done) done = replace_journal(staged, path);
     remove_journal_files(staged);
+    if (!done && options.rehearse) io::discard_rehearsal(data_dir);
     if (!done) return tl::unexpected<Error>(done.error());
+    // The backup's node may return before this copy starts.
+    if (!rival->addresses.empty()) io::remember_rival(data_dir, *rival);
+    if (options.force) io::forget_rival(data_dir);
     return backup_info_of(*mark);
 }
 

@@ -37,6 +37,11 @@ Result<node::LinkNews> dial_own_key(const Identity& identity, const std::string&
     }
 }
 
+// A node denies a key only after it has proved its own.
+bool proves_own_key(node::LinkNews news) {
+    return news == node::LinkNews::connected || news == node::LinkNews::denied;
+}
+
 tl::unexpected<Error> duplicate_refusal(std::string message, const std::string& condition) {
     return failure(ErrorCode::failed, "node_duplicate", std::move(message),
                    "stop one of the two, and let it join with an empty data directory; this one "
@@ -55,8 +60,7 @@ Result<RivalProcess> check_rival(const std::string& directory, const Identity& o
     for (const std::string& address : rival.addresses) {
         const auto news = dial_own_key(own, address);
         if (!news) return tl::unexpected<Error>(news.error());
-        // A node denies a key only after it has proved its own.
-        if (*news == node::LinkNews::connected || *news == node::LinkNews::denied) {  // I1
+        if (proves_own_key(*news)) {  // I1
             return duplicate_refusal(
                 fmt::format("a process at {} is running with the keys in {}", address, directory),
                 "");
@@ -71,6 +75,23 @@ Result<RivalProcess> check_rival(const std::string& directory, const Identity& o
     return rival;
 }
 
+Result<std::optional<std::string>> find_rival(const Identity& own,
+                                              const std::vector<std::string>& addresses) {
+    for (const std::string& address : addresses) {
+        const auto news = dial_own_key(own, address);
+        if (!news) return tl::unexpected<Error>(news.error());
+        if (proves_own_key(*news)) return address;
+    }
+    return std::nullopt;
+}
+
+// If this fails, the next start supersedes the rival, which then yields in its turn.
+void remember_rival(const std::string& directory, const RivalProcess& rival) {
+    const Bytes record = encoded(rival);
+    static_cast<void>(write_file(rival_path(directory), starling::text_of(record), Secrecy::secret,
+                                 Existing::replace));
+}
+
 void forget_rival(const std::string& directory) {
     ::unlink(rival_path(directory).c_str());
 }
@@ -78,10 +99,7 @@ void forget_rival(const std::string& directory) {
 Error yield_to_rival(const std::string& directory, const std::vector<std::string>& theirs,
                      const std::vector<std::string>& own, const RivalProcess& passed) {
     const bool is_elsewhere = !theirs.empty() && theirs != own;
-    const Bytes record = encoded(RivalProcess{theirs, is_elsewhere && theirs == passed.addresses});
-    // If this fails, the next start supersedes the rival, which then yields in its turn.
-    static_cast<void>(write_file(rival_path(directory), starling::text_of(record), Secrecy::secret,
-                                 Existing::replace));
+    remember_rival(directory, {theirs, is_elsewhere && theirs == passed.addresses});
     return {ErrorCode::failed, "node_superseded",
             fmt::format("a newer process is running with this node's key{}, or the node's disk was "
                         "restored or lost and its clock is behind that of an earlier start",

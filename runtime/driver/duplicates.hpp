@@ -17,6 +17,7 @@
 #include "runtime/identity/identity.hpp"
 #include <starling/error.hpp>
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,14 @@ struct RivalProcess {
 // before the node listens, or the node may find itself.
 // Errors: node_duplicate, and those of Transport::open().
 [[nodiscard]] Result<RivalProcess> check_rival(const std::string& directory, const Identity& own);
+
+// Returns the first of the addresses at which a process proves that it has this transport key.
+// Errors: those of Transport::open().
+[[nodiscard]] Result<std::optional<std::string>> find_rival(
+    const Identity& own, const std::vector<std::string>& addresses);
+
+// Makes the next start look for this rival first.
+void remember_rival(const std::string& directory, const RivalProcess& rival);
 
 void forget_rival(const std::string& directory);
 

@@ -6,6 +6,7 @@
 #include "crdt/store.hpp"
 #include "node/calls/agreement.hpp"
 #include "node/kit/service_type.hpp"
+#include "node/services/recovery/rehearsal_mark.hpp"
 #include "quorum/quorum.hpp"
 
 #include <algorithm>
@@ -67,6 +68,14 @@ bool RecoveryService::start(const RecordSource& records, const Turn& turn) {
         records.scan(table, [&](ByteView key, ByteView value) {
             salvage_.add(pass, table, key, value, out);
         });
+    }
+    if (records.read(Table::meta, view_of(rehearsal_mark_key))) {
+        // No other voter can exist, so the node neither waits for one nor discards its tasks.
+        RecoveryReport report;
+        out.erase(Table::meta, view_of(rehearsal_mark_key));
+        quorum_.load_values(records, out);
+        commit(true, 0, report, turn);
+        return false;
     }
     is_pending_ = mark.recovers;
     if (is_pending_) out.persist(Table::meta, view_of(recovery_pending_key), ByteView());
