@@ -137,6 +137,7 @@ target_sources(starling_cli PRIVATE
   mcp/stdio.cpp
   member_texts.cpp
   option_rules.cpp
+  option_values.cpp
   signals.cpp
   sim_serve/commands.cpp
   sim_serve/front.cpp

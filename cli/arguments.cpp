@@ -3,6 +3,7 @@
 #include "cli/config_file.hpp"
 #include "cli/guesses.hpp"
 #include "cli/option_rules.hpp"
+#include "cli/option_values.hpp"
 #include "server/common/words.hpp"
 
 #include <boost/program_options.hpp>
@@ -89,9 +90,9 @@ po::options_description described(std::span<const Option> options) {
     return description;
 }
 
-std::string variable_of(std::string_view option) {
+std::string variable_of(const Option& option) {
     std::string name = "STARLING_";
-    for (const char letter : option) {
+    for (const char letter : option.older.empty() ? option.name : option.older) {
         name += letter == '-' ? '_'
                               : static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
     }
@@ -197,12 +198,12 @@ std::vector<std::string> given_to(const Option& option, const po::variables_map&
         return flags[std::string(option.name)].as<std::vector<std::string>>();
     }
     if (option.only_flag) return {};
-    if (const auto variable =
-            environment(variable_of(option.older.empty() ? option.name : option.older));
-        variable && !variable->empty()) {
-        return {*variable};
-    }
-    return {};
+    const auto variable = environment(variable_of(option));
+    if (!variable || variable->empty() || *variable == "\r") return {};
+    // STARLING_HTTP names a node's socket, or the port of an MCP server.
+    if (option.value == "HOST:PORT" && option.name == "http" && variable->starts_with("unix:"))
+        return {};
+    return {*variable};
 }
 
 // What the file says that the options name; nothing when they name none.
@@ -212,7 +213,10 @@ Result<ConfigValues> config_of(const Command& command, const po::variables_map& 
     if (option == nullptr) return ConfigValues{};
     const auto named = given_to(*option, flags, environment);
     if (named.empty()) return ConfigValues{};
-    return read_config(command, named.back());
+    std::string unused;  // reading the option again gives the same warning
+    const auto path = understood_value(command, *option, named.back(), environment, unused);
+    if (!path) return tl::unexpected(bad_option(command, option->name, path.error().message));
+    return read_config(command, *path);
 }
 
 // I2.
@@ -226,13 +230,28 @@ std::vector<std::string> values_of(const Option& option, const po::variables_map
     return {std::string(option.fallback)};
 }
 
-// For a switch that comes from the environment or a config file: STARLING_YES=0, trials = false.
-bool turns_switch_off(std::string value) {
-    constexpr std::array<std::string_view, 5> words{"0", "false", "no", "off", ""};
-    for (char& letter : value) {
-        letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+// Adds the option to the call, unless it is a switch that is off.
+std::optional<Error> take_option(Invocation& call, const Option& option,
+                                 std::vector<std::string> values, const Environment& environment) {
+    const Command& command = *call.command;
+    if (values.size() > 1 && !option.repeats)
+        return bad_option(command, option.name, "is given more than once");
+    if (option.value.empty()) {
+        const auto is_on = switch_in(values.back());
+        if (is_on == true) call.options.emplace(option.name, std::vector<std::string>{"1"});
+        if (is_on) return std::nullopt;
+        return bad_option(command, option.name,
+                          fmt::format("{} or the configuration file sets it to {}, which is "
+                                      "neither true nor false",
+                                      variable_of(option), printable(values.back())));
     }
-    return std::ranges::find(words, value) != words.end();
+    for (std::string& value : values) {
+        auto understood = understood_value(command, option, value, environment, call.warning);
+        if (!understood) return bad_option(command, option.name, understood.error().message);
+        value = std::move(*understood);
+    }
+    call.options.emplace(option.name, std::move(values));
+    return std::nullopt;
 }
 
 Result<Format> format_of(const Invocation& call) {
@@ -318,17 +337,15 @@ Result<Invocation> parse_for(const Command& command, const std::vector<std::stri
         if (option.name == "timeout") {
             call.timeout_given = !given_to(option, parsed->flags, environment).empty();
         }
-        if (values.size() > 1 && !option.repeats) {
-            return tl::unexpected(bad_option(command, option.name, "is given more than once"));
-        }
-        if (values.empty() || (option.value.empty() && turns_switch_off(values.back()))) continue;
-        call.options.emplace(option.name, std::move(values));
+        if (values.empty()) continue;
+        if (auto error = take_option(call, option, std::move(values), environment))
+            return tl::unexpected(*error);
     }
     if (auto error = read_common(call)) return tl::unexpected(*error);
     if (auto error = wrong_count(call)) return tl::unexpected(*error);
     if (auto error = ineffective_option(call, flags))
         return tl::unexpected(as_written(*error, command, arguments));
-    call.warning = unused_node_warning(call, flags);
+    if (call.warning.empty()) call.warning = unused_node_warning(call, flags);
     return call;
 }
 

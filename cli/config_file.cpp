@@ -99,7 +99,7 @@ Result<ConfigValues> read_config(const Command& command, const std::string& path
             auto& kept = values[each.string_key];
             if (!kept.empty() && !option->repeats)
                 return refused(each.string_key + " appears twice");
-            if (is_quoted(each.value.at(0))) {
+            if (!option->value.empty() && is_quoted(each.value.at(0))) {
                 return refused(each.string_key + ": write the value without quotes");
             }
             kept.push_back(each.value.at(0));

@@ -121,11 +121,16 @@ const std::vector<Command> invite_table{
            "the mesh's root key (default the one from dev, mesh init or a single-node mesh)"},
           secret_file_option,
           {"for", "TIME", "how long the invitation is valid", "1h"},
-          {"advertise", "HOST:PORT",
-           "the address that the joining machine connects to (default the node's host, a free "
-           "port)",
-           "", 0, true},
-          {"bind", "HOST:PORT", "the address to listen on (default the advertised address)"}},
+          {.name = "advertise",
+           .value = "HOST:PORT",
+           .help = "the address that the joining machine connects to (default the node's host, a "
+                   "free port)",
+           .repeats = true,
+           .only_flag = true},
+          {.name = "bind",
+           .value = "HOST:PORT",
+           .help = "the address to listen on (default the advertised address)",
+           .only_flag = true}},
      .examples = {"starling invite --root-key mesh.root",
                   "starling invite --root-key mesh.root --advertise 203.0.113.5:7900 --for 10m"},
      .notes =

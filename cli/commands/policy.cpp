@@ -70,6 +70,17 @@ Value::List warn_about(const Value& policy, Terminal& terminal) {
     return warnings;
 }
 
+// The key may come from a variable that was meant for the node, so its effect must not be silent.
+void warn_of_override(const Invocation& call, const PolicyProposal& proposal, Terminal& terminal) {
+    const Value& allowed = proposal.present.rules["may_apply"];
+    const Value agent(call.text("as"));
+    if (proposal.signature.empty() || allowed.is_null() || allowed == agent) return;
+    if (std::ranges::count(list_at(proposal.present.rules, "may_apply"), agent) > 0) return;
+    terminal.note(fmt::format("warning: the {} in {} overrides may_apply, which allows only {}",
+                              call.has("root-key") ? "root key" : "cluster secret",
+                              printable(signing_file(call)), json_text(allowed)));
+}
+
 std::string applied_text(const Value& applied) {
     std::string text = fmt::format("policy {}  on {} nodes\n", text_at(applied, "version"),
                                    number_at(applied, "copies"));
@@ -111,6 +122,7 @@ Result<Exit> apply(const Invocation& call, Terminal& terminal) {
         const auto written = write_policy(call, *client, *proposal);
         if (!written) return tl::unexpected(written.error());
         applied = map_of(*written);
+        warn_of_override(call, *proposal, terminal);
     }
     applied["changes"] = changes;
     applied["removed"] = policy_removals(changes);
@@ -143,6 +155,7 @@ Result<Exit> diff(const Invocation& call, Terminal& terminal) {
             return tl::unexpected(checked.error());
         }
         if (!checked) terminal.note("warning: this node is too old to validate a policy");
+        warn_of_override(call, *proposal, terminal);
     }
     terminal.result(
         {{"items", changes},

@@ -145,8 +145,13 @@ std::optional<std::size_t> PeerList::find(std::string_view address) const {
 }
 
 Result<PeerList> parse_peers(std::string_view text) {
-    const PeerWords entries = parts_between(text, ',');
-    const PeerWords words = parts_between(text, ':');
+    PeerWords entries = parts_between(text, ',');
+    for (std::string_view& entry : entries) {
+        entry.remove_prefix(std::min(entry.find_first_not_of(' '), entry.size()));
+        entry = entry.substr(0, entry.find_last_not_of(' ') + 1);
+    }
+    if (entries.size() > 1 && entries.back().empty()) entries.pop_back();  // a trailing comma
+    const PeerWords words = parts_between(entries.front(), ':');
     if (entries.size() == 1 && words[0] == "slurm") return slurm_peers(words);
     if (entries.size() == 1 && words[0] == "statefulset") return statefulset_peers(words);
     if (entries.size() == 1 && words[0] == "dns") return dns_peers(words);

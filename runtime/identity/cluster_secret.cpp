@@ -7,6 +7,7 @@
 
 #include <sodium.h>
 
+#include <algorithm>
 #include <array>
 #include <string_view>
 #include <utility>
@@ -18,12 +19,23 @@ constexpr WordForm secret_form{"sls1_", "starling/v1/cluster/secret"};
 constexpr std::size_t cluster_secret_bytes = 32;
 constexpr std::size_t secret_file_bytes_max = 4096;
 
-// Editors and secret stores add blanks and line ends.
+// Editors and secret stores add blanks, line ends and a byte order mark.
 std::string_view secret_word_in(std::string_view text) {
     constexpr std::string_view blanks = " \t\r\n";
+    constexpr std::string_view byte_order_mark = "\xef\xbb\xbf";
+    if (text.starts_with(byte_order_mark)) text.remove_prefix(byte_order_mark.size());
     const std::size_t first = text.find_first_not_of(blanks);
     if (first == std::string_view::npos) return {};
     return text.substr(first, text.find_last_not_of(blanks) + 1 - first);
+}
+
+// PowerShell writes UTF-16, in which every other byte of a secret is zero.
+Result<std::string> read_secret_text(const std::string& path) {
+    auto text = read_file(path, secret_file_bytes_max);
+    if (!text || !(text->starts_with("\xff\xfe") || text->starts_with("\xfe\xff"))) return text;
+    std::fill_n(text->begin(), 2, ' ');
+    std::fill(std::remove(text->begin(), text->end(), '\0'), text->end(), ' ');
+    return text;
 }
 
 // Wipes the text.
@@ -63,7 +75,7 @@ Result<SigningKey::Seed> read_cluster_secret(const std::string& path) {
                        "the secret itself was given instead of the path of its file",
                        "store the secret in a file, and pass that file's path");
     }
-    auto text = read_file(path, secret_file_bytes_max);
+    auto text = read_secret_text(path);
     if (!text) return tl::unexpected<Error>(text.error());
     return root_seed_of(*text, path);
 }
@@ -72,7 +84,7 @@ Result<SigningKey::Seed> read_root_key(const std::string& path) {
     if (path.starts_with(secret_form.prefix) && !file_exists(path)) {
         return read_cluster_secret(path);
     }
-    auto text = read_file(path, secret_file_bytes_max);
+    auto text = read_secret_text(path);
     if (text && secret_word_in(*text).starts_with(secret_form.prefix)) {
         return root_seed_of(*text, path);
     }

@@ -34,6 +34,8 @@ starling_script_test(policy_commands LABELS cluster TIMEOUT 60
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/policy_test.py)
 starling_script_test(command_options LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/options_test.py)
+starling_script_test(command_settings LABELS cluster TIMEOUT 120
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/settings_test.py)
 starling_script_test(run_events LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run_events_test.py)
 starling_script_test(http_clients LABELS cluster TIMEOUT 400

@@ -33,6 +33,8 @@ TEST_CASE("a list of peers gets default ports and at most three founders", "[io]
     const PeerList list = parse_peers("A, b:1,[::1],slurm:2").value();
     CHECK(list.texts() == Texts{"a:7847", "b:1", "[::1]:7847", "slurm:2"});
     CHECK(list.founders == 3);
+    CHECK(parse_peers("a, b, ").value().entries.size() == 2);
+    CHECK(parse_peers("dns:mesh.example:7847,").value().founders == 0);
     CHECK(parse_peers("a").value().founders == 1);
     CHECK(parse_peers("dns:mesh.example:7847").value().founders == 0);
     for (const char* text : {"a,,b", "a,A:7847", "a:0", "a:65536", "0.0.0.0:1", "a b", "::1",

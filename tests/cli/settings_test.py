@@ -1,0 +1,118 @@
+"""Settings as people write them in variables, files and flags. Uses a one-node mesh."""
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).parent))
+from place import PROGRAM, Place
+
+# The options of other commands that have the name and the meaning of an option of the node.
+SHARED_WITH_NODE = {"dir", "secret-file"}
+
+
+def run(place, line, given="", **variables):
+    environment = {**place.env, "HOME": place.path + "/home", "XDG_STATE_HOME": place.path}
+    return subprocess.run(
+        [PROGRAM, *line.split()],
+        env=environment | {"STARLING_NODE": "unix:" + place.socket} | variables,
+        cwd=place.path,
+        text=True,
+        input=given,
+        capture_output=True,
+        timeout=15,
+        check=False,
+    )
+
+
+def a_switch_is_on_only_for_a_word_that_means_true(place):
+    def is_json(word):
+        done = run(place, "version", STARLING_JSON=word)
+        assert done.returncode == 0, (word, done.stderr)
+        return done.stdout.startswith("{")
+
+    assert not any(map(is_json, ('"false"', "false\r", "'0'\r", " No ", "disabled", "\r")))
+    assert all(map(is_json, ("1", '"true"', "YES\r", "on", "enabled")))
+    for word in ("false;", "maybe", "2", '"false'):
+        done = run(place, "version", STARLING_JSON=word)
+        assert done.returncode == 2, (word, done)
+        assert "STARLING_JSON" in done.stderr, done.stderr
+
+
+def the_home_directory_in_a_path_is_expanded_or_refused(place):
+    home = Path(place.path, "home")
+    for number, start in enumerate(("~", "$HOME", "${HOME}")):
+        assert run(place, "id new", STARLING_DIR=f"{start}/{number}\r").returncode == 0
+        assert (home / str(number) / "node.key").exists()
+    for path in ("~ann/keys", "$DATA/keys", '"/keys"'):
+        assert run(place, f"id new --dir={path}").returncode == 2, path
+    assert run(place, "id new --dir=~/keys", HOME="").returncode == 2
+    assert not {"~", "$HOME", '"'} & {each.name for each in Path(place.path).iterdir()}
+
+
+def a_folder_that_an_earlier_release_has_made_is_still_found(place):
+    made = run(place, "id new --dir=./~/earlier -o name")
+    found = run(place, "id show --dir=~/earlier -o name")
+    assert (found.returncode, found.stdout) == (0, made.stdout), found
+    assert "not expanded" in found.stderr
+
+
+def the_variables_of_a_node_reach_no_option_with_another_meaning(place):
+    Path(place.path, "order.json").write_text('{"type": "object"}')
+    pushed = run(place, "contract push order.json -o name", STARLING_NAME="picker-1")
+    assert pushed.stdout.startswith("order"), pushed
+    assert "unix:" not in run(place, "mcp config", STARLING_HTTP="unix:/run/node.sock").stderr
+    commands = json.loads(run(place, "help --all --json").stdout)["items"]
+    options = {each["name"]: {x["name"] for x in each["options"]} for each in commands}
+    for command in options.keys() - {"node", "join"}:
+        for option in options[command] & options["node"] - SHARED_WITH_NODE:
+            variable = {"STARLING_" + option.upper().replace("-", "_"): "unix:~nobody"}
+            shown = run(place, f"{command} --verbose --help", **variable)
+            assert shown.returncode == 0, (command, option, shown.stderr)
+            assert "nobody" not in shown.stderr, (command, option)
+
+
+def sizes_take_the_usual_spellings(place):
+    def apply(size):
+        return run(place, "apply", json.dumps({"storage": {"memory": size}}))
+
+    for size in ("1GB", "1Gi", "1.5G", "2 GiB", "1500mb"):
+        assert apply(size).returncode == 0, size
+    for size in ("1,5G", "1.G", ".5G", "1GG", "100000000.0", "0.05G", "1.5T"):
+        assert apply(size).returncode == 2, size
+
+
+def a_secret_may_have_a_byte_order_mark(place):
+    secret = run(place, "cluster secret").stdout
+    for encoding in ("utf-8-sig", "utf-16"):
+        Path(place.path, encoding).write_text(secret, encoding=encoding, newline="\r\n")
+        done = run(place, f"policy diff --secret-file {encoding}", "{}")
+        assert "valid cluster secret" not in done.stderr, done.stderr
+        assert "the key" not in done.stderr, done.stderr
+
+
+def apply_says_when_a_key_overrides_may_apply(place):
+    key = next(Path(place.path, "node").glob("*root*"))
+    for agent, owner, is_told in ("admin", "a", False), ("admin", "b", False), ("bob", "c", True):
+        policy = json.dumps({"may_apply": ["admin"], "records": {"price/": {"owners": owner}}})
+        done = run(place, f"apply --as {agent}", policy, STARLING_ROOT_KEY=str(key))
+        assert done.returncode == 0, done.stderr
+        assert ("overrides may_apply" in done.stderr) == is_told, done.stderr
+
+
+PARTS = (
+    a_switch_is_on_only_for_a_word_that_means_true,
+    the_home_directory_in_a_path_is_expanded_or_refused,
+    a_folder_that_an_earlier_release_has_made_is_still_found,
+    the_variables_of_a_node_reach_no_option_with_another_meaning,
+    sizes_take_the_usual_spellings,
+    a_secret_may_have_a_byte_order_mark,
+    apply_says_when_a_key_overrides_may_apply,
+)
+
+if __name__ == "__main__":
+    with Place() as one:
+        for part in PARTS:
+            part(one)
+    print("settings: all parts passed")
