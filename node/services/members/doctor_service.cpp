@@ -44,6 +44,16 @@ std::vector<gossip::MemberView> DoctorService::members_by_priority() const {
     return members;
 }
 
+std::vector<std::uint64_t> DoctorService::unheard_members() const {
+    std::vector<std::uint64_t> unheard;
+    if (level_.current() < level_15) return unheard;
+    for (const gossip::MemberView& member : members_by_priority()) {
+        if (unheard.size() == Checkup::unheard_max) break;
+        if (!gossip_.may_answer(member.id)) unheard.push_back(member.id.prefix());
+    }
+    return unheard;
+}
+
 void DoctorService::diagnose(CallId call, const ProtocolRefusals& refusals,
                              std::vector<Finding> found, const Turn& turn) {
     const BootTime now = turn.now.boot_time;
@@ -104,11 +114,12 @@ void DoctorService::on(CallId call, const ClusterOptionsAsk& ask, const Turn& tu
 
 void DoctorService::on(const NodeId& from, const Checkup& checkup, const Turn& turn) {
     if (!checkup.vitals) {
-        calls_.ask(StatusAsk{}, [from, checkup](const Result<Status>& status, const Turn& later) {
-            if (!status) return;
-            later.out.send(from,
-                           Checkup{checkup.round, checkup.sent_ms, vitals_of(*status, later.now)});
-        });
+        calls_.ask(
+            StatusAsk{}, [this, from, checkup](const Result<Status>& status, const Turn& later) {
+                if (!status) return;
+                later.out.send(from, Checkup{checkup.round, checkup.sent_ms,
+                                             vitals_of(*status, later.now), unheard_members()});
+            });
         return;
     }
     const auto round = rounds_.find(checkup.round);
@@ -118,6 +129,10 @@ void DoctorService::on(const NodeId& from, const Checkup& checkup, const Turn& t
     if (checkup.sent_ms > now_ms || !round->second.survey.accepts(from)) return;
     const std::chrono::milliseconds round_trip(static_cast<std::int64_t>(now_ms - checkup.sent_ms));
     peer->second.vitals = checkup.vitals;
+    for (auto& [id, other] : round->second.peers) {
+        if (id != from && std::ranges::count(checkup.unheard, id.prefix()) > 0)
+            other.unheard_by.insert(from.hex());
+    }
     peer->second.ahead_ms = clock_lead_ms(checkup.vitals->wall_ms, turn.now.wall, round_trip);
 }
 
@@ -156,6 +171,7 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
         const auto member = gossip_.member(id);
         const auto heard = member ? member->heard : std::nullopt;
         peer.is_heard = heard && *heard >= round.survey.began() - heard_recently;
+        peer.is_alive = member && member->state == gossip::MemberState::alive;
         peer.is_dialled = std::ranges::binary_search(turn.links, id);
         peer.had_stalled_disk = member && member->had_stalled_disk;
         const bool has_vanished = !peer.vitals && !peer.is_heard && !peer.is_dialled;

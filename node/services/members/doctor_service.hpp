@@ -38,8 +38,12 @@ struct Checkup {
     std::uint64_t round = 0;
     std::uint64_t sent_ms = 0;  // on the prober's boot-time clock
     std::optional<Vitals> vitals{};
+    // From level 15: the first bytes of the ids of members that the respondent does not hear.
+    std::vector<std::uint64_t> unheard{};
 
-    STARLING_FIELDS(round, sent_ms, vitals)
+    static constexpr std::size_t unheard_max = 16;
+
+    STARLING_FIELDS_LATER((round, sent_ms, vitals), unheard)
 };
 
 class DoctorService final : public Service {
@@ -86,6 +90,7 @@ private:
     };
 
     [[nodiscard]] std::vector<gossip::MemberView> members_by_priority() const;
+    [[nodiscard]] std::vector<std::uint64_t> unheard_members() const;
     [[nodiscard]] std::vector<PoolUse> pools(BootTime now) const;
     void advance(std::uint64_t number, Round& round, const Turn& turn);
     void conclude(std::uint64_t number, const Status& status, const Turn& turn);

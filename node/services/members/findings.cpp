@@ -120,7 +120,29 @@ bool is_relayed(const Status& status) {
     return !status.addresses.empty() && relay_in(status.addresses.front());
 }
 
-Finding silent_peer_finding(const ProbedPeer& peer, const Status& status) {
+Finding broken_link_finding(const std::string& label, const ProbedPeer& peer) {
+    return finding_about(peer.id, Severity::warning, "link_broken",
+                         "the link between " + label + " and " + peer_label(peer) +
+                             " is broken, although other nodes reach both",
+                         "repair the route or the firewall between them; nodes do not forward "
+                         "requests, so work that needs both of them waits");
+}
+
+// Both ends have responded, so neither is down. A link that both report is named once.
+void add_links_between_peers(const Examination& exam, Findings& found) {
+    constexpr std::size_t findings_max = 40;  // keeps all findings within one response
+    for (const ProbedPeer& one : exam.peers) {
+        for (const ProbedPeer& other : exam.peers) {
+            if (one.id >= other.id || !one.vitals || !other.vitals) continue;
+            if (!one.unheard_by.contains(other.id) && !other.unheard_by.contains(one.id)) continue;
+            if (found.size() < findings_max)
+                found.push_back(broken_link_finding(peer_label(one), other));
+        }
+    }
+}
+
+Finding silent_peer_finding(const ProbedPeer& peer, const Examination& exam) {
+    const Status& status = exam.status;
     const std::string label = peer_label(peer);
     const std::string address = quoted_or(peer.address, "its address");
     if (peer.is_dialled && is_relayed(status)) {
@@ -141,6 +163,11 @@ Finding silent_peer_finding(const ProbedPeer& peer, const Status& status) {
             label + " connects to this node, but this node cannot connect to " + address,
             "open the firewall for that address, or correct the --advertise of " + label);
     }
+    const bool others_hear_it = std::ranges::any_of(exam.peers, [&](const ProbedPeer& other) {
+        return other.vitals && !peer.unheard_by.contains(other.id);
+    });
+    if (peer.is_alive && others_hear_it)
+        return broken_link_finding(quoted_or(status.name, "this node"), peer);
     const std::string advice =
         "start it or repair the network; if it will not return, run starling member remove " +
         peer.id.substr(0, 8);
@@ -163,8 +190,9 @@ Findings check_reachability(const Examination& exam) {
     for (const ProbedPeer& peer : exam.peers) {
         if (peer.vitals || peer.has_other_protocol) continue;
         if (peer.had_stalled_disk) continue;  // check_disks() names it
-        found.push_back(silent_peer_finding(peer, exam.status));
+        found.push_back(silent_peer_finding(peer, exam));
     }
+    add_links_between_peers(exam, found);
     std::string passed = "connections work in both directions between " + respondents_text(exam);
     if (std::ranges::none_of(exam.peers, [](const auto& peer) { return peer.vitals.has_value(); }))
         passed = "there is no other member to check";

@@ -18,6 +18,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -43,7 +44,9 @@ struct ProbedPeer {
     std::optional<Vitals> vitals{};  // nothing: it did not respond
     std::int64_t ahead_ms = 0;       // its clock minus this node's (I2)
     bool is_draining = false;
-    bool had_stalled_disk = false;  // when it was last heard
+    bool had_stalled_disk = false;       // when it was last heard
+    bool is_alive = false;               // according to the failure detector
+    std::set<std::string> unheard_by{};  // the ids of other peers
 };
 
 struct Examination {
