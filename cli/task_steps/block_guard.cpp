@@ -47,11 +47,13 @@ Result<void> guard_blocks(RunLog& log, const std::string& call, bool begins_bloc
     while (true) rest(block_guard_interval);
 }
 
-Result<std::vector<std::string>> await_lock_leases(RunLog& log, const ProgramRest& rest) {
+Result<std::vector<std::string>> await_lock_leases(RunLog& log, const std::string& step,
+                                                   const ProgramRest& rest) {
     SlotLoan loan(log);
     Value::Map fences;
     Value last;
     for (const HeldTaskLock& lock : BlockLog(log).held_locks()) {
+        log.append(RunLog::kind_for("under", lock.opening), Value::Map{{"name", step}});
         const std::string outcome = RunLog::kind_for("fence", lock.opening);
         if (log.last(outcome).is_null()) {
             log.tell_worker("lease", Value::Map{{"name", lock.opening}, {"key", lock.key}});
@@ -71,6 +73,14 @@ Result<std::vector<std::string>> await_lock_leases(RunLog& log, const ProgramRes
     if (fences.empty()) return std::vector<std::string>();
     return std::vector{fmt::format("{}={}", lock_fence_variable, json_text(last)),
                        fmt::format("{}={}", lock_fences_variable, json_text(fences))};
+}
+
+void await_steps_under(RunLog& log, const std::string& opening, const ProgramRest& rest) {
+    for (const Value& step : log.all(RunLog::kind_for("under", opening))) {
+        const std::string name = text_at(step, "name");
+        while (!log.claim(name)) rest(block_guard_interval);
+        log.release(name);
+    }
 }
 
 }  // namespace starling::cli

@@ -28,6 +28,10 @@ using ProgramRest = std::function<void(std::chrono::milliseconds)>;
 
 // Returns the variables with the fencing tokens. Error: scope_missing.
 [[nodiscard]] Result<std::vector<std::string>> await_lock_leases(RunLog& log,
+                                                                 const std::string& step,
                                                                  const ProgramRest& rest);
+
+// Returns when the steps that have begun under this opening of a lock have ended.
+void await_steps_under(RunLog& log, const std::string& opening, const ProgramRest& rest);
 
 }  // namespace starling::cli

@@ -228,7 +228,7 @@ void StepClient::list_after_rejection(const std::string& name, bool is_skipped) 
 Result<BegunStep> StepClient::begin_anew(const std::string& name) {
     hand_over_if_draining();
     note_began(name, "step");
-    auto variables = await_lock_leases(log_, [this](auto time) { rest(time); });
+    auto variables = await_lock_leases(log_, name, [this](auto time) { rest(time); });
     if (!variables) return fail(name, variables.error());
     const auto report = post("begin", {{"steps", Value::List{name}}});
     if (!report) return fail(name, report.error());
@@ -359,7 +359,10 @@ Result<void> StepClient::release(const std::string& name, Value value) {
                        "lock or reserve first, and pass the name that you used there, and not the "
                        "key or the limit");
     }
-    if (text_at(value, "kind") == "lock") log_.tell_worker("unlease", opening);
+    if (text_at(value, "kind") == "lock") {
+        await_steps_under(log_, opening, [this](auto time) { rest(time); });
+        log_.tell_worker("unlease", opening);
+    }
     choices().note("released", opening, {{"value", std::move(value)}});
     return post("begin", {}).map([&](const Value&) {
         BlockLog(log_).leave(name);

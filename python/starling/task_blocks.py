@@ -5,7 +5,8 @@ Invariants:
   I2  A block that raised ends only if the handler goes on, so the next attempt resumes it.
   I3  No new call begins in a block that an earlier run has ended. It first waits again, as
       NAME/again-N.
-  I4  No new call builds on a call of its block that ran before another task held the lock.
+  I4  No new call builds on a call of its block that ran before another task held the lock, nor
+      begins under another key than the one that the task has locked.
 """
 
 from __future__ import annotations
@@ -251,15 +252,22 @@ class LockBlock(_Block):
 
         while first and tenure(first - 1) == tenure(first):
             first -= 1
-        if first and self._oldest < self._began(self._name_of(first)):
-            name = self._given_name
-            reason = (
-                f"lock_interrupted: another task has held the lock {self._key!r} since the earlier "
-                f"steps of its block; requeue it with --from-step {shlex.quote(name)}"
+        if (held := log.recorded[self._name]["details"].get("key", self._key)) != self._key:
+            await self._interrupt(f"the block now locks {self._key!r}, but the task holds {held!r}")
+        elif first and self._oldest < self._began(self._name_of(first)):
+            await self._interrupt(
+                f"another task has held the lock {self._key!r} since the earlier steps of its block"
             )
-            fields = {"reason": reason, "retry": False, "step": name, "escaped": [name]}
-            log.link.locks.end_run("fail", fields)
-            await log.link.check()
+
+    async def _interrupt(self, cause: str) -> None:
+        link, name = self._task._log.link, self._given_name
+        reason = (
+            f"lock_interrupted: {cause}; to repeat the block and its effects, requeue it with "
+            f"--from-step {shlex.quote(name)}"
+        )
+        fields = {"reason": reason, "retry": False, "step": name, "escaped": [name]}
+        link.locks.end_run("fail", fields)
+        await link.check()
 
     def _has_steps(self) -> bool:
         delivery = self._task._log.link.delivery
@@ -267,7 +275,7 @@ class LockBlock(_Block):
         return any(call.kind == "step" and call.name in self._calls for call in calls)
 
     async def _keep_lease_for_steps(self) -> None:
-        """The task still holds the lock while a failing handler's other steps go on (I2)."""
+        """No other run may begin a step under the lock while steps of this block go on."""
         while self._has_steps():
             await asyncio.sleep(LINGER_LOOK)
         self._task._log.link.locks.leave(self._key, self)
@@ -290,7 +298,7 @@ class LockBlock(_Block):
         self._leave()
         if link.delivery.is_over:
             return  # the lease ends with the handler and its steps
-        if error is not None and self._has_steps():
+        if self._has_steps():
             link.delivery.spawn(self._keep_lease_for_steps())
         else:
             link.locks.leave(self._key, self)

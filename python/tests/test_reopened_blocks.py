@@ -170,3 +170,43 @@ def test_a_fake_task_reserves_again_for_a_step_that_a_deploy_adds() -> None:
         asyncio.run(call(handler, task))
         assert task.spent == {"llm": 200}
     assert task.steps["old"] < task.steps["new"]
+
+
+@calm
+async def test_a_step_that_outlasts_its_block_keeps_other_tasks_out(sim: Simulation) -> None:
+    document = Document()
+    async with starling.connect("writer") as writer:
+
+        @writer.skill("edit", slots=2)
+        async def edit(_: None, task: Task[None]) -> None:
+            async with task.lock("document", "d"):
+                slow = task.step("edit", lambda: asyncio.to_thread(document.edit))
+                failing = task.step("divide", lambda: 1 / 0)
+                await asyncio.wait(
+                    [asyncio.ensure_future(slow), asyncio.ensure_future(failing)],
+                    return_when=asyncio.FIRST_EXCEPTION,
+                )
+            await task.step("later", lambda: asyncio.sleep(3))
+
+        await asyncio.gather(writer.offer("edit"), writer.offer("edit"))
+    assert document.seen == [1, 1]
+
+
+@calm
+async def test_no_new_step_runs_after_a_deploy_has_changed_the_key(sim: Simulation) -> None:
+    keys, ran = ["customer/1", "cust/1"], []
+    async with starling.connect("writer") as writer:
+
+        @writer.skill("edit", suspend_after=0)
+        async def edit(_: None, task: Task[None]) -> None:
+            async with task.lock("customer", keys[-1]):
+                del keys[1:]
+                await task.sleep("rest", 1)
+                await task.step("write", lambda: ran.append(1))
+
+        with pytest.raises(starling.DeadLettered, match=r"lock_interrupted.*'customer/1'"):
+            await writer.offer("edit", id="a")
+        assert ran == []
+        await writer.requeue_dead_letter("a", from_step="customer")
+        await writer.result("a")
+    assert ran == [1]

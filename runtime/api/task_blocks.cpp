@@ -119,7 +119,8 @@ std::optional<RunFailure> TaskBlocks::interruption() {
         const std::string key = text_in_details(acquired_.at(block.name), "key");
         return RunFailure{.reason = "lock_interrupted: another task has held the lock '" +
                                     printable(key) +
-                                    "' since the earlier steps of its block; requeue it with "
+                                    "' since the earlier steps of its block; to repeat the block "
+                                    "and its effects, requeue it with "
                                     "--from-step " +
                                     shell_word(block.name),
                           .retry = false,

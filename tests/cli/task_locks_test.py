@@ -36,6 +36,18 @@ def parallel_and_nested_steps_share_the_fencing_token(place: Place) -> None:
     assert first == second < json.loads(text(folder / "later"))["customer"]
 
 
+def unlock_waits_for_a_step_in_the_background(place: Place) -> None:
+    script = """set -e
+        $S task lock customer behind/1
+        $S task step write -- sh -c 'touch began; sleep 0.5; touch written' &
+        until [ -e began ]; do sleep 0.02; done
+        $S task unlock customer
+        ls written"""
+    with serving(place, "behind", script):
+        task = offer(place, "behind", "behind", "--attempts", "1")
+        assert reaches(place, task, "done")["result"] == "written"
+
+
 def script_that_loses_its_lease_is_killed_and_uses_no_attempt(place: Place) -> None:
     script = """
         $S task lock customer lost/1
@@ -119,6 +131,7 @@ def step_without_a_quorum_is_refused_once(place: Place) -> None:
 
 PARTS = (
     parallel_and_nested_steps_share_the_fencing_token,
+    unlock_waits_for_a_step_in_the_background,
     script_that_loses_its_lease_is_killed_and_uses_no_attempt,
     step_waits_for_the_lease_of_an_earlier_run,
     second_draft_locks_and_reserves_again,

@@ -206,7 +206,9 @@ void OwnedWaits::resume(const RunSteps& run, const NamedStep& step, const Starte
         then(probed, at);
         if (probed || probed.error().name != "lock_interrupted") return;
         const std::string why =
-            probed.error().message + "; requeue it with --from-step " + shell_word(name);
+            probed.error().message +
+            "; to repeat the block and its effects, requeue it with --from-step " +
+            shell_word(name);
         // A failure that names no escaped call would strike the failures that the handler caught.
         calls_.ask(
             TaskFailAsk{.award = award, .reason = why, .retry = false, .where = {{name}, name}});
