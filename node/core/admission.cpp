@@ -104,10 +104,12 @@ std::optional<Error> refusal_at_entry(const Serving& request, const Call& call,
         if (auto refusal = refusal_on_low_disk(parts.health, footprint.growth == Growth::shrinks))
             return refusal;
     }
-    if (parts.is_memory_low && footprint.growth == Growth::memory &&
-        !writes_only_settings(footprint.target)) {
-        return refusal_on_low_memory(parts.health, parts.rules.policy().storage().memory);
-    }
+    if (footprint.growth != Growth::memory || writes_only_settings(footprint.target))
+        return std::nullopt;
+    const std::uint64_t setting = parts.rules.policy().storage().memory;
+    if (parts.health.is_memory_low(setting)) return refusal_on_low_memory(parts.health, setting);
+    // Until the next sample, this stands for the stored data and the journal's copy of it.
+    parts.health.memory_used += 2 * size;
     return std::nullopt;
 }
 

@@ -232,6 +232,7 @@ node::Backlog DriverLoop::take_calls(Moment now, Effects& out) {
         const PostedCall call = std::move(waiting_calls_.front());
         waiting_calls_.pop_front();
         take_call(call, now, out);
+        watchdog_->took_input(call.request.size());
     }
     return waiting_calls_.empty() ? node::Backlog::drained : node::Backlog::left;
 }

@@ -43,6 +43,13 @@ void Watchdog::look_at_memory(std::uint64_t round) {
     memory_used_ = io::memory_used();
 }
 
+void Watchdog::took_input(std::size_t bytes) {
+    constexpr std::size_t bytes_per_sample = 256 * 1024;
+    if ((unsampled_bytes_ += bytes) < bytes_per_sample) return;
+    unsampled_bytes_ = 0;
+    memory_used_ = io::memory_used();
+}
+
 void Watchdog::run() {
     std::uint64_t round = 0;
     std::uint64_t seen = turns_.load();

@@ -46,6 +46,10 @@ public:
 
     [[nodiscard]] std::uint64_t memory_allowed() const { return memory_allowed_.load(); }
 
+    // Samples the memory again after enough input, because a burst can fill it within one round.
+    // Only the driver calls it.
+    void took_input(std::size_t bytes);
+
     // While it is, the allocator must return what deletions have freed.
     void set_memory_low(bool is_low) { is_memory_low_.store(is_low, std::memory_order_relaxed); }
 
@@ -63,6 +67,7 @@ private:
     std::atomic<std::uint64_t> memory_used_{0};
     std::atomic<std::uint64_t> memory_allowed_{0};
     std::atomic<bool> is_memory_low_{false};
+    std::size_t unsampled_bytes_ = 0;
     std::mutex mutex_;
     std::condition_variable changed_;
     bool ended_ = false;

@@ -158,10 +158,32 @@ TEST_CASE("a node near its memory limit takes only what adds no data", "[node][p
     CHECK(write(WriteStep::set("b", 1)));
 }
 
+TEST_CASE("a burst counts against the memory before the next sample shows it", "[node][pools]") {
+    Mesh mesh(1);
+    mesh.set_health(0, {.memory_used = 89 << 20, .memory_allowed = 100 << 20});
+    const Value large(std::string(60'000, 'x'));
+    int taken = 0;
+    while (taken < 100 && mesh.ask<TaskInfo>(0, TaskOfferAsk{{.skill = "a", .payload = large}}))
+        ++taken;
+    CHECK(taken > 0);
+    CHECK(taken <= (1 << 20) / 60'000);
+}
+
+TEST_CASE("a size that a node of level 14 cannot read needs level 15", "[node][pools]") {
+    const auto level_of = [](const char* size) {
+        const Value::Map volatile_keys{{"pose/", Value::Map{{"volatile", true}, {"ttl", "2s"}}}};
+        const Value::Map rules{{"storage", Value::Map{{"events", size}}},
+                               {"records", volatile_keys}};
+        return Policy::parse(rules).value().level();
+    };
+    for (const char* size : {"1G", "1GiB", "512m", "1000000"}) CHECK(level_of(size) == level_14);
+    for (const char* size : {"1GB", "1Gi", "1.5G", "1 G"}) CHECK(level_of(size) == level_15);
+}
+
 TEST_CASE("a policy with a wrong size is refused by name", "[node][pools]") {
     Mesh mesh(1);
     const auto [field, value] = GENERATE(table<std::string, Value>({{"events", "1K"},
-                                                                    {"events", "2 GB"},
+                                                                    {"events", "2,5G"},
                                                                     {"events", 4096},
                                                                     {"registers", "2T"},
                                                                     {"dead_letters", 0},
