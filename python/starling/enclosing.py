@@ -9,9 +9,9 @@ from . import step_ids
 
 if TYPE_CHECKING:
     from .delivery import Call
-    from .step_log import StepLog
 
-Enclosing: TypeAlias = "tuple[StepLog, Call, dict[str, int]]"  # with its counts of subtask names
+# The StepLog of its run, the step, and its counts of subtask names.
+Enclosing: TypeAlias = "tuple[object, Call, dict[str, int]]"
 
 # A coroutine that outlives its step keeps this, because the names of its subtasks depend on it.
 started_by: ContextVar[Enclosing | None] = ContextVar("starling_step", default=None)

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from ...durations import Duration, in_seconds
 from ...errors import Invalid
+from .errors import SimulationError as SimulationError
 
 if TYPE_CHECKING:
     from .machines import Machines
@@ -30,10 +31,6 @@ MARK = "_starling_simulated"  # an attribute of a decorated test
 
 class SimulationFailed(AssertionError):
     """A test passed its first run, and failed with a seed. The message tells the story."""
-
-
-class SimulationError(Exception):
-    """A test failed without faults, or did something that cannot be simulated."""
 
 
 @dataclass(frozen=True)

@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from .api import SimulationError
+from .errors import SimulationError
 
 # Error messages contain a socket's path, and agents store them. So every run reaches its own
 # folder by the same path.
