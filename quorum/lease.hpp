@@ -11,6 +11,8 @@
 //       they do, the fence tells.
 //   I3  A session holds it.  No other session gets it before its time, whatever its name and node,
 //       and a restart of the node changes nothing.
+//   I4  A renewal with LeaseKey::is_portable moves the lease to its node, and keeps the fence. The
+//       previous node can then neither renew nor release it by its session.
 //
 // Only the fence protects a resource, and only if the resource checks it.  Not thread safe.
 #pragma once
@@ -45,8 +47,9 @@ struct Holder {
 // A holder shows this to renew or release: its fence, its session or both.
 struct LeaseKey {
     NodeId node;
-    std::uint64_t fence = 0;  // 0: whichever its session was granted
-    SessionId session{};      // zero: whoever knows the fence
+    std::uint64_t fence = 0;   // 0: whichever its session was granted
+    SessionId session{};       // zero: whoever knows the fence
+    bool is_portable = false;  // it also names a lease that another node holds
 };
 
 struct Lease {
@@ -60,7 +63,9 @@ struct Lease {
 
     [[nodiscard]] bool is_named_by(const LeaseKey& key) const {
         const bool any_fence = key.fence == 0 && !key.session.is_zero();
-        return holder.node == key.node &&
+        // A forced recovery has left a lease without a node, so that it cannot be renewed.
+        const bool any_node = key.is_portable && key.fence != 0 && !holder.node.is_zero();
+        return (any_node || holder.node == key.node) &&
                (key.session.is_zero() || holder.session == key.session) &&
                STARLING_MUTANT(18, any_fence || fence == key.fence, true);
     }
@@ -89,6 +94,7 @@ struct AcquireLease {
 struct RenewLease {
     LeaseKey lease;
     std::optional<Duration> term;  // a new one
+    Boot boot{};                   // of the key's node, if the lease moves there
 };
 
 struct ReleaseLease {

@@ -62,6 +62,19 @@ void LeaseCalls::release(const Caller& caller, const SessionId& session, Moment 
     start(std::move(flow), ReleaseLease{{place_.self, 0, session}}, now, out);
 }
 
+void LeaseCalls::take_over(const Caller& caller, std::uint64_t fence, std::optional<Duration> term,
+                           Moment now, Effects& out) {
+    Flow flow{Question::renew_lease, caller, {}, Step::change, now.boot_time, {}, {}};
+    if (term && !is_term(*term)) return refuse(flow, Reason::invalid);
+    start(std::move(flow), RenewLease{{place_.self, fence, {}, true}, term, place_.boot}, now, out);
+}
+
+void LeaseCalls::release_anywhere(const Caller& caller, std::uint64_t fence, Moment now,
+                                  Effects& out) {
+    Flow flow{Question::release_lease, caller, {}, Step::change, now.boot_time, {}, {}};
+    start(std::move(flow), ReleaseLease{{place_.self, fence, {}, true}}, now, out);
+}
+
 void LeaseCalls::show(const Caller& caller, Moment now, Effects& out) {
     const Flow flow{Question::show_lease, caller, {}, Step::look, now.boot_time, {}, {}};
     if (!is_name(caller.name)) return refuse(flow, Reason::bad_name);

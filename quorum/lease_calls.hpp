@@ -40,6 +40,10 @@ public:
     // The same for whatever the session holds under this name.
     void renew(const Caller& caller, const SessionId& session, Moment now, Effects& out);
     void release(const Caller& caller, const SessionId& session, Moment now, Effects& out);
+    // The same for a lease that any node holds (lease.hpp, I4).
+    void take_over(const Caller& caller, std::uint64_t fence, std::optional<Duration> term,
+                   Moment now, Effects& out);
+    void release_anywhere(const Caller& caller, std::uint64_t fence, Moment now, Effects& out);
     void show(const Caller& caller, Moment now, Effects& out);
     void on_call_ended(CallId call);
 

@@ -183,6 +183,17 @@ void Quorum::release(const Caller& caller, const SessionId& session, Moment now,
     route(now, out);
 }
 
+void Quorum::take_over(const Caller& caller, std::uint64_t fence, std::optional<Duration> term,
+                       Moment now, Effects& out) {
+    leases_.take_over(caller, fence, term, now, out);
+    route(now, out);
+}
+
+void Quorum::release_anywhere(const Caller& caller, std::uint64_t fence, Moment now, Effects& out) {
+    leases_.release_anywhere(caller, fence, now, out);
+    route(now, out);
+}
+
 void Quorum::show_lease(const Caller& caller, Moment now, Effects& out) {
     leases_.show(caller, now, out);
     route(now, out);

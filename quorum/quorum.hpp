@@ -81,6 +81,10 @@ public:
     // The same for whatever lease of this name the session holds at this node.
     void renew(const Caller& caller, const SessionId& session, Moment now, Effects& out);
     void release(const Caller& caller, const SessionId& session, Moment now, Effects& out);
+    // The same for a lease that any node holds. A renewal moves it to this node.
+    void take_over(const Caller& caller, std::uint64_t fence, std::optional<Duration> term,
+                   Moment now, Effects& out);
+    void release_anywhere(const Caller& caller, std::uint64_t fence, Moment now, Effects& out);
     void show_lease(const Caller& caller, Moment now, Effects& out);
 
     void propose(const Caller& caller, Decision decision, Moment now, Effects& out);

@@ -108,6 +108,9 @@ public:
     Changed operator()(const RenewLease& request) {
         return with_own_lease(request.lease, [&](Lease& lease) {
             if (request.term) lease.term = *request.term;
+            if (lease.holder.node == request.lease.node) return;
+            lease.holder.node = request.lease.node;
+            lease.holder.boot = request.boot;
         });
     }
 

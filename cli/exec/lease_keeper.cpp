@@ -4,6 +4,7 @@
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
+#include "server/http/lasting.hpp"
 #include "server/http/message.hpp"
 #include "server/http/server.hpp"
 
@@ -43,6 +44,10 @@ Error refused(const std::string& name, const Value& lease) {
             fmt::format("lease {}: {} holds it, fence {}", shown, holder_text(lease),
                         number_at(lease, "fence")),
             "wait for it with --wait 1m, or see starling lease show " + shown, Changed::no};
+}
+
+bool interrupts_lease(const Error& error) {
+    return passes(error) || error.code == ErrorCode::no_quorum || error.code == ErrorCode::unknown;
 }
 
 Error lost(const std::string& name) {
@@ -118,6 +123,7 @@ void LeaseKeeper::end(Error error) {
 }
 
 Result<void> LeaseKeeper::listen() {
+    is_resuming_remotely_ = fence() != 0 && is_remote();
     Value::Map resumption;
     if (const std::uint64_t known = fence(); known != 0) resumption["fence"] = known;  // I2
     if (wish_.wait) {
@@ -142,10 +148,9 @@ Result<void> LeaseKeeper::listen() {
 void LeaseKeeper::keep() {
     while (true) {
         const auto ended = listen();
-        // A remote lock cannot be resumed, but its node keeps it until the expiry that it sent.
-        const bool lapses = !ended && held() && RemoteMesh::at_path(client_.path()) != nullptr;
-        if (lapses && stopped_within(remaining() + 1ms)) return;
-        if (ended || !goes_on(ended.error()) || stopped_within(dial_again_after)) return;
+        const bool is_over =
+            ended ? !std::exchange(is_refused_for_now_, false) : !goes_on(ended.error());
+        if (is_over || stopped_within(dial_again_after)) return;
     }
 }
 
@@ -154,16 +159,34 @@ bool LeaseKeeper::stopped_within(milliseconds time) const {
     return ::poll(&polled, 1, static_cast<int>(time.count())) > 0;
 }
 
+bool LeaseKeeper::is_remote() const {
+    return RemoteMesh::at_path(client_.path()) != nullptr;
+}
+
+// A node below level 15 cannot take a lock over, but the previous node keeps it until its expiry.
+bool LeaseKeeper::may_resume_after(std::string_view event, const Value& document) const {
+    if (event == "over") {
+        return is_resuming_remotely_ && flag_at(document, "held") &&
+               static_cast<std::uint64_t>(number_at(document, "fence")) == fence_;
+    }
+    if (event != "error" || !is_remote()) return false;
+    const Error error = error_of_problem(json_text(document));
+    return interrupts_lease(error) || (is_resuming_remotely_ && error.name == "lease_lost");
+}
+
 bool LeaseKeeper::take(std::string_view event, const Value& document) {
     const std::scoped_lock locked(lock_);
     if (event == "held") {
+        is_resuming_remotely_ = false;
         if (fence_ == 0) grant_ = document;
         fence_ = static_cast<std::uint64_t>(number_at(document, "fence"));
         until_ = milliseconds(number_at(document, "until_boot_ms"));
         ring(news_);
         return true;
     }
-    if (event == "over") {
+    if (fence_ != 0 && boot_clock_ms() < until_ && may_resume_after(event, document)) {
+        is_refused_for_now_ = true;
+    } else if (event == "over") {
         end(fence_ == 0 ? refused(wish_.name, document) : lost(wish_.name));
     } else if (event == "error") {
         end(error_of_problem(json_text(document)));
@@ -176,7 +199,9 @@ bool LeaseKeeper::take(std::string_view event, const Value& document) {
 bool LeaseKeeper::goes_on(const Error& ended) {
     const std::scoped_lock locked(lock_);
     if (over_) return false;
-    const bool may_come_back = ended.name == "connection_lost" || ended.name == "node_unreachable";
+    const bool may_come_back = ended.name == "connection_lost" ||
+                               ended.name == "node_unreachable" ||
+                               (is_resuming_remotely_ && interrupts_lease(ended));
     const bool in_time =
         fence_ == 0 ? Clock::now() < began_ + wish_.wait.value_or(0ms) : boot_clock_ms() < until_;
     if (may_come_back && in_time) return true;

@@ -1,5 +1,5 @@
 // Holds a lease, an act or a claim at a node while this process runs. A thread reads the stream of
-// the lock, and opens it again after a restart of the node.
+// the lock, and opens it again after a restart of the node, or at the next remote node.
 //
 //   waiting ──granted──> held ──renewed──> held ──lost──> over
 //      └── refused, or no node ──────────────────────────> over
@@ -63,6 +63,8 @@ private:
     void keep();
     [[nodiscard]] Result<void> listen();
     [[nodiscard]] bool take(std::string_view event, const Value& document);
+    [[nodiscard]] bool is_remote() const;
+    [[nodiscard]] bool may_resume_after(std::string_view event, const Value& document) const;
     [[nodiscard]] bool goes_on(const Error& ended);
     void end(Error error);  // the lock is held
     [[nodiscard]] bool stopped_within(std::chrono::milliseconds time) const;
@@ -77,6 +79,9 @@ private:
     Value grant_;
     std::chrono::milliseconds until_{};  // by CLOCK_BOOTTIME
     std::optional<Error> over_;
+    // Only the thread uses these two.
+    bool is_resuming_remotely_ = false;  // the stream has not confirmed the lock yet
+    bool is_refused_for_now_ = false;    // it ended with a refusal that may pass
     std::thread thread_;
 };
 

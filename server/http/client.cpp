@@ -3,6 +3,7 @@
 #include "server/common/json.hpp"
 #include "server/http/lasting.hpp"
 #include "server/http/message.hpp"
+#include "server/http/remote_mesh.hpp"
 #include "server/http/server.hpp"
 
 #include <fmt/format.h>
@@ -10,15 +11,18 @@
 
 #include <chrono>
 #include <optional>
+#include <thread>
 
 namespace starling::cli {
 
-Result<HttpReply> HttpClient::exchange(const std::string& request) const {
+Result<HttpReply> HttpClient::exchange(const std::string& request,
+                                       const std::function<void()>& on_sent) const {
     using Clock = HttpChannel::Clock;
     std::optional<Result<HttpReply>> answer;
     HttpChannel channel(path_);
     channel.begin(
         request, [&](const Result<HttpReply>& reply) { answer = reply; }, Clock::time_point::max());
+    if (on_sent) on_sent();
     const auto deadline = Clock::now() + timeout_;  // the choice of a remote node does not count
     while (!answer) {
         const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
@@ -26,6 +30,59 @@ Result<HttpReply> HttpClient::exchange(const std::string& request) const {
         poll_once({&channel}, left);
     }
     return *answer;
+}
+
+// Nodes hide a second event or message with the same id, but two of them could both apply a write.
+HttpClient::Repeats HttpClient::repeats_of(std::string_view target, const Value& body) {
+    if (target.starts_with("/v1/leases/") && !target.ends_with("/acquire")) {
+        return Repeats::anywhere;
+    }
+    if (text_at(body, "id").empty()) return Repeats::never;
+    if (target == "/v1/events" || target == "/v1/mail") return Repeats::anywhere;
+    const bool writes = target == "/v1/state" || target.starts_with("/v1/marks/");
+    return writes ? Repeats::if_informed : Repeats::never;
+}
+
+// A node that leaves sends its writes before it announces that.
+std::optional<HttpClient> HttpClient::informed_client(const std::string& node,
+                                                      const std::string& address) const {
+    const auto endpoints =
+        document_of(exchange(http_request_text("GET", "/v1/endpoints?max=1000", {})));
+    if (!endpoints) return std::nullopt;
+    for (const Value& item : list_at(*endpoints, "items")) {
+        if (text_at(item, "node") == node && text_at(item, "state") == "left") return *this;
+    }
+    ConnectionString url = RemoteMesh::at_path(path_)->url();
+    url.addresses = {address};
+    const auto path = RemoteMesh::open(url.text());
+    if (!path) return std::nullopt;
+    RemoteMesh& first = *RemoteMesh::at_path(*path);
+    if (!first.connect() || first.node() != node) return std::nullopt;
+    return HttpClient(*path, timeout_);
+}
+
+Result<HttpReply> HttpClient::exchange(const std::string& request, Repeats repeats) const {
+    const RemoteMesh* mesh = RemoteMesh::at_path(path_);
+    if (mesh == nullptr || repeats == Repeats::never) return exchange(request);
+    std::string node;
+    std::string address;
+    auto first = exchange(request, [&] {
+        node = mesh->node();
+        address = mesh->address();
+    });
+    if (first || first.error().name != "connection_lost") return first;
+    const auto until = HttpChannel::Clock::now() + timeout_;
+    for (Pauses pauses; HttpChannel::Clock::now() < until;) {
+        std::this_thread::sleep_for(pauses.next());
+        const auto client = repeats == Repeats::anywhere ? *this : informed_client(node, address);
+        if (!client) continue;
+        auto again = client->exchange(request);
+        const auto document = document_of(again);
+        if (document || !passes(document.error())) return again;
+        const bool has_other_receiver = document.error().changed != Changed::no;
+        if (repeats == Repeats::if_informed && has_other_receiver) break;
+    }
+    return first;
 }
 
 Error HttpClient::timed_out() const {
@@ -37,11 +94,12 @@ Error HttpClient::timed_out() const {
 }
 
 Result<Value> HttpClient::get(std::string_view target) const {
-    return document_of(exchange(http_request_text("GET", target, {})));
+    return document_of(exchange(http_request_text("GET", target, {}), Repeats::anywhere));
 }
 
 Result<Value> HttpClient::post(std::string_view target, const Value& body) const {
-    return document_of(exchange(http_request_text("POST", target, json_text(body))));
+    return document_of(
+        exchange(http_request_text("POST", target, json_text(body)), repeats_of(target, body)));
 }
 
 Result<Value> HttpClient::remove(std::string_view target, const Value& body) const {

@@ -2,6 +2,7 @@
 // blocking, with one deadline for each.
 //
 // A node that is not there is an error within milliseconds: node_unreachable with path and cause.
+// If a remote node goes during a request, the request is repeated where that has no second effect.
 // Not thread safe.
 #pragma once
 
@@ -10,7 +11,9 @@
 #include <starling/value.hpp>
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -43,7 +46,17 @@ public:
     [[nodiscard]] const std::string& path() const { return path_; }
 
 private:
-    [[nodiscard]] Result<HttpReply> exchange(const std::string& request) const;
+    // Which node may get a request again: none, one that knows the first attempt, or any.
+    enum class Repeats : std::uint8_t { never, if_informed, anywhere };
+
+    [[nodiscard]] static Repeats repeats_of(std::string_view target, const Value& body);
+    [[nodiscard]] Result<HttpReply> exchange(const std::string& request, Repeats repeats) const;
+    // Returns nothing while no node is known to have what that node has stored.
+    [[nodiscard]] std::optional<HttpClient> informed_client(const std::string& node,
+                                                            const std::string& address) const;
+    // `on_sent` runs when the node has been chosen.
+    [[nodiscard]] Result<HttpReply> exchange(const std::string& request,
+                                             const std::function<void()>& on_sent = {}) const;
     [[nodiscard]] Error timed_out() const;
 
     std::string path_;

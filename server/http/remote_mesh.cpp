@@ -398,6 +398,11 @@ std::string RemoteMesh::address() const {
     return address_;
 }
 
+std::string RemoteMesh::node() const {
+    const std::scoped_lock held(lock_);
+    return node_;
+}
+
 bool RemoteMesh::has_used(const std::string& node_id) const {
     const std::scoped_lock held(lock_);
     return used_.contains(node_id);

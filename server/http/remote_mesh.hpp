@@ -87,6 +87,8 @@ public:
     // The address of the latest session; empty before the first.
     [[nodiscard]] std::string address() const;
 
+    [[nodiscard]] std::string node() const;  // its id
+
     [[nodiscard]] bool has_used(const std::string& node_id) const;
 
     // How often a session began at another node than the one before.

@@ -117,16 +117,30 @@ void AgreementService::on(CallId call, const LeaseAcquireAsk& ask, const Turn& t
     quorum_.acquire(from, request, turn.now, turn.out);
 }
 
+// A local client is known only by its node. A token names the agent, which was compared with the
+// lease's holder, and a service has checked the holder itself.
+bool AgreementService::may_use_any_node(CallId call, const Turn& turn) const {
+    return level_.current() >= level_15 && (turn.rights != nullptr || calls_.is_open(call));
+}
+
 void AgreementService::on(CallId call, const LeaseRenewAsk& ask, const Turn& turn) {
     const auto term = ask.term > Duration{0} ? std::optional(ask.term) : std::nullopt;
     if (const auto fault = term ? fault_in_term(ask.name, *term) : std::nullopt) {
         return turn.out.answer(call, Failed{*fault});
     }
-    quorum_.renew(caller(call, ask.name, ask.timeout, turn), ask.fence, term, turn.now, turn.out);
+    const quorum::Caller from = caller(call, ask.name, ask.timeout, turn);
+    if (may_use_any_node(call, turn)) {
+        return quorum_.take_over(from, ask.fence, term, turn.now, turn.out);
+    }
+    quorum_.renew(from, ask.fence, term, turn.now, turn.out);
 }
 
 void AgreementService::on(CallId call, const LeaseReleaseAsk& ask, const Turn& turn) {
-    quorum_.release(caller(call, ask.name, ask.timeout, turn), ask.fence, turn.now, turn.out);
+    const quorum::Caller from = caller(call, ask.name, ask.timeout, turn);
+    if (may_use_any_node(call, turn)) {
+        return quorum_.release_anywhere(from, ask.fence, turn.now, turn.out);
+    }
+    quorum_.release(from, ask.fence, turn.now, turn.out);
 }
 
 void AgreementService::on(CallId call, const LeaseShowAsk& ask, const Turn& turn) {

@@ -31,6 +31,8 @@ public:
         : quorum_(cores.quorum),
           store_(cores.store),
           rules_(cores.rules),
+          calls_(cores.calls),
+          level_(cores.level),
           self_(cores.gossip.id()),
           holds_(cores),
           lookouts_(cores.quorum, cores.calls, self_) {}
@@ -96,6 +98,7 @@ private:
 
     [[nodiscard]] quorum::Caller caller(CallId call, const std::string& name, Duration timeout,
                                         const Turn& turn);
+    [[nodiscard]] bool may_use_any_node(CallId call, const Turn& turn) const;
     void list(CallId call, const NameQuery& query, quorum::Holding holding, const Turn& turn,
               bool all = false);
     void answer(const quorum::CallEnded& ended, const Asked& asked, const Turn& turn);
@@ -107,6 +110,8 @@ private:
     quorum::Quorum& quorum_;
     crdt::Store& store_;
     StandingRules& rules_;
+    const ServiceCalls& calls_;
+    const MeshLevel& level_;
     NodeId self_;
     Holds holds_;
     Lookouts lookouts_;

@@ -56,6 +56,7 @@ SessionId session_for(const NodeId& node, Boot boot, CallId program) {
 Holds::Holds(const Cores& cores)
     : quorum_(cores.quorum),
       calls_(cores.calls),
+      level_(cores.level),
       self_(cores.gossip.id()),
       boot_(cores.setup.boot) {
     Decoder decoder;
@@ -98,6 +99,7 @@ void Holds::begin(CallId program, const LeaseHoldAsk& ask, const Turn& turn) {
     hold.timeout = std::clamp(options.timeout, Duration{0}, limits::operation_lifetime);
     hold.program = program;
     hold.fence = options.fence;
+    hold.is_confirmed = hold.is_moving = false;
     const Duration wait = std::clamp(options.wait, Duration{0}, wait_max);
     hold.until = now + (hold.stage == Stage::held ? options.term : wait);
     turn.out.persist(Table::fences, view_of(record_key(key.first, key.second)),
@@ -150,6 +152,9 @@ void Holds::step(const Key& key, const Turn& turn) {
         timers_.set(key, std::nullopt);
     }
     if (hold.asked) return;
+    if (hold.stage == Stage::releasing && now < hold.kept_until) {  // I4
+        return timers_.set(key, hold.kept_until);
+    }
     const CallId call = calls_.next_id();
     hold.asked = call;
     asked_[call] = key;
@@ -158,6 +163,10 @@ void Holds::step(const Key& key, const Turn& turn) {
         const Duration wait = std::max(hold.until - now, Duration{0});
         quorum_.acquire({call, name, now + wait + hold.timeout},
                         {hold.agent, "", hold.term, wait, session}, turn.now, turn.out);
+    } else if (hold.stage == Stage::held && hold.is_moving) {
+        timers_.set(key, hold.until);
+        hold.kept_until = now + answer_within + hold.term;
+        quorum_.take_over({call, name, now + answer_within}, hold.fence, {}, turn.now, turn.out);
     } else if (hold.stage == Stage::held) {
         timers_.set(key, hold.until);
         quorum_.renew({call, name, now + answer_within}, session, turn.now, turn.out);
@@ -203,6 +212,7 @@ void Holds::on_acquired(const Key& key, Hold& hold, const quorum::CallEnded& end
     if ((may_have_it || may_pass(ended.reason)) && now < hold.until) {
         return timers_.set(key, now + try_again_after);
     }
+    if (begin_move(key, hold, ended, now)) return;
     tell_last(hold, ended, key, turn);
     if (!may_have_it) return drop(key, turn.out);
     release(key, hold, now);
@@ -214,8 +224,28 @@ void Holds::on_renewed(const Key& key, Hold& hold, const quorum::CallEnded& ende
     if (ended.outcome == Outcome::unknown || may_pass(ended.reason)) {
         return timers_.set(key, std::min(hold.until, turn.now.boot_time + try_again_after));
     }
+    if (begin_move(key, hold, ended, turn.now.boot_time)) return;
     tell_last(hold, ended, key, turn);
     drop(key, turn.out);
+}
+
+// Only a hold that is new may move the lease, or the node that a program has left would take it
+// back.
+bool Holds::begin_move(const Key& key, Hold& hold, const quorum::CallEnded& ended, BootTime now) {
+    const auto* lease = std::get_if<quorum::Lease>(&ended.snapshot.contents);
+    if (level_.current() < level_15 || !hold.program || hold.is_confirmed || hold.is_moving ||
+        lease == nullptr || lease->holder.node == self_) {
+        return false;
+    }
+    const std::uint64_t fence = hold.fence != 0 ? hold.fence : lease->fence;
+    if (!lease->is_held_as({self_, fence, key.second, true})) return false;
+    hold.stage = Stage::held;
+    hold.is_moving = true;
+    hold.fence = fence;
+    hold.term = lease->term;
+    hold.until = now + hold.term;
+    timers_.set(key, now);
+    return true;
 }
 
 // This session has it.
@@ -227,6 +257,8 @@ void Holds::go_on(const Key& key, Hold& hold, const quorum::CallEnded& ended, co
         return release(key, hold, now);
     }
     hold.fence = lease.fence;
+    hold.is_confirmed = true;
+    if (std::exchange(hold.is_moving, false)) hold.kept_until = now + lease.term;
     if (hold.program) {
         hold.until = ended.valid_until.value_or(now);
         tell(hold, ended, turn);

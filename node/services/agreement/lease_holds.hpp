@@ -5,6 +5,7 @@
 //                 └── refused: told   └── its program ended ──> releasing ──> free
 //
 //   this node starts again: held for 5 s more, for the program to come back under its session
+//   a program comes from another node, with its session: the lease moves here (level 15)
 //
 // Invariants:
 //   I1  A hold is on the disk before its program is told of the lease, and until the lease is free:
@@ -12,6 +13,8 @@
 //   I2  A program is told that its lease is lost when this node may no longer count on it: before
 //       anybody else may get it (quorum/lease.hpp, I2).
 //   I3  Releasing is one change that may be made again: it is repeated until a majority answers.
+//   I4  A lease that has moved here is not released for a term, because its program may never have
+//       heard of this hold, and rely on what another node told it.
 //
 // Not thread safe.
 #pragma once
@@ -19,6 +22,7 @@
 #include "base/records.hpp"
 #include "base/timers.hpp"
 #include "node/calls/agreement.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/turn.hpp"
 #include "quorum/quorum.hpp"
@@ -59,12 +63,18 @@ private:
         std::optional<CallId> program{};  // nothing: it ended, or did not come back yet
         std::optional<CallId> asked{};    // of the quorum
         BootTime until{};  // acquiring: gives up; held: may no longer count on it, or is given up
+        bool is_confirmed = false;  // the quorum has applied a request since the program came
+        bool is_moving = false;     // another node holds it under this session
+        BootTime kept_until{};      // I4
     };
 
     void step(const Key& key, const Turn& turn);
     void on_acquired(const Key& key, Hold& hold, const quorum::CallEnded& ended, const Turn& turn);
     void on_renewed(const Key& key, Hold& hold, const quorum::CallEnded& ended, const Turn& turn);
     void go_on(const Key& key, Hold& hold, const quorum::CallEnded& ended, const Turn& turn);
+    // Returns whether the refusal shows that another node holds it for this program.
+    [[nodiscard]] bool begin_move(const Key& key, Hold& hold, const quorum::CallEnded& ended,
+                                  BootTime now);
     void ask_no_more(Hold& hold);
     void release(const Key& key, Hold& hold, BootTime now);
     void drop(const Key& key, Effects& out);
@@ -73,6 +83,7 @@ private:
 
     quorum::Quorum& quorum_;
     ServiceCalls& calls_;
+    const MeshLevel& level_;
     NodeId self_;
     Boot boot_;
     std::map<Key, Hold> holds_;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/hash.hpp"
+#include "node/calls/agreement.hpp"
 #include "node/kit/inputs.hpp"
 #include "quorum/lease.hpp"
 
@@ -19,6 +20,10 @@ inline constexpr std::size_t lock_id_bytes = 200;
 [[nodiscard]] inline std::string lock_session(std::string_view id) {
     const Hash256 hash = Hasher("starling/v1/lock-session").add(id).finish();
     return hash.hex().substr(0, 2 * quorum::SessionId::size);
+}
+
+[[nodiscard]] inline bool is_held_elsewhere(const Lease& lease, const Setup& setup) {
+    return lease.held && !lease.node.empty() && lease.node != setup.key.id().hex();
 }
 
 // For a call that names no id.

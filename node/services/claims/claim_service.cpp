@@ -87,7 +87,12 @@ void ClaimService::on(CallId call, const ClaimAsk& ask, const Turn& turn) {
     Claim claim = ask.wish;
     if (claim.id.empty() && ask.options.fence == 0) claim.id = fresh_lock_id(setup_, call);
     auto fault = fault_in_claim(claim);
-    if (!fault && streams_.contains(claim.id)) {
+    // A client may reconnect before this node has noticed that its old stream is gone.
+    const auto before = streams_.find(claim.id);
+    const Holding* old = before == streams_.end() ? nullptr : &holdings_.at(before->second);
+    const bool replaces = old != nullptr && ask.options.fence != 0 &&
+                          ask.options.fence == std::max(old->fence, old->options.fence);
+    if (!fault && old != nullptr && !replaces) {
         fault = Error{ErrorCode::invalid, "invalid", "the claim id '" + claim.id + "' is in use",
                       "generate a random id for each claim", Changed::no};
     }
@@ -98,7 +103,12 @@ void ClaimService::on(CallId call, const ClaimAsk& ask, const Turn& turn) {
                                    [this, call](const Result<LeaseAnswer>& answer, const Turn& at) {
                                        on_lease(call, answer, at);
                                    });
-    streams_.emplace(claim.id, call);
+    if (replaces) {
+        calls_.end(old->hold);  // after the new hold, which keeps the lease
+        turn.out.answer(before->second, Failed{claim_lost(claim)});
+        holdings_.erase(before->second);
+    }
+    streams_.insert_or_assign(claim.id, call);
     holdings_.emplace(call, Holding{std::move(claim), ask.options, hold});
 }
 
@@ -130,10 +140,26 @@ void ClaimService::close(CallId call) {
     const Holding holding = std::move(holdings_.extract(call).mapped());
     streams_.erase(holding.claim.id);
     calls_.end(holding.hold);
-    if (holding.stage == Stage::held) closed_.push_back(holding.claim);
     const bool is_being_added = is_working_ && jobs_.front().caller == call;
     if (holding.stage != Stage::held && !is_being_added) return;
-    jobs_.push_back({Purpose::remove, std::nullopt, {holding.claim.id}, claim_timeout});
+    remove_unless_resumed(holding.claim, holding.stage == Stage::held);
+}
+
+// A claim that stays in the record without its lease is dead, and its first rival removes it.
+void ClaimService::remove_unless_resumed(const Claim& claim, bool was_held) {
+    const auto remove = [this, claim, was_held] {
+        if (was_held) closed_.push_back(claim);
+        jobs_.push_back({Purpose::remove, std::nullopt, {claim.id}, claim_timeout});
+    };
+    if (level_.current() < level_15) return remove();
+    calls_.ask(LeaseShowAsk{claim.lease(), claim_timeout},
+               [this, id = claim.id, remove](const Result<LeaseAnswer>& shown, const Turn&) {
+                   if (!shown || shown->lease.outcome == RegisterOutcome::unknown) return;
+                   const Lease& lease = shown->lease;
+                   const bool has_moved =
+                       has_live_holder(lease) && is_held_elsewhere(lease, setup_);
+                   if (!has_moved && !streams_.contains(id)) remove();
+               });
 }
 
 void ClaimService::on(CallId call, const ClaimAddAsk& ask, const Turn& turn) {

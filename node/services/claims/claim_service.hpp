@@ -18,6 +18,7 @@
 #include "node/calls/agreement.hpp"
 #include "node/calls/locks.hpp"
 #include "node/kit/cause_log.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/service.hpp"
 
 #include <cstdint>
@@ -35,7 +36,7 @@ public:
     using Asks = std::tuple<ClaimAsk, ClaimAddAsk, ClaimEndAsk, ClaimListAsk>;
 
     explicit ClaimService(const Cores& cores)
-        : setup_(cores.setup), calls_(cores.calls), causes_(cores.causes) {}
+        : setup_(cores.setup), calls_(cores.calls), causes_(cores.causes), level_(cores.level) {}
 
     void on(CallId call, const ClaimAsk& ask, const Turn& turn);
     void on(CallId call, const ClaimAddAsk& ask, const Turn& turn);
@@ -78,6 +79,8 @@ private:
     void on_lease(CallId call, const Result<LeaseAnswer>& answer, const Turn& turn);
     // Releases the lease, forgets the stream and removes its claim from the record.
     void close(CallId call);
+    // Does nothing if the claim's client has resumed it, here or at another node.
+    void remove_unless_resumed(const Claim& claim, bool was_held);
 
     // These work on the job at the front of the queue.
     void read();
@@ -96,6 +99,7 @@ private:
     const Setup& setup_;
     ServiceCalls& calls_;
     CauseLog& causes_;
+    const MeshLevel& level_;
     std::vector<Claim> closed_;  // held until their stream ended; the next tick records that
     std::map<CallId, Holding> holdings_;
     std::map<std::string, CallId> streams_;  // by the id of their claim

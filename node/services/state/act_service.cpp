@@ -87,7 +87,10 @@ void ActService::on(CallId call, const ActAsk& ask, const Turn& turn) {
         return turn.out.answer(call, Failed{std::move(*fault)});
     }
     const Name name{ask.key, options.id};
-    if (acts_.contains(name)) {
+    if (const auto known = acts_.find(name); known != acts_.end()) {
+        const Section& act = known->second;
+        const bool is_same = options.fence == std::max(act.fence, act.options.fence);
+        if (options.fence != 0 && is_same && act.caller) return replace_caller(name, call, turn);
         return turn.out.answer(
             call, Failed{Error{ErrorCode::invalid, "act_malformed",
                                "the act id '" + options.id + "' is in use on '" + ask.key + "'",
@@ -119,6 +122,23 @@ void ActService::finish_stream(Section& act, const Body& body, const Turn& turn)
     act.caller.reset();
 }
 
+void ActService::replace_caller(const Name& name, CallId call, const Turn& turn) {
+    Section& act = acts_.at(name);
+    finish_stream(act, Failed{act_lost(name.first, true)}, turn);
+    act.caller = call;
+    streams_.emplace(call, name);
+    report_renewal(name, act, turn);
+}
+
+void ActService::report_renewal(const Name& name, const Section& act, const Turn& turn) const {
+    if (act.stage != Stage::running || !act.caller || act.until == Duration{}) return;
+    const ActState state{.phase = LockPhase::renewed,
+                         .id = name.second,
+                         .fence = act.fence,
+                         .traceparent = parent_traceparent(act.options.trace)};
+    turn.out.stream(*act.caller, Ok{ActAnswer{state, act.until}});
+}
+
 void ActService::on_lease(const Name& name, const Result<LeaseAnswer>& answer, const Turn& turn) {
     Section& act = acts_.at(name);
     const bool resumes = act.options.fence != 0;
@@ -129,15 +149,15 @@ void ActService::on_lease(const Name& name, const Result<LeaseAnswer>& answer, c
             act.stage = resumes ? Stage::running : Stage::beginning;
             if (!resumes) begin(name, act, turn);
         }
-        if (act.stage != Stage::running || !act.caller) return;
-        const ActState state{.phase = LockPhase::renewed,
-                             .id = name.second,
-                             .fence = act.fence,
-                             .traceparent = parent_traceparent(act.options.trace)};
-        return turn.out.stream(*act.caller, Ok{ActAnswer{state, act.until}});
+        return report_renewal(name, act, turn);
     }
     act.until = {};
     if (act.stage == Stage::beginning || act.ends_in_flight > 0) return;  // I2
+    if (answer && is_held_elsewhere(answer->lease, setup_) && answer->lease.fence == act.fence) {
+        // It goes on at another node, and may return, so it is not remembered as lost.
+        finish_stream(act, Failed{act_lost(name.first, true)}, turn);
+        return close(name);
+    }
     if (act.stage == Stage::running || resumes) return lose(name, turn);
     if (answer) {
         const ActState state{.id = name.second, .refusal = act_taken(name.first, answer->lease)};
@@ -275,6 +295,7 @@ void ActService::on(CallId call, const ActEndAsk& ask, const Turn& turn) {
     }
     if (fault) return turn.out.answer(call, Failed{std::move(*fault)});
     Ending ending{.caller = call, .ask = ask, .step = step_of_call(turn)};
+    ending.may_have_moved = turn.rights != nullptr && level_.current() >= level_15;
     const Name name = ending.name();
     const auto found = acts_.find(name);
     if (found != acts_.end() && found->second.stage == Stage::running) {
@@ -317,8 +338,9 @@ void ActService::check_lease(const Ending& ending) {
     const auto on_shown = [this](Ending next, const Result<LeaseAnswer>& shown, const Turn& turn) {
         if (!shown) return turn.out.answer(next.caller, Failed{shown.error()});
         const Lease& lease = shown->lease;
-        const bool is_own =
-            lease.session == lock_session(next.ask.id) && lease.node == setup_.key.id().hex();
+        const bool is_in_reach =
+            next.may_have_moved ? !lease.node.empty() : lease.node == setup_.key.id().hex();
+        const bool is_own = lease.session == lock_session(next.ask.id) && is_in_reach;
         const bool is_lost = std::ranges::find(lost_, next.name(), &Lost::name) != lost_.end();
         if (lease.held && is_own && !is_lost) next.fence = lease.fence;
         identify_in_step(next, turn);

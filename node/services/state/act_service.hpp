@@ -6,7 +6,8 @@
 //                              removed again                       └── the caller left: unfinished
 //
 // The node stores only the lease. After a restart a client resumes its act, or ends it
-// without resuming: the lease then shows whether the act still runs.
+// without resuming: the lease then shows whether the act still runs. From level 15, a client can
+// do both at another node.
 //
 // Invariants:
 //   I1  The service writes the end of an act only while the act has its lease.
@@ -19,6 +20,7 @@
 
 #include "node/calls/agreement.hpp"
 #include "node/calls/locks.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/step_context.hpp"
@@ -43,6 +45,7 @@ public:
           calls_(cores.calls),
           decisions_(cores.decisions),
           rules_(cores.rules),
+          level_(cores.level),
           store_(cores.store),
           causes_(cores.causes),
           step_ids_(cores.step_ids),
@@ -81,8 +84,9 @@ private:
         CallId caller;
         ActEndAsk ask;
         WriteOptions options{};
-        std::uint64_t fence = 0;  // 0: the act has no lease
-        bool is_counted = false;  // in Section::ends_in_flight
+        std::uint64_t fence = 0;      // 0: the act has no lease
+        bool is_counted = false;      // in Section::ends_in_flight
+        bool may_have_moved = false;  // its client may have begun the act at another node
         std::optional<StepContext> step{};
         std::string write_id{};          // derived from the step
         std::optional<Error> refusal{};  // the act ends without its changes, and gets this
@@ -90,6 +94,9 @@ private:
         [[nodiscard]] Name name() const { return {ask.key, ask.id}; }
     };
 
+    // The client has reconnected before this node noticed that its old stream is gone.
+    void replace_caller(const Name& name, CallId call, const Turn& turn);
+    void report_renewal(const Name& name, const Section& act, const Turn& turn) const;
     void on_lease(const Name& name, const Result<LeaseAnswer>& answer, const Turn& turn);
     void begin(const Name& name, Section& act, const Turn& turn);
     void on_begun(const Name& name, const Result<Written>& written, const Result<EntryPage>& page,
@@ -117,6 +124,7 @@ private:
     ServiceCalls& calls_;
     DecisionMetrics& decisions_;
     const StandingRules& rules_;
+    const MeshLevel& level_;
     crdt::Store& store_;
     CauseLog& causes_;
     StepIds& step_ids_;

@@ -46,9 +46,11 @@ private:
         std::make_shared<std::chrono::nanoseconds>();
 };
 
-// `show` gives the fields of a `held` event, or `current` of a refusal.
+// `show` gives the fields of a `held` event, or `current` of a refusal. A client that `resumes`
+// relies on the expiry of its previous stream, so this one keeps the lock even if it breaks.
 template <class State, class Show>
-void push_lock(Node& node, calls::Stream<State> stream, const Exchange& exchange, Show show) {
+void push_lock(Node& node, calls::Stream<State> stream, const Exchange& exchange, bool resumes,
+               Show show) {
     const LockExpiry expiry(stream);
     auto watch =
         node.follow(std::move(stream), [exchange, show, expiry](const Result<State>& state) {
@@ -74,6 +76,7 @@ void push_lock(Node& node, calls::Stream<State> stream, const Exchange& exchange
     if (!watch) return exchange.fail(watch.error());
     const auto kept = std::make_shared<std::optional<Watch>>(std::move(*watch));
     exchange.begin_stream([kept] { kept->reset(); });
+    if (resumes) exchange.promise_for(lock_term);
 }
 
 }  // namespace starling::cli

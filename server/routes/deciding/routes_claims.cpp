@@ -52,7 +52,8 @@ void hold_claim(Node& node, const HttpRequest& request, const Exchange& exchange
                                in.number("fence", 0)};
     if (const auto error = in.error()) return exchange.fail(*error);
     wish.patterns = claim_paths(wish.patterns, folder, project_folder);
-    push_lock(node, calls::claim(wish, options), exchange, claim_state_document);
+    push_lock(node, calls::claim(wish, options), exchange, options.fence != 0,
+              claim_state_document);
 }
 
 void add_claim(Node& node, const HttpRequest& request, const Exchange& exchange) {

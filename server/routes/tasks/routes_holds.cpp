@@ -42,6 +42,7 @@ void hold_lease(Node& node, const HttpRequest& request, const Exchange& exchange
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
     exchange.begin_stream([kept] { kept->reset(); });
+    if (options.fence != 0) exchange.promise_for(options.term);  // as in push_lock()
 }
 
 Value::Map act_document(const ActState& act) {
@@ -75,7 +76,7 @@ void hold_act(Node& node, const HttpRequest& request, const Exchange& exchange) 
     if (context.act.empty()) context.act = no_act;
     const TraceScope scope(std::move(context));
     push_lock(node, calls::act(path_rest(request, acts_path, "/begin"), options), exchange,
-              act_document);
+              options.fence != 0, act_document);
 }
 
 void end_held_act(Node& node, const HttpRequest& request, const Exchange& exchange) {
