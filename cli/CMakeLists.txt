@@ -113,6 +113,7 @@ target_sources(starling_cli PRIVATE
   inbox/keyboard.cpp
   inbox/question_texts.cpp
   inbox/review.cpp
+  init_process.cpp
   load/bench.cpp
   load/bench_client.cpp
   load/bench_history.cpp
@@ -168,6 +169,7 @@ target_sources(starling_cli PRIVATE
   transfer/text_lines.cpp
   systemd_notifier.cpp
   socket_group.cpp
+  standard_error.cpp
   task_steps/block_guard.cpp
   task_steps/block_log.cpp
   task_steps/choice_log.cpp

@@ -1,5 +1,6 @@
 #include "cli/arguments.hpp"
 #include "cli/client/remote.hpp"
+#include "cli/init_process.hpp"
 #include "cli/terminal.hpp"
 #include "server/common/connection_string.hpp"
 #include "server/common/places.hpp"
@@ -80,7 +81,9 @@ std::vector<std::string> take_arguments(std::span<char*> words) {
 int main(int count, char** words) {
     std::signal(SIGPIPE, SIG_IGN);
     try {
-        return starling::cli::run(starling::cli::take_arguments({words + 1, words + count}));
+        const auto arguments = starling::cli::take_arguments({words + 1, words + count});
+        starling::cli::fork_under_init();
+        return starling::cli::run(arguments);
     } catch (const std::exception& error) {  // memory ran out, most likely
         std::cerr << "error E703: " << error.what() << '\n';
         return static_cast<int>(starling::cli::Exit::failed);

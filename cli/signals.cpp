@@ -1,5 +1,7 @@
 #include "cli/signals.hpp"
 
+#include "cli/standard_error.hpp"
+
 #include <sys/signalfd.h>
 #include <unistd.h>
 
@@ -23,7 +25,10 @@ Result<Signals> Signals::block(std::initializer_list<int> numbers) {
     sigset_t set{};
     ::sigemptyset(&set);
     for (const int number : numbers) ::sigaddset(&set, number);
-    if (std::ranges::find(numbers, SIGTERM) != numbers.end()) ::sigaddset(&set, SIGHUP);
+    if (std::ranges::find(numbers, SIGTERM) != numbers.end()) {
+        ::sigaddset(&set, SIGHUP);
+        guard_standard_error();
+    }
     if (is_hangup_ignored()) ::sigdelset(&set, SIGHUP);
     if (::sigprocmask(SIG_BLOCK, &set, nullptr) != 0) {
         return tl::unexpected(system_error("sigprocmask", "", errno));
@@ -36,7 +41,9 @@ Result<Signals> Signals::block(std::initializer_list<int> numbers) {
 std::optional<int> Signals::take() const {
     signalfd_siginfo came{};
     if (::read(fd_.get(), &came, sizeof came) != sizeof came) return std::nullopt;
-    return static_cast<int>(came.ssi_signo);
+    const auto number = static_cast<int>(came.ssi_signo);
+    if (number == SIGTERM || number == SIGINT || number == SIGHUP) begin_shutdown();
+    return number;
 }
 
 }  // namespace starling::cli

@@ -3,6 +3,7 @@
 #include "cli/local_nodes.hpp"
 #include "cli/signals.hpp"
 #include "cli/socket_group.hpp"
+#include "cli/standard_error.hpp"
 #include "cli/systemd_notifier.hpp"
 #include "cli/terminal.hpp"
 #include "server/common/places.hpp"
@@ -24,7 +25,6 @@
 #include <array>
 #include <chrono>
 #include <csignal>
-#include <cstdio>
 #include <cstdlib>
 #include <optional>
 #include <utility>
@@ -150,7 +150,8 @@ std::string last_words(const Error& why, const std::string& directory) {
 
 // Whoever watches the program starts it again.
 [[noreturn]] void end_program(const Error& why, const std::string& directory) {
-    std::fputs(last_words(why, directory).c_str(), stderr);
+    begin_shutdown();
+    write_standard_error(last_words(why, directory));
     if (why.name == "node_stalled") std::abort();
     std::_Exit(static_cast<int>(is_shut_out(why) ? Exit::not_permitted : Exit::failed));
 }
@@ -315,6 +316,8 @@ Result<Exit> serve(const Invocation& call, Node& node, const NodeSurroundings& a
     while (!stop.is_due()) {
         server->turn(100ms);
         if (stop.has_begun()) systemd.stopping();
+        // The thread that writes the log is also the one that ends a failed node's process.
+        if (stop.has_begun() || !node.healthy()) begin_shutdown();
         systemd.report(node);
         stop.tell();
         door.look();
@@ -343,9 +346,7 @@ Result<Exit> run_node(const Invocation& call, Terminal& terminal) {
     };
     options->on_closed = [directory](const Error& why) { end_program(why, directory); };
     if (options->log_file.empty()) {
-        options->log = [](const LogRecord& record) {
-            std::fprintf(stderr, "%s\n", record.line().c_str());
-        };
+        options->log = [](const LogRecord& record) { write_standard_error(record.line() + '\n'); };
     }
     raise_descriptor_limit();
     auto api = ApiPort::open(call, *options);

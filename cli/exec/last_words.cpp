@@ -1,5 +1,6 @@
 #include "cli/exec/last_words.hpp"
 
+#include "cli/standard_error.hpp"
 #include "server/common/words.hpp"
 
 #include <fcntl.h>
@@ -21,12 +22,9 @@ pollfd LastWords::awaited() const {
     return {from_.is_open() ? from_.get() : -1, POLLIN, 0};
 }
 
-// A pipe that can be written takes PIPE_BUF bytes at once, so that this never blocks.
 void LastWords::go_on() {
     if (!pending_.empty()) {
-        const auto count = ::write(STDERR_FILENO, pending_.data(), pending_.size());
-        if (count < 0 && (errno == EAGAIN || errno == EINTR)) return;
-        pending_.erase(0, count < 0 ? pending_.size() : static_cast<std::size_t>(count));
+        pending_.erase(0, offer_standard_error(pending_));
         return;
     }
     if (!from_.is_open()) return;
