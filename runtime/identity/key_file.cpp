@@ -72,6 +72,36 @@ std::optional<SigningKey::Seed> parse_seed(std::string_view text) {
     return seed;
 }
 
+// For fsGroup, Kubernetes gives every file of a volume that group and g+rw at each mount, and every
+// directory g+rwxs. This makes a data directory private again if it has exactly those marks and
+// belongs to this user. Whatever it cannot change, the checks that follow refuse.
+void undo_volume_group(const std::string& path) {
+    const Descriptor directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+
+    struct stat found {};
+
+    if (!directory.is_open() || ::fstat(directory.get(), &found) != 0) return;
+    if (found.st_uid != ::geteuid() || (found.st_mode & 07772U) != 02770U) return;
+    if (found.st_gid != ::getegid() && ::group_member(found.st_gid) == 0) return;
+    const auto is_marked = [&](const char* name) {
+        struct stat file {};
+
+        return ::fstatat(directory.get(), name, &file, AT_SYMLINK_NOFOLLOW) == 0 &&
+               file.st_mode == (S_IFREG | 0660U) && file.st_uid == found.st_uid &&
+               file.st_gid == found.st_gid;
+    };
+    std::error_code ignored;
+    if (!is_marked("node.key") && !std::filesystem::is_empty(path, ignored)) return;
+    // First, so that no other user can replace a file between its check and its change.
+    if (::fchmod(directory.get(), 0700) != 0) return;
+    for (const char* name : {"node.key", "curve.key", "root.key", "api.key", "http.token"}) {
+        if (is_marked(name)) ::fchmodat(directory.get(), name, 0600, 0);
+    }
+}
+
+constexpr const char* volume_group_advice =
+    "; in Kubernetes with fsGroup, also set fsGroupChangePolicy: OnRootMismatch";
+
 }  // namespace
 
 bool file_exists(const std::string& path) {
@@ -145,6 +175,7 @@ Result<std::string> read_file(const std::string& path, std::size_t bytes_max) {
 
 Result<void> prepare_directory(const std::string& path) {
     std::error_code code;
+    undo_volume_group(path);
     const bool existed = std::filesystem::is_directory(path, code);
     code.assign(make_private_directories(path), std::generic_category());
 
@@ -164,7 +195,8 @@ Result<void> prepare_directory(const std::string& path) {
     if ((status.st_mode & 0022U) != 0) {
         return failure(ErrorCode::invalid, "directory_open",
                        "other users can write to the data directory " + path,
-                       "run: chmod 700 " + path);
+                       "run: chmod 700 " + path + ", or use a subdirectory, as in --dir " + path +
+                           "/node" + volume_group_advice);
     }
     return {};
 }
@@ -182,6 +214,7 @@ Result<SigningKey::Seed> make_key(const std::string& path) {
 }
 
 Result<SigningKey::Seed> read_key(const std::string& path) {
+    undo_volume_group(directory_of(path));
     return key_in_file(path, read_file(path, key_file_bytes_max));
 }
 
@@ -196,8 +229,9 @@ Result<SigningKey::Seed> key_in_file(const std::string& path, Result<std::string
                        missing ? "create one with `starling id new`" : "check its permissions");
     }
     if ((status.st_mode & 0077U) != 0) {  // identity.hpp, I1
-        return failure(ErrorCode::invalid, "key_open", "other users can read the key " + path,
-                       "run: chmod 600 " + path);
+        return failure(
+            ErrorCode::invalid, "key_open", "other users can read the key " + path,
+            "run: chmod 600 " + path + ((status.st_mode & 0007U) == 0 ? volume_group_advice : ""));
     }
     if (!text) {
         Error error = text.error();
