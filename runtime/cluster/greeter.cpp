@@ -49,7 +49,8 @@ Greeter::Greeter(Driver& driver, ClusterPort port)
       survey_(std::make_unique<PeerSurvey>(std::move(port_.survey), driver.mesh(), port_.key,
                                            port_.socket)) {
     if (port_.lan_group) {
-        lan_.emplace(std::move(*port_.lan_group), driver.mesh(), port_.key, port_.socket);
+        lan_.emplace(std::move(*port_.lan_group), driver.mesh(), port_.key, port_.socket,
+                     driver.log_writer());
     }
     thread_ = std::make_unique<std::thread>(start_thread("starling-greet", [this] { run(); }));
 }

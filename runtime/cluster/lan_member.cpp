@@ -1,6 +1,6 @@
 #include "runtime/cluster/lan_member.hpp"
 
-#include "runtime/os/lan_group.hpp"
+#include "runtime/os/clocks.hpp"
 
 #include <sodium.h>
 
@@ -17,14 +17,23 @@ constexpr unsigned lan_datagrams_per_second = 200;
 }  // namespace
 
 LanMember::LanMember(DatagramSocket group, const MeshId& mesh, const SigningKey& key,
-                     const DatagramSocket& own)
-    : group_(std::move(group)), mesh_(mesh), key_(key), own_(own) {
+                     const DatagramSocket& own, LogHandler log)
+    : group_(std::move(group)), mesh_(mesh), key_(key), own_(own), log_(std::move(log)) {
     randombytes_buf(&run_, sizeof run_);
-    join_lan_group(group_);
+    log_new(memberships_.follow_interfaces(read_clocks().boot_time), join_faults_);
+}
+
+void LanMember::log_new(LanFaults faults, LanFaults& known) const {  // I3
+    for (const std::string& fault : faults) {
+        if (!log_ || known.contains(fault)) continue;
+        log_({LogLevel::warn, 0, "cluster.lan_failed", {{"message", fault}}});
+    }
+    known = std::move(faults);
 }
 
 std::optional<Datagram> LanMember::receive(BootTime now) {
     auto datagram = group_.receive();
+    if (datagram && datagram->bytes == presence_) return std::nullopt;  // once for each interface
     if (now - counted_from_ >= std::chrono::seconds{1}) {
         counted_from_ = now;
         received_ = 0;
@@ -45,7 +54,7 @@ std::optional<node::PeerHintAsk> LanMember::hint_in(const SignedDatagram& outer,
 
 void LanMember::on_status(const std::optional<Status>& status, BootTime now) {
     due_ = now + lan_look_period;
-    join_lan_group(group_);
+    log_new(memberships_.follow_interfaces(now), join_faults_);
     if (!status) return;
     // A member that has left may have come back at another address.
     const std::uint32_t missing = status->suspect + status->dead + status->absent + status->left;
@@ -56,7 +65,8 @@ void LanMember::on_status(const std::optional<Status>& status, BootTime now) {
     announced_ = now;
     const node::PeerQuery query{run_, 0, 0};
     const LanPresence presence{query, mesh_tag(mesh_, query)};
-    send_to_lan(own_, signed_datagram(DatagramKind::presence, encoded(presence), key_));
+    presence_ = signed_datagram(DatagramKind::presence, encoded(presence), key_);
+    log_new(send_to_lan(own_, presence_), send_faults_);
 }
 
 }  // namespace starling::io

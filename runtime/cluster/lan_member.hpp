@@ -4,13 +4,15 @@
 // Invariants:
 //   I1  It reads a bounded number of datagrams a second, and drops the others unread.
 //   I2  It announces itself every second for a minute after each change, and then every 10 s.
+//   I3  It logs each socket error when it begins.
 //
 // Not thread safe.
 #pragma once
 
 #include "node/calls/addresses.hpp"
 #include "runtime/cluster/datagrams.hpp"
-#include "runtime/os/datagram_socket.hpp"
+#include "runtime/os/lan_group.hpp"
+#include <starling/log.hpp>
 #include <starling/status.hpp>
 
 #include <cstdint>
@@ -25,7 +27,7 @@ class LanMember {
 public:
     // The key and the node's own socket outlive this object.
     LanMember(DatagramSocket group, const MeshId& mesh, const SigningKey& key,
-              const DatagramSocket& own);
+              const DatagramSocket& own, LogHandler log);
 
     [[nodiscard]] int fd() const { return group_.fd(); }
 
@@ -41,10 +43,17 @@ public:
     void on_status(const std::optional<Status>& status, BootTime now);
 
 private:
+    void log_new(LanFaults faults, LanFaults& known) const;
+
     DatagramSocket group_;
     MeshId mesh_;
     const SigningKey& key_;
     const DatagramSocket& own_;
+    LogHandler log_;
+    LanMemberships memberships_;
+    LanFaults join_faults_;
+    LanFaults send_faults_;
+    Bytes presence_;  // the last one sent
     std::uint64_t run_ = 0;
     BootTime due_{};
     BootTime counted_from_{};

@@ -28,7 +28,9 @@ void LanSearch::on_tick(BootTime now) {
     std::erase_if(responders_,
                   [&](const auto& each) { return now - each.second.since > lan_responder_kept; });
     const ClusterRequest request{{run_, ++round_, 0}};
-    send_to_lan(socket_, signed_datagram(DatagramKind::request, encoded(request), root_));
+    const LanFaults faults =
+        send_to_lan(socket_, signed_datagram(DatagramKind::request, encoded(request), root_));
+    fault_ = faults.empty() ? "" : *faults.begin();
 }
 
 Result<void> LanSearch::on_piece(const NodeId& member, const MeshPiece& piece, const Endpoint& from,
@@ -67,7 +69,8 @@ std::optional<MeshFile> LanSearch::on_verdict(const NodeId& member,
 }
 
 std::string LanSearch::waiting_for() const {
-    const std::string text = "waiting for a member with --lan and the same secret";
+    std::string text = "waiting for a member with --lan and the same secret";
+    if (!fault_.empty()) text += "; " + fault_;
     if (!first_lan_host()) return text + "; this machine has no IPv4 network with multicast";
     return trouble_.empty() ? text : text + "; " + trouble_;
 }

@@ -55,6 +55,7 @@ private:
     BootTime compared_until_{};
     NodeId sponsor_;
     std::string trouble_;
+    std::string fault_;  // of the last query
 };
 
 }  // namespace starling::io

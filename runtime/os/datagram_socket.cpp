@@ -38,10 +38,13 @@ tl::expected<Descriptor, int> udp_socket_at(const Endpoint& at, DatagramSocket::
     Descriptor socket(::socket(at.family(), SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (!socket.is_open()) return tl::unexpected(errno);
     const int is_shared = port == DatagramSocket::Port::shared ? 1 : 0;
-    ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &is_shared, sizeof is_shared);
+    if (::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &is_shared, sizeof is_shared) != 0) {
+        return tl::unexpected(errno);
+    }
     const int no = 0;
-    if (at.family() == AF_INET6) {
-        ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_V6ONLY, &no, sizeof no);
+    if (at.family() == AF_INET6 &&
+        ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_V6ONLY, &no, sizeof no) != 0) {
+        return tl::unexpected(errno);
     }
     if (::bind(socket.get(), at.get(), at.size()) != 0) return tl::unexpected(errno);
     return socket;
@@ -61,10 +64,12 @@ tl::expected<DatagramSocket, int> DatagramSocket::open(const Endpoint& at, Port 
     return tl::unexpected(socket.error());
 }
 
-void DatagramSocket::send(const Endpoint& to, ByteView bytes) const {
+int DatagramSocket::send(const Endpoint& to, ByteView bytes) const {
     const bool needs_mapping = bound_.family() == AF_INET6 && to.family() == AF_INET;
     const Endpoint target = needs_mapping ? mapped_to_ipv6(to) : to;
-    ::sendto(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL, target.get(), target.size());
+    const ssize_t count = ::sendto(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL,
+                                   target.get(), target.size());
+    return count < 0 ? errno : 0;
 }
 
 std::optional<Datagram> DatagramSocket::receive() const {

@@ -32,8 +32,8 @@ public:
 
     [[nodiscard]] const Endpoint& bound() const { return bound_; }
 
-    // A datagram that cannot be sent is lost like any other.
-    void send(const Endpoint& to, ByteView bytes) const;
+    // Returns 0 or errno. A datagram that cannot be sent is lost like any other.
+    int send(const Endpoint& to, ByteView bytes) const;
 
     // Nothing if no datagram waits.
     [[nodiscard]] std::optional<Datagram> receive() const;

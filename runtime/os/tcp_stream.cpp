@@ -35,9 +35,12 @@ tl::expected<Descriptor, int> listener_at(const Endpoint& at, int callers_waitin
     if (!socket.is_open()) return tl::unexpected(errno);
     const int yes = 1;
     const int no = 0;
-    ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-    if (at.family() == AF_INET6) {
-        ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_V6ONLY, &no, sizeof no);
+    if (::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) != 0) {
+        return tl::unexpected(errno);
+    }
+    if (at.family() == AF_INET6 &&
+        ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_V6ONLY, &no, sizeof no) != 0) {
+        return tl::unexpected(errno);
     }
     if (::bind(socket.get(), at.get(), at.size()) != 0) return tl::unexpected(errno);
     if (::listen(socket.get(), callers_waiting) != 0) return tl::unexpected(errno);
