@@ -97,6 +97,7 @@ target_sources(starling_runtime PRIVATE
   transport/inlet.cpp
   transport/link.cpp
   transport/link_queue.cpp
+  transport/name_book.cpp
   transport/probe.cpp
   transport/push_socket.cpp
   transport/relay_caller.cpp

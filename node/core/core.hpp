@@ -26,6 +26,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -80,6 +81,8 @@ public:
                     Effects& out);
     // At the start of every turn.
     void on_health(const DriverHealth& health, Effects& out);
+    // The HOST:PORT of each name that the transport cannot resolve at present.
+    void on_unresolved_names(const std::set<std::string>& names);
 
     // At the end of every turn.
     void on_tick(Moment now, Backlog backlog, Effects& out);

@@ -5,6 +5,7 @@
 #include "node/core/low_disk.hpp"
 #include "node/core/parts.hpp"
 #include "node/core/requests.hpp"
+#include "node/services/members/doctor_service.hpp"
 #include "node/services/members/member_service.hpp"
 #include "node/services/tasks/task_service.hpp"
 
@@ -192,6 +193,10 @@ void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
     auto next = earlier(gossip.next_but_beats(), links.next_deadline());
     next = earlier(next, notices.next_deadline());
     others_due = earlier(earlier(next, services_due), marks.next_deadline());
+}
+
+void NodeCore::on_unresolved_names(const std::set<std::string>& names) {
+    parts_->the<DoctorService>().on_unresolved_names(names);
 }
 
 std::optional<BootTime> NodeCore::next_deadline() const {

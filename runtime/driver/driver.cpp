@@ -6,6 +6,8 @@
 #include "runtime/driver/backups.hpp"
 #include "runtime/driver/driver_loop.hpp"
 #include "runtime/driver/duplicates.hpp"
+#include "runtime/driver/file_writer.hpp"
+#include "runtime/identity/key_file.hpp"
 #include "runtime/os/clocks.hpp"
 #include "runtime/os/thread.hpp"
 
@@ -47,6 +49,14 @@ Result<void> check_level(const DriverOptions& options, const node::Setup& setup,
                    "run this node without --via until starling upgrade finish has succeeded");
 }
 
+// The file lets a node that restarts during an outage of the name servers find its peers.
+std::shared_ptr<NameBook> open_name_book(const std::string& directory) {
+    const std::string path = directory + "/names.cache";
+    return std::make_shared<NameBook>(read_file(path, NameBook::text_bytes_max).value_or(""),
+                                      [file = std::make_shared<FileWriter>(path)](
+                                          std::string text) { file->replace(std::move(text)); });
+}
+
 Result<void> open_relays(const DriverOptions& options, const node::Setup& setup,
                          DriverLoop::Parts& loop) {
     const MeshId mesh = setup.genesis.mesh_id();
@@ -60,7 +70,8 @@ Result<void> open_relays(const DriverOptions& options, const node::Setup& setup,
     // Linux takes a connection to 0.0.0.0 or :: for one to loopback.
     const auto inlet = lookup(*parse_address(loop.transport->address()), Names::numeric_only);
     return parse_addresses(options.via).map([&](const std::vector<Address>& relays) {
-        loop.guest = std::make_unique<RelayGuest>(relays, *inlet, setup.key, mesh);
+        loop.guest =
+            std::make_unique<RelayGuest>(relays, *inlet, setup.key, mesh, loop.transport->names());
     });
 }
 
@@ -161,7 +172,8 @@ Result<std::unique_ptr<Driver>> Driver::open(const DriverOptions& options) {
     if (!boot) return tl::unexpected<Error>(boot.error());
     setup.boot = *boot;
     auto poller = std::make_unique<Poller>();
-    auto transport = Transport::open(ground->identity.curve, options.bind, *poller);
+    auto transport = Transport::open(ground->identity.curve, options.bind, *poller,
+                                     open_name_book(options.data_dir));
     if (!transport) return tl::unexpected<Error>(std::move(transport.error()));
     auto addresses =
         OwnAddress::find(options, (*transport)->address(), ground->mesh, setup.key.id());

@@ -56,7 +56,8 @@ public:
 
     // Where to dial.
     Ways ways;
-    bool is_relayed = false;  // the ways lead to the peer's relay
+    std::optional<Address> name;  // that they come from, unless the address was numeric
+    bool is_relayed = false;      // the ways lead to the peer's relay
 
     void connect(std::unique_ptr<PushSocket> socket, const Endpoint& to, BootTime now);
 

@@ -20,8 +20,8 @@ constexpr Duration relay_redial_pause = std::chrono::milliseconds{250};
 }  // namespace
 
 RelayGuest::RelayGuest(const std::vector<Address>& relays, const Endpoint& inlet,
-                       const SigningKey& key, const MeshId& mesh)
-    : inlet_(inlet), key_(key), mesh_(mesh) {
+                       const SigningKey& key, const MeshId& mesh, std::shared_ptr<NameBook> names)
+    : inlet_(inlet), key_(key), mesh_(mesh), resolver_(std::move(names)) {
     const BootTime now = read_clocks().boot_time;
     for (const Address& relay : relays) {
         bookings_.push_back({relay, now + relay_silence_max});

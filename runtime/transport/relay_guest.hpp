@@ -37,7 +37,7 @@ public:
 
     // `inlet` is where the node's transport listens.
     RelayGuest(const std::vector<Address>& relays, const Endpoint& inlet, const SigningKey& key,
-               const MeshId& mesh);
+               const MeshId& mesh, std::shared_ptr<NameBook> names);
     RelayGuest(const RelayGuest&) = delete;
     RelayGuest& operator=(const RelayGuest&) = delete;
     ~RelayGuest();

@@ -27,32 +27,62 @@ struct Resolver::Shared {
     std::size_t idle = 0;  // of these
     bool ended = false;
     Wake wake;
+    std::shared_ptr<NameBook> book;
 
     // With the mutex held.
     void answer(const Address& address, std::vector<Endpoint> endpoints) {
+        if (book) book->on_answer(address, endpoints, read_clocks().boot_time);
         auto tickets = asked.extract(address.text());
-        answers.push_back({address, std::move(tickets.mapped()), std::move(endpoints)});
+        const bool is_remembered = book && endpoints.empty();
+        if (is_remembered) endpoints = book->remembered(address);
+        give({address, std::move(tickets.mapped()), std::move(endpoints), is_remembered});
+    }
+
+    void give(Answer answer) {
+        answers.push_back(std::move(answer));
         wake.ring();
     }
 };
 
-Resolver::Resolver() : shared_(std::make_shared<Shared>()) {}
+Resolver::Resolver(std::shared_ptr<NameBook> book) : shared_(std::make_shared<Shared>()) {
+    shared_->book = std::move(book);
+}
 
 Resolver::~Resolver() {
     const std::scoped_lock lock(shared_->mutex);
     shared_->ended = true;
+    shared_->book.reset();  // a late answer must not write to the directory of a closed node
     shared_->changed.notify_all();
 }
 
 void Resolver::ask(std::uint64_t ticket, const Address& address) {
     const std::string text = address.text();
+    const BootTime now = read_clocks().boot_time;
     auto kept = kept_.extract(text);
-    const bool is_fresh = !kept.empty() && read_clocks().boot_time - kept.mapped().since < kept_for;
+    const bool is_fresh = !kept.empty() && now - kept.mapped().since < kept_for;
     const std::scoped_lock lock(shared_->mutex);
+    if (is_fresh && !shared_->asked.contains(text)) {
+        return shared_->give({address, {ticket}, std::move(kept.mapped().endpoints)});
+    }
+    const bool is_slow = shared_->book && shared_->book->is_slow(address, now);
+    auto remembered = is_slow ? shared_->book->remembered(address) : std::vector<Endpoint>();
     const auto [asked, is_first] = shared_->asked.try_emplace(text);
-    asked->second.push_back(ticket);
-    if (is_fresh && is_first) return shared_->answer(address, std::move(kept.mapped().endpoints));
-    if (!is_first) return;  // I2
+    if (remembered.empty()) {
+        asked->second.push_back(ticket);
+    } else {
+        shared_->give({address, {ticket}, std::move(remembered), true});  // I4
+    }
+    if (is_first) begin_lookup(address);  // I2
+}
+
+void Resolver::refresh(const Address& address) {
+    const std::scoped_lock lock(shared_->mutex);
+    if (shared_->asked.try_emplace(address.text()).second) begin_lookup(address);
+}
+
+// With the mutex held.
+void Resolver::begin_lookup(const Address& address) {
+    if (shared_->book) shared_->book->on_lookup(address, read_clocks().boot_time);
     shared_->questions.push_back(address);
     shared_->changed.notify_one();
     if (shared_->questions.size() <= shared_->idle || shared_->threads == lookups_max) return;
@@ -79,7 +109,7 @@ std::vector<Resolver::Answer> Resolver::take() {
 void Resolver::keep(Answer answer) {
     const BootTime now = read_clocks().boot_time;
     std::erase_if(kept_, [&](const auto& each) { return now - each.second.since >= kept_for; });
-    if (answer.endpoints.empty()) return;
+    if (answer.endpoints.empty() || answer.is_remembered) return;
     kept_.insert_or_assign(answer.address.text(), Kept{std::move(answer.endpoints), now});
 }
 

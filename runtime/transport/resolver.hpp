@@ -9,6 +9,8 @@
 //   I2  A name is looked up once at a time: whoever asks meanwhile gets the same answer.
 //   I3  An answer that came too late for who asked is there for who asks next: a name server that
 //       is dead costs each lookup five seconds, and a dial does not wait for so long.
+//   I4  With a NameBook, a name that does not resolve yields its last addresses, and one whose
+//       lookups are slow yields them at once, while its lookup goes on.
 //
 // Threads start with questions and stay.  Destruction does not wait for a name server: the threads
 // then end by themselves, holding on to what they need.  Numeric addresses never come here.
@@ -19,6 +21,7 @@
 #include "base/moment.hpp"
 #include "runtime/os/address.hpp"
 #include "runtime/os/descriptor.hpp"
+#include "runtime/transport/name_book.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -37,14 +40,18 @@ public:
         Address address;
         std::vector<std::uint64_t> tickets;  // of all who asked
         std::vector<Endpoint> endpoints;     // as lookup_all() gives them; none: nobody knows it
+        bool is_remembered = false;          // I4: the host may have moved since
     };
 
-    Resolver();
+    explicit Resolver(std::shared_ptr<NameBook> book = nullptr);
     Resolver(const Resolver&) = delete;
     Resolver& operator=(const Resolver&) = delete;
     ~Resolver();
 
     void ask(std::uint64_t ticket, const Address& address);
+
+    // Looks the name up for the book, and for the next caller.
+    void refresh(const Address& address);
 
     // Readable while there are answers.
     [[nodiscard]] int fd() const;
@@ -61,6 +68,7 @@ private:
         BootTime since{};
     };
 
+    void begin_lookup(const Address& address);
     static void run(const std::shared_ptr<Shared>& shared);
 
     std::shared_ptr<Shared> shared_;

@@ -13,6 +13,8 @@ namespace {
 
 constexpr std::size_t late_frames_max = 16'384;
 constexpr Duration told_again = std::chrono::seconds{10};
+constexpr Duration names_reviewed_every = std::chrono::milliseconds{250};
+constexpr Duration names_retried_every = std::chrono::seconds{3};
 constexpr std::uint64_t never_answered = UINT64_MAX;  // a ticket that no resolver gave
 
 QueuedFrame framed(const node::FrameHeader& header, ByteView body) {
@@ -40,13 +42,15 @@ std::uint64_t packed(std::string address) {
 
 }  // namespace
 
-Transport::Transport(const CurvePair& own, Poller& poller) : own_(own), poller_(poller) {
+Transport::Transport(const CurvePair& own, Poller& poller, std::shared_ptr<NameBook> names)
+    : own_(own), poller_(poller), names_(std::move(names)), resolver_(names_) {
     poller_.add(resolver_.fd(), Interest::readable, *this);
 }
 
 Result<std::unique_ptr<Transport>> Transport::open(const CurvePair& own, const std::string& bind,
-                                                   Poller& poller) {
-    std::unique_ptr<Transport> transport(new Transport(own, poller));
+                                                   Poller& poller,
+                                                   std::shared_ptr<NameBook> names) {
+    std::unique_ptr<Transport> transport(new Transport(own, poller, std::move(names)));
     auto inlet = Inlet::open(transport->context_, poller, own, bind);
     if (!inlet) return tl::unexpected<Error>(std::move(inlet.error()));
     transport->inlet_ = std::move(*inlet);
@@ -93,6 +97,7 @@ void Transport::dial(const LinkCommand& command, std::string_view address, Momen
     if (!parsed) return end(link, {node::LinkNews::unreachable, EINVAL});
     link.ways = Ways(lookup_all(*parsed, Names::numeric_only));
     if (link.ways.has_next()) return connect(link, now);
+    link.name = *parsed;
     link.ticket = ask_name(*parsed);
 }
 
@@ -236,6 +241,7 @@ void Transport::step(Moment now) {
     if (!lossy_.empty()) end_lossy(now);
     deliver_late(now);
     take_names(now);
+    review_names(now.boot_time);
     step_links(now);
     step_probes(now);
     trace_denials();
@@ -244,21 +250,32 @@ void Transport::step(Moment now) {
 
 void Transport::take_names(Moment now) {
     for (Resolver::Answer& answer : resolver_.take()) {
+        const Ways ways(answer.endpoints, answer.is_remembered);
         bool is_awaited = false;
         for (const std::uint64_t ticket : answer.tickets) {
-            is_awaited = take_name(ticket, answer.endpoints, now) || is_awaited;
+            is_awaited = take_name(ticket, ways, now) || is_awaited;
         }
         if (!is_awaited) resolver_.keep(std::move(answer));
     }
 }
 
+void Transport::review_names(BootTime now) {  // I9
+    if (now < review_names_at_) return;
+    review_names_at_ = now + names_reviewed_every;
+    unresolved_ = names_->unresolved(now);
+    if (unresolved_.empty() || now < retry_names_at_) return;
+    retry_names_at_ = now + names_retried_every;
+    for (const auto& [peer, link] : links_) {
+        if (link->name && unresolved_.contains(link->name->text())) resolver_.refresh(*link->name);
+    }
+}
+
 // False: nobody waits for it any more.
-bool Transport::take_name(std::uint64_t ticket, const std::vector<Endpoint>& endpoints,
-                          Moment now) {
+bool Transport::take_name(std::uint64_t ticket, const Ways& ways, Moment now) {
     const auto probe = std::ranges::find(probes_, ticket, &NamedProbe::ticket);
     if (probe != probes_.end()) {
         probe->ticket = 0;
-        probe->ways = Ways(endpoints);
+        probe->ways = ways;
         if (probe->ways.has_next()) probe_next(*probe, now);
         return true;
     }
@@ -267,7 +284,7 @@ bool Transport::take_name(std::uint64_t ticket, const std::vector<Endpoint>& end
     if (waiting == links_.end()) return false;
     Link& link = *waiting->second;
     link.ticket = 0;
-    link.ways = Ways(endpoints);
+    link.ways = ways;
     connect(link, now);
     return true;
 }

@@ -19,6 +19,8 @@
 //   I7  Frames from a peer that is cut off are dropped, except for its last HELLO. That is
 //       delivered before the first frame after the cut, because the peer does not send it again.
 //   I8  A peer behind a relay is never reported as refused: the relay's death is not the peer's.
+//   I9  A name that does not resolve is dialled at its last addresses, and is looked up again
+//       every few seconds for as long as a link uses it.
 //
 // Not thread safe: everything happens in the driver's thread; ZeroMQ's I/O thread, the handler of
 // its authentication and the resolver share nothing else with it.
@@ -76,8 +78,9 @@ struct TransportNumbers {
 class Transport final : private Watcher {
 public:
     // Errors: bad_address, address_in_use, cannot_listen.
-    static Result<std::unique_ptr<Transport>> open(const CurvePair& own, const std::string& bind,
-                                                   Poller& poller);
+    static Result<std::unique_ptr<Transport>> open(
+        const CurvePair& own, const std::string& bind, Poller& poller,
+        std::shared_ptr<NameBook> names = std::make_shared<NameBook>());
     ~Transport() override;
 
     // host:port where others reach this node.
@@ -121,6 +124,11 @@ public:
     // Where the links lead that are connected.
     [[nodiscard]] std::vector<Endpoint> reached() const;
 
+    [[nodiscard]] const std::shared_ptr<NameBook>& names() const { return names_; }
+
+    // The HOST:PORT of each name that did not resolve at the last step().
+    [[nodiscard]] const std::set<std::string>& unresolved() const { return unresolved_; }
+
 private:
     struct NamedProbe {
         NodeId peer;
@@ -138,7 +146,7 @@ private:
         QueuedFrame frame;
     };
 
-    Transport(const CurvePair& own, Poller& poller);
+    Transport(const CurvePair& own, Poller& poller, std::shared_ptr<NameBook> names);
 
     void on_ready() override { stirred_ = true; }
 
@@ -151,8 +159,8 @@ private:
     void deliver_late(Moment now);
     void end_lossy(Moment now);
     void take_names(Moment now);
-    [[nodiscard]] bool take_name(std::uint64_t ticket, const std::vector<Endpoint>& endpoints,
-                                 Moment now);
+    [[nodiscard]] bool take_name(std::uint64_t ticket, const Ways& ways, Moment now);
+    void review_names(BootTime now);
     void step_probes(Moment now);
     [[nodiscard]] std::optional<Probe::Outcome> outcome_of(NamedProbe& probe, Moment now);
     void step_links(Moment now);
@@ -169,7 +177,11 @@ private:
     std::optional<RelayCaller> relay_caller_;  // from the first dial to a guest on
     Context context_;
     std::unique_ptr<Inlet> inlet_;
+    std::shared_ptr<NameBook> names_;
     Resolver resolver_;
+    std::set<std::string> unresolved_;
+    BootTime review_names_at_{};
+    BootTime retry_names_at_{};
     std::uint64_t last_ticket_ = 0;
     std::map<NodeId, std::unique_ptr<Link>> links_;
     std::vector<NamedProbe> probes_;

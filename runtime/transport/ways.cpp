@@ -6,7 +6,8 @@
 
 namespace starling::io {
 
-Ways::Ways(std::vector<Endpoint> all) : left_(std::move(all)) {
+Ways::Ways(std::vector<Endpoint> all, bool is_remembered)
+    : left_(std::move(all)), is_remembered_(is_remembered) {
     std::ranges::reverse(left_);
 }
 
@@ -18,6 +19,9 @@ std::optional<Endpoint> Ways::next() {
 }
 
 void Ways::note(Probe::Outcome failed) {
+    if (is_remembered_ && failed.news == node::LinkNews::refused) {
+        failed.news = node::LinkNews::unreachable;  // I2
+    }
     const bool tells_more = !worst_ || worst_->news == node::LinkNews::refused;  // I1
     if (tells_more) worst_ = failed;
 }

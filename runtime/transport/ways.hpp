@@ -3,6 +3,7 @@
 //   next() ──> dial or probe ──failed──> note() ──> next() ... ──> verdict()
 //
 //   I1  The host refuses only if all its addresses do: a refusal says that a process is gone.
+//   I2  A refusal at a remembered address proves nothing, because the host may have moved.
 //
 // Not thread safe.
 #pragma once
@@ -20,7 +21,7 @@ public:
     Ways() = default;
 
     // In the order in which to try them.
-    explicit Ways(std::vector<Endpoint> all);
+    explicit Ways(std::vector<Endpoint> all, bool is_remembered = false);
 
     [[nodiscard]] std::optional<Endpoint> next();
 
@@ -33,6 +34,7 @@ public:
 
 private:
     std::vector<Endpoint> left_;  // the next one last
+    bool is_remembered_ = false;
     std::optional<Probe::Outcome> worst_;
 };
 

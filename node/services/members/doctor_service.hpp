@@ -23,6 +23,8 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
+#include <string>
 #include <string_view>
 #include <tuple>
 #include <vector>
@@ -73,6 +75,7 @@ public:
     void on(CallId call, const ApiCertificateAsk& ask, const Turn& turn);
     void on(CallId call, const ClusterOptionsAsk& ask, const Turn& turn);
     void on(const NodeId& from, const Checkup& checkup, const Turn& turn);
+    void on_unresolved_names(const std::set<std::string>& names) { unresolved_ = names; }
     void on_call_ended(CallId call) override;
     void on_tick(const Turn& turn) override;
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
@@ -104,6 +107,7 @@ private:
     const crdt::Store& store_;
     std::optional<ApiCertificateAsk> certificate_;
     ClusterOptionsAsk cluster_;
+    std::set<std::string> unresolved_;
     PoolTrends trends_;
     std::map<std::uint64_t, Round> rounds_;
     std::uint64_t last_round_ = 0;
