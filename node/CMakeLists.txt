@@ -213,6 +213,7 @@ target_sources(starling_node PRIVATE
   services/members/ephemeral_service.cpp
   services/members/findings.cpp
   services/members/member_service.cpp
+  services/members/name_findings.cpp
   services/members/removal_service.cpp
   services/members/storage_service.cpp
   services/members/upgrade_service.cpp

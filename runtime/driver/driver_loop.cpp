@@ -214,6 +214,7 @@ void DriverLoop::turn() {
 
 node::Backlog DriverLoop::take_in(Moment now, Effects& out) {
     transport_->step(now);
+    core_->on_unresolved_names(transport_->unresolved());
     for (const node::LinkEvent& event : transport_->take_events()) core_->on_link(event, now, out);
     transport_->deliver(
         now, [&](const NodeId& from, ByteView frame) { core_->on_frame(from, frame, now, out); });

@@ -3,6 +3,7 @@
 #include "node/calls/listings.hpp"
 #include "node/calls/members.hpp"
 #include "node/kit/service_type.hpp"
+#include "node/services/members/name_findings.hpp"
 #include "quorum/quorum.hpp"
 #include <starling/version.hpp>
 
@@ -176,6 +177,9 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
         peer.had_stalled_disk = member && member->had_stalled_disk;
         const bool has_vanished = !peer.vitals && !peer.is_heard && !peer.is_dialled;
         if (has_vanished && member && member->is_ephemeral()) continue;
+        const auto name = member ? unresolved_among(*member->addresses, unresolved_) : std::nullopt;
+        peer.is_unresolved = name.has_value();
+        if (name) examination.unresolved.insert(*name);
         examination.peers.push_back(std::move(peer));
     }
     examination.pools = pools(turn.now.boot_time);

@@ -4,6 +4,7 @@
 #include "base/hlc.hpp"
 #include "base/limits.hpp"
 #include "base/via_address.hpp"
+#include "node/services/members/name_findings.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -178,6 +179,8 @@ Finding silent_peer_finding(const ProbedPeer& peer, const Examination& exam) {
 
 Findings check_reachability(const Examination& exam) {
     Findings found;
+    if (!exam.unresolved.empty())
+        found.push_back(unresolved_names_finding(exam.status.id, exam.unresolved));
     if (exam.status.unreached) {
         found.push_back(finding_about(
             exam.status.id, Severity::problem, "unreached",
@@ -191,6 +194,7 @@ Findings check_reachability(const Examination& exam) {
         if (peer.vitals || peer.has_other_protocol) continue;
         if (peer.had_stalled_disk) continue;  // check_disks() names it
         found.push_back(silent_peer_finding(peer, exam));
+        if (peer.is_unresolved && !peer.is_dialled) found.back().advice = advice_for_names;
     }
     add_links_between_peers(exam, found);
     std::string passed = "connections work in both directions between " + respondents_text(exam);
@@ -216,13 +220,15 @@ Findings check_quorum(const Examination& exam) {
             "run starling mesh recover on one node to see what may be lost, then add --force")};
     }
     if (status.voters_available < status.voters_needed) {
-        return {finding_about(
-            {}, Severity::problem, "no_quorum",
-            available + ", but a quorum is " + std::to_string(status.voters_needed),
-            has_met_nobody(status) ? advice_before_joining
-                                   : "start the missing voters or repair the network; only if they "
-                                     "are permanently lost, "
-                                     "run starling mesh recover --force on one surviving node")};
+        const char* first_aid = exam.unresolved.empty() ? advice_before_joining : advice_for_names;
+        return {
+            finding_about({}, Severity::problem, "no_quorum",
+                          available + ", but a quorum is " + std::to_string(status.voters_needed),
+                          has_met_nobody(status) || !exam.unresolved.empty()
+                              ? first_aid
+                              : "start the missing voters or repair the network; only if they "
+                                "are permanently lost, "
+                                "run starling mesh recover --force on one surviving node")};
     }
     if (status.removed_voters > 0) {
         return {finding_about({}, Severity::warning, "removed_voter",

@@ -46,6 +46,7 @@ struct ProbedPeer {
     bool is_draining = false;
     bool had_stalled_disk = false;       // when it was last heard
     bool is_alive = false;               // according to the failure detector
+    bool is_unresolved = false;          // a name among its addresses
     std::set<std::string> unheard_by{};  // the ids of other peers
 };
 
@@ -63,6 +64,7 @@ struct Examination {
     ClusterOptionsAsk cluster{};
     bool is_journal_deleted = false;
 
+    std::set<std::string> unresolved{};  // the HOST:PORT of such names
     std::uint64_t stuck_tasks = 0;
     std::vector<Finding> others{};  // complete ones, which other services have made
 };
