@@ -21,7 +21,7 @@ constexpr std::array progress_invariants{"tasks_go_on",     "limited_tasks_go_on
                                          "schedules_go_on", "locks_go_on",         "limits_go_on",
                                          "votes_go_on",     "mail_goes_on"};
 
-constexpr std::uint64_t progress_stream = 0x70726700ULL << 32U;
+constexpr std::uint64_t progress_job_stream = 0x70726700ULL << 32U;
 constexpr Duration progress_repeat_after = 250ms;
 constexpr Duration progress_work_max = 300ms;
 constexpr std::size_t progress_names = 3;  // of schedules, locks and limits, whose homes differ
@@ -43,8 +43,8 @@ std::string progress_id(std::size_t number) {
 }  // namespace
 
 ProgressLoad::ProgressLoad(const LoadSetup& setup, const Plan& plan, Findings& findings)
-    : WorkerLoad(setup, findings, Pace(setup, progress_stream),
-                 Rng(setup.seed, progress_stream - 1), {}),
+    : WorkerLoad(setup, findings, Pace(setup, progress_job_stream),
+                 Rng(setup.seed, progress_job_stream - 1), {}),
       bound_(progress_within(plan)) {
     if (setup.rate == 0) return;
     periods_ = fault_periods(plan);
