@@ -83,25 +83,14 @@ void EditLoad::on_crash(std::uint32_t host) {
     counts_.lost += std::erase_if(waiting_, [&](const auto& waiting) {
         const auto& [key, asked] = waiting;
         if (key.first != host) return false;
-        if (asked.thing) {
-            things_[*asked.thing].presence = Presence::unknown;
-            things_[*asked.thing].stage = Stage::done;
-        } else {
-            counters_[asked.counter].unsure.push_back(asked.amount);
-        }
+        doubt(asked);
         return true;
     });
     replicas_.erase(host);
 }
 
 void EditLoad::conclude(Duration now) {
-    for (const auto& [key, asked] : waiting_) {
-        if (asked.thing) {
-            things_[*asked.thing].presence = Presence::unknown;
-        } else {
-            counters_[asked.counter].unsure.push_back(asked.amount);
-        }
-    }
+    for (const auto& [key, asked] : waiting_) doubt(asked);
     doubt_lost();
     for (const auto& [host, replica] : replicas_) {
         findings_.looked(edits_agree);
@@ -112,6 +101,13 @@ void EditLoad::conclude(Duration now) {
         check_things(host, replica, now);
         check_counters(host, replica, now);
     }
+}
+
+// The write may or may not have taken effect.
+void EditLoad::doubt(const Asked& asked) {
+    if (!asked.thing) return counters_[asked.counter].unsure.push_back(asked.amount);
+    things_[*asked.thing].presence = Presence::unknown;
+    things_[*asked.thing].stage = Stage::done;
 }
 
 // What may be gone with a disk.
@@ -181,6 +177,7 @@ void EditLoad::write(std::uint32_t host, WriteStep step, Asked asked, Clients& c
 
 void EditLoad::on_written(const Asked& asked, const Result<Written>& answer, Duration now) {
     ++(answer ? counts_.answered : counts_.failed);
+    if (!answer && answer.error().changed == Changed::unknown) return doubt(asked);
     if (!asked.thing) {
         if (answer) counters_[asked.counter].acked.push_back({asked.amount, answer->version});
         return;

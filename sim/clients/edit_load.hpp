@@ -92,6 +92,7 @@ private:
     void write(std::uint32_t host, WriteStep step, Asked asked, Clients& clients);
     void on_written(const Asked& asked, const Result<Written>& answer, Duration now);
     void go_on(std::size_t number, bool found, Duration now);
+    void doubt(const Asked& asked);
     void doubt_lost();
     void ask(std::uint32_t host, std::string after, Clients& clients);
     void check_things(std::uint32_t host, const Replica& replica, Duration now);
