@@ -1,0 +1,59 @@
+"""Two nodes cannot reach each other, and all other links work."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+
+import starling
+from starling.testing import Simulation, simulate
+
+
+@simulate(seeds=0, faults=(), nodes=5)
+async def test_rounds_of_bids_wait_for_an_unreachable_worker_only_three_times(
+    sim: Simulation,
+) -> None:
+    async with contextlib.AsyncExitStack() as stack:
+        for node, cost in (2, 5), (3, 6), (5, 1):
+            robot = starling.connect(f"robot-{node}", node=sim.address(node))
+            mesh = await stack.enter_async_context(robot)
+            mesh.skill("carry", bid=starling.Bid(cost=cost))(lambda _, node=node: node)
+            await mesh.ready()
+        desk = await stack.enter_async_context(starling.connect("desk"))
+        await asyncio.sleep(2)
+        sim.cut(1, 5)
+        await asyncio.sleep(12)
+        slow = 0
+        for _ in range(10):
+            began = time.monotonic()
+            assert await desk.offer("carry", "box") == 2
+            slow += time.monotonic() - began > 0.5
+            await asyncio.sleep(3)
+        assert slow <= 3
+        sim.heal()
+        await asyncio.sleep(15)
+        await desk.offer("carry", "box")
+        assert await desk.offer("carry", "box") == 5
+
+
+@simulate(seeds=0, faults=(), nodes=5)
+async def test_idle_workers_behind_a_broken_link_do_not_slow_a_queue(sim: Simulation) -> None:
+    async def work(_: object) -> None:
+        await asyncio.sleep(0.05)
+
+    async with (
+        starling.connect("desk") as desk,
+        starling.connect("near", node=sim.address(2)) as near,
+        starling.connect("far", node=sim.address(5)) as far,
+    ):
+        near.skill("carry", slots=1)(work)
+        far.skill("carry", slots=8)(work)
+        await near.ready()
+        await far.ready()
+        await asyncio.sleep(2)
+        sim.cut(1, 5)
+        await asyncio.sleep(12)
+        began = time.monotonic()
+        await asyncio.gather(*(desk.offer("carry", box) for box in range(20)))
+        assert time.monotonic() - began < 1.5
