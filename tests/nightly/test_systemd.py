@@ -57,7 +57,7 @@ def test_the_unit_permits_every_system_call_of_a_node(network: Network) -> None:
     assert set(re.findall(r" socket\((\w+)", trace)) <= set(families.split())
 
 
-def test_the_watchdog_is_not_fed_while_the_disk_hangs(network: Network) -> None:
+def test_the_watchdog_is_fed_while_the_disk_hangs(network: Network) -> None:
     require("strace")
     (host,) = network.add("a")
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as inbox:
@@ -79,9 +79,9 @@ def test_the_watchdog_is_not_fed_while_the_disk_hangs(network: Network) -> None:
         tracer = host.start("strace", "-fp", pid, "-e", "trace=fsync,fdatasync", "-e", delay)
         wait_for("the tracer", lambda: "attached" in tracer.output())
         write = host.start("starling", "set", "key", "value", "--timeout", "2m")
-        wait_for("the silence", lambda: not is_fed(3))
-        assert write.poll() is None
+        assert write.wait() != 0
+        assert "the disk of this node" in write.output()
+        assert all(is_fed(PATIENCE) for _ in range(50))  # more than the socket can have queued
         assert node.poll() is None
         tracer.kill()
-        assert write.wait() == 0
-        assert is_fed(PATIENCE)
+        wait_for("the return", lambda: host.status().get("ready"))
