@@ -26,6 +26,7 @@ from .backoff import Backoff
 from .errors import Error, Invalid, NotFound, Overloaded, error_of
 from .named_errors import (
     ConnectionLost,
+    DiskStalled,
     NodeUnreachable,
     NotReady,
     TooManyConnections,
@@ -364,17 +365,23 @@ class LocalNode:
         asked for the path each time.
         """
         backoff, was_told = Backoff(FIRST_PAUSE, LAST_PAUSE), False
+        is_stalled = False  # such a node opens the stream before it refuses it
         while True:
             try:
                 stream = await self.open_stream(path if isinstance(path, str) else path())
                 try:
                     while True:
-                        yield _unless_refused(await stream.next())
-                        backoff.reset()
-                        was_told = False
+                        name, document = event = _unless_refused(await stream.next())
+                        yield event
+                        if name == "error" and document["name"] == "disk_stalled":
+                            raise error_of(503, document)
+                        if name != "opened" or not is_stalled:
+                            backoff.reset()
+                            was_told = is_stalled = False
                 finally:
                     stream.close()
-            except (Broken, NodeUnreachable, NotReady, TooManyConnections) as gone:
+            except (Broken, DiskStalled, NodeUnreachable, NotReady, TooManyConnections) as gone:
+                is_stalled = isinstance(gone, DiskStalled)
                 if self.is_closed:
                     raise self.closed() from None
                 if backoff.pause == LAST_PAUSE and not was_told:

@@ -183,6 +183,13 @@ class _Receipts:
             note._failure = document.get("failure") or note._failure
             note._reached(document.get("data") or "")
 
+    def _fail_senders(self, error: Error) -> None:
+        """Those that wait for the stream, which is opened again for later ones."""
+        if not self.listening.done():
+            failed, self.listening = self.listening, self.listening.get_loop().create_future()
+            failed.set_exception(error)
+            failed.exception()  # or asyncio would log it if nobody waits
+
     async def _follow(self) -> None:
         events = self._node.events(lambda: "/v1/mail/receipts" + query_of(self._query))
         try:
@@ -193,6 +200,8 @@ class _Receipts:
                     self._query["after"] = document["place"]
                 if name == "caught_up" and not self.listening.done():
                     self.listening.set_result(None)
+                if name == "error" and document["name"] == "disk_stalled":
+                    self._fail_senders(error_of(503, document))
                 if name == "event":
                     self._apply(document)
                     for receipts in self.early.values():

@@ -296,9 +296,8 @@ async def resumed_after_a_save(column: Column) -> None:
         await run_tasks(column)
 
 
-@context("step", 2)
-async def node_cut_off(column: Column) -> None:
-    """A call is made just after the cut. A wait or block is before it. Then the task moves."""
+async def lose_node(column: Column, fault: Callable[[int], None], pause: float = 0) -> None:
+    """A call is made just after the fault. A wait or block is before it. Then the task moves."""
     waiting: set[str] = set()
     is_cut = asyncio.Event()
 
@@ -320,13 +319,39 @@ async def node_cut_off(column: Column) -> None:
     async with column.worker(2, handler):
         await column.each(column.offer)
         await until(lambda: len(waiting) == len(column.operations))
-        column.sim.cut(2)
+        fault(2)
         is_cut.set()
+        await asyncio.sleep(pause)
         async with column.worker(3):
             await asyncio.sleep(25)
             column.sim.heal()
             await column.each(column.await_result)
             await asyncio.sleep(10)
+
+
+@context("step", 2)
+async def node_cut_off(column: Column) -> None:
+    await lose_node(column, column.sim.cut)
+
+
+@context("step", 2)
+async def disk_stalls(column: Column) -> None:
+    """The other voters may still grant the node a lock, which the next run waits out."""
+    await lose_node(column, column.sim.stall, pause=40)
+
+
+@context("client", 1)
+async def disk_has_stalled(column: Column) -> None:
+    """The node has already paused itself when the call arrives."""
+    async with column.connect(2) as mesh:
+        column.sim.stall(2)
+        with suppress(starling.CommitStalled):
+            await mesh.set("other", 1)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(PATIENCE):
+                await column.each(lambda each: perform(each, Site(column, mesh, 2)))
+        column.sim.heal()
+        await asyncio.sleep(10)
 
 
 async def suspend_at(column: Column, node: int, operations: list[Operation]) -> None:

@@ -27,6 +27,7 @@ class Kept(NamedTuple):
 
 RULES: list[tuple[str, str, Refused | Kept]] = [
     ("node-is-leaving", "*", Refused("node_closed")),
+    ("disk-has-stalled", "*", Refused("disk_stalled")),
     ("*", "delete-volatile patch-volatile update-volatile", Refused("invalid")),
     ("*", "add-volatile insert-volatile", Refused("type_mismatch")),
     ("*", "add-strict insert-strict", Refused("strict_key")),
@@ -44,9 +45,9 @@ RULES: list[tuple[str, str, Refused | Kept]] = [
     ("*-elsewhere* *-a-crash", "offer-without-quorum", Refused("offered_elsewhere", 1)),
     ("requeued-*", "task-lock", Refused("lock_interrupted", 1)),
     ("*-edited-code", "update-* transact-*", Refused("call_changed", 1)),
-    ("node-cut-off", "add-* mark", Kept(2, "a shared write needs no quorum")),
+    ("node-cut-off disk-stalls", "add-* mark", Kept(2, "a shared write needs no quorum")),
     ("resent-*", "set-volatile", Kept(2, "only its node knows the id of a volatile write")),
-    ("resent-* node-cut-off", "offer-without-quorum", Kept(2, "its key holds at one node")),
+    ("resent-* *-cut-off *-stalls", "offer-without-quorum", Kept(2, "its key holds at one node")),
     ("ephemeral-*", "reserve task-reserve", Kept(WHOLE_SHARE, "a removed node's share counts")),
 ]
 

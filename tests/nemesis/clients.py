@@ -48,6 +48,16 @@ Job = Coroutine[Any, Any, None]
 
 
 @dataclass
+class Work:
+    """An item on its way from the client that submits it to the end of its handling."""
+
+    node: int
+    began: float
+    ended: float | None = None
+    ended_at_struck_node: float | None = None  # which may not have been able to commit it
+
+
+@dataclass
 class Run:
     """The state that all clients share."""
 
@@ -59,6 +69,7 @@ class Run:
     has_transactions: bool = True
     copies: int = 1  # of a shared write; it takes 2 to survive the loss of a disk
     machines: list[int] = field(default_factory=lambda: list(NODES))  # that each node runs on
+    work: dict[tuple[str, str], Work] = field(default_factory=dict)  # by kind and id
 
 
 def outcome_of(error: starling.Error) -> Outcome:
@@ -125,6 +136,17 @@ class Clients:
                 return
             yield number, rng
 
+    def _begin(self, kind: str, name: str) -> None:
+        self.run.work.setdefault((kind, name), Work(self.node, time.monotonic()))
+
+    def _end(self, kind: str, name: str) -> None:
+        if not (work := self.run.work.get((kind, name))):
+            return
+        if self.node in self.run.struck:
+            work.ended_at_struck_node = work.ended_at_struck_node or time.monotonic()
+        else:
+            work.ended = work.ended or time.monotonic()
+
     def _failed(self, error: starling.Error) -> None:
         self.history.errors.append(f"{time.monotonic():.3f} n{self.node} {error.name}: {error}")
 
@@ -171,7 +193,9 @@ class Clients:
             keys, amount = rng.sample(ACCOUNTS, 2), rng.randint(1, 1000)
             self.history.transfers.append(transfer := Transfer(keys[0], keys[1], amount))
             move = functools.partial(moved, amount)
-            await self._retried(self.mesh.transact, keys, move, id=f"{self.node}-{number}")
+            self._begin("transaction", name := f"{self.node}-{number}")
+            await self._retried(self.mesh.transact, keys, move, id=name)
+            self._end("transaction", name)
             transfer.acknowledged = True
             seen = await self._retried(self.mesh.get_many, ACCOUNTS, latest=number % 4 == 0)
             self.history.totals.append(sum(each.value or 0 for each in seen))
@@ -180,6 +204,7 @@ class Clients:
         async for number, rng in self._paced("events", 0.15):
             item = Item(f"e{self.node}-{number}", f"s{rng.randrange(SUBJECTS)}", self.node, number)
             self.history.events.append(item)
+            self._begin("event", item.id)
             data = {"node": self.node, "number": number}
             await self._retried(self.mesh.publish, "in", data, subject=item.target, id=item.id)
             item.acknowledged = True
@@ -188,6 +213,7 @@ class Clients:
         counter = await self.mesh.get(f"count/{event.subject}")
         count = (counter.value or 0) + 1
         event.set(counter.key, count)
+        self._end("event", event.id)
         return {"id": event.id, "subject": event.subject, "count": count, **event.data}
 
     async def _send(self) -> None:
@@ -195,6 +221,7 @@ class Clients:
             mailbox = f"box{rng.randrange(MAILBOXES)}"
             item = Item(f"m{self.node}-{number}", mailbox, self.node, number)
             self.history.messages.append(item)
+            self._begin("message", item.id)
             await self._retried(self.mesh.send, mailbox, number, id=item.id)
             item.acknowledged = True
 
@@ -209,6 +236,7 @@ class Clients:
                 self.history.deliveries.append(got)
                 await each.done()
                 got.acknowledged = True
+                self._end("message", each.id)
 
         await self._retried(read)
 
@@ -253,6 +281,7 @@ class Clients:
         async for number, rng in self._paced("tasks", 0.35):
             key = f"t{(self.node + rng.randrange(2)) % len(NODES)}-{number}"
             options = {"id": key, "wait": False, "attempts": 16}
+            self._begin("task", key)
             task = await self._retried(self.mesh.offer, "work", key, **options)
             self.history.offers.append(Offer(key, self.node, task.id))
 
@@ -260,6 +289,7 @@ class Clients:
         async for number, _ in self._paced("durable", 1.5):
             key = f"d{self.node}-{number}"
             options = {"id": key, "wait": False, "attempts": 16}
+            self._begin("durable task", key)
             task = await self._retried(self.mesh.offer, "durable", key, **options)
             self.history.durable_offers.append(Offer(key, self.node, task.id))
 
@@ -293,6 +323,8 @@ class Clients:
         try:
             response = await self.mesh.request("POST", f"/v1/tasks/{task['id']}/finish", fields)
             execution.accepted = response["counts"]
+            if execution.accepted:
+                self._end("task", execution.key)
         except starling.Error as error:
             self._failed(error)
 
@@ -317,7 +349,8 @@ class Clients:
             # A worker that was replaced goes on, and none of its later calls may count.
             if await report("step", name=name, value=values[name] + padding):
                 self.history.steps.append(Step(key, name, values[name]))
-        await report("finish", result=values)
+        if await report("finish", result=values):
+            self._end("durable task", key)
 
     async def _edit(self) -> None:
         inserted: list[str] = []
@@ -338,6 +371,7 @@ class Clients:
                 edit = Edit("insert", "bag", name)
                 call = self.mesh.insert(edit.key, name, copies=copies)
             self.history.edits.append(edit)
+            self._begin("shared write", name)
             try:
                 await call
                 edit.outcome = "applied"
@@ -345,3 +379,4 @@ class Clients:
             except starling.Error as error:
                 edit.outcome = outcome_of(error)
                 self._failed(error)
+            self._end("shared write", name)

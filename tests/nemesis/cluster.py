@@ -71,7 +71,7 @@ class Cluster:
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                env=self._environment,
+                env=self._environment | self._variables(node),
             )
 
     def kill(self, node: int) -> None:
@@ -107,6 +107,9 @@ class Cluster:
 
     def _options(self, node: int) -> dict[str, str]:
         return {"mesh": f"{self._folder}/mesh.json", "http": f"unix:{self.socket(node)}"}
+
+    def _variables(self, node: int) -> dict[str, str]:
+        return {}
 
     def _add_machine(self) -> int:
         assert self._switch

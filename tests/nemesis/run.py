@@ -4,10 +4,12 @@
     sudo tests/nemesis/run.py --program build/release/starling --seed 7
     sudo tests/nemesis/run.py --program build/release/starling --lifecycle
     sudo tests/nemesis/run.py --upgrade-to build/release/tests/starling_next
+    sudo tests/nemesis/run.py --program build/release/starling --stall 60
 
 With --lifecycle, the operator's procedures take the place of the faults: all five machines are
 replaced one after another, a node is removed, and the mesh recovers from the loss of three at once.
 With --upgrade-to, a rolling restart and then a rolling upgrade take their place.
+With --stall, each disk hangs in turn, and it prints how long the work of the other nodes pauses.
 
 The seed fixes the faults and each client's choices, but not their interleaving. After a failure,
 the logs, the journals and history.json stay in the folder that is printed.
@@ -36,6 +38,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "python"))
 import checks
 import faults
 import lifecycle
+import stalls
 import upgrade
 from clients import POLICY, Run
 from cluster import Cluster
@@ -81,7 +84,7 @@ async def exercise(
 def run_mode(options: argparse.Namespace, run: Run, folder: Path) -> list[str]:
     """Returns the violations."""
     program = options.program.resolve()
-    kind = upgrade.Releases if options.upgrade_to else Cluster
+    kind = upgrade.Releases if options.upgrade_to else stalls.Disks if options.stall else Cluster
     cluster = (lifecycle.Fleet if options.lifecycle else kind)(program, folder)
     with contextlib.closing(cluster):
         cluster.create_network()
@@ -92,6 +95,8 @@ def run_mode(options: argparse.Namespace, run: Run, folder: Path) -> list[str]:
         if isinstance(cluster, upgrade.Releases):
             newer = options.upgrade_to.resolve()
             return asyncio.run(upgrade.exercise(cluster, run, program, newer, options.pause))
+        if isinstance(cluster, stalls.Disks):
+            return asyncio.run(stalls.exercise(cluster, run, program, options.stall))
         schedule = faults.schedule(options.seed, options.duration, options.longest, options.faults)
         return asyncio.run(exercise(cluster, run, schedule, program))
 
@@ -121,16 +126,18 @@ def parse_options() -> argparse.Namespace:
     add("--faults", nargs="+", choices=faults.KINDS, default=list(faults.KINDS), metavar="KIND")
     add("--lifecycle", action="store_true", help="replace, remove and recover instead of faults")
     add("--upgrade-to", type=Path, metavar="PROGRAM", help="upgrade to it instead of faults")
+    add("--stall", type=float, metavar="SECONDS", help="hang each disk so long instead of faults")
     add("--slowdown", type=float, default=1, help="divides the request rate of the clients")
     add("--pause", type=float, default=1, help="seconds after each restart of --upgrade-to")
     options = parser.parse_args()
-    if options.upgrade_to and options.lifecycle:
-        parser.error("--upgrade-to and --lifecycle exclude each other")
+    modes = [each for each in (options.upgrade_to, options.lifecycle, options.stall) if each]
+    if len(modes) > 1:
+        parser.error("--upgrade-to, --lifecycle and --stall exclude each other")
     if not options.upgrade_to and options.pause != parser.get_default("pause"):
         parser.error("--pause has an effect only with --upgrade-to")
     scheduling = ("duration", "longest", "faults")
     has_schedule = any(vars(options)[x] != parser.get_default(x) for x in scheduling)
-    if (options.lifecycle or options.upgrade_to) and has_schedule:
+    if modes and has_schedule:
         parser.error("--duration, --longest and --faults have no effect without faults")
     if options.longest <= 0 or options.duration <= options.longest / 2 + 1:
         parser.error("--longest must be positive, and --duration must leave time for a fault")
