@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import checks
-from clients import Run
+from clients import POLICY, Run
 from cluster import Cluster
 from history import NODES
 from lifecycle import NOT_PERMITTED, Stuck
@@ -43,6 +43,14 @@ class Releases(Cluster):
     async def ask(self, node: int, *command: str) -> Any:
         options = (f"--node=unix:{self.socket(node)}", "--timeout=30s", "--json")
         return json.loads(await asyncio.to_thread(self.starling, *command, *options))
+
+    def calls_that_need(self, new: Path) -> list[list[str]]:
+        """Commands that the mesh refuses until the upgrade to this program has finished."""
+        if new.name == "starling_next":
+            return [["mark", "trail"]]
+        policy = self._folder / "level-15.json"
+        policy.write_text(json.dumps(POLICY | {"storage": {"events": "1.5GB"}}))
+        return [["apply", str(policy)]]
 
 
 class Rollout:
@@ -98,18 +106,11 @@ class Rollout:
         return bool(status["ready"]) and status["voters_available"] == len(NODES)
 
 
-def calls_that_need(new: Path) -> list[list[str]]:
-    """Commands that the mesh refuses until the upgrade to this program has finished."""
-    if new.name == "starling_next":
-        return [["mark", "trail"]]
-    return []  # no request needs level 15 yet
-
-
 async def upgrade(cluster: Releases, rollout: Rollout, order: list[int], *programs: Path) -> None:
     old, new = programs
     for node in order[:-1]:
         await rollout.restart(node, new)
-    for call in calls_that_need(new):
+    for call in cluster.calls_that_need(new):
         await rollout.expect_refusal(order[0], "upgrade_needed", *call)
     await rollout.expect_refusal(order[0], "upgrade_blocked", "upgrade", "finish")
     await rollout.restart(order[-1], new)
@@ -137,7 +138,7 @@ async def exercise(cluster: Releases, run: Run, old: Path, new: Path, pause: flo
             await load.finish(lambda: checks.quick_violations(run.history))
             of_upgrade = rollout.errors_of("5 upgrades, a rollback, its upgrade and the finish")
         for node in NODES:
-            for call in calls_that_need(new):
+            for call in cluster.calls_that_need(new):
                 await cluster.ask(node, *call)
         cluster.replace(order[0], old)
         cluster.start(order[0])
