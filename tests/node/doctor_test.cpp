@@ -79,6 +79,25 @@ TEST_CASE("each lost voter lowers the margin until there is no quorum", "[node][
     CHECK(diagnosis.severity == Severity::problem);
 }
 
+TEST_CASE("a third node names both ends of a broken link", "[node][doctor]") {
+    Three mesh;
+    mesh.drops = [](std::size_t from, std::size_t to, Kind) { return from + to == 3; };
+    mesh.run(5s);
+    CHECK(troubles(mesh.diagnosis()) == "warning link_broken");
+    mesh.drops = {};
+    mesh.run(5s);
+    CHECK(troubles(mesh.diagnosis()).empty());
+}
+
+TEST_CASE("a silent peer that others hear is behind a broken link", "[node][doctor]") {
+    Examination exam = healthy_pair();
+    exam.status.name = "ann";
+    exam.peers.push_back({.id = "ef", .name = "eve", .address = "eve:7847", .is_alive = true});
+    CHECK(troubles(diagnosis_of(exam)) == "warning link_broken");
+    exam.peers.back().unheard_by = {"ab"};
+    CHECK(troubles(diagnosis_of(exam)) == "warning member_offline");
+}
+
 TEST_CASE("a member that sends another protocol version is named", "[node][doctor]") {
     Three mesh;
     mesh.kill(2);
