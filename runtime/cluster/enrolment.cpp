@@ -172,7 +172,8 @@ void Enrolment::on_request(const SignedDatagram& outer, const Endpoint& from) co
     const auto request = message_in<ClusterRequest>(outer.body);
     if (!request) return;
     if (!outer.is_signed_by(setup_.root.id())) {
-        return socket_.send(from, other_secret_datagram(request->query));
+        socket_.send(from, other_secret_datagram(request->query));
+        return;
     }
     const Bytes report = encoded(founding_.report(request->query));
     socket_.send(from, signed_datagram(DatagramKind::report, report, setup_.root));
