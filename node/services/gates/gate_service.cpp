@@ -74,16 +74,23 @@ NamedGatekeeper GateService::named_for(const std::string& skill) const {
 }
 
 // I2
-std::optional<NodeId> GateService::gatekeeper_for(const std::string& skill) const {
+std::vector<NodeId> GateService::gatekeepers_for(const std::string& skill) const {
     const NamedGatekeeper named = named_for(skill);
-    if (named.term != 0 && gossip_.may_answer(named.node)) return named.node;
-    std::optional<NodeId> best;
+    if (named.term != 0 && gossip_.may_answer(named.node)) return {named.node};
+    if (named.term != 0 && gossip_.is_alive(named.node)) {
+        std::vector<NodeId> others;
+        for (const NodeId& voter : quorum_.registers().voter_nodes()) {
+            if (voter != gossip_.id() && gossip_.may_answer(voter)) others.push_back(voter);
+        }
+        return others;
+    }
+    std::vector<NodeId> best;
     std::uint64_t best_rank = 0;
     for (const NodeId& voter : quorum_.registers().voter_nodes()) {
         if (!gossip_.may_answer(voter)) continue;
         const auto rank = Hasher("starling/v1/gatekeeper").add(skill).add(voter.view()).finish64();
-        if (best && rank <= best_rank) continue;
-        best = voter;
+        if (!best.empty() && rank <= best_rank) continue;
+        best = {voter};
         best_rank = rank;
     }
     return best;
@@ -93,18 +100,18 @@ void GateService::send_requests(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     for (const auto& [skill, requests] : permits_.take_due(now)) {
         const auto asked = limited_.find(skill);
-        const auto to = gatekeeper_for(skill);
-        if (asked == limited_.end() || !to) continue;
-        const NodeId before = std::exchange(asked->second, *to);
-        if (before != *to && !before.is_zero()) permits_.resend(skill);
+        const std::vector<NodeId> to = gatekeepers_for(skill);
+        if (asked == limited_.end() || to.empty()) continue;
+        const NodeId before = std::exchange(asked->second, to.front());
+        if (before != to.front() && !before.is_zero()) permits_.resend(skill);
         for (std::size_t at = 0; at < requests.size(); at += permits_per_frame) {
             const auto part =
                 std::span(requests).subspan(at, std::min(permits_per_frame, requests.size() - at));
-            turn.out.send(*to, PermitsWanted{skill,
-                                             boot_,
-                                             ++sequence_,
-                                             now.time_since_epoch().count(),
-                                             {part.begin(), part.end()}});
+            turn.out.send_all(to, PermitsWanted{skill,
+                                                boot_,
+                                                ++sequence_,
+                                                now.time_since_epoch().count(),
+                                                {part.begin(), part.end()}});
         }
     }
 }

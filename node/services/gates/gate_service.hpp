@@ -10,7 +10,8 @@
 // Invariants:
 //   I1  A skill without limits or a pause causes no frame, write or timer here.
 //   I2  Requests go to the named gatekeeper while it is reachable, and else to the reachable voter
-//       that the skill hashes to.
+//       that the skill hashes to. If the gatekeeper is alive behind a broken link, they go to all
+//       other reachable voters, of which one may reach both ends.
 //
 // It ticks after the services that use Cores::permits, to send their requests in the same turn.
 // Not thread safe.
@@ -56,7 +57,7 @@ public:
 private:
     void follow_policy(const Turn& turn);
     [[nodiscard]] NamedGatekeeper named_for(const std::string& skill) const;
-    [[nodiscard]] std::optional<NodeId> gatekeeper_for(const std::string& skill) const;
+    [[nodiscard]] std::vector<NodeId> gatekeepers_for(const std::string& skill) const;
     void send_requests(const Turn& turn);
 
     const gossip::Gossip& gossip_;

@@ -11,6 +11,7 @@ namespace {
 
 // A change of gatekeeper holds all starts for permit_memory, so a short silence is tolerated.
 constexpr Duration gatekeeper_patience = std::chrono::seconds{2};
+constexpr Duration broken_link_patience = std::chrono::seconds{4};
 constexpr Duration gatekeeper_retry = std::chrono::milliseconds{250};
 
 }  // namespace
@@ -27,10 +28,16 @@ void Gatekeeper::set_rules(const SkillLimits& rules) {
     gate_.set_rules(rules);
 }
 
+void Gatekeeper::on_wanted(const NodeId& from, const PermitsWanted& wanted, BootTime now) {
+    if (now - std::exchange(asked_last_, now) > permit_start_within) asked_since_ = now;
+    gate_.on_wanted(from, wanted, now);
+}
+
 void Gatekeeper::on_tick(const NamedGatekeeper& named, const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     if (retry_at_ && now >= *retry_at_) retry_at_.reset();
     if (term_ != 0 && named.term > term_) resign();
+    if (std::exchange(named_term_, named.term) != named.term) asked_since_ = now;
     gate_.on_tick(now);
     const bool is_needed = gate_.needs_serving();
     const bool has_lease = STARLING_MUTANT(454, now < lease_until_, term_ != 0);
@@ -48,10 +55,19 @@ bool Gatekeeper::may_replace(const NamedGatekeeper& named, BootTime now) {
     if (named.term == 0 || named.node == place_.gossip.id()) return true;
     if (place_.gossip.may_answer(named.node)) {
         missed_since_.reset();
-        return false;
+        return is_better_placed(now);
     }
     if (!missed_since_) missed_since_ = now;
     return now >= *missed_since_ + gatekeeper_patience;
+}
+
+// I4
+bool Gatekeeper::is_better_placed(BootTime now) const {
+    if (asked_last_ - asked_since_ < broken_link_patience) return false;
+    if (now - asked_last_ > permit_start_within) return false;
+    return std::ranges::all_of(place_.gossip.members(), [&](const gossip::MemberView& member) {
+        return member.state != gossip::MemberState::alive || place_.gossip.may_answer(member.id);
+    });
 }
 
 // One request reads the record, and if necessary takes it over or stores the bookings.

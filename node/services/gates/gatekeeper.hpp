@@ -7,6 +7,9 @@
 //   I1  The gate is served only within gatekeeper_lease of the start of a read that named it.
 //   I2  Each term has a gate of its own. Every term but the first begins with a wait.
 //   I3  Without requests, a gatekeeper neither reads nor writes its record.
+//   I4  A gatekeeper that this node reaches is replaced only if requests keep arriving here, so
+//       their sender does not reach it, and this node reaches every member. A change holds all
+//       starts, so it must not move the broken link to another node.
 //
 // Not thread safe.
 #pragma once
@@ -56,15 +59,14 @@ public:
 
     void set_rules(const SkillLimits& rules);
 
-    void on_wanted(const NodeId& from, const PermitsWanted& wanted, BootTime now) {
-        gate_.on_wanted(from, wanted, now);
-    }
+    void on_wanted(const NodeId& from, const PermitsWanted& wanted, BootTime now);
 
     void on_tick(const NamedGatekeeper& named, const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
 private:
     [[nodiscard]] bool may_replace(const NamedGatekeeper& named, BootTime now);
+    [[nodiscard]] bool is_better_placed(BootTime now) const;
     void confirm(std::uint64_t replaced_term, const Turn& turn);
     void on_confirmed(const GatekeeperRecord& record, BootTime asked, Moment now);
     void resign();
@@ -78,6 +80,9 @@ private:
     bool is_confirming_ = false;
     std::optional<BootTime> retry_at_;
     std::optional<BootTime> missed_since_;  // the named gatekeeper has been unreachable
+    BootTime asked_since_{};                // requests have arrived without a gap from then
+    BootTime asked_last_{};
+    std::uint64_t named_term_ = 0;
 };
 
 }  // namespace starling::node
