@@ -7,6 +7,7 @@
 #include "node/calls/votes.hpp"
 #include "node/kit/schedule_times.hpp"
 #include "node/policy/policy.hpp"
+#include "node/services/gates/permit_frames.hpp"
 #include "sim/plan/deadlines.hpp"
 
 #include <array>
@@ -167,8 +168,10 @@ void ProgressLoad::add_task(std::uint64_t /*number*/) {
     const bool has_worker = sort <= Sort::group || sort == Sort::mail;
     if (has_worker && rng_.chance(1, 2)) ends.worker = any_host();
     jobs_.push_back({sort, ends, now_});
-    if (const FaultPeriod* period = period_that_owes(periods_, ends, now_, bound_)) {
-        after(std::max(now_, period->from) + bound_ - now_,
+    // A new gatekeeper first waits for the permits of its predecessor.
+    const Duration bound = bound_ + (sort == Sort::limited ? node::permit_memory : 0s);
+    if (const FaultPeriod* period = period_that_owes(periods_, ends, now_, bound)) {
+        after(std::max(now_, period->from) + bound - now_,
               [this, number, period] { judge(number, *period); });
     }
     start(number);

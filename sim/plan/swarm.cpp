@@ -433,6 +433,7 @@ std::vector<std::string_view> habits_of(std::uint64_t seed) {
 SwarmOptions swarm_options(std::uint64_t seed, Focus focus) {
     if (focus == Focus::none) return {.seed = seed};
     const auto nodes = static_cast<std::uint32_t>(5 + seed % 3);
+    if (focus == Focus::progress) return {nodes, seed, 72s, focus};
     return {nodes, seed, focus == Focus::steps || focus == Focus::bank ? 48s : 60s, focus};
 }
 

@@ -12,8 +12,8 @@ using namespace std::chrono_literals;
 void add_lasting_faults(Plan& plan, Rng rng) {
     Author author(plan, 0);
     for (int left = rng.chance(1, 4) ? 2 : 1; left > 0; --left) {
-        const Duration at = rng.between(plan.healed_at / 8, plan.healed_at / 4);
-        const Duration lasts = rng.between(plan.healed_at * 5 / 8, plan.healed_at);
+        const Duration at = rng.between(plan.healed_at / 10, plan.healed_at / 5);
+        const Duration lasts = rng.between(plan.healed_at * 5 / 8, plan.healed_at * 5 / 4);
         const Hosts hosts = author.all_hosts(rng);
         if (rng.chance(1, 2)) {
             author.strike(FaultKind::stall_disk, hosts[0], at, lasts);
