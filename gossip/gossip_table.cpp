@@ -52,14 +52,6 @@ Verdict Gossip::on_hello(const NodeId& from, const Hello& hello, Moment now, Eff
     return verdict;
 }
 
-void Gossip::on_lag(const NodeId& peer, Duration lag) {
-    Duration& known = peers_.at(peer).lag;
-    const bool was_behind = known > limits::degraded_after;
-    known = lag;
-    const bool behind = lag > limits::degraded_after;
-    if (behind != was_behind) lag_changes_.push_back({peer, behind});
-}
-
 Verdict Gossip::on_ping(const NodeId& from, const Ping& ping, Moment now, Effects& out) {
     if (peers_.is_up(from)) {
         out.send(from, pong_to(from, ping.sequence, now.boot_time));

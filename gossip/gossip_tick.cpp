@@ -146,6 +146,14 @@ Gossip::Basis Gossip::basis() const {
             heartbeats_.may_publish(judge_.now())};
 }
 
+void Gossip::on_lag(const NodeId& peer, Duration lag) {
+    Duration& known = peers_.at(peer).lag;
+    const bool was_behind = known > limits::degraded_after;
+    known = lag;
+    const bool behind = lag > limits::degraded_after;
+    if (behind != was_behind) lag_changes_.push_back({peer, behind});
+}
+
 void Gossip::ping(const NodeId& peer, std::uint32_t sequence, Effects& out) {
     if (!peers_.is_up(peer)) return;
     out.send(peer, Ping{sequence, roots(), ms_of(batch_age_), ms_of(turn_age_)});

@@ -13,7 +13,7 @@
 //   I5  A loop that cannot keep what it promises ends by itself: open calls get no answer, nothing
 //       that waits for the disk leaves, and `on_failure` is told why, once, from any thread.
 //   I6  Every frame and call of a turn had arrived when the turn read the clock.
-//   I7  While the disk has stalled, the loop turns only to refuse calls (node/core/stall_guard.hpp).
+//   I7  While the disk has stalled, the loop only refuses calls (node/core/stall_guard.hpp).
 //
 // Made by one thread, then run() by one other; the numbers, call queue and stop() by any.
 #pragma once

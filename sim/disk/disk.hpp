@@ -110,7 +110,7 @@ public:
     // No sync ends before `until`.
     void stall(Duration until) { stalled_until_ = until; }
 
-    // After stall(Duration::max()), begin() cannot tell the time, and finish() has to wait for this.
+    // After stall(Duration::max()): begin() cannot tell the time, and finish() has to wait.
     [[nodiscard]] bool hangs() const { return stalled_until_ == Duration::max(); }
 
     // For what the driver keeps before a core exists.

@@ -40,6 +40,7 @@ from history import (
 POLICY = {"records": {prefix: {"strict": True} for prefix in ("reg/", "acted/", "bank/")}}
 SUBJECTS = 6
 MAILBOXES = 2
+RESULT_OVERDUE = 5  # seconds
 BLOB_PADDING = " " * 70_000  # with it, a value is stored as a blob
 CLAIMS = (["src/**"], ["src/a", "doc/a"], ["src/b"], ["doc/**"])
 
@@ -107,6 +108,17 @@ class Clients:
         """These run until they are cancelled."""
         workers = [self._serve("work", self._execute), self._serve("durable", self._run_steps)]
         return [self._read_mail(), *workers]
+
+    async def note_results(self) -> None:
+        """Ends the tasks whose workers did not learn that their results were accepted."""
+        kinds = {"task": self.history.offers, "durable task": self.history.durable_offers}
+        for kind, offers in kinds.items():
+            for offer in [each for each in offers if each.node == self.node]:
+                work = self.run.work[kind, offer.key]
+                if not work.ended and time.monotonic() - work.began > RESULT_OVERDUE:
+                    with contextlib.suppress(starling.Error):
+                        if (await self.mesh.task(offer.id)).state == "done":
+                            self._end(kind, offer.key)
 
     async def survey(self) -> Replica:
         """Reads the node's state, and updates the tasks that were offered there."""

@@ -40,6 +40,14 @@ class Load:
         self._run.is_loading = True
         self._producers = [asyncio.create_task(j) for x in self._clients for j in x.producers()]
 
+    def watch_results(self) -> None:
+        async def watch(clients: Clients) -> None:
+            while True:
+                await asyncio.sleep(1)
+                await clients.note_results()
+
+        self._consumers += [asyncio.create_task(watch(each)) for each in self._clients]
+
     async def finish(self, violations: Callable[[], list[str]]) -> None:
         """Reads the final state until it has no violations or the time is over."""
         await asyncio.sleep(LOAD_AFTER_FAULTS)

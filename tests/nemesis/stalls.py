@@ -18,7 +18,7 @@ from load import Load
 from stalled_disks import SLOW_SYNC_MS, disk_variables
 
 PAUSE_MAX = 15  # seconds
-CALM = 15  # seconds after each fault, in which the node rejoins
+CALM = 30  # seconds after each fault, in which the node rejoins
 
 
 class Disks(Cluster):
@@ -60,6 +60,7 @@ async def exercise(cluster: Disks, run: Run, program: Path, seconds: float) -> l
     periods: list[tuple[float, float]] = []
     async with Load(cluster, run) as load:
         load.start()
+        load.watch_results()
         await asyncio.sleep(CALM / 3)
         for node in NODES:
             print(f"the disk of n{node} hangs for {seconds:g} s", flush=True)

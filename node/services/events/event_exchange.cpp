@@ -201,7 +201,8 @@ void EventExchange::end_round(const Turn& turn) {
 
 // Whoever comes next in this round; after the last one there is a rest.
 void EventExchange::begin(const Turn& turn) {
-    const std::vector<NodeId> peers = links_then_far(gossip_, turn);
+    std::vector<NodeId> peers = links_then_far(gossip_, turn);
+    std::ranges::stable_partition(peers, [&](const NodeId& id) { return gossip_.is_alive(id); });
     const auto next =
         std::ranges::find_if(peers, [&](const NodeId& peer) { return !tried_.contains(peer); });
     if (next == peers.end()) return end_round(turn);
@@ -224,9 +225,9 @@ void EventExchange::ask(const Turn& turn) {
 
 void EventExchange::on_tick(const Turn& turn) {
     if (asking_ && turn.now.boot_time >= asking_->until) {
-        // Beginning again somewhere else would bring what came once more.
-        const bool goes_on =
-            asking_->from > 0 && std::ranges::binary_search(turn.links, asking_->giver);
+        // Another peer would begin at its first page. The link to a paused one stays up.
+        const bool goes_on = asking_->from > 0 && gossip_.is_alive(asking_->giver) &&
+                             std::ranges::binary_search(turn.links, asking_->giver);
         if (goes_on) return ask(turn);
         asking_.reset();
     }

@@ -4,7 +4,7 @@
 // Invariants:
 //   I1  The voter has seen the node gone for the node's whole time, while it ran and reached a
 //       quorum without a break. A minority therefore never removes the other side of a partition.
-//   I2  The voter's own disk has worked in that time. A stall of all disks therefore removes nobody.
+//   I2  The voter's own disk has worked in that time. So a stall of all disks removes nobody.
 //
 // Not thread safe.
 #pragma once
