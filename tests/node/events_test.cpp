@@ -335,6 +335,31 @@ TEST_CASE("a fetch of missed events starts again if the peer lost its disk betwe
     CHECK(mesh.all(1).size() == missed);
 }
 
+TEST_CASE("a fetch of missed events moves on if the peer pauses between two pages",
+          "[node][events]") {
+    constexpr std::size_t missed = 20;
+    const std::string padding(30'000, 'x');  // the events take several pages
+    Mesh mesh(3);
+    mesh.history_bytes = 4 * 1024 * 1024;
+    for (const std::size_t node : {0U, 1U, 2U}) mesh.kill(node);
+    for (const std::size_t node : {0U, 2U}) mesh.start(node);
+    REQUIRE(mesh.run_until([&] { return mesh.node(0).ready() && mesh.node(2).ready(); }));
+    for (std::size_t i = 0; i < missed; ++i) mesh.publish(0, {.type = "log.raw", .data = padding});
+    for (int i = 0; i < 150; ++i) {
+        REQUIRE(mesh.ask<Written>(0, WriteAsk{{WriteStep::set("key", padding)}}));
+    }
+    std::optional<std::size_t> paused;
+    mesh.drops = [&](std::size_t from, std::size_t to, Kind kind) {
+        if (paused) return from == *paused || to == *paused;
+        if (kind == Kind::events_given) paused = from;
+        return false;
+    };
+    mesh.start(1);
+    REQUIRE(mesh.run_until([&] { return paused.has_value(); }));
+    mesh.run(15s);
+    CHECK(mesh.all(1).size() == missed);
+}
+
 TEST_CASE("a node that restarts while it fetches missed events stores each once",
           "[node][events]") {
     constexpr std::size_t missed = 20;

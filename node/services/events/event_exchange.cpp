@@ -202,7 +202,8 @@ void EventExchange::end_round(const Turn& turn) {
 // Whoever comes next in this round; after the last one there is a rest.
 void EventExchange::begin(const Turn& turn) {
     std::vector<NodeId> peers = links_then_far(gossip_, turn);
-    std::ranges::stable_partition(peers, [&](const NodeId& id) { return gossip_.is_alive(id); });
+    std::stable_partition(peers.begin(), peers.end(),
+                          [&](const NodeId& id) { return gossip_.is_alive(id); });
     const auto next =
         std::ranges::find_if(peers, [&](const NodeId& peer) { return !tried_.contains(peer); });
     if (next == peers.end()) return end_round(turn);
