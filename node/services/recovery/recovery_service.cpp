@@ -75,6 +75,10 @@ bool RecoveryService::start(const RecordSource& records, const Turn& turn) {
         out.erase(Table::meta, view_of(rehearsal_mark_key));
         quorum_.load_values(records, out);
         commit(true, 0, report, turn);
+        // Otherwise their tasks would wait for them to turn up.
+        for (const auto& [node, removal] : gossip_.revocations().removals()) {
+            auctions_.on_member_gone(node, auction::Leaving::left, turn.now, out);
+        }
         return false;
     }
     is_pending_ = mark.recovers;
