@@ -6,8 +6,8 @@
 The node renews the lease while this client keeps a stream open, so a client that dies releases it
 at once. Acts and claims are held in the same way, on streams of their own routes.
 
-A remote client cannot resume a stream. Its node keeps the lease until the expiry that it sent last,
-so the block runs until then.
+A remote client resumes the stream at its next node, which takes the lease over. Until one does, the
+block runs to the expiry that the previous node sent last.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from types import TracebackType
 from typing import Any
 
 from .clock import since_boot as _now
-from .errors import Error, Invalid, error_of, timeout_of
+from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown, error_of, timeout_of
 from .named_errors import (
     LeaseLost,
     NodeUnreachable,
@@ -205,12 +205,12 @@ class Lease:
             self._block.cancel()
 
     async def _keep(self) -> None:
-        """Reads the stream. After a restart of the node it resumes with the fencing token."""
+        """Reads the stream, and resumes it with the fencing token when the node is gone."""
         session, began = fresh_id(), _now()
         try:
             while True:
                 wait_ms = round(max(0.0, self._within - (_now() - began)) * 1000)
-                with suppress(Broken, NodeUnreachable, NotReady, TooManyConnections):
+                try:
                     stream = await self._open(session, wait_ms)
                     try:
                         while True:
@@ -218,16 +218,32 @@ class Lease:
                     finally:
                         stream.say_goodbye()
                         stream.close()
-                if self.fence and self._session._node.is_remote:
-                    self._is_cut_off = True
-                    return
-                await asyncio.sleep(LOOK)
+                except (Broken, NodeUnreachable, NotReady, TooManyConnections):
+                    pass
+                except Error as error:
+                    if not self._may_resume_after(error):
+                        raise
+                was_cut_off = self._is_cut_off
+                self._is_cut_off = self._session._node.is_remote and bool(self.fence)
+                if was_cut_off or not self._is_cut_off:  # the next node is tried at once
+                    await asyncio.sleep(LOOK)
         except Error as error:
             self._over(error)
         except Exception as error:
             if self._granted is None or self._granted.done():
                 raise
             self._granted.set_exception(error)  # such as an argument that cannot be encoded
+
+    def _may_resume_after(self, error: Error) -> bool:
+        """A node below level 15 refuses to take a lease over, which stays valid all the same."""
+        if not self.fence or not self._session._node.is_remote:
+            return False
+        if isinstance(error, NotApplied):
+            lease = error.current or {}
+            return self._is_cut_off and bool(lease.get("held")) and lease.get("fence") == self.fence
+        if isinstance(error, LeaseLost):
+            return self._is_cut_off
+        return isinstance(error, NoQuorum | Overloaded | Unknown) or error.name == "node_closed"
 
     def _take(self, stream: EventStream, name: str, document: Document) -> None:
         if name == "over":
@@ -237,7 +253,7 @@ class Lease:
         if name != "held" or self._granted is None or self._until == 0.0:
             return
         until = document["until_boot_ms"] / 1000
-        self.fence = document["fence"]
+        self.fence, self._is_cut_off = document["fence"], False
         self._until = until if stream.remote is None else stream.remote.local_time(until)
         if not self._granted.done():
             self._granted.set_result(document)

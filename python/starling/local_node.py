@@ -224,6 +224,8 @@ class LocalNode:
                     losses.append(lost)
                     if not safe:
                         raise lost from None
+                    if reply := await self._ask_first_node(request, broken, lost, waits):
+                        return document_in(reply)
                 has_waited = waits and self._loop.time() - sent > GRACE
                 if has_waited or self._loop.time() - began > self.timeout:
                     began = self._loop.time()  # it had been there for long
@@ -235,6 +237,12 @@ class LocalNode:
                 raise error
             await asyncio.sleep(backoff.take())
             sent = self._loop.time()
+
+    async def _ask_first_node(
+        self, request: bytes, broken: Broken, lost: ConnectionLost, waits: float
+    ) -> Reply | None:
+        """Returns None if the node in use may get the request again, as a local one always may."""
+        return None
 
     def _lost(self, request: bytes) -> ConnectionLost:
         method, path = (word.decode() for word in request.split(b" ", 2)[:2])
@@ -277,9 +285,10 @@ class LocalNode:
             if self._looks is None and seconds < math.inf:
                 self._look_at_deadlines()
             reply = await connection.ask(request)
-        except Broken:
+        except Broken as broken:
             if connection is not None and self._loop.time() >= connection.deadline:
                 raise timed_out(self.address, seconds) from None
+            broken.remote = connection.remote if connection else None
             raise
         except BaseException:
             if connection is not None:

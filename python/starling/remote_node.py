@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import http.client
+import re
 import threading
 import weakref
 from collections.abc import Callable
@@ -17,15 +18,16 @@ from dataclasses import replace
 from typing import Any
 
 from . import forks
+from .backoff import Backoff
 from .connection_string import ConnectionString
-from .local_node import Dialled, LocalNode, log
-from .named_errors import NodeUnreachable, ServerUntrusted
+from .errors import Error
+from .local_node import FIRST_PAUSE, LAST_PAUSE, Dialled, LocalNode, log
+from .named_errors import ConnectionLost, NodeUnreachable, ServerUntrusted
 from .remote_session import RemoteSession, begin_session
 from .timeouts import time_limit
-from .wire import Connection, EventStream, unreachable
+from .wire import Broken, Connection, EventStream, Reply, unreachable
 
-# Only a node that has received the first attempt of these writes recognizes their id.
-_REPEATED_AT_ONE_NODE = ("/v1/state", "/v1/events")
+_KEY_WRITE = re.compile(rb"(?!GET )\w+ /v1/state").match
 
 
 class RemoteNode(LocalNode):
@@ -51,17 +53,33 @@ class RemoteNode(LocalNode):
         addresses = sorted(url.addresses, key=lambda each: each != self.address)
         return RemoteNode(replace(url, addresses=tuple(addresses)), self.timeout, self)
 
-    async def call(
-        self,
-        method: str,
-        path: str,
-        fields: dict[str, Any] | None = None,
-        *,
-        safe: bool = False,
-        waits: float = 0.0,
-    ) -> Any:
-        safe = safe and not path.startswith(_REPEATED_AT_ONE_NODE) and path != "/v1/mail"
-        return await super().call(method, path, fields, safe=safe, waits=waits)
+    async def _ask_first_node(
+        self, request: bytes, broken: Broken, lost: ConnectionLost, waits: float
+    ) -> Reply | None:
+        """Only a node that has received a write recognizes its id, so two could both apply it.
+
+        A node that leaves sends its writes before it announces that. One that crashed may have
+        kept them to itself, so it gets the request when it is back.
+        """
+        first = broken.remote
+        if not _KEY_WRITE(request) or not isinstance(first, RemoteSession):
+            return None
+        until = self._loop.time() + self.timeout
+        backoff = Backoff(FIRST_PAUSE, LAST_PAUSE)
+        while not self.is_closed and self._loop.time() < until:
+            if await self._has_left(first.node):
+                return None
+            if reply := await asyncio.to_thread(first.ask_again, request, waits or self.timeout):
+                return reply
+            await asyncio.sleep(backoff.take())
+        raise lost from None
+
+    async def _has_left(self, node: str) -> bool:
+        try:
+            listed = await self.call("GET", "/v1/endpoints?max=1000")
+        except Error:
+            return False
+        return any(each["node"] == node and each["state"] == "left" for each in listed["items"])
 
     def get_blocking(self, path: str) -> Any:
         with closing(begin_session(self._known())) as session:

@@ -16,7 +16,7 @@ import ssl
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import replace
 from typing import Any
 
@@ -27,7 +27,7 @@ from .errors import Error
 from .named_errors import DiskStalled, NodeUnreachable, NotReady, ServerUntrusted
 from .proxies import is_proxy_failure, under_prefix
 from .tracing import fresh_id
-from .wire import HOST_HEADER, document_in, request_bytes
+from .wire import HOST_HEADER, Reply, document_in, request_bytes
 
 HEARTBEATS = 5  # in one term
 QUICK = 1.0  # seconds that a node gets in the first round
@@ -174,14 +174,27 @@ class RemoteSession:
         self.close()
 
     def get(self, path: str) -> Any:
+        return document_in(self._ask(request_bytes("GET", path)))
+
+    def ask_again(self, request: bytes, seconds: float) -> Reply | None:
+        """Sends a request to this session's node in a new session. None: that node is not there."""
+        again = RemoteSession(self._url, self.address, self.family, self.peer)
+        with closing(again), suppress(Error, *_BROKEN):
+            again.begin(min(patience_of(self._term), QUICK), must_be_ready=True)
+            if again.node == self.node and again._socket is not None:
+                again._socket.settimeout(seconds)
+                return again._ask(request)
+        return None
+
+    def _ask(self, request: bytes) -> Reply:
         assert self._socket is not None
-        self._socket.sendall(self.authorized(request_bytes("GET", path), self.token()))
+        self._socket.sendall(self.authorized(request, self.token()))
         with http.client.HTTPResponse(self._socket) as response:
             response.begin()
             reply = response.status, response.read()
         if is_proxy_failure(*reply):
             raise OSError("its proxy got no response from the node")
-        return document_in(reply)
+        return reply
 
     def end(self) -> None:
         """Makes keep_alive() return. Any thread may call it."""

@@ -56,6 +56,8 @@ class Remote(Protocol):
 class Broken(Exception):
     """The connection ended before the answer; the request may have been carried out."""
 
+    remote: Remote | None = None  # the session that the request was sent in
+
 
 class Unsent(Broken):
     """The connection ended before the request was sent."""

@@ -430,12 +430,10 @@ async def test_agents_go_on_when_their_node_is_killed(cluster: Cluster) -> None:
             await (await anext(mail)).done()
             assert await other.offer("double", 1) == await other.offer("echo", 2) == 2
             assert cluster.url.token not in Path(f"/proc/{worker.pid}/cmdline").read_text()
-            with pytest.raises(starling.LeaseLost, match="connection to its node was lost"):
-                async with mesh.lease("tied", term=2):
-                    cluster.kill(0)
-                    await other.publish("tick", 2)
-                    await asyncio.Event().wait()
-            assert (await anext(ticks)).data == 2
+            async with mesh.lease("moved", term=10):
+                cluster.kill(0)
+                await other.publish("tick", 2)
+                assert (await anext(ticks)).data == 2
             await other.send("pricing", 2)
             assert (await anext(mail)).data == 2
             assert await mesh.offer("double", 2) == await mesh.offer("echo", 4) == 4
