@@ -57,3 +57,22 @@ async def test_idle_workers_behind_a_broken_link_do_not_slow_a_queue(sim: Simula
         began = time.monotonic()
         await asyncio.gather(*(desk.offer("carry", box) for box in range(20)))
         assert time.monotonic() - began < 1.5
+
+
+@simulate(seeds=0, faults=(), nodes=3, policy={"skills": {"carry": {"max_running": 2}}})
+async def test_a_limited_skill_goes_on_whichever_link_is_broken(sim: Simulation) -> None:
+    async with contextlib.AsyncExitStack() as stack:
+        meshes = []
+        for node in 1, 2, 3:
+            robot = starling.connect(f"robot-{node}", node=sim.address(node))
+            meshes.append(await stack.enter_async_context(robot))
+            meshes[-1].skill("carry")(str.upper)
+            await meshes[-1].ready()
+        await meshes[0].offer("carry", "box")
+        for link in (1, 2), (2, 3), (1, 3):
+            sim.cut(*link)
+            await asyncio.sleep(2)
+            offers = asyncio.gather(*(mesh.offer("carry", "box") for mesh in meshes))
+            assert await asyncio.wait_for(offers, 28) == ["BOX"] * 3
+            sim.heal()
+            await asyncio.sleep(10)
