@@ -359,6 +359,9 @@ struct Scene {
         world.run_until(std::min(world.now() + trial_step, end));
         for (std::uint32_t number = 0; number < world.plan().nodes; ++number) {
             spins.look(number, world.host(number).counts(), world.now());
+            if (!world.host(number).is_stalled()) continue;
+            const Interval around{world.now() - trial_step, world.now() + trial_step};
+            onlookers.membership.on_stalled(number, around);
         }
         return !spins.found();
     }

@@ -108,6 +108,16 @@ void History::on_loss_until(Duration end) {
     strains_.push_back({loss, {{}, end + std::chrono::seconds{20}}});
 }
 
+// The last outage may be open and must stay the last, so a stall goes in front.
+void History::on_stalled(std::uint32_t host, Interval interval) {
+    std::vector<Interval>& out = hosts_.at(host).out;
+    if (!out.empty() && out.front().to != open_end && overlap(out.front(), interval)) {
+        out.front().to = std::max(out.front().to, interval.to);
+    } else {
+        out.insert(out.begin(), interval);
+    }
+}
+
 void History::on_ended(std::uint32_t host, Duration now) {
     hosts_.at(host).down = true;
     begin_outage(host, now);

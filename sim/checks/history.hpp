@@ -40,6 +40,8 @@ public:
     void on_fault(const Fault& fault, Phase phase, Duration now);
     void on_ended(std::uint32_t host, Duration now);
     void on_loss_until(Duration end);  // of packets, between all hosts
+    // The host has paused itself, because its disk has stalled. That is an outage too.
+    void on_stalled(std::uint32_t host, Interval interval);
 
     [[nodiscard]] std::uint32_t hosts() const { return static_cast<std::uint32_t>(hosts_.size()); }
 

@@ -13,11 +13,11 @@
 //                            did not withdraw, as far as their judge has heard
 //
 // Excuses of no_false_death, each for a while after its reason:
-//   the subject was crashed, stopped or frozen; it was cut off from the observer, or one way from
-//   anybody, or such a cut healed; it was strained: slow, throttled, dialled in vain, or behind a
-//   network that delays or loses; the partition was not clean, so that two who could not hear the
-//   subject told the observer so; the observer itself was out or cut off, and learns on its return
-//   what held good in that time.
+//   the subject was crashed, stopped or frozen, or had paused itself for its disk; it was cut off
+//   from the observer, or one way from anybody, or such a cut healed; it was strained: slow,
+//   throttled, dialled in vain, or behind a network that delays or loses; the partition was not
+//   clean, so that two who could not hear the subject told the observer so; the observer itself was
+//   out or cut off, and learns on its return what held good in that time.
 //
 // Not thread safe.
 #pragma once
@@ -58,6 +58,8 @@ public:
     void on_ended(std::uint32_t host, Duration now) override;
 
     void excuse_loss_until(Duration end) { history_.on_loss_until(end); }
+
+    void on_stalled(std::uint32_t host, Interval interval) { history_.on_stalled(host, interval); }
 
     [[nodiscard]] std::optional<Duration> next_time() const override;
     void on_time(Duration now) override;
