@@ -7,7 +7,7 @@ starling_test(node_capacity PROGRAM node_test
 
 starling_test(node_fleets PROGRAM node_test
   SOURCES ephemeral_test.cpp lease_queues_test.cpp local_tasks_test.cpp stopping_voters_test.cpp
-    volatile_keys_test.cpp volatile_order_test.cpp)
+    stall_guard_test.cpp volatile_keys_test.cpp volatile_order_test.cpp)
 
 starling_test(node_test PROGRAM node_test SOURCES
   act_scopes_test.cpp
