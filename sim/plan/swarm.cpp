@@ -66,7 +66,6 @@ enum class SwarmDraw : std::uint64_t {
     services = 580,
     losses = 600,
     lasting = 620,
-    progress,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -491,8 +490,8 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     add_services(plan, options.focus, rng_of(plan.seed, SwarmDraw::services));
     if (!alone && options.focus == Focus::none)
         lose_members(plan, rng_of(plan.seed, SwarmDraw::losses));
-    if (options.focus == Focus::progress)
-        judge_progress(plan, rng_of(plan.seed, SwarmDraw::progress));
+    if (!alone || options.focus == Focus::progress)
+        let_faults_last(plan, options.focus, rng_of(plan.seed, SwarmDraw::lasting));
     return plan;
 }
 

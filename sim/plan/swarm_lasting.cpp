@@ -6,8 +6,7 @@
 #include <algorithm>
 
 namespace starling::sim {
-
-using namespace std::chrono_literals;
+namespace {
 
 void add_lasting_faults(Plan& plan, Rng rng) {
     Author author(plan, 0);
@@ -30,10 +29,6 @@ void add_lasting_faults(Plan& plan, Rng rng) {
 }
 
 void judge_progress(Plan& plan, Rng rng) {
-    const bool loses_members = std::ranges::any_of(plan.faults, [](const Fault& fault) {
-        return ends_membership(fault.kind) || fault.kind == FaultKind::recover;
-    });
-    if (plan.nodes < 3 || loses_members || has_upgrade(plan) || changes_voters(plan)) return;
     plan.faults.clear();
     plan.buggify = false;  // it vacates seats
     plan.network.loss = 0;
@@ -44,6 +39,21 @@ void judge_progress(Plan& plan, Rng rng) {
     load.conflicts = load.expiries = load.limited = 0;  // these write the policy
     load.progress = static_cast<std::uint32_t>(scaled(rng, 4000, 8000));
     add_lasting_faults(plan, rng);
+}
+
+}  // namespace
+
+void let_faults_last(Plan& plan, Focus focus, Rng rng) {
+    if (focus == Focus::progress) return judge_progress(plan, rng);
+    const bool loses_members = std::ranges::any_of(plan.faults, [](const Fault& fault) {
+        return ends_membership(fault.kind) || fault.kind == FaultKind::recover;
+    });
+    if (focus != Focus::none || loses_members || has_upgrade(plan) || changes_voters(plan)) return;
+    const std::uint64_t choice = rng.below(8);
+    if (choice == 0) judge_progress(plan, rng);
+    // The peers of a disk that forgets must stay in calm, and a newcomer has no disk yet.
+    const bool has_room = !forgets_a_disk(plan) && newcomers_of(plan).empty();
+    if (choice >= 5 && has_room) add_lasting_faults(plan, rng);
 }
 
 }  // namespace starling::sim

@@ -5,15 +5,13 @@
 #pragma once
 
 #include "base/rng.hpp"
-#include "sim/plan/plan.hpp"
+#include "sim/plan/swarm.hpp"
 
 namespace starling::sim {
 
-// Adds one such fault, and at times a second one, to whatever else goes wrong.
-void add_lasting_faults(Plan& plan, Rng rng);
-
-// Makes them the only faults, and adds the clients of sim/clients/progress_load.hpp. It leaves
-// plans alone that are about an upgrade or a change of the voters or members.
-void judge_progress(Plan& plan, Rng rng);
+// Adds one or two of them to the other faults, or makes them the only faults and adds the clients
+// of sim/clients/progress_load.hpp. It leaves alone the plans whose members, voters or releases
+// change, because those count on certain hosts.
+void let_faults_last(Plan& plan, Focus focus, Rng rng);
 
 }  // namespace starling::sim

@@ -56,6 +56,25 @@ TEST_CASE("every invariant holds with full pools, and with transactions", "[sim]
     for (const char* name : focus == Focus::walls ? of_walls : of_bank) CHECK(checks[name] > 0);
 }
 
+TEST_CASE("each kind of work is judged during a lasting fault, and goes on", "[sim][run]") {
+    std::map<std::string, std::uint64_t> checks;
+    for (std::uint64_t seed = 0; seed < effort(8, 4); ++seed) {
+        const Report report = run(*swarm_plan(swarm_options(seed, Focus::progress)));
+        for (const auto& [name, result] : report.invariants) {
+            INFO("seed " << seed << ", " << name << ": "
+                         << (result.first ? result.first->what : ""));
+            CHECK(result.violations == 0);
+            checks[name] += result.checks;
+        }
+    }
+    for (const char* name :
+         {"tasks_go_on", "limited_tasks_go_on", "groups_go_on", "schedules_go_on", "locks_go_on",
+          "limits_go_on", "votes_go_on", "mail_goes_on"}) {
+        INFO(name);
+        CHECK(checks[name] > 0);
+    }
+}
+
 TEST_CASE("every invariant holds in small meshes", "[sim][run]") {
     for (std::uint64_t seed = 0; seed < effort(60); ++seed) {
         const auto nodes = static_cast<std::uint32_t>(2 + seed % 8);

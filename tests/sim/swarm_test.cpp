@@ -103,6 +103,22 @@ TEST_CASE("some swarm plans have large values, schedules or limited skills", "[s
     }
 }
 
+TEST_CASE("some swarm plans judge progress beside a hung disk or a broken link", "[sim][swarm]") {
+    std::map<FaultKind, std::size_t> faults;
+    for (std::uint64_t seed = 0; seed < 800; ++seed) {
+        const Plan plan = *swarm_plan(options_of(seed));
+        if (plan.load.progress == 0) continue;
+        CHECK(plan_from(text_of(plan)));
+        for (const Fault& fault : plan.faults) {
+            ++faults[fault.kind];
+            CHECK(fault.lasts > plan.load.progress_within);
+        }
+    }
+    CHECK(faults.size() == 2);
+    CHECK(faults[FaultKind::stall_disk] >= 20);
+    CHECK(faults[FaultKind::cut] >= 20);
+}
+
 TEST_CASE("about one swarm plan in ten has an upgrade, and survives its file format",
           "[sim][swarm]") {
     std::size_t plans = 0;
