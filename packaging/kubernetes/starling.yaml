@@ -55,7 +55,7 @@ spec:
         runAsUser: 7847
         runAsGroup: 7847
         fsGroup: 7847
-        # By default each start makes the keys readable by the group, and the node refuses them.
+        # By default each mount opens the keys to the group, until the node closes them again.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       affinity:
