@@ -75,12 +75,13 @@ Result<std::vector<std::string>> await_lock_leases(RunLog& log, const std::strin
                        fmt::format("{}={}", lock_fences_variable, json_text(fences))};
 }
 
-void await_steps_under(RunLog& log, const std::string& opening, const ProgramRest& rest) {
+void release_lock_lease(RunLog& log, const std::string& opening, const ProgramRest& rest) {
     for (const Value& step : log.all(RunLog::kind_for("under", opening))) {
         const std::string name = text_at(step, "name");
         while (!log.claim(name)) rest(block_guard_interval);
         log.release(name);
     }
+    log.tell_worker("unlease", opening);
 }
 
 }  // namespace starling::cli

@@ -31,7 +31,7 @@ using ProgramRest = std::function<void(std::chrono::milliseconds)>;
                                                                  const std::string& step,
                                                                  const ProgramRest& rest);
 
-// Returns when the steps that have begun under this opening of a lock have ended.
-void await_steps_under(RunLog& log, const std::string& opening, const ProgramRest& rest);
+// It first waits for the steps that have begun under this opening of the lock.
+void release_lock_lease(RunLog& log, const std::string& opening, const ProgramRest& rest);
 
 }  // namespace starling::cli

@@ -359,10 +359,8 @@ Result<void> StepClient::release(const std::string& name, Value value) {
                        "lock or reserve first, and pass the name that you used there, and not the "
                        "key or the limit");
     }
-    if (text_at(value, "kind") == "lock") {
-        await_steps_under(log_, opening, [this](auto time) { rest(time); });
-        log_.tell_worker("unlease", opening);
-    }
+    if (text_at(value, "kind") == "lock")
+        release_lock_lease(log_, opening, [this](auto time) { rest(time); });
     choices().note("released", opening, {{"value", std::move(value)}});
     return post("begin", {}).map([&](const Value&) {
         BlockLog(log_).leave(name);

@@ -69,6 +69,8 @@ void UpgradeCheck::on_traced(std::uint32_t host, const TraceRecord& record, Dura
     Member& member = members_[host];
     member.level = static_cast<std::uint8_t>(record.fields[0]);
     member.level_batch = world_.host(host).disk().written() + 1;  // traces precede their records
+    // A new journal also rises to the level at which the mesh was founded.
+    if (member.level < world_.releases().second_level()) return;
     on_level_used(host, "it adopted the second level", now);
 }
 
