@@ -142,8 +142,7 @@ void add_links_between_peers(const Examination& exam, Findings& found) {
     }
 }
 
-Finding silent_peer_finding(const ProbedPeer& peer, const Examination& exam) {
-    const Status& status = exam.status;
+Finding silent_peer_finding(const ProbedPeer& peer, const Status& status) {
     const std::string label = peer_label(peer);
     const std::string address = quoted_or(peer.address, "its address");
     if (peer.is_dialled && is_relayed(status)) {
@@ -164,11 +163,6 @@ Finding silent_peer_finding(const ProbedPeer& peer, const Examination& exam) {
             label + " connects to this node, but this node cannot connect to " + address,
             "open the firewall for that address, or correct the --advertise of " + label);
     }
-    const bool others_hear_it = std::ranges::any_of(exam.peers, [&](const ProbedPeer& other) {
-        return other.vitals && !peer.unheard_by.contains(other.id);
-    });
-    if (peer.is_alive && others_hear_it)
-        return broken_link_finding(quoted_or(status.name, "this node"), peer);
     const std::string advice =
         "start it or repair the network; if it will not return, run starling member remove " +
         peer.id.substr(0, 8);
@@ -193,7 +187,14 @@ Findings check_reachability(const Examination& exam) {
     for (const ProbedPeer& peer : exam.peers) {
         if (peer.vitals || peer.has_other_protocol) continue;
         if (peer.had_stalled_disk) continue;  // check_disks() names it
-        found.push_back(silent_peer_finding(peer, exam));
+        const bool others_hear_it = std::ranges::any_of(exam.peers, [&](const ProbedPeer& other) {
+            return other.vitals && !peer.unheard_by.contains(other.id);
+        });
+        if (peer.is_alive && others_hear_it) {
+            found.push_back(broken_link_finding(quoted_or(exam.status.name, "this node"), peer));
+            if (!peer.is_dialled && !peer.is_heard) continue;  // else a direction can be named
+        }
+        found.push_back(silent_peer_finding(peer, exam.status));
         if (peer.is_unresolved && !peer.is_dialled) found.back().advice = advice_for_names;
     }
     add_links_between_peers(exam, found);
