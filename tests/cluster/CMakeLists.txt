@@ -22,7 +22,8 @@ set(programs_of_calm slow_member blocked_program)
 set(programs_of_bad_input garbage_peer)
 
 foreach(topic detection calm life dev dev_meshes restart load registers bad_input full_disk put_back
-    namespaces networks fleet far invite results soak retention twelve container changing_network)
+    namespaces networks fleet far invite results soak retention twelve container changing_network
+    released_rehearsal)
   starling_script_test(cluster_${topic} LABELS cluster TIMEOUT 300 NEEDS ${programs_of_${topic}}
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${topic}_test.py)
 endforeach()
