@@ -91,7 +91,8 @@ Result<Value> await_question_end(const Invocation& call, const HttpClient& clien
         if (!end) end.emplace(tl::unexpected(why));
     };
     LastingStream stream(client.path(), question_route(id, "/end"), call.timeout,
-                         LastingStream::Lasts::over_restarts, {.take = take, .ended = ended});
+                         LastingStream::Lasts::over_restarts,
+                         {.take = take, .ended = ended, .waits_for_disk = true});
     stream.open();
     while (!end) poll_streams({&stream}, {});
     return *end;

@@ -1,6 +1,8 @@
 #include "server/http/lasting.hpp"
 
 #include "server/common/descriptor.hpp"
+#include "server/common/json.hpp"
+#include "server/http/server.hpp"
 
 #include <algorithm>
 #include <array>
@@ -25,7 +27,10 @@ std::chrono::milliseconds Pauses::next() {
 
 LastingStream::LastingStream(const std::string& path, std::string target,
                              std::chrono::milliseconds patience, Lasts lasts, Listener listener)
-    : stream_(path, std::move(target), listener.take, [this](const Error& why) { on_lost(why); }),
+    : stream_(
+          path, std::move(target),
+          [this](std::string_view name, const Value& event) { on_event(name, event); },
+          [this](const Error& why) { on_lost(why); }),
       path_(path),
       patience_(patience),
       lasts_(lasts),
@@ -60,8 +65,23 @@ void LastingStream::turn(Clock::time_point now) {
          "retry with --timeout 30s, and check that its process is not paused", Changed::no});
 }
 
+// A node whose disk has stalled sends the status 200 before it refuses a stream.
+void LastingStream::on_event(std::string_view name, const Value& event) {
+    const bool may_refuse = lasts_ == Lasts::over_restarts && !listener_.waits_for_disk;
+    if (name == "error" && may_refuse && !was_lost_) {
+        Error error = error_of_problem(json_text(event));
+        if (error.name == "disk_stalled") refusal_ = std::move(error);
+    }
+    if (!refusal_) listener_.take(name, event);
+}
+
 void LastingStream::on_lost(const Error& why) {
     if (state_ == State::closed) return;  // I1
+    was_lost_ = true;
+    if (const auto refusal = std::exchange(refusal_, std::nullopt)) {
+        close();
+        return listener_.ended(*refusal);
+    }
     std::error_code ignored;
     const auto home = std::filesystem::path(path_).parent_path();
     const bool comes_back = RemoteMesh::at_path(path_) != nullptr || home.empty() ||

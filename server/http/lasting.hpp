@@ -21,6 +21,7 @@
 
 #include <chrono>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -51,6 +52,7 @@ public:
         std::function<void(const Error& why)> ended;
         std::function<void()> away = [] {};
         std::function<void()> back = [] {};
+        bool waits_for_disk = false;  // or else a first `disk_stalled` ends a lasting stream
     };
 
     // `patience`: how long the node may take to accept the stream.
@@ -76,6 +78,7 @@ public:
 private:
     enum class State : std::uint8_t { closed, opening, streaming, away };
 
+    void on_event(std::string_view name, const Value& event);
     void on_lost(const Error& why);
 
     EventStream stream_;
@@ -87,6 +90,8 @@ private:
     State state_ = State::closed;
     bool accepted_ = false;  // at least once
     bool told_away_ = false;
+    bool was_lost_ = false;  // at least once
+    std::optional<Error> refusal_;
     Clock::time_point due_ = Clock::time_point::max();
 };
 

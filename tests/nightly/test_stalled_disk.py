@@ -37,6 +37,8 @@ def test_a_stalled_node_is_alive_but_not_ready_and_ends_on_sigterm(network: Netw
     assert get(host, "healthz") == "ok\n200"
     assert get(host, "readyz") == "disk stalled\n503"
     assert "\nstarling_journal_oldest_batch_seconds " in get(host, "metrics")
+    for command in ("watch", "key"), ("run", "--skill=echo", "--", "cat"):
+        assert "the disk of this node" in host.run("starling", *command, check=False).stderr
     switch.unlink()
     wait_for("the return", lambda: get(host, "readyz") == "ready\n200")
     hang(host)
