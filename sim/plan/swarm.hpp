@@ -13,8 +13,8 @@
 //           ──> in one of ten: a rolling upgrade (swarm_upgrade.hpp)
 //           ──> in about a tenth each: large values, schedules, limited skills (swarm_services.hpp)
 //           ──> in one of thirty each: a removal, or a forced recovery (swarm_losses.hpp)
-//           ──> in one of ten: a disk hangs or a link breaks for long (swarm_lasting.hpp)
-//           ──> in one of twelve: nothing else goes wrong, and progress is judged meanwhile
+//           ──> in one of sixteen: a disk hangs or a link breaks for long (swarm_lasting.hpp)
+//           ──> in as many: that is the only fault, and progress is judged meanwhile
 //
 //      0   faults of all kinds, by chance at once    faulty      nothing but repair  duration
 //      |────────────────────────────────────────────────|──────────────────────────────────|
