@@ -246,9 +246,9 @@ class Clients:
                 machine = self.run.machines[self.node]
                 got = Delivery(each.id, mailbox, each.sender, each.data, machine, now)
                 self.history.deliveries.append(got)
+                self._end("message", each.id)
                 await each.done()
                 got.acknowledged = True
-                self._end("message", each.id)
 
         await self._retried(read)
 
