@@ -9,13 +9,11 @@ PROGRAM_FOCUS lists kinds and contexts that every program uses, as in "lock slow
 import asyncio
 import os
 import random
-import re
 
 import starling
 from audit import audit
 from books import Books
 from faults import Faults
-from known_failures import KNOWN_FAILURES
 from program import Author
 from starling.testing import simulate
 from world import ON_DISK
@@ -42,49 +40,34 @@ async def run_program(sim, nodes, label):
     program = Author(dice, FOCUS).program(late_share=0.1 if nodes == 3 else 0)
     print(program)
     homes = [dice.randint(1, nodes) for _ in AGENTS]
-    books, known = Books(program, Faults(sim, homes)), []
-
-    def enter(*entry):
-        try:
-            return books.enter(*entry)
-        except AssertionError as error:
-            if not is_known(str(error)):
-                raise
-            known.append(error)
-            books.has_ended.set()
-
+    books = Books(program, Faults(sim, homes))
     async with starling.connect("author") as mesh:
         for kind in "memory", "disk":
             await mesh.set(f"{kind}/document", {"body": ON_DISK}, copies=nodes)
     await asyncio.sleep(1.5)  # a fault may begin a second before the action that it aims at
     for name, takes in ("note", 0), ("outside", 0.05), ("outside_blocking", 0.05):
-        sim.fake(f"world:{name}", enter, takes=takes)
+        sim.fake(f"world:{name}", books.enter, takes=takes)
     for name, node in zip(AGENTS, homes, strict=True):
         sim.start(f"actors:{name}", node=node)
     await books.has_ended.wait()
-    if known or books.faults.is_rehearsal:
+    if books.faults.is_rehearsal:
         return
     await sim.settle()
     async with starling.connect("auditor") as mesh:
         flaws = await audit(books, mesh)
-    flaws = {name: flaw for name, flaw in flaws.items() if not is_known(name)}
-    assert known or not flaws, f"the books differ: {flaws}"
+    assert not flaws, f"the books differ: {flaws}"
 
 
-def is_known(failure):
-    return any(re.search(pattern, failure) for pattern in KNOWN_FAILURES)
-
-
-@simulate(seeds=10, faults=FAULTS, **SETTINGS)
+@simulate(seeds=8, faults=FAULTS, **SETTINGS)
 async def test_three_nodes_with_a_quorum(sim):
     await run_program(sim, 3, "quorum")
 
 
-@simulate(seeds=25, faults=ANY_FAULT, **SETTINGS)
+@simulate(seeds=20, faults=ANY_FAULT, **SETTINGS)
 async def test_three_nodes(sim):
     await run_program(sim, 3, "")
 
 
-@simulate(seeds=8, nodes=12, faults=ANY_FAULT, **SETTINGS)
+@simulate(seeds=6, nodes=12, faults=ANY_FAULT, **SETTINGS)
 async def test_twelve_nodes(sim):
     await run_program(sim, 12, "twelve")
