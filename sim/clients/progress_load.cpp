@@ -26,6 +26,7 @@ constexpr std::uint64_t progress_job_stream = 0x70726700ULL << 32U;
 constexpr Duration progress_repeat_after = 250ms;
 constexpr Duration progress_work_max = 300ms;
 constexpr std::size_t progress_names = 3;  // of schedules, locks and limits, whose homes differ
+constexpr const char* progress_output_type = "progress-done";
 constexpr const char* progress_timer_skill = "progress-timer";
 
 // Where a job can be handled. Skills, groups and mailboxes are named after it.
@@ -127,12 +128,14 @@ void ProgressLoad::attach_all() {
 
 void ProgressLoad::attach_handlers(std::uint32_t host, const std::string& place) {
     GroupOptions group{.group = place, .type = place};
+    group.out = progress_output_type;
     group.slots = 4;
     group.since_ms = 0;
     attach(host, "events of " + place, node::GroupServeAsk{group},
            [this, host](const GroupWork& work) {
                if (work.events.empty()) return;
-               report(host, node::GroupReportAsk{{.id = work.id}},
+               report(host,
+                      node::GroupReportAsk{{.id = work.id, .output = work.events.front().data}},
                       [this, number = number_in(work.events.front().data)] { end_job(number); });
            });
     attach(host, "mail of " + place, node::MailReceiveAsk{place},
@@ -171,8 +174,10 @@ void ProgressLoad::add_task(std::uint64_t /*number*/) {
     // A new gatekeeper first waits for the permits of its predecessor.
     const Duration bound = bound_ + (sort == Sort::limited ? node::permit_memory : 0s);
     if (const FaultPeriod* period = period_that_owes(periods_, ends, now_, bound)) {
-        after(std::max(now_, period->from) + bound - now_,
-              [this, number, period] { judge(number, *period); });
+        const Duration left = std::max(now_, period->from) + bound - now_;
+        after(std::max(Duration{}, left - progress_repeat_after),
+              [this, number] { look_up(number); });
+        after(left, [this, number, period] { judge(number, *period); });
     }
     start(number);
 }
@@ -205,10 +210,11 @@ void ProgressLoad::start(std::size_t number) {
 }
 
 void ProgressLoad::offer(std::size_t number) {
-    const Job& job = jobs_[number];
+    Job& job = jobs_[number];
     const char* suffix = job.sort == Sort::limited ? "-limited" : "";
     TaskOffer task{.skill = progress_place(job.ends.worker) + suffix, .payload = number};
-    if (rng_.chance(1, 2)) task.key = progress_id(number);
+    job.has_key = rng_.chance(1, 2);
+    if (job.has_key) task.key = progress_id(number);
     if (rng_.chance(1, 3)) task.prefer = "cheapest";  // it needs a round of quotes
     ++counts_.tasks;
     follow(*job.ends.client, node::TaskOfferAsk{task, true},
@@ -268,9 +274,31 @@ void ProgressLoad::end_job(std::size_t number) {
     if (number < jobs_.size() && !jobs_[number].ended) jobs_[number].ended = now_;
 }
 
+// An acknowledgement can be committed just before its host falls sick, and never get a response.
+void ProgressLoad::look_up(std::size_t number) {
+    const Job& job = jobs_[number];
+    if (job.ended) return;
+    if (job.sort == Sort::mail) {
+        const MailName name{progress_id(number), progress_place(job.ends.worker),
+                            progress_place(job.ends.client)};
+        ask(*job.ends.client, node::MailFindAsk{name}, [this, number](const Result<Mail>& mail) {
+            if (mail && mail->state == MailState::read) end_job(number);
+        });
+    } else if (job.sort == Sort::group) {
+        const auto since_ms = static_cast<std::uint64_t>(count_ms(plan_epoch + job.began - 1s));
+        const EventQuery query{.type = progress_output_type, .since_ms = since_ms, .max = 1000};
+        ask(*job.ends.client, node::EventsAsk{query}, [this](const Result<EventPage>& page) {
+            if (!page) return;
+            for (const CloudEvent& output : page->events) end_job(number_in(output.data));
+        });
+    }
+}
+
 void ProgressLoad::judge(std::size_t number, const FaultPeriod& period) {
     const Job& job = jobs_[number];
     if (job.ended && *job.ended < period.from) return;
+    const bool has_three_replicas = job.sort <= Sort::limited && !job.has_key;
+    if (has_three_replicas && period.sick.size() + period.broken.size() / 2 > 1) return;
     const std::string worker =
         job.ends.worker ? " for node " + std::to_string(*job.ends.worker + 1) : "";
     check(progress_invariants.at(static_cast<std::size_t>(job.sort)), job.ended.has_value(),

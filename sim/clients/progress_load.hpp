@@ -13,6 +13,7 @@
 //   votes_go_on          a vote of all hosts is decided
 //   mail_goes_on         the acknowledgement of a message is accepted
 //
+// A task without a key has three replicas, so two faults at once can leave it without a quorum.
 // A look is counted only for a job that was open during a fault. Not thread safe.
 #pragma once
 
@@ -43,6 +44,7 @@ private:
         WorkEnds ends;
         Duration began{};
         std::optional<Duration> ended{};
+        bool has_key = false;  // of a task, in its latest offer
     };
 
     void add_task(std::uint64_t number) override;
@@ -74,6 +76,7 @@ private:
     void vote(std::size_t number);
     void end_or_repeat(std::size_t number, bool has_ended);
     void end_job(std::size_t number);
+    void look_up(std::size_t number);
     void judge(std::size_t number, const FaultPeriod& period);
 
     std::vector<FaultPeriod> periods_;
