@@ -13,7 +13,7 @@ namespace starling::node {
 
 // This node has moved, so its connections are void. Others reach it at these addresses from now on.
 struct OwnAddressesAsk {
-    static constexpr Call call{491, Effect::some, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{491, Effect::some, Repeat::admin, Values::small, Causes::none};
     using Answer = Done;
 
     std::vector<std::string> addresses;

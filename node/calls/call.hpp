@@ -61,11 +61,11 @@ enum class Effect : std::uint8_t {
 // What happens when a step makes a request, fails, and is retried. tests/combinations has a row
 // for each request that is `once` or `again`.
 enum class Repeat : std::uint8_t {
-    once,       // It takes effect once for all tries of the step.
-    again,      // It happens again, as every read does.
-    worker,     // A worker or consumer reports on work that the node has given it.
-    operator_,  // An operator or a person sends it, and it sets a state instead of adding to one.
-    shutdown,   // It belongs to stopping this node, and stores nothing that could be left behind.
+    once,      // It takes effect once for all tries of the step.
+    again,     // It happens again, as every read does.
+    worker,    // A worker or consumer reports on work that the node has given it.
+    admin,     // An operator or a person sends it, and it sets a state instead of adding to one.
+    shutdown,  // It belongs to stopping this node, and stores nothing that could be left behind.
 };
 
 // Whether the request may hold values above 64 KiB (node/core/large_requests.hpp).
@@ -129,7 +129,7 @@ enum class Admission : std::uint8_t {
             has_id = true;
             break;
         case Repeat::worker:
-        case Repeat::operator_:
+        case Repeat::admin:
             break;
         case Repeat::shutdown:
             outlives_node = false;

@@ -39,7 +39,7 @@ struct EscalationsAsk {
 };
 
 struct ConflictResolveAsk {
-    static constexpr Call call{261, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{261, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = Written;
 
     std::string key;

@@ -18,7 +18,7 @@ STARLING_DESCRIBE(ContractPage, contracts, last, more)
 namespace starling::node {
 
 struct ContractPushAsk {
-    static constexpr Call call{211, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{211, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = ContractPushed;
 
     ContractDraft draft;

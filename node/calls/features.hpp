@@ -93,7 +93,7 @@ struct FeatureValuesAsk {
 };
 
 struct FeatureRemoveAsk {
-    static constexpr Call call{311, Effect::some, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{311, Effect::some, Repeat::admin, Values::small, Causes::none};
     using Answer = FeatureRemoved;
 
     std::string name;

@@ -68,7 +68,7 @@ struct Actor {
     bool has_failed;
 };
 
-struct Footprint {
+struct [[nodiscard]] Footprint {
     Footprint(Target changed, Growth amount, Actor by)
         : target(changed), growth(amount), actor(by) {}
 

@@ -72,7 +72,7 @@ struct GroupDrainAsk {
 };
 
 struct GroupRemoveAsk {
-    static constexpr Call call{216, Effect::some, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{216, Effect::some, Repeat::admin, Values::small, Causes::none};
     using Answer = GroupChanged;
 
     std::string group;
@@ -83,7 +83,7 @@ struct GroupRemoveAsk {
 
 // Requeues or discards one dead letter.
 struct DeadEventAsk {
-    static constexpr Call call{217, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{217, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = GroupChanged;
 
     std::string group;
@@ -96,7 +96,7 @@ struct DeadEventAsk {
 
 // The group begins anew, with events published since then.  Answered with a GroupChanged.
 struct GroupResetAsk {
-    static constexpr Call call{161, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{161, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = GroupChanged;
 
     std::string group;
@@ -108,7 +108,7 @@ struct GroupResetAsk {
 
 // Its rejected events are handled again.  Answered with a GroupChanged.
 struct GroupRequeueAsk {
-    static constexpr Call call{162, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{162, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = GroupChanged;
 
     std::string group;

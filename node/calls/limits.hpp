@@ -37,7 +37,7 @@ STARLING_DESCRIBE(ReconcileOptions, stopped, timeout)
 namespace starling::node {
 
 struct LimitSetAsk {
-    static constexpr Call call{275, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{275, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = LimitState;
 
     std::string name;
@@ -69,7 +69,7 @@ struct LimitListAsk {
 };
 
 struct LimitRemoveAsk {
-    static constexpr Call call{278, Effect::some, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{278, Effect::some, Repeat::admin, Values::small, Causes::none};
     using Answer = Done;
 
     std::string name;
@@ -80,7 +80,7 @@ struct LimitRemoveAsk {
 };
 
 struct LimitReconcileAsk {
-    static constexpr Call call{279, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{279, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = LimitState;
 
     std::string name;

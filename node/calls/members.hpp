@@ -121,7 +121,7 @@ struct AdmitAnswer {
 // Spreads a certificate that the root key signed.  Answered with AdmitAnswer once it is durable
 // here.
 struct AdmitAsk {
-    static constexpr Call call{132, Effect::some, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{132, Effect::some, Repeat::admin, Values::small, Causes::none};
     using Answer = AdmitAnswer;
 
     Bytes certificate;                   // canonical bytes with the root's signature

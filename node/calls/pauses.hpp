@@ -20,7 +20,7 @@ STARLING_DESCRIBE(ResumedSkill, skill, was_paused)
 namespace starling::node {
 
 struct SkillPauseAsk {
-    static constexpr Call call{440, Effect::some, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{440, Effect::some, Repeat::admin, Values::small, Causes::none};
     using Answer = SkillPause;
 
     std::string skill;
@@ -34,7 +34,7 @@ struct SkillPauseAsk {
 };
 
 struct SkillResumeAsk {
-    static constexpr Call call{441, Effect::some, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{441, Effect::some, Repeat::admin, Values::small, Causes::none};
     using Answer = ResumedSkill;
 
     std::string skill;

@@ -57,7 +57,7 @@ struct QuestionWaitAsk {
 };
 
 struct QuestionAnswerAsk {
-    static constexpr Call call{220, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{220, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = HumanQuestion;
 
     std::string id;

@@ -21,7 +21,7 @@ STARLING_DESCRIBE(RecoveryReport, recovered, voters, voters_lost, survivors, reg
 namespace starling::node {
 
 struct RecoverAsk {
-    static constexpr Call call{320, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{320, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = RecoveryReport;
 
     bool force = false;

@@ -24,7 +24,7 @@ struct AuthorityAsk {
 };
 
 struct RemoveMemberAsk {
-    static constexpr Call call{328, Effect::some, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{328, Effect::some, Repeat::admin, Values::small, Causes::none};
     using Answer = MemberRemoval;
 
     Bytes removal;  // a gossip::Removal
@@ -35,7 +35,7 @@ struct RemoveMemberAsk {
 };
 
 struct RotateAuthorityAsk {
-    static constexpr Call call{329, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{329, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = MeshAuthority;
 
     Bytes rotation;  // a gossip::Rotation

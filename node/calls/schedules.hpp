@@ -30,7 +30,7 @@ namespace starling::node {
 inline constexpr std::string_view schedule_prefix = "starling/schedule/";
 
 struct ScheduleSetAsk {
-    static constexpr Call call{460, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{460, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = ScheduleInfo;
 
     ScheduleSpec spec;
@@ -59,7 +59,7 @@ struct ScheduleListAsk {
 };
 
 struct SchedulePauseAsk {
-    static constexpr Call call{463, Effect::some, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{463, Effect::some, Repeat::admin, Values::small, Causes::none};
     using Answer = ScheduleInfo;
 
     std::string name;
@@ -80,7 +80,7 @@ struct ScheduleRunAsk {
 };
 
 struct ScheduleRemoveAsk {
-    static constexpr Call call{465, Effect::some, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{465, Effect::some, Repeat::admin, Values::small, Causes::none};
     using Answer = Done;
 
     std::string name;

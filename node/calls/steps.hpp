@@ -118,7 +118,7 @@ struct TaskSuspendAsk {
 };
 
 struct GraphRequeueAsk {
-    static constexpr Call call{485, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{485, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = RequeuedTasks;
 
     std::string task;

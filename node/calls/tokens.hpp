@@ -67,7 +67,7 @@ inline constexpr std::string_view console_read_scope = "console:read";
                                   std::string_view what);
 
 struct TokenCreateAsk {
-    static constexpr Call call{338, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{338, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = CreatedToken;
 
     TokenSpec spec;
@@ -77,7 +77,7 @@ struct TokenCreateAsk {
 };
 
 struct TokenRecordAsk {
-    static constexpr Call call{339, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{339, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = TokenInfo;
 
     std::string grant;
@@ -97,7 +97,7 @@ struct TokenListAsk {
 
 // A low disk does not refuse it.
 struct TokenRevokeAsk {
-    static constexpr Call call{341, Effect::some, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{341, Effect::some, Repeat::admin, Values::small, Causes::none};
     using Answer = TokenInfo;
 
     std::string id;

@@ -32,7 +32,7 @@ struct ExportAsk {
 };
 
 struct ImportAsk {
-    static constexpr Call call{350, Effect::kept, Repeat::operator_, Values::large, Causes::none};
+    static constexpr Call call{350, Effect::kept, Repeat::admin, Values::large, Causes::none};
     static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = ImportProgress;
 

@@ -24,7 +24,7 @@ struct UpgradeStatusAsk {
 };
 
 struct UpgradeFinishAsk {
-    static constexpr Call call{507, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{507, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = UpgradeStatus;
 
     UpgradeOptions options{};
@@ -34,7 +34,7 @@ struct UpgradeFinishAsk {
 };
 
 struct UpgradeCancelAsk {
-    static constexpr Call call{508, Effect::some, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{508, Effect::some, Repeat::admin, Values::small, Causes::none};
     using Answer = UpgradeStatus;
 
     Duration timeout = std::chrono::seconds{4};

@@ -278,7 +278,7 @@ struct DeadLetterShowAsk {
 
 // Tries a dead letter again.  Answered with a TaskInfo when that is acknowledged.
 struct DeadLetterRequeueAsk {
-    static constexpr Call call{180, Effect::kept, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{180, Effect::kept, Repeat::admin, Values::small, Causes::none};
     using Answer = TaskInfo;
 
     std::string task;
@@ -291,7 +291,7 @@ struct DeadLetterRequeueAsk {
 
 // Answered with a TaskInfo.
 struct DeadLetterDropAsk {
-    static constexpr Call call{181, Effect::some, Repeat::operator_, Values::small, Causes::none};
+    static constexpr Call call{181, Effect::some, Repeat::admin, Values::small, Causes::none};
     using Answer = TaskInfo;
 
     std::string task;

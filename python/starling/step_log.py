@@ -198,11 +198,11 @@ class StepLog:
         # A replay skips the failed tries, so each try counts from one.
         counts = inside[2] if self.has_choices else self._offers
         name = numbered([skill, payload, inside[1].name], counts)
-        if is_thread_of_step() and not self._has_begun(name):
-            # Release 0.2 named the calls of a step's threads as if they were outside the step.
-            if self._has_begun(numbered([skill, payload], dict(self._offers))):
-                return numbered([skill, payload], self._offers)
-        return name
+        if not is_thread_of_step() or self._has_begun(name):
+            return name
+        # Release 0.2 named the calls of a step's threads as if they were outside the step.
+        was_made = self._has_begun(numbered([skill, payload], dict(self._offers)))
+        return numbered([skill, payload], self._offers) if was_made else name
 
     def _has_begun(self, name: str) -> bool:
         return name in self.recorded or bool(self.noted("began", name))

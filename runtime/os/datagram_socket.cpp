@@ -64,7 +64,7 @@ tl::expected<DatagramSocket, int> DatagramSocket::open(const Endpoint& at, Port 
     return tl::unexpected(socket.error());
 }
 
-int DatagramSocket::send(const Endpoint& to, ByteView bytes) const {
+int DatagramSocket::try_send(const Endpoint& to, ByteView bytes) const {
     const bool needs_mapping = bound_.family() == AF_INET6 && to.family() == AF_INET;
     const Endpoint target = needs_mapping ? mapped_to_ipv6(to) : to;
     const ssize_t count = ::sendto(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL,

@@ -32,8 +32,11 @@ public:
 
     [[nodiscard]] const Endpoint& bound() const { return bound_; }
 
-    // Returns 0 or errno. A datagram that cannot be sent is lost like any other.
-    int send(const Endpoint& to, ByteView bytes) const;
+    // Returns 0 or errno.
+    [[nodiscard]] int try_send(const Endpoint& to, ByteView bytes) const;
+
+    // A datagram that cannot be sent is lost like any other, and its sender repeats it.
+    void send(const Endpoint& to, ByteView bytes) const { static_cast<void>(try_send(to, bytes)); }
 
     // Nothing if no datagram waits.
     [[nodiscard]] std::optional<Datagram> receive() const;

@@ -101,7 +101,7 @@ LanFaults send_to_lan(const DatagramSocket& own, ByteView bytes) {
     LanFaults faults;
     for (const LanInterface& each : *interfaces) {
         int error = set_lan_option(own.fd(), IP_MULTICAST_IF, each);
-        if (error == 0) error = own.send(lan_group_endpoint(), bytes);
+        if (error == 0) error = own.try_send(lan_group_endpoint(), bytes);
         if (error != 0) faults.insert(lan_fault("send on " + each.name, error));
     }
     return faults;

@@ -68,7 +68,8 @@ void add_stranded(std::vector<StrandedShare>& shares, const std::string& name,
             gossip.is_removed(share.node) ||
             (may_be_lost(share, gossip) && std::ranges::any_of(shown, is_lost));
         if (!is_stranded || !has_unspent_part(share)) continue;
-        StrandedShare& sum = by_node.try_emplace(share.node, name, share.node).first->second;
+        StrandedShare& sum =
+            by_node.try_emplace(share.node, StrandedShare{name, share.node}).first->second;
         sum.size = amount_sum(sum.size, share.size);
         sum.spent = amount_sum(sum.spent, share.used - share.held);
     }
