@@ -20,7 +20,7 @@ async def measured(
     agents: int,
     begin: float,
     seconds: float,
-    update: Callable[[int, int], Awaitable[None]],
+    update: Callable[[int, int], Awaitable[object]],
 ) -> list[float]:
     """How long each update lasted that ended after `begin`, however long it had been starved.
 

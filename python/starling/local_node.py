@@ -25,6 +25,7 @@ from . import act_scopes, forks, step_ids
 from .backoff import Backoff
 from .errors import Error, Invalid, NotFound, Overloaded, error_of
 from .named_errors import (
+    CommitStalled,
     ConnectionLost,
     DiskStalled,
     NodeUnreachable,
@@ -232,6 +233,12 @@ class LocalNode:
                     backoff = None
             except (NodeUnreachable, NotReady, TooManyConnections) as nothing_happened:
                 error = nothing_happened
+            except (DiskStalled, CommitStalled) as stalled:
+                error, was_seen = stalled, isinstance(stalled, CommitStalled)
+                if (was_seen and not safe) or not self._may_move(request, was_seen):
+                    raise
+                if was_seen:
+                    losses.append(self._lost(request))
             backoff = backoff or Backoff(FIRST_PAUSE, LAST_PAUSE)
             if self.is_closed or self._loop.time() - began + backoff.pause > self.timeout:
                 raise error
@@ -243,6 +250,10 @@ class LocalNode:
     ) -> Reply | None:
         """Returns None if the node in use may get the request again, as a local one always may."""
         return None
+
+    def _may_move(self, request: bytes, was_seen: bool) -> bool:
+        """Whether another node can take a request that a stalled node may have seen."""
+        return False
 
     def _lost(self, request: bytes) -> ConnectionLost:
         method, path = (word.decode() for word in request.split(b" ", 2)[:2])

@@ -74,6 +74,10 @@ class RemoteNode(LocalNode):
             await asyncio.sleep(backoff.take())
         raise lost from None
 
+    def _may_move(self, request: bytes, was_seen: bool) -> bool:
+        """The next heartbeat ends the session with the stalled node."""
+        return len(self._known().addresses) > 1 and not (was_seen and _KEY_WRITE(request))
+
     async def _has_left(self, node: str) -> bool:
         try:
             listed = await self.call("GET", "/v1/endpoints?max=1000")

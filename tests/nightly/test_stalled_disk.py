@@ -65,3 +65,33 @@ def test_a_remote_agent_leaves_a_stalled_node(network: Network) -> None:
     client.run("starling", "get", "price/1", env=environment)
     wait_for("the report", lambda: servers[0].status()["stalled_members"])
     assert "disk stalled on" in servers[0].run("starling", "status", check=False).stdout
+
+
+READER = """
+import asyncio, os, starling
+async def main():
+    async with starling.connect("pricing", timeout=30) as mesh:
+        while not os.path.exists("stop"):
+            await mesh.get("price/1")
+            await asyncio.sleep(0.05)
+asyncio.run(main())
+"""
+
+
+def test_a_remote_reader_does_not_notice_a_stalled_node(network: Network) -> None:
+    *servers, client = network.add(*"abc", "client")
+    secret = client.run("starling", "cluster", "secret").stdout
+    for host in servers:
+        host.write("cluster.secret", secret, mode=0o600)
+        start(host, "--secret-file=cluster.secret", "--peers=a,b,c", "--api=0.0.0.0:7900")
+    wait_for("the voters", lambda: all(h.status().get("voters_available") == 3 for h in servers))
+    allow = ("--agent", "pricing", "--allow", "read")
+    token = json.loads(servers[0].run("starling", "token", "create", *allow, "--json").stdout)
+    environment = {"STARLING_URL": token["url"], "PYTHONPATH": str(PACKAGE)}
+    reader = client.start(sys.executable, "-Bc", READER, env=environment)
+    first = wait_for("the reader's node", lambda: node_of_agent(servers[0], servers))
+    servers.remove(first)
+    hang(first)
+    wait_for("the move", lambda: node_of_agent(servers[0], servers))
+    client.write("stop", "")
+    assert reader.wait() == 0
