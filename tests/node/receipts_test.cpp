@@ -29,7 +29,7 @@ TEST_CASE("a step context carries its code, which is no part of its execution") 
     CHECK(step.execution == StepContext::from(start + key).value().execution);
     for (const std::string& code :
          {std::string(","), std::string("a=1"), std::string(",a"), ",a=" + std::string(600, 'x')}) {
-        CHECK(!StepContext::from(start + code + key));
+        CHECK(!StepContext::from(std::string(start).append(code).append(key)));
     }
 }
 
