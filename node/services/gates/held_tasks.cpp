@@ -80,7 +80,10 @@ void HeldTasks::on_verdict(const Permits::ReservationNews& news, const Turn& tur
 
 void HeldTasks::check(const TaskId& task, const Turn& turn) {
     const auto view = auctions_.running_view(task, turn.now.boot_time);
-    if (!view || is_unwanted(*view)) {
+    // A distant worker's bid arrives after its round, and must still find the reservation.
+    const bool expects_bid = view && view->reason == auction::WaitReason::no_bid &&
+                             tickets_.at(task).check_after < permit_renewal;
+    if (!view || (is_unwanted(*view) && !expects_bid)) {
         release(task);
         return auctions_.set_permit(task, auction::Permit::waived, turn.now, turn.out);  // I1
     }
