@@ -201,7 +201,7 @@ struct RequeueOptions {
     std::optional<bool> call_done{};
 };
 
-// Errors: those of requeue_from_step(); invalid if `call_done` answers nothing.
+// It fails as requeue_from_step() does, and with `invalid` if `call_done` answers nothing.
 [[nodiscard]] STARLING_EXPORT Request<TaskInfo> requeue(const std::string& id,
                                                         const RequeueOptions& options);
 

@@ -17,7 +17,6 @@ import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
 from contextvars import ContextVar, copy_context
-from functools import partial
 from typing import Any
 
 from . import step_ids, step_pools
@@ -192,7 +191,8 @@ class StepLog:
 
         The payload must come from as_replayed(). Stored tasks depend on the form of the name.
         """
-        inside, numbered = enclosing_step(), partial(numbered_name, self.has_exact_names)
+        inside = enclosing_step()
+        numbered = functools.partial(numbered_name, self.has_exact_names)
         if not (inside and inside[0] is self):
             return numbered([skill, payload], self._offers)
         # A replay skips the failed tries, so each try counts from one.

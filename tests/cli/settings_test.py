@@ -101,6 +101,13 @@ def apply_says_when_a_key_overrides_may_apply(place):
         assert ("overrides may_apply" in done.stderr) == is_told, done.stderr
 
 
+def a_restore_beside_the_live_node_names_its_error(place):
+    place.json("backup", place.path + "/backup.db")
+    refused = run(place, "restore backup.db --json", STARLING_DIR="~/copy")
+    assert refused.returncode != 0, refused
+    assert "node_duplicate" in refused.stdout + refused.stderr, refused
+
+
 PARTS = (
     a_switch_is_on_only_for_a_word_that_means_true,
     the_home_directory_in_a_path_is_expanded_or_refused,
@@ -109,6 +116,7 @@ PARTS = (
     sizes_take_the_usual_spellings,
     a_secret_may_have_a_byte_order_mark,
     apply_says_when_a_key_overrides_may_apply,
+    a_restore_beside_the_live_node_names_its_error,
 )
 
 if __name__ == "__main__":

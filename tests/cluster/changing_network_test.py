@@ -48,7 +48,9 @@ class NameOutage(BareNodes):
         self.lose_names_and_eve()
         self.member("eve")
         self.await_success("lease", "run", "door", "--node", "eve", "--", "true")
-        self.assertIn("ann.test", self.findings("eve")["names_unresolved"])
+        await_true(
+            lambda: "ann.test" in self.findings("eve").get("names_unresolved", ""), "the warning"
+        )
         (self.root / "hosts").write_text(HOSTS)
         await_true(lambda: "names_unresolved" not in self.findings("eve"), "the warning to end")
 
