@@ -100,7 +100,7 @@ public:
 private:
     HashIndex<NodeId, Peer> peers_;
     std::vector<NodeId> links_;
-    std::vector<std::pair<NodeId, BootTime>> lost_;  // with their last frame, the oldest first
+    std::vector<std::pair<NodeId, BootTime>> lost_;      // with their last frame, the oldest first
     std::vector<std::pair<NodeId, BootTime>> stalling_;  // with the heartbeat that told it
 };
 

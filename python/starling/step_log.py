@@ -37,7 +37,6 @@ from .stored import is_identical
 from .stored_errors import replayed_error, stored_error
 from .values import from_json, to_json
 
-
 SIGNALS = (Retry, Reject, Decline)  # they are meant for the task, so a step does not retry them
 
 _outlives = ContextVar("starling_outlives", default=False)

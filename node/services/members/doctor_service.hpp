@@ -75,7 +75,9 @@ public:
     void on(CallId call, const ApiCertificateAsk& ask, const Turn& turn);
     void on(CallId call, const ClusterOptionsAsk& ask, const Turn& turn);
     void on(const NodeId& from, const Checkup& checkup, const Turn& turn);
+
     void on_unresolved_names(const std::set<std::string>& names) { unresolved_ = names; }
+
     void on_call_ended(CallId call) override;
     void on_tick(const Turn& turn) override;
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
