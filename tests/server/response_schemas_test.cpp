@@ -36,10 +36,12 @@ Names names_of_page(const Page& page, Names added = {}) {
 TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]") {
     Entry siblings;
     siblings.type = KeyType::multi_value;
+    siblings.unavailable = true;
     Entry strict;
     strict.type = KeyType::strict;
     PastChange act;
     act.act = "began";
+    act.sequence = 1;
     StateChange change;
     change.phase = Phase::change;
     change.partial = true;
@@ -50,6 +52,7 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
     task.offer.emplace();
     task.state = TaskState::dead;
     task.why = "deadline: no result in time";
+    task.discarded_steps = 1;
     Decision asked;
     asked.rules.emplace();
     const Vote weighed{"risk", "yes", "risk", "", 0.5};
