@@ -122,6 +122,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     before.faults.clear();
     before.healed_at = 10s;
     before.disk.journal = false;
+    before.process.stall_guard = false;
     for (const PlanField& field : plan_fields()) {
         Plan changed = before;
         field.write(changed, field.name == "healed_at" || field.name == "relayed" ? 1 : field.max);
@@ -133,7 +134,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
 
 TEST_CASE("a plan is laid out to be read", "[sim][plan_text]") {
     const std::string text =
-        "[run]      seed=42 nodes=7 duration=60s healed_at=40s buggify=0\n"
+        "[run]      seed=42 nodes=7 duration=60s healed_at=40s buggify=0 upgrade_from=13\n"
         "[network]  latency=60us spread=120us jitter=20us unacked=10s retransmit=200ms linger=10ms "
         "pipe=2MiB bandwidth=0B/s loss=0% relayed=0\n"
         "[disk]     journal=1 sync_min=300us sync_mean=300us read=100us work=0s pieces=1 log=2048 "
@@ -200,7 +201,8 @@ TEST_CASE("a wrong section or field is named with its line and column", "[sim][p
          "at"},
         {"[run seed=1", "1:6: found \"seed\", expected ]"},
         {"\n[run] [run]",
-         "2:7: found \"[\", expected a field: seed, nodes, duration, healed_at, buggify"},
+         "2:7: found \"[\", expected a field: seed, nodes, duration, healed_at, buggify, "
+         "upgrade_from"},
         {"[disk] red=1us",
          "1:8: found \"red\", expected a field: journal, sync_min, sync_mean, read, work, pieces, "
          "log, history, event_log"},
@@ -210,7 +212,7 @@ TEST_CASE("a wrong section or field is named with its line and column", "[sim][p
         {"[process] cores=2 wake=2s", "1:24: wake is 2s, expected 0s to 1s"},
         {"[process] core=2",
          "1:11: found \"core\", expected a field: turn, input, verify, link, exit_min, "
-         "exit_mean, cores, wake, doze, rouse, frame, drain, ephemeral"},
+         "exit_mean, cores, wake, doze, rouse, frame, drain, ephemeral, stall_guard"},
         {"[run]\n# again\n[run]", "3:2: [run] appears on line 1 already"},
         {"[run] seed=1 seed=1", "1:14: seed appears twice"},
         {"[run] seed", "1:11: found the end of the line, expected ="},
@@ -223,7 +225,7 @@ TEST_CASE("a wrong section or field is named with its line and column", "[sim][p
         {"[load] puts=0.0001/s", "1:13: \"0.0001/s\" is finer than 0.001/s"},
         {"[run] \x1b[31m",
          "1:7: found \"\\x1b\", expected a field: seed, nodes, duration, "
-         "healed_at, buggify"},
+         "healed_at, buggify, upgrade_from"},
     };
     for (const auto& [text, message] : errors) {
         INFO(text);
