@@ -2,6 +2,7 @@
 #include "node/calls/agreement.hpp"
 #include "node/calls/diagnosis.hpp"
 #include "node/calls/work.hpp"
+#include "node/policy/policy.hpp"
 #include "quorum/names.hpp"
 #include "quorum/room.hpp"
 #include "tests/node/group_mesh.hpp"
