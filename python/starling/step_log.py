@@ -15,24 +15,22 @@ import copy
 import functools
 import time
 from collections.abc import Callable
-from contextlib import AbstractContextManager, suppress
+from contextlib import AbstractContextManager
 from contextvars import ContextVar, copy_context
 from typing import Any
 
-from . import step_ids, step_pools
 from .call_hooks import Guard, hooks, pass_guards, setting
 from .call_names import has_exact_names, numbered_name
 from .decoding import shape_of
-from .delivery import STEPS_LOOK, Call, Link
-from .enclosing import enclosing_step, is_thread_of_step, started_by
-from .errors import Decline, Error, Reject, Retry, ValueMismatch
+from .delivery import Call, Link
+from .enclosing import enclosing_step, is_thread_of_step
+from .errors import Decline, Reject, Retry, ValueMismatch
 from .failures import Failure, Failures, raise_unchanged
 from .named_errors import NeedsKey, StepRepeated, TaskEnded, UpgradeNeeded
 from .records import Document
-from .runs import DATA_TYPES
-from .shapes import Shape
 from .stable_values import Defaults, Stable, defaults_in, parts_of
-from .step_values import as_replayed, check_name, may_pass, pending_ms, steps_in, typed_result
+from .step_execution import StepExecutor
+from .step_values import as_replayed, check_name, pending_ms, steps_in, typed_result
 from .stored import is_identical
 from .stored_errors import replayed_error, stored_error
 from .values import from_json, to_json
@@ -69,7 +67,7 @@ class StepLog:
         self._rejections = len(assignment.get("feedback", ()))
         self._used: set[str] = set()
         self._opened: set[str] = set()  # the names of waits
-        self._sent: dict[str, Any] = {}  # the values of steps that the node has not confirmed
+        self._executor = StepExecutor(link, self.recorded)
         # What the mesh may have as the saved value. It is JSON, as the handler may change `saved`.
         self._saves = [b"null" if self.saved is None else to_json(self.saved)]
         self._saving: asyncio.Lock | None = None  # the last call must win
@@ -82,7 +80,8 @@ class StepLog:
         def is_own(name: str, step: Document) -> bool:
             if step["kind"] != "step":
                 return name in self._opened
-            return name in self._sent and is_identical(self._sent[name], step.get("value"))
+            sent = self._executor.sent
+            return name in sent and is_identical(sent[name], step.get("value"))
 
         return (
             self.recorded.keys() <= steps.keys()
@@ -122,7 +121,7 @@ class StepLog:
             if call.outcome is None:
                 self._delivery.running[call] = None if in_thread else call.task
                 try:
-                    typed = await self._execute(call, function, shape)
+                    typed = await self._executor.execute(self, call, function, shape)
                 finally:
                     del self._delivery.running[call]
                 if not self._delivery.take_turn(call):
@@ -345,82 +344,6 @@ class StepLog:
         except Exception:
             pass  # the handler gets this when the step is read again
         return True
-
-    async def _execute(self, call: Call, function: Callable[[], Any], shape: Shape | None) -> Any:
-        """Sets the outcome of the step, and returns its typed result."""
-        name, began, has_returned = call.name, time.monotonic(), False
-        try:
-            try:
-                # The node may already have the result of a try that was cancelled too late.
-                result = self._sent[name] if name in self._sent else await self._run(call, function)
-                has_returned = True
-            finally:
-                self._delivery.returned(call)
-            value = as_replayed(f"step {name}: result", shape.whole(result) if shape else result)
-            typed = None if shape is None else typed_result(name, value, shape)
-            fields = {"name": name, "value": value}
-            if self.has_choices:
-                fields["took_ms"] = int(1000 * (time.monotonic() - began))
-            try:
-                if call.follows_wait:
-                    await self._delivery.let_waits_pass(call)
-                call.outcome = await self._store(fields)
-            except asyncio.CancelledError:
-                self._store_anyway(call, fields)
-                raise
-        except Exception as error:
-            call.outcome, call.is_unfit = error, has_returned and not may_pass(error)
-            return None
-        return typed
-
-    async def _run(self, call: Call, function: Callable[[], Any]) -> Any:
-        choices, context = self.choices, ""
-        if self.has_choices and self.link.epoch:  # a fake task has none
-            context = f"{self.link.epoch};{choices.failures_of(call.name)};"
-            context += choices.key_of(call.name)
-        step_pools.install()
-        execution = step_ids.inside(context)
-        execution.enclosing = self, call, {}
-        token = started_by.set(execution.enclosing)
-        call.is_in_function = True
-        try:
-            with execution:
-                value = function()
-                while type(value) not in DATA_TYPES and hasattr(type(value), "__await__"):
-                    value = await value
-                return value
-        finally:
-            call.is_in_function = False
-            step_ids.reset(token)
-
-    async def _store(self, fields: Document) -> Document:
-        name = fields["name"]
-        self._sent[name] = fields["value"]
-        try:
-            await self.link.store("step", fields)
-        except Error as error:
-            if error.changed == "no":
-                self._sent.pop(name, None)
-            raise
-        self._sent.pop(name, None)
-        step = self.recorded[name] = {"name": name, "kind": "step", "value": fields["value"]}
-        return step
-
-    def _store_anyway(self, call: Call, fields: Document) -> None:
-        """The effect of a cancelled step has happened, so a later try must not repeat it."""
-
-        async def store() -> None:
-            await asyncio.sleep(STEPS_LOOK)  # a failing handler first drops its unsent gave_up
-            with suppress(Error):
-                await self._store(fields)
-
-        def forget(_: object) -> None:
-            del self._delivery.running[work]
-            self._delivery.poke()
-
-        if not self._delivery.is_over:
-            self._delivery.running[work := Call("", "save", 0.0, call)] = None
-            self._delivery.spawn(store()).add_done_callback(forget)
 
     def _take(self, call: Call, read: Callable[[Document], Any]) -> Any:
         """Gives the handler the outcome."""
