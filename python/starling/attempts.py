@@ -20,7 +20,6 @@ import math
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from contextvars import Context
 from functools import cached_property
 from typing import NoReturn, cast
 
@@ -31,17 +30,16 @@ from .emitting import RunOutput, follows_rejection
 from .errors import Error, NoQuorum, Unknown, error_of
 from .leases import Lease
 from .local_node import LAST_PAUSE, LocalNode, log
-from .named_errors import TimedOut, WaitUnknown
+from .lock_yielding import LockYielding
+from .named_errors import TimedOut
 from .quorum_waits import QuorumWaits
 from .records import Document
 from .run_locks import RunLocks
 from .runs import Run
 from .serving import PASSING
 from .slots import Slots
-from .step_log import current_step
 from .timeouts import time_limit
-from .tracing import current_trace
-from .values import to_json
+from .wait_requests import AwaitCalls, context_of, groups_of
 from .wire import path_of
 
 SUSPENDED = "suspended"  # why a run is stopped
@@ -52,9 +50,7 @@ SLEEP_MAX_MS = 366 * 86_400_000
 # Further waiting runs of a skill are suspended early. Each has a connection, and a node runs at
 # most 256 tasks at a time, including those that wait.
 LENT_MAX = 64
-NAMES_MAX = 1000  # of one request
 CALLS_MAX = 32  # concurrent steps and openings of a run
-BEGIN_BYTES = 256 * 1024  # of the waits that share a request
 # Seconds for which the mesh's confirmation of a run replaces /begin. A lease lasts much longer.
 CURRENT_FOR = 0.25
 PINNED_LOOK = 0.1  # seconds between two checks of a run that cannot be suspended yet
@@ -87,20 +83,18 @@ class Attempt:
         self.is_saving = False  # then it is not known which chunks a new award would need
         self.locks = RunLocks(node, run, stop)
         self._quorum = QuorumWaits(self, node)
+        self._awaits = AwaitCalls(self.delivery, self._call)
         self._node = node
         self._assignment = assignment
         self._run = run
         self._slots = slots
         self._stop = stop
         self._is_over = False
-        self._awaits: dict[asyncio.Task[None], tuple[set[str], bool]] = {}  # names and `idle`
         self._idle_since = 0.0
         self._timer: asyncio.TimerHandle | None = None
         self._resumer: asyncio.Task[None] | None = None  # it waits for a slot
         self._renewed: asyncio.Event | None = None  # once the run has waited for an award
         self._warnings: set[str] = set()
-        self._blocked: list[Call | None] = []  # for each wait for a lock, the step that it is in
-        self._yielded = ""  # the epoch under which the permit is yielded
         age = time.time() - assignment.get("replay", {}).get("sent_ms", 0) / 1000
         self._confirmed = since_boot() - age if age >= 0 else -math.inf
         if follows_rejection(assignment):
@@ -138,6 +132,10 @@ class Attempt:
         self._quorum.end()
         if self._timer is not None:
             self._timer.cancel()
+
+    @property
+    def has_ended(self) -> bool:
+        return self._is_over or bool(self._run.stopped)
 
     # ---- for the delivery
 
@@ -184,16 +182,14 @@ class Attempt:
             )
         if self.locks.lack_lease and not all(call.fields for call in calls):
             calls = await self._take_leases(calls)
-        groups = _groups_of(calls) if self.choices.are_stored else [[call] for call in calls]
+        groups = groups_of(calls) if self.choices.are_stored else [[call] for call in calls]
         await self._begin_groups(groups)
         for call in calls:  # the functions start in the order of their calls
             if call.kind == "step" and call.outcome is None:
                 self.delivery.begun(call)
 
     def forget(self, call: Call) -> None:
-        for job in [job for job, (names, _) in self._awaits.items() if call.name in names]:  # I1
-            del self._awaits[job]
-            job.cancel()
+        self._awaits.forget(call)  # I1
 
     async def store(self, action: str, fields: Document) -> Document:
         with self._quorum:
@@ -237,7 +233,7 @@ class Attempt:
 
     async def _begin_groups(self, groups: list[list[Call]]) -> None:
         start = asyncio.create_task
-        await asyncio.gather(*(start(self._begin(x), context=_context_of(x)) for x in groups))
+        await asyncio.gather(*(start(self._begin(x), context=context_of(x)) for x in groups))
 
     async def _begin(self, calls: list[Call]) -> None:
         waits = [call.fields for call in calls if call.fields]
@@ -325,48 +321,14 @@ class Attempt:
         await asyncio.sleep(0)  # a handler that ignores this in a loop must not block the others
         raise asyncio.CancelledError
 
-    # ---- waiting for an act, a lease or a claim
+    # ---- waiting
 
     async def await_lock(self, is_decided: Callable[[], Awaitable[bool]]) -> None:
-        """Yields the slot and the permit until `is_decided`, and then takes them back."""
-        step = current_step()
-        self._blocked.append(step)
-        try:
-            await self._update_yielding()
-            while not await is_decided():
-                await self._update_yielding()
-        finally:
-            self._blocked.remove(step)
-            await self._update_yielding()
+        await self._yielding.until(is_decided)
 
     @cached_property
-    def _yielding(self) -> asyncio.Lock:
-        return asyncio.Lock()
-
-    async def _update_yielding(self) -> None:
-        async with self._yielding:
-            if self._is_over or self._run.stopped:
-                return
-            working = set(self.delivery.running)
-            for step in self._blocked:
-                while step is not None:
-                    working.discard(step)
-                    step = step.inside
-            epoch = self.epoch if self._blocked and not working else ""
-            if epoch == self._yielded:
-                return
-            self._yielded, self._run.is_yielding = epoch, True
-            try:
-                path = f"{self.path}/yield"
-                fields = {"epoch": self.epoch, "yields": bool(epoch)}
-                with suppress(Error):  # an older node has no such route
-                    await self._node.call("POST", path, fields, safe=True, waits=math.inf)
-                if not epoch:
-                    await self._slots.await_room(self._run)
-            finally:
-                self._run.is_yielding = bool(epoch)
-
-    # ---- waiting
+    def _yielding(self) -> LockYielding:
+        return LockYielding(self, self._node, self._run, self._slots)
 
     def rest(self) -> None:
         delivery = self.delivery
@@ -429,64 +391,4 @@ class Attempt:
             log.warning("task %s %s", self.task, text)
 
     def _listen(self) -> None:
-        """Makes the await calls agree with the open waits. It keeps the calls that are right."""
-        is_idle = self._run.is_lent and self._resumer is None
-        missing = dict.fromkeys(self.delivery.listening)
-        kept = [call for call, (_, was_idle) in self._awaits.items() if was_idle == is_idle]
-        if sum(len(self._awaits[call][0]) for call in kept) < len(missing):
-            kept = [call for call in kept if len(self._awaits[call][0]) > NAMES_MAX // 2]
-        for call in list(self._awaits):
-            if call in kept:
-                for name in self._awaits[call][0]:
-                    del missing[name]
-            else:
-                del self._awaits[call]
-                call.cancel()
-        names = list(missing)
-        for start in range(0, len(names), NAMES_MAX):
-            chunk = names[start : start + NAMES_MAX]
-            self._awaits[self.delivery.spawn(self._await(chunk, is_idle))] = set(chunk), is_idle
-
-    async def _await(self, names: list[str], is_idle: bool) -> None:
-        job, delivery = cast(asyncio.Task[None], asyncio.current_task()), self.delivery
-        try:
-            try:
-                report = await self._call("await", {"names": names, "idle": is_idle}, math.inf)
-            finally:
-                self._awaits.pop(job, None)
-        except Exception as error:
-            for call in [delivery.listening[name] for name in names]:
-                if isinstance(error, WaitUnknown):
-                    delivery.reopen(call)
-                else:
-                    delivery.ended(call, error)
-        else:
-            for step in report["steps"]:
-                delivery.ended(delivery.listening[step["name"]], step)
-        delivery.poke()
-
-
-def _groups_of(calls: list[Call]) -> list[list[Call]]:
-    """Splits calls into requests. A request has a limited size, and one cause for all its waits."""
-    if len(calls) == 1:
-        return [calls]
-    groups: list[list[Call]] = [[]]
-    size, cause = 0, None
-    for call in calls:
-        own, own_cause = len(call.name), cause
-        if call.context is not None:
-            trace = call.context.run(current_trace)
-            own_cause = trace._traceparent if trace else ""
-            with suppress(Exception):  # the request raises it again
-                own = len(to_json(call.fields))
-        is_full = size + own > BEGIN_BYTES or len(groups[-1]) == NAMES_MAX
-        if groups[-1] and (is_full or cause not in (None, own_cause)):
-            groups.append([])
-            size = 0
-        groups[-1].append(call)
-        size, cause = size + own, own_cause
-    return groups
-
-
-def _context_of(calls: list[Call]) -> Context | None:
-    return next((call.context for call in calls if call.context is not None), None)
+        self._awaits.update(is_idle=self._run.is_lent and self._resumer is None)
