@@ -29,6 +29,7 @@ Kind: TypeAlias = Literal["task", "event", "message", "vote"]
 _Step: TypeAlias = Callable[[Shape, Any], Any]  # makes one argument of the handler
 
 DEFAULTS_STEP = "starling/defaults-{}"  # numbered, because a deploy may add fields
+_SHAPES = "_starling_shapes"
 
 
 class Undecodable(Reject):
@@ -57,7 +58,14 @@ def decoding(handler: Callable[..., Any], kind: Kind, validate: bool = False) ->
             record()
         return handler(*values)
 
-    return functools.wraps(handler, updated=())(call_async if is_async(handler) else call)
+    wrapper = functools.wraps(handler, updated=())(call_async if is_async(handler) else call)
+    vars(wrapper)[_SHAPES] = [step[1] for step in steps if step]
+    return wrapper
+
+
+def payload_shapes_of(function: Callable[..., Any]) -> list[Shape]:
+    """The shapes into which a result of decoding() decodes. An untyped handler has none."""
+    return list(getattr(function, _SHAPES, ()))
 
 
 def _prepared(
