@@ -24,8 +24,7 @@ from ..mesh import Mesh
 from ..questions import DAY
 from ..signatures import SkillOptions
 from ..task import Task
-from .draining import Handover
-from .fencing import fenced, handover, served_task
+from .fencing import fenced, served_task
 from .interrupts import Asked, ask_all, mark_failed
 from .resuming import check_no_breakpoint, check_nodes, check_unbegun, mark_begun
 from .saver import Saver
@@ -87,14 +86,12 @@ def serve(
         if not done or done["thread"] != thread_id:
             position.set(_position)
             served_task.set(task)
-            handover.set(Handover(task, durable, thread_id))
             graph = durable.with_config(callbacks=[Streamer(task)]) if stream else durable
             result = await _run(graph, saver, thread_id, task, in_seconds(answer_within), context)
             if keep_threads:
                 return result
             done = {"thread": thread_id, "result": result}
-            # A crash after the deletion must not start the graph again.
-            await task._log.save(done, may_hand_over=False)
+            await task.save(done)  # a crash after the deletion must not start the graph again
         await saver.adelete_thread(thread_id)
         return done["result"]
 
