@@ -1,0 +1,101 @@
+"""The copy of an exception has private attributes, mappings, and classes made on first use."""
+
+import sys
+from collections import OrderedDict
+from types import MappingProxyType, ModuleType, SimpleNamespace
+
+import pytest
+
+from starling.stored_errors import replayed_error, stored_error
+
+
+class Fields:
+    def __init__(self, **fields):
+        self._fields = fields
+
+    def __getattr__(self, name):
+        if name.startswith("_") or name not in self._fields:
+            raise AttributeError(name)
+        return self._fields[name]
+
+    def __getitem__(self, name):
+        return self._fields[name]
+
+
+class Record(dict):
+    def __getattr__(self, name):
+        try:
+            return self[name]
+        except KeyError:
+            raise AttributeError(name) from None
+
+
+class ServiceError(Exception):
+    def __init__(self, detail=None):
+        super().__init__("refused")
+        self.detail = detail
+
+
+def detail_of(detail):
+    stored = stored_error(ServiceError(detail))
+    assert "hidden" not in str(stored)
+    assert sum(len(each.encode()) for each in stored.values()) < 16_000
+    return replayed_error(stored).detail
+
+
+@pytest.mark.parametrize("kind", [Fields, Record])
+def test_fields_are_read_as_attributes_and_as_items(kind):
+    copy = detail_of(kind(code="funds", card=Record(brand="visa"), body="x" * 50_000, job=print))
+    assert (copy.code, copy["code"], copy.card.brand) == ("funds", "funds", "visa")
+    assert isinstance(copy, kind)
+    assert not hasattr(copy, "absent")
+
+
+@pytest.mark.parametrize("kind", [OrderedDict, MappingProxyType])
+def test_a_mapping_keeps_its_items(kind):
+    assert detail_of(kind({"code": 7, 1: [2]})) == {"code": 7, 1: [2]}
+
+
+@pytest.mark.parametrize("kind", [Fields, Record])
+def test_credentials_are_left_out(kind):
+    secrets = {"api_key": "hidden", "password": "hidden", "url": "db://ann:hidden@host"}
+    secrets |= {"pairs": [(b"Authorization", b"hidden")], "inner": {"token": "hidden"}}
+    assert detail_of(kind(code=1, sent="Bearer hidden", **secrets)).code == 1
+
+
+def test_cyclic_and_wide_mappings_are_bounded():
+    cyclic = Record(code=1)
+    cyclic.update({f"self{n}": cyclic for n in range(50)})
+    assert detail_of(cyclic).code == 1
+    assert detail_of(Fields(code=1, **{f"field{n}": "x" * 20 for n in range(2000)})).code == 1
+
+
+def test_a_class_that_the_except_clause_makes_catches_the_copy():
+    def make(name):
+        return type(name, (ServiceError,), {"__module__": "library.factory"})
+
+    stored = stored_error(make("NoSuchKey")())
+    stored["python"] = stored["python"].replace("NoSuchKey", "NoSuchBucket")
+    for _ in range(2):  # the second time, an older class of the name is loaded
+        try:
+            raise replayed_error(stored)
+        except make("Throttled"):
+            pytest.fail("another class has caught the copy")
+        except make("NoSuchBucket") as error:
+            caught = str(error)
+        assert caught == "refused"
+
+
+def test_a_class_that_its_module_makes_on_first_use_is_found(monkeypatch):
+    module, made = ModuleType("lazy_library"), SimpleNamespace()
+
+    def make(name):
+        if name != "LazyError":
+            raise AttributeError(name)
+        return vars(made).setdefault(name, type(name, (Exception,), {"__module__": "lazy_library"}))
+
+    module.__getattr__ = make
+    monkeypatch.setitem(sys.modules, "lazy_library", module)
+    stored = stored_error(type("EagerError", (Exception,), {"__module__": "lazy_library"})())
+    stored["python"] = stored["python"].replace("EagerError", "LazyError")
+    assert isinstance(replayed_error(stored), module.LazyError)
