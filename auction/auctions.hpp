@@ -199,7 +199,7 @@ public:
 
     void set_tenants(TenantOf tenant_of) { announcer_.set_tenants(std::move(tenant_of)); }
 
-    void set_level_14(bool has_level) { members_.set_level_14(has_level); }
+    void set_level(std::uint8_t level) { members_.set_level(level); }
 
     void set_retention(RetentionRules rules) { custodian_.set_retention(std::move(rules)); }
 
@@ -264,6 +264,8 @@ public:
              Effects& out);
 
     void drain_agent(AgentId id, Moment now) { participant_.drain_agent(id, now.boot_time); }
+
+    void set_lent(WorkerId id, bool lent, BootTime now) { participant_.set_lent(id, lent, now); }
 
     [[nodiscard]] const Roster& roster() const { return participant_.roster(); }
 

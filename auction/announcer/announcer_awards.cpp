@@ -1,6 +1,7 @@
 // The runner and the winner of a round: award, lease, result.
 #include "auction/announcer/announcer.hpp"
 #include "auction/task/retry.hpp"
+#include "auction/task/suspects.hpp"
 #include "base/assert.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
@@ -57,10 +58,12 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
 }
 
 void Announcer::send_award(const Work& work, BootTime now, Effects& out) const {
+    const Duration alone_for =
+        shared_.members.has_level_15() ? time_alone(work.attempts, work.epoch) : Duration{0};
     out.send(work.winner->node,
              AcceptProposal{work.record, work.epoch, work.winner->boot, shared_.timing.lease,
                             work.winner->task, left_until(work.deadline, now),
-                            runs_in(work.attempts) + 1, work.winner->chosen, work.head});
+                            runs_in(work.attempts) + 1, work.winner->chosen, work.head, alone_for});
 }
 
 bool Announcer::is_winner(const Work& work, const NodeId& from, const Epoch& epoch) {
@@ -87,6 +90,7 @@ void Announcer::run(Work& work, Moment now, Effects& out) {
     work.lease_until = now.boot_time + shared_.timing.lease_judged();
     // The winner stops itself at the limit; this is for one that does not.
     work.run_until = now.boot_time + work.record.spec.run_limit + shared_.timing.lease;
+    if (time_alone(work.attempts, work.epoch) > Duration{0}) work.run_until += suspect_patience;
     out.trace(Event::task_agreed, work.record.id.prefix(), work.epoch.round,
               work.winner->node.prefix());
     work.confirm_at = now.boot_time + run_told_after;

@@ -224,9 +224,12 @@ bool Refuse::decode(Reader& in, Refuse& message) {
 }
 
 void AcceptProposal::encode(Writer& out) const {
-    const bool has_choice = chosen || head != nullptr;
+    const bool is_suspect = alone_for > Duration{0};
+    const bool has_head = head != nullptr || is_suspect;
+    const bool has_choice = chosen || has_head;
     const bool more = deadline_left != Duration{0} || run > 0 || has_choice;
-    out.list((more ? 7U : 5U) + (has_choice ? 1U : 0U) + (head != nullptr ? 1U : 0U));
+    out.list((more ? 7U : 5U) + (has_choice ? 1U : 0U) + (has_head ? 1U : 0U) +
+             (is_suspect ? 1U : 0U));
     record.encode(out);
     epoch.encode(out);
     out.ordinal(boot);
@@ -236,7 +239,8 @@ void AcceptProposal::encode(Writer& out) const {
     out.duration(deadline_left);
     out.uint(run);
     if (has_choice) put_optional(out, chosen);
-    if (head != nullptr) head->encode(out);
+    if (has_head) put_head(out, head);
+    if (is_suspect) out.duration(alone_for);
 }
 
 bool AcceptProposal::decode(Reader& in, AcceptProposal& message) {
@@ -251,6 +255,7 @@ bool AcceptProposal::decode(Reader& in, AcceptProposal& message) {
     }
     if (in.remaining() > 0) take_optional(in, message.chosen);
     if (in.remaining() > 0) message.head = take_head(in);
+    if (in.remaining() > 0) message.alone_for = take_duration(in);
     return in.ok();
 }
 

@@ -227,6 +227,7 @@ struct AcceptProposal {
     std::uint32_t run = 0;     // of the task's runs the one that begins now, from 1; zero: unknown
     std::optional<Chosen> chosen{};  // after quotes; empty: the node picks the worker
     HeadPtr head{};                  // a majority has stored it under this epoch
+    Duration alone_for{};  // from level 15; zero: the task is no suspect (task/suspects.hpp)
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, AcceptProposal& message);

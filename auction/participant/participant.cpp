@@ -1,5 +1,6 @@
 #include "auction/participant/participant.hpp"
 
+#include "auction/task/suspects.hpp"
 #include "base/assert.hpp"
 #include "base/limits.hpp"
 #include "base/probes.hpp"
@@ -43,6 +44,7 @@ WorkerVerdict Participant::worker_waiting(const std::string& skill, WorkerId wor
     if (!digests_.has_room(skill)) return WorkerVerdict::too_many;
     roster_.add(skill, owner.id, owner.profile);
     workers_[worker].owner = owner.id;
+    workers_[worker].process = owner.process != 0 ? owner.process : owner.id.value;
     workers_[worker].grace = owner.grace;
     workers_[worker].skills.insert(skill);
     workers_[worker].winding_down.reset();
@@ -66,9 +68,11 @@ void Participant::worker_gone(WorkerId worker, Moment now, Effects& out) {
         quoter_.on_worker_gone(skill, owner, out);
     }
     show_workers(skills, now.boot_time);
+    if (!suspects_.empty()) isolate_at_ = now.boot_time;
     for (auto& [task, job] : jobs_) {
         if (job.report || job.worker != worker) continue;
         if (job.unstarted) tell_worker(job, StopReason::lost, now.boot_time);
+        if (job.unstarted && suspects_.contains(task)) reason = FailureReason::stopped;
         report(task, {.result = {}, .reason = reason, .fault = {"worker gone"}}, now, out);
         break;  // I1
     }
@@ -79,6 +83,8 @@ void Participant::set_state(WorkerId worker, WorkerState state, BootTime now) {
     if (known == workers_.end()) return;
     if (known->second.state != state) known->second.waits_since = now;
     known->second.state = state;
+    known->second.lends = false;
+    if (!suspects_.empty()) isolate_at_ = now;
     show_workers(known->second.skills, now);
 }
 
@@ -310,12 +316,19 @@ void Participant::assign(const AcceptProposal& message, WorkerId worker, Moment 
     job.worker = worker;
     job.renewed = now.boot_time;
     job.renew_at = now.boot_time + timing_.renew_every();
+    job.awarded = now.boot_time;
     job.run_until = now.boot_time + message.record.spec.run_limit;
+    suspects_.erase(task);
+    if (message.alone_for > Duration{0}) {
+        suspects_[task] = {message.alone_for, now.boot_time + suspect_patience};
+        job.run_until += suspect_patience;
+    }
     Job& kept = jobs_[task] = std::move(job);
     start_run(kept,
               {worker, message.record, message.epoch, attempt, message.deadline_left, kept.price},
               message.head);
     set_state(worker, WorkerState::running, now.boot_time);
+    if (!suspects_.empty()) isolate_suspects(now.boot_time);
     ++counters_.executed;
     out.trace(Event::task_started, task.prefix(), message.epoch.round);
     agree(kept, out);

@@ -79,7 +79,8 @@ struct Fault {
 struct SlotOwner {
     AgentId id{};
     Profile profile{};
-    Duration grace{};  // how long a handler may take to stop
+    Duration grace{};           // how long a handler may take to stop
+    std::uint64_t process = 0;  // equal for the serve calls of one program
 };
 
 class Participant {
@@ -130,6 +131,9 @@ public:
     [[nodiscard]] bool has_handlers(const TaskId& task, BootTime now) const;
     // TaskSpec::ancestors for a subtask of this task; empty unless the task runs here.
     [[nodiscard]] std::vector<TaskId> ancestors_under(const TaskId& parent) const;
+
+    // Whether the run in this slot only waits, so that another task may work meanwhile.
+    void set_lent(WorkerId worker, bool lent, BootTime now);
 
     // The agent gets no further tasks.
     void drain_agent(AgentId id, BootTime now);
@@ -184,6 +188,8 @@ private:
     struct Worker {
         WorkerState state{};
         AgentId owner;
+        std::uint64_t process = 0;
+        bool lends = false;
         std::set<std::string> skills;
         std::optional<TaskId> held_for;
         std::optional<Award> winding_down;  // it was told to stop; its report frees it
@@ -192,6 +198,13 @@ private:
         bool was_quoted = false;          // its last task
         std::vector<TaskId> lineage;      // of its last task, including that task
         std::optional<BootTime> told_at;  // to stop that task
+    };
+
+    // See task/suspects.hpp.
+    struct Suspect {
+        Duration alone_for{};
+        BootTime until{};     // of its wait, and then of its isolation
+        bool is_held = true;  // Job::unstarted has its assignment
     };
 
     struct Hold {
@@ -222,6 +235,7 @@ private:
         BootTime renewed{};  // last time the runner said that the lease holds
         BootTime renew_at{};
         BootTime renewal_sent{};  // or when the job began
+        BootTime awarded{};
         BootTime run_until{};
         std::uint32_t permille = 0;
         std::string note;
@@ -230,7 +244,7 @@ private:
         std::uint64_t started_ms = 0;
         std::size_t payload_bytes = 0;
         Bytes checked_payload;
-        std::unique_ptr<Assignment> unstarted;  // it waits for `read`
+        std::unique_ptr<Assignment> unstarted;  // it waits for `read`, or as a suspect
         std::uint64_t read = 0;
         std::shared_ptr<const LogEntries> log;
         std::optional<LogWriter> writer;
@@ -274,11 +288,15 @@ private:
     [[nodiscard]] bool takes_plain_award(const Worker& worker, const std::string& skill) const;
     [[nodiscard]] bool withholds(const Worker& worker, Urgency task, BootTime now);
     void offer_withheld(BootTime now);
+    void isolate_suspects(BootTime now);
+    [[nodiscard]] const Worker* working_slot(const Job& job) const;
+    [[nodiscard]] bool may_start(const TaskId& suspect, std::uint64_t process, BootTime now) const;
     void end_trial(const Job& job);
     void record_end(const Job& job, bool accepted, BootTime now, Effects& out);
 
     // participant_steps.cpp
     void start_run(Job& job, Assignment assignment, const HeadPtr& head);
+    void begin_run_limit(Job& job, BootTime now);
     void hand_back(Job& job, FailureReason reason, std::string why, Moment now, Effects& out);
     void write_on(Job& job, Moment now, Effects& out);
     void after_confirmation(Job& job, Moment now, Effects& out);
@@ -322,6 +340,9 @@ private:
     std::optional<BootTime> reoffer_at_;  // when it may get them
     bool freed_ = false;                  // a worker, since the turned away were looked at
     std::map<TaskId, Job> jobs_;
+    std::map<TaskId, Suspect> suspects_;
+    std::set<std::uint64_t> isolating_;   // processes that get no new task
+    std::optional<BootTime> isolate_at_;  // the next call of isolate_suspects()
     Timers<TaskId> job_timers_;
     Timers<TaskId> write_timers_;
     std::map<TaskId, Epoch> ended_;  // the latest epoch run here

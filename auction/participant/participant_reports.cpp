@@ -98,6 +98,7 @@ void Participant::tell_worker(Job& job, StopReason reason, BootTime now) {
     if (const auto worker = workers_.find(job.worker); worker != workers_.end() && !job.report) {
         worker->second.told_at = now;
     }
+    if (!suspects_.empty()) isolate_at_ = now;
     close_log(job);
     if (!job.unstarted) stopped_.push_back({job.worker, job.record.id, job.given, reason});
 }
@@ -384,13 +385,14 @@ void Participant::on_tick(Moment now, Effects& out) {
     while (const auto task = job_timers_.take_due(now.boot_time)) look_after(*task, now, out);
     while (const auto task = write_timers_.take_due(now.boot_time))
         write_on(jobs_.at(*task), now, out);
+    if (isolate_at_ && now.boot_time >= *isolate_at_) isolate_suspects(now.boot_time);
     offer_withheld(now.boot_time);
     serve_turned_away(now.boot_time, out);
     quoter_.on_tick(now.boot_time, out);
 }
 
 std::optional<BootTime> Participant::next_deadline() const {
-    return earlier(earlier(hold_timers_.next(), job_timers_.next()),
+    return earlier(earlier(earlier(hold_timers_.next(), job_timers_.next()), isolate_at_),
                    earlier(earlier(write_timers_.next(), reoffer_at_), quoter_.next_deadline()));
 }
 

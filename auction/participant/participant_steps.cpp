@@ -21,10 +21,12 @@ void Participant::start_run(Job& job, Assignment assignment, const HeadPtr& head
         assignment.head = head;
         assignment.attempt -= std::min(head->suspensions, assignment.attempt - 1);
     }
-    if (head == nullptr || head->segments == 0)
+    if (head != nullptr && head->segments > 0) {
+        job.read = log_reads_.begin(
+            {LogReader::worker, job.record.id, 1, head->segments, head->hash, head->bytes});
+    } else if (!suspects_.contains(job.record.id)) {
         return assignments_.push_back(std::move(assignment));
-    job.read = log_reads_.begin(
-        {LogReader::worker, job.record.id, 1, head->segments, head->hash, head->bytes});
+    }
     job.unstarted = std::make_unique<Assignment>(std::move(assignment));
 }
 
@@ -35,7 +37,14 @@ void Participant::on_log_read(const LogReads::Ended& read, Moment now, Effects& 
     if (!read.segments) return hand_back(job, FailureReason::released, "steps not found", now, out);
     job.log = std::make_shared<const LogEntries>(entries_in(*read.segments));
     job.unstarted->log = job.log;
+    job.read = 0;
+    if (suspects_.contains(job.record.id)) return isolate_suspects(now.boot_time);
     assignments_.push_back(std::move(*std::exchange(job.unstarted, nullptr)));
+}
+
+void Participant::begin_run_limit(Job& job, BootTime now) {
+    job.run_until = now + job.record.spec.run_limit;
+    arm(job);
 }
 
 void Participant::hand_back(Job& job, FailureReason reason, std::string why, Moment now,
@@ -67,8 +76,7 @@ RunStanding Participant::standing_of(const Award& award, BootTime now) {
                                    ? nullptr
                                    : roster_.find(job->record.spec.skill, worker->second.owner);
     constexpr Duration award_trusted_for = std::chrono::milliseconds{250};
-    const BootTime awarded = job->run_until - job->record.spec.run_limit;
-    return {!job->fenced && !job->stale_since && now < awarded + award_trusted_for,
+    return {!job->fenced && !job->stale_since && now < job->awarded + award_trusted_for,
             entry != nullptr && entry->is_draining};
 }
 
@@ -218,6 +226,7 @@ void Participant::expect_progress(const Award& award, Duration within, BootTime 
     if (job == nullptr) return;
     job->stuck_after = within;
     job->active_at = now;
+    begin_run_limit(*job, now);
 }
 
 void Participant::set_waits(const TaskId& task, CallId call, std::vector<Wait> waits,

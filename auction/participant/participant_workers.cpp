@@ -1,5 +1,6 @@
-// The participant's workers: which slot an award gets, quotes, track records and clean stops.
+// The participant's workers: which slot an award gets, suspects, quotes and clean stops.
 #include "auction/participant/participant.hpp"
+#include "base/assert.hpp"
 #include "base/hash.hpp"
 #include "base/limits.hpp"
 
@@ -19,6 +20,7 @@ void Participant::show_skill(const std::string& skill, BootTime now) {
         }
         ++count->second.total;
         if (worker.state != WorkerState::waiting) ++count->second.running;
+        if (isolating_.contains(worker.process)) continue;
         if (worker.state == WorkerState::waiting && !worker.held_for) ++count->second.free;
     }
     std::uint32_t free = 0;
@@ -70,7 +72,8 @@ std::optional<WorkerId> Participant::chosen_slot(const AcceptProposal& message,
         return std::nullopt;
     }
     for (const auto& [id, worker] : workers_) {
-        const bool is_free = worker.state == WorkerState::waiting && !worker.held_for;
+        const bool is_free = worker.state == WorkerState::waiting && !worker.held_for &&
+                             !isolating_.contains(worker.process);
         if (is_free && worker.owner == chosen.worker && worker.skills.contains(spec.skill))
             return id;
     }
@@ -78,7 +81,64 @@ std::optional<WorkerId> Participant::chosen_slot(const AcceptProposal& message,
 }
 
 bool Participant::takes_plain_award(const Worker& worker, const std::string& skill) const {
-    return worker.skills.contains(skill) && roster_.find(skill, worker.owner)->takes_plain_awards();
+    return worker.skills.contains(skill) && !isolating_.contains(worker.process) &&
+           roster_.find(skill, worker.owner)->takes_plain_awards();
+}
+
+void Participant::set_lent(WorkerId worker, bool lent, BootTime now) {
+    const auto known = workers_.find(worker);
+    if (known == workers_.end()) return;
+    known->second.lends = lent;
+    if (!suspects_.empty()) isolate_at_ = now;
+}
+
+// Null once the job's attempt is over, even if its handler has not stopped.
+const Participant::Worker* Participant::working_slot(const Job& job) const {
+    const auto worker = workers_.find(job.worker);
+    const bool works = !job.report && !job.told && worker != workers_.end() &&
+                       worker->second.state == WorkerState::running;
+    return works ? &worker->second : nullptr;
+}
+
+bool Participant::may_start(const TaskId& suspect, std::uint64_t process, BootTime now) const {
+    if (now >= suspects_.at(suspect).until) return true;
+    return std::ranges::none_of(jobs_, [&](const auto& each) {
+        const Worker* slot = working_slot(each.second);
+        const auto other = suspects_.find(each.first);
+        const bool is_held = other != suspects_.end() && other->second.is_held;
+        return slot != nullptr && slot->process == process && !slot->lends && !is_held;
+    });
+}
+
+// Starts the suspects that may start, and withholds the slots of their processes.
+void Participant::isolate_suspects(BootTime now) {
+    std::erase_if(suspects_, [&](const auto& each) {
+        const auto job = jobs_.find(each.first);
+        return job == jobs_.end() || working_slot(job->second) == nullptr ||
+               (!each.second.is_held && now >= each.second.until);
+    });
+    isolate_at_.reset();
+    std::set<std::uint64_t> isolating;
+    for (auto& [task, suspect] : suspects_) {
+        Job& job = jobs_.at(task);
+        const Worker& slot = *working_slot(job);
+        if (suspect.is_held && job.read == 0 && may_start(task, slot.process, now)) {
+            STARLING_ASSERT(job.unstarted != nullptr);
+            suspect.is_held = false;
+            suspect.until = now + suspect.alone_for;
+            begin_run_limit(job, now);
+            assignments_.push_back(std::move(*std::exchange(job.unstarted, nullptr)));
+        }
+        if (!slot.lends) isolating.insert(slot.process);
+        if (suspect.until > now) isolate_at_ = earlier(isolate_at_, suspect.until);
+    }
+    if (isolating == isolating_) return;
+    isolating_ = std::move(isolating);
+    std::set<std::string> skills;
+    for (const auto& [id, worker] : workers_) {
+        skills.insert(worker.skills.begin(), worker.skills.end());
+    }
+    show_workers(skills, now);
 }
 
 void Participant::on_tasks_waiting(const NodeId& from, const TasksWaiting& message, BootTime now) {

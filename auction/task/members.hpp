@@ -16,6 +16,7 @@
 #include "base/ids.hpp"
 #include "base/interner.hpp"
 #include "base/moment.hpp"
+#include "base/protocol.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -85,10 +86,12 @@ public:
 
     [[nodiscard]] bool is_seated(const NodeId& node) const;
 
-    // Whether all members understand the frames of protocol level 14.
-    void set_level_14(bool has_level) { has_level_14_ = has_level; }
+    // All members understand the frames of this protocol level.
+    void set_level(std::uint8_t level) { level_ = level; }
 
-    [[nodiscard]] bool has_level_14() const { return has_level_14_; }
+    [[nodiscard]] bool has_level_14() const { return level_ >= level_14; }
+
+    [[nodiscard]] bool has_level_15() const { return level_ >= level_15; }
 
     // Whether this node votes on tasks with a key (custodian/copying.hpp).
     void set_votes(bool votes) { votes_ = votes; }
@@ -137,7 +140,7 @@ private:
     std::set<NodeId> behind_;  // alive, but slow
     Seats seats_;
     bool votes_ = true;
-    bool has_level_14_ = false;
+    std::uint8_t level_ = 0;
     mutable std::set<NodeId> disagreeing_;
 };
 

@@ -1,5 +1,6 @@
 #include "node/services/tasks/worker_slots.hpp"
 
+#include "base/hash.hpp"
 #include "base/limits.hpp"
 
 #include <algorithm>
@@ -12,9 +13,11 @@ bool WorkerSlots::add_server(CallId call, const WorkerOptions& options, auction:
     constexpr Duration default_grace = std::chrono::seconds{30};
     const Duration grace = options.grace > Duration{0} ? options.grace : default_grace;
     const auto slots = std::clamp<std::uint32_t>(options.slots, 1, limits::list_entries);
+    const std::uint64_t process =
+        options.session.empty() ? 0 : Hasher("session").add(options.session).finish64();
     servers_[call] = {options.skills,
                       options.session,
-                      {auction::AgentId{call.value}, std::move(profile), grace},
+                      {auction::AgentId{call.value}, std::move(profile), grace, process},
                       slots};
     for (std::uint32_t slot = 0; slot < slots; ++slot) {
         if (add_slot(call, turn)) continue;
@@ -53,6 +56,10 @@ void WorkerSlots::remove_server(CallId call) {
 void WorkerSlots::report_removed(const Turn& turn) {
     for (const Slot slot : std::exchange(gone_, {})) {
         auctions_.worker_gone(slot, turn.now, turn.out);
+    }
+    for (const Slot slot : std::exchange(resumed_, {})) {
+        const auto busy = busy_.find(slot);
+        if (busy != busy_.end()) auctions_.set_lent(slot, busy->second.lends(), turn.now.boot_time);
     }
 }
 
@@ -130,6 +137,7 @@ bool WorkerSlots::lend(CallId wait, const TaskId& task, const Turn& turn) {
 
 void WorkerSlots::begin_loan(Slot lender, const Turn& turn) {
     Busy& busy = busy_.at(lender);
+    auctions_.set_lent(lender, true, turn.now.boot_time);
     // The slot of its previous wait may still be busy, and then it serves this wait too.
     if (busy.lent && slots_.contains(*busy.lent)) {
         returning_.erase(*busy.lent);
@@ -143,6 +151,7 @@ void WorkerSlots::end_loan(CallId wait) {
     const auto parent = lender ? busy_.find(lender.mapped()) : busy_.end();
     if (parent == busy_.end()) return;
     Busy& busy = parent->second;
+    resumed_.insert(parent->first);
     if (busy.waits.erase(wait) > 0 && !busy.lends() && busy.lent) take_back(*busy.lent);
 }
 
@@ -157,6 +166,7 @@ bool WorkerSlots::reclaim(const auction::Award& award) {
     Busy& busy = busy_.at(slot);
     if (busy.yield == Yield::none) return true;
     const bool was_lent = std::exchange(busy.yield, Yield::reclaiming) == Yield::lent;
+    resumed_.insert(slot);
     if (was_lent && !busy.lends() && busy.lent) take_back(*busy.lent);
     const CallId server = slots_.at(slot);
     const auto working = std::ranges::count_if(busy_, [&](const auto& each) {

@@ -7,7 +7,7 @@
 //   I1  A slot has at most one task, and a serve call has `slots` slots of its own.
 //   I2  While a task waits for tasks that it offered, its serve call has exactly one slot more.
 //       Without that slot, tasks of one skill could wait for each other for ever.
-//   I3  The auctions learn that a slot was removed at the next report_removed().
+//   I3  The auctions learn that a slot was removed, or a loan has ended, at the next report_removed().
 //   I4  A slot that becomes free takes no task while its serve call has a slot too many.
 //   I5  A run that only awaits the voters has a loan too, so that tasks without a quorum still get
 //       a slot in a partition.
@@ -116,6 +116,7 @@ private:
     std::map<CallId, Slot> lenders_;  // by SlotLendAsk: the slot of the task that waits
     std::set<Slot> returning_;        // lent slots that go when their task ends
     std::vector<Slot> gone_;
+    std::set<Slot> resumed_;  // their loans have ended since the last report_removed()
     Timers<Slot> reporting_;
     std::uint64_t last_slot_ = 0;
 };
