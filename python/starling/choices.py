@@ -8,6 +8,7 @@ Invariants:
   I3  A node without /begin gets no choices.
   I4  The results of a first sequence of successful steps imply its choices, so these can wait.
       Until something reads them, only their names are kept.
+  I5  Requests repeat the failure of a step until /begin has said which nested calls it has struck.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from .values import to_json
 
 BATCH_MAX = 1000  # choices in one request
 BATCH_BYTES = 256 * 1024
+REPEATED_MAX = 32  # failures that a request repeats
 IMPLIED_MAX = 64  # names that a new call searches
 
 _NO_NAMES = frozenset[str]()
@@ -37,6 +39,7 @@ class Choices:
         said = (replay or {}).get
         unfit = said("unfit")  # waits whose values have ended an earlier life
         self.unfit: Set[str] = set(unfit) if unfit else _NO_NAMES
+        self.spares_fallbacks: bool = said("rules", 1) >= 2  # the task began at level 15
         self.has_replayed = False
         self.has_read_saved = False
         self._all: list[Document] = []  # of all runs, oldest first
@@ -49,7 +52,10 @@ class Choices:
         self._passed: dict[str, int] = {}  # the number of those that this run has gone past
         self._latest: dict[tuple[str, str], Document] = {}
         self._nested: dict[str, set[str]] = {}
-        self._last_began = -1
+        self._path: list[Document] | None = said("path")  # a node of 0.2.0 has none
+        self._called: set[str] = set()  # the earlier calls that this run has made too
+        self._doubtful: dict[str, set[str]] = {}  # nested calls that may be struck, by failed step
+        self._unanswered: dict[int, tuple[Document, int]] = {}  # I5: with their indexes in `all`
         self._first = self._next = said("next_choice", 0)
         self._is_sequence = self._first == 0
         self._own: list[Document] = []
@@ -61,6 +67,7 @@ class Choices:
             self._failures[each["name"]] = each.get("failures", 0)
         for choice in said("choices", ()):
             self._add(choice)
+        self._first_own = len(self._all)
         calls = (*self._all, *assignment.get("steps", ()))
         self.earlier: Set[str] = {each["name"] for each in calls} if calls else _NO_NAMES
 
@@ -87,6 +94,8 @@ class Choices:
         """The index of the choice that the next call of this name replays."""
         if name in self._implied:
             self._expand()
+        if name in self.earlier:
+            self._called.add(name)
         tries = self._tries.get(name)
         while tries and (passed := self._passed.get(name, 0)) < len(tries):
             choice = self._all[tries[passed]]
@@ -118,24 +127,73 @@ class Choices:
     def nest(self, name: str, step: str) -> None:
         self._nested.setdefault(step, set()).add(name)
 
-    def rewind(self, step: str) -> set[str]:
-        """Returns the calls inside a step that has failed, which its next try makes again.
+    def missed_fallback(self, name: str) -> str | None:
+        """The call that an earlier run made after this replayed failure, and this run has not."""
+        tries = self._tries.get(name, ())
+        if not tries or self._passed.get(name, 0) < len(tries) or tries[-1] >= self._first_own:
+            return None
+        failure = self._all[tries[-1]]
+        if not is_failure(failure) or (self.has_read_saved and failure.get("before_save")):
+            return None
+        inside = self._latest.get(("began", name), {}).get("inside") or ""
+        later = self._all[tries[-1] + 1 : self._first_own]
+        exempt = {each["name"] for each in later if is_failure(each)} | self._called
+        exempt |= {each["name"] for each in self._path or () if not each.get("left", True)}
+        began = (x for x in later if x["how"] == "began" and (x.get("inside") or "") == inside)
+        names = (each["name"] for each in began if each.get("kind") != "sleep")
+        return next((x for x in names if x not in exempt and not x.startswith("starling/")), None)
 
-        This forgets the same failures and cancellations as the node does.
-        """
+    # ---- strikes
+
+    def rewind(self, step: str) -> set[str]:
+        """Returns the calls inside a step that has failed, which its next try makes again."""
         self._expand()
-        names = self._nested.pop(step, set())
-        for name in list(names):
-            names |= self.rewind(name)
+        names, left = set(), [step]
+        while left:
+            nested = self._nested.pop(left.pop(), set())
+            names |= nested
+            left += nested
+        for name in names:
             self._passed.pop(name, None)
-            tries = self._tries.get(name, [])
-            ends = [self._all[index] for index in tries]
-            if any(map(_is_failure, ends)) and not any(each.get("retries") for each in ends):
-                tries.clear()
-            tries[:] = [
-                n for n in tries if self._all[n]["how"] != "gave_up" or n < self._last_began
-            ]
+        ends = ((name, self._all[n]) for name in names for n in self._tries.get(name, ()))
+        doubtful = {name for name, choice in ends if choice["how"] != "got"}
+        if self._path is None:
+            self._strike_as_released(doubtful)
+        elif doubtful:
+            self._doubtful[step] = doubtful
         return names
+
+    def has_setback(self, name: str) -> bool:
+        return name in self._failures or (bool(self._doubtful) and self.awaits_strikes(name))
+
+    def awaits_strikes(self, name: str) -> bool:
+        return any(name in names for names in self._doubtful.values())
+
+    def take_strikes(self, sent: Document, report: Document) -> None:
+        """`report` is the response of /begin to the request `sent`."""
+        for choice in sent.get("choices", ()) if self._unanswered else ():
+            if choice["number"] in self._unanswered:
+                _, index = self._unanswered.pop(choice["number"])
+                self._doubtful.pop(choice["name"], None)
+                for each in report.get("struck") or ():
+                    if each["number"] == choice["number"]:
+                        self._strike(each["how"], each["name"], index)
+
+    def _strike(self, how: str, name: str, before: int) -> None:
+        tries = self._tries.get(name, [])
+        struck = [n for n in tries if n < before and how in ("failed", self._all[n]["how"])]
+        for index in struck if how == "failed" else struck[-1:]:
+            tries.remove(index)
+
+    def _strike_as_released(self, names: set[str]) -> None:
+        """A node of 0.2.0 does not say what it strikes."""
+        for name in names:
+            tries = self._tries[name]
+            ends = [self._all[index] for index in tries]
+            if any(map(is_failure, ends)) and not any(each.get("retries") for each in ends):
+                tries.clear()
+            elif all(each["how"] != "began" for each in self._all[tries[-1] :]):
+                self._strike("gave_up", name, len(self._all))
 
     # ---- recording
 
@@ -158,7 +216,7 @@ class Choices:
 
     def _note(self, choice: Document, keep: bool) -> None:
         how, name = choice["how"], choice["name"]
-        if how in ("failed", "gave_up") and _is_failure(choice):
+        if how in ("failed", "gave_up") and is_failure(choice):
             self._failures[name] = self.failures_of(name) + 1
         if not self.are_stored:
             return
@@ -166,6 +224,8 @@ class Choices:
             self._droppable.add(self._next)
         self._next += 1
         self._own.append(choice)
+        if name in self._doubtful and is_failure(choice):
+            self._unanswered[choice["number"]] = choice, len(self._all)
         if how not in _IN_SEQUENCE or "concurrent" in choice:
             self._urgent = len(self._own)
         self._add({**choice, "failures": self._failures[name]} if how == "failed" else choice)
@@ -180,10 +240,8 @@ class Choices:
             self.defaults.setdefault(name, []).append(part)  # it follows the call's own `got`
         elif how in _ENDS:
             self._tries.setdefault(name, []).append(len(self._all))
-        elif how == "began":
-            self._last_began = len(self._all)
-            if choice.get("inside"):
-                self.nest(name, choice["inside"])
+        elif how == "began" and choice.get("inside"):
+            self.nest(name, choice["inside"])
         self._all.append(choice)
 
     # ---- sending
@@ -211,7 +269,9 @@ class Choices:
         if has_result and self._is_sequence and self._acknowledged and not self.earlier:
             return {"choices": [], **({"replayed": True} if self.has_read_saved else {})}, 0, False
         self._expand()
-        choices, size = self._own[self._acknowledged : self._acknowledged + BATCH_MAX], 0
+        repeated = self._repeated() if self._unanswered else []
+        end = self._acknowledged + BATCH_MAX - len(repeated)
+        choices, size = self._own[self._acknowledged : end], 0
         for count, choice in enumerate(choices):
             size += len(to_json(choice)) if "value" in choice else len(choice["name"])
             if size > BATCH_BYTES:
@@ -219,10 +279,15 @@ class Choices:
                 break
         mark = self._acknowledged + len(choices)
         self._sent = max(self._sent, mark)
-        fields: Document = {"choices": choices}
+        fields: Document = {"choices": repeated + choices if repeated else choices}
         if self.has_replayed or self.has_read_saved:
             fields["replayed"] = True
         return fields, mark, mark < len(self._own)
+
+    def _repeated(self) -> list[Document]:
+        """I5"""
+        last = self._own[self._acknowledged - 1]["number"] if self._acknowledged else -1
+        return [choice for n, (choice, _) in self._unanswered.items() if n <= last][:REPEATED_MAX]
 
     def acknowledge(self, mark: int) -> None:
         self._acknowledged = max(self._acknowledged, mark)
@@ -233,6 +298,8 @@ class Choices:
         replay = assignment.get("replay")
         if not self.are_stored:
             return not (replay and replay.get("choices"))
+        if self._unanswered:  # the node knows their strikes only under the earlier award
+            return False
         if replay is None or not self._first <= replay.get("next_choice", 0) <= self._next:
             return False
         own = {each["number"]: (each["how"], each["name"]) for each in self._own}
@@ -248,7 +315,7 @@ def _has_defaults(value: object) -> bool:
     return isinstance(value, dict) and "defaults" in value
 
 
-def _is_failure(choice: Document) -> bool:
+def is_failure(choice: Document) -> bool:
     """A cancelled step counts as failed."""
     how: str = choice["how"]
     return how == "failed" or (how == "gave_up" and choice.get("kind", "step") == "step")
@@ -264,7 +331,7 @@ def failed_steps(choices: Iterable[Document]) -> dict[str, bool]:
         elif choice["how"] in _ENDS:
             ends[choice["name"]] = index, choice
     steps = {name for name, (_, kind) in began.items() if kind == "step"}
-    failed = {name: index for name, (index, choice) in ends.items() if _is_failure(choice)}
+    failed = {name: index for name, (index, choice) in ends.items() if is_failure(choice)}
     built = (n for name, (n, kind) in began.items() if kind != "sleep" and name not in failed)
     last = max(built, default=-1)
     return {

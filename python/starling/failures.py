@@ -7,6 +7,7 @@ from typing import NoReturn
 
 from .errors import Failed
 
+ESCAPED_BYTES = 600
 REMEMBERED_MAX = 1000  # each exception keeps the variables of its frames alive
 
 
@@ -27,6 +28,12 @@ class Failure:
     is_final: bool = False  # another attempt would fail in the same way
     is_unfit: bool = False  # the step's own function has returned, but its result is of no use
     number: int = 0  # among the failures of that name in all runs
+
+    @property
+    def escaped(self) -> list[str]:
+        """The nested calls that this failure has come from, as far as a choice has room."""
+        room = ESCAPED_BYTES
+        return [name for name in self.names[:-1] if (room := room - len(name.encode()) - 3) >= 0]
 
 
 class Failures:

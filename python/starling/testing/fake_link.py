@@ -10,12 +10,14 @@ import time
 from collections.abc import Collection
 from typing import Any, NamedTuple
 
-from ..choices import Choices, failed_steps
+from ..choices import Choices
 from ..delivery import SETTLE_MAX, Call, Delivery
+from ..errors import Reject
 from ..records import Document
 from ..runs import Run
 from ..step_log import StepLog
 from ..step_values import as_replayed
+from .fake_history import FakeHistory
 
 
 class FakeChunk(NamedTuple):
@@ -37,6 +39,7 @@ class FakeLocks:
 
     def __init__(self) -> None:
         self._fences: dict[str, int] = {}
+        self.report: Document | None = None  # with which the run was ended
 
     def enter(self, key: str, block: object, agent: str) -> None:
         self._fences[key] = next(self._tokens)
@@ -48,7 +51,12 @@ class FakeLocks:
         return self._fences.get(key, 0)
 
     def end_run(self, action: str, fields: Document) -> None:
-        raise AssertionError("no other task can hold the lock of a fake task")
+        self.report = self.report or fields
+
+    def raise_if_ended(self) -> None:
+        """A node would dead-letter the task."""
+        if self.report is not None:
+            raise Reject(self.report["reason"])
 
 
 class FakeLink:
@@ -63,7 +71,7 @@ class FakeLink:
         self.locks = FakeLocks()
         self.chunks: list[FakeChunk] = []
         self._header: list[Any] = []  # the saved chunks that this run may still repeat
-        self._choices: list[Document] = []
+        self._history = FakeHistory()
         self._subtasks: dict[Call, asyncio.Task[None]] = {}
 
     async def check(self) -> None:
@@ -90,12 +98,13 @@ class FakeLink:
         raise NotImplementedError
 
     def new_log(self, id: str, run: Run | None = None) -> StepLog:
-        steps, replay = list(self.steps.values()), {"choices": self._choices, "mesh": "fake"}
+        steps, replay = list(self.steps.values()), self._history.replay()
         assignment = copy.deepcopy(
             {"id": id, "steps": steps, "saved": self.saved, "replay": replay}
         )
         self.chunks = [each for each in self.chunks if each.scope or each.is_saved]
         self._header = [each.data for each in self.chunks if not each.scope]
+        self.locks.report = None
         self.delivery = Delivery(self, Choices(assignment), run)
         return StepLog(assignment, self, "test")
 
@@ -103,14 +112,7 @@ class FakeLink:
         """Stores the last choices. After a failed run, it strikes failures as a node does."""
         self._take_choices()
         if escaped is not None:
-            failed = failed_steps(self._choices)
-            kept = {name for name in failed if failed[name] and escaped and name not in escaped}
-            waits = {each["name"] for each in self._choices if "kind" in each}
-            struck = (failed.keys() - kept) | waits.intersection(escaped)
-            self._choices = [each for each in self._choices if each["name"] not in struck]
-            while inner := {x["name"] for x in self._choices if x.get("inside") in struck}:
-                self._choices = [each for each in self._choices if each["name"] not in inner]
-                struck = inner
+            self._history.fail_attempt(escaped)
 
     def record(self, name: str, kind: str, value: Any, details: Any = None) -> Document:
         value = as_replayed(name, value)
@@ -140,8 +142,7 @@ class FakeLink:
         elif action == "save":
             self.saved = copy.deepcopy(fields["value"])
             self.chunks = [each._replace(is_saved=True) for each in self.chunks]
-            for choice in self._choices:
-                choice["before_save"] = choice["how"] != "got"
+            self._history.note_save()
         return {"counts": True}
 
     async def begin(self, calls: list[Call]) -> None:
@@ -184,9 +185,9 @@ class FakeLink:
             self._subtasks.pop(call, None)
 
     def _take_choices(self) -> None:
-        choices, has_more = self.delivery.choices, True
+        choices, has_more = self.delivery.choices, self.locks.report is None
         while has_more:
             fields, mark, has_more = choices.batch()
             choices.acknowledge(mark)
-            for choice in fields["choices"]:
-                self._choices.append({**choice, "failures": choices.failures_of(choice["name"])})
+            struck = [each for choice in fields["choices"] for each in self._history.add(choice)]
+            choices.take_strikes(fields, {"struck": struck})

@@ -22,6 +22,7 @@ from ..inputs import Kind, decoding
 from ..limits import Amount
 from ..mail import Message
 from ..mail_handler import _HandledMessage, _Noted
+from ..misled import end_if_misled
 from ..named_errors import NoSuchOption
 from ..records import Document
 from ..runs import Run, current_run
@@ -131,7 +132,7 @@ class _FakeMesh(FakeLink):
         super().__init__()
 
     async def check(self) -> None:
-        if self._task.stopped:
+        if self._task.stopped or self.locks.report:
             raise asyncio.CancelledError
 
     async def progress(self, note: str) -> bool:
@@ -361,13 +362,15 @@ async def _with_steps(task: FakeTask[Any], handler: Awaitable[Any]) -> Any:
         return await handler
     except Exception as error:
         escaped, grace = [name for each in log.failures.behind(error) for name in each.names], GRACE
+        end_if_misled(log, error)
         raise
     except asyncio.CancelledError:
         grace = 0.0
         raise
     finally:
         await log.close(grace)
-        task._mesh.end_run(escaped)
+        task._mesh.end_run(None if task._mesh.locks.report else escaped)
+        task._mesh.locks.raise_if_ended()
 
 
 def _kind_of(item: object, items: list[Any]) -> Kind:

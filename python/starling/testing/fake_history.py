@@ -1,0 +1,104 @@
+"""The choices of a fake task, which are struck as a node strikes them (design/choices.md).
+
+tests/replay/rules.json holds this and the node to the same rules.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable
+
+from ..choices import is_failure
+from ..records import Document
+
+
+class FakeHistory:
+    def __init__(self) -> None:
+        self.choices: list[Document] = []
+        self._failures = Counter[str]()
+        self._began: dict[str, Document] = {}  # by name; a strike does not remove these
+        self._before_save: set[str] = set()
+
+    def replay(self) -> Document:
+        """That part of an assignment."""
+        failed, built_until = self._failed(), self._built_until()
+        path = [
+            {
+                "name": name,
+                "kind": began.get("kind", "step"),
+                "inside": began.get("inside", ""),
+                "before_save": name in self._before_save,
+                "failed": name in failed,
+                "built_on": failed.get(name, built_until) < built_until,
+            }
+            for name, began in self._began.items()
+            if any(each["name"] == name for each in self.choices)
+        ]
+        return {"choices": self.choices, "mesh": "fake", "rules": 2, "path": path}
+
+    def add(self, choice: Document) -> list[Document]:
+        """Returns the nested calls that the choice has struck."""
+        name = choice["name"]
+        self._failures[name] += is_failure(choice)
+        self.choices.append({**choice, "failures": self._failures[name]})
+        if choice["how"] == "began":
+            self._began[name] = choice
+        if not is_failure(choice):
+            return []
+        nested = self._nested_in(name)
+        failed = self._strike(nested, (choice.get("value") or {}).get("escaped", ()))
+        struck = [("failed", each) for each in failed]
+        struck += [("gave_up", each) for each in nested if self._strike_last_gave_up(each)]
+        return [{"number": choice["number"], "how": how, "name": each} for how, each in struck]
+
+    def note_save(self) -> None:
+        self._before_save = set(self._began)
+        for choice in self.choices:
+            choice["before_save"] = choice["how"] in ("failed", "gave_up")
+
+    def fail_attempt(self, escaped: Collection[str]) -> None:
+        self._strike(self._began, escaped)
+
+    def _strike(self, names: Iterable[str], escaped: Collection[str]) -> list[str]:
+        failed, built_until = self._failed(), self._built_until()
+        tried = {each["name"] for each in self.choices if is_failure(each)}
+        tried -= {each["name"] for each in self.choices if each.get("retries")}
+        struck = [
+            name
+            for name in names
+            if name in tried and (name in escaped or failed.get(name, -1) > built_until)
+        ]
+        self.choices = [each for each in self.choices if each["name"] not in struck]
+        return struck
+
+    def _strike_last_gave_up(self, name: str) -> bool:
+        """A wait after which nothing began was cancelled together with its step."""
+        for choice in reversed(self.choices):
+            if choice["name"] == name and choice["how"] == "gave_up":
+                self.choices.remove(choice)
+                return True
+            if choice["name"] == name or choice["how"] == "began":
+                break
+        return False
+
+    def _nested_in(self, step: str) -> list[str]:
+        names = [step]
+        for outer in names:
+            inside = (x for x, began in self._began.items() if began.get("inside") == outer)
+            names += [name for name in inside if name not in names]
+        return names[1:]
+
+    def _failed(self) -> dict[str, int]:
+        """The index of each call's last outcome, if that is a failure."""
+        ends = ("got", "failed", "gave_up")
+        last = {x["name"]: n for n, x in enumerate(self.choices) if x["how"] in ends}
+        return {name: n for name, n in last.items() if is_failure(self.choices[n])}
+
+    def _built_until(self) -> int:
+        failed = self._failed()
+        building = (
+            n
+            for n, each in enumerate(self.choices)
+            if each["how"] == "began" and each.get("kind") != "sleep" and each["name"] not in failed
+        )
+        return max(building, default=-1)
