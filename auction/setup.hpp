@@ -1,0 +1,39 @@
+// The values with which a node starts and observes its auctions.
+//
+// Values: thread safe to read.
+#pragma once
+
+#include "auction/task/members.hpp"
+#include "auction/task/seats.hpp"
+#include "auction/task/timing.hpp"
+#include "base/ids.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+
+namespace starling::auction {
+
+struct Setup {
+    NodeId self;
+    Boot boot;
+    std::uint64_t random_seed = 0;
+    Timing timing;
+    std::shared_ptr<NodeInterner> numbers = {};  // see Members
+    bool may_have_forgotten = false;             // see Custodian: its disk is another one
+    Seats seats = {};
+};
+
+enum class Leaving : std::uint8_t { dead, left };
+
+struct Gauges {
+    std::size_t auctions_open = 0;    // tasks run by this node
+    std::size_t tasks_waiting = 0;    // of these, without a worker
+    std::size_t tasks_running = 0;    // by local workers
+    std::size_t results_offered = 0;  // not settled yet
+    std::size_t custody_unfinished = 0;
+    std::size_t custody_finished = 0;
+    std::size_t custody_dormant = 0;  // suspended, and only on the disk
+};
+
+}  // namespace starling::auction

@@ -1,0 +1,65 @@
+#include "node/services/steps/closing_steps.hpp"
+
+#include "auction/auctions.hpp"
+#include "node/services/tasks/log_values.hpp"
+#include "node/services/tasks/task_values.hpp"
+
+#include <utility>
+
+namespace starling::node {
+
+ClosingSteps::ClosingSteps(const Cores& cores)
+    : logs_(cores.auctions.closing_logs()), blobs_(cores.blobs) {}
+
+void ClosingSteps::keep(RunSteps run, const Turn& turn) {
+    if (!logs_.state_of(run.award)) return;
+    write_choices(run, turn);
+    const TaskId task = run.award.task;
+    runs_.insert_or_assign(task, std::move(run));
+}
+
+void ClosingSteps::write_choices(RunSteps& run, const Turn& turn) {
+    if (auto entry = run.take_unwritten(wall_ms(turn.now.wall)))
+        logs_.add(run.award, std::move(*entry));
+}
+
+RunSteps* ClosingSteps::take_choices(const Award& named, const std::optional<RunChoices>& sent,
+                                     const Turn& turn) {
+    const auto award = award_of(named);
+    const auto state = award ? logs_.state_of(*award) : std::nullopt;
+    if (!state) return nullptr;
+    forget_sealed();
+    RunSteps& run = runs_.try_emplace(award->task, *award, *state).first->second;
+    if (!sent) return &run;
+    for (const TaskChoice& choice : sent->choices) {
+        if (choice.number < run.history.next_choice()) continue;
+        const bool is_plain = choice.how == ChoiceKind::began || choice.how == ChoiceKind::got;
+        if (!is_plain || run.choose(choice)) break;  // I1
+        if (run.is_batch_full()) write_choices(run, turn);
+    }
+    write_choices(run, turn);
+    return &run;
+}
+
+void ClosingSteps::take(const StepRecordAsk& ask, const Turn& turn) {
+    RunSteps* run = take_choices(ask.award, ask.choices, turn);
+    if (run == nullptr) return;
+    const auto step = run->claim(ask.step, TaskStepKind::step);
+    if (!step || (*step)->result) return;
+    auto value = stored_value(blobs_, ask.value, limits::value_bytes, turn);
+    if (!value) return;
+    auction::LogEntry entry{.name = ask.step,
+                            .value = std::move(*value),
+                            .recorded_ms = wall_ms(turn.now.wall),
+                            .only_life = run->epoch.life(),  // I2
+                            .took = ask.took};
+    if (run->admit(entry)) return;
+    (*step)->result = entry;
+    logs_.add(run->award, std::move(entry));
+}
+
+void ClosingSteps::forget_sealed() {
+    std::erase_if(runs_, [&](const auto& each) { return !logs_.state_of(each.second.award); });
+}
+
+}  // namespace starling::node
