@@ -309,7 +309,10 @@ Result<void> StepClient::save(const Value& value) {
     log_.hold(RunLog::Mark::step);
     const auto report = post("save", {{"value", value}});
     if (!report) return tl::unexpected(report.error());
-    return log_.replace_saved(value);
+    if (auto copied = log_.replace_saved(value); !copied) return copied;
+    // A script that has not read the saved value would start from the top.
+    if (choices().has_read_saved()) hand_over_if_draining();
+    return {};
 }
 
 Result<Value> StepClient::wait(const Value::Map& fields) {

@@ -336,7 +336,7 @@ class Attempt:
             self._timer.cancel()
         if delivery.running or delivery.left:
             self._listen()
-        elif delivery.fresh and self.hands_over():
+        elif (delivery.fresh or delivery.handovers) and self.hands_over():
             self._suspend({})
         elif delivery.listening or self._resumer:
             self._on_idle()

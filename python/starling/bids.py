@@ -10,6 +10,8 @@ from .errors import Invalid
 from .generics import T
 
 NUMBERS = ("cost", "seconds", "confidence")
+# A Python worker adds these labels itself (rolling.py).
+BUILD_LABEL, PAYLOAD_LABEL = "starling/build", "starling/payload"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -120,8 +122,11 @@ class Worker:
     breaker: str  # closed, open or half_open
     contract: str  # of the skill's payloads, such as "order/4"; empty if there is none
     result_contract: str
+    build: str = ""  # identifies the code of a Python worker
 
     @classmethod
     def of(cls, document: dict[str, Any]) -> Worker:
-        fields = {name: document[name] for name in cls.__dataclass_fields__}
-        return cls(**fields | {"labels": fields["labels"] or {}, "bid": Bid.of(fields["bid"])})
+        fields = {name: document[name] for name in cls.__dataclass_fields__ if name != "build"}
+        labels = dict(fields["labels"] or {})
+        build, _ = labels.pop(BUILD_LABEL, ""), labels.pop(PAYLOAD_LABEL, "")
+        return cls(**fields | {"labels": labels, "bid": Bid.of(fields["bid"])}, build=build)

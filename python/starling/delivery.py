@@ -134,6 +134,7 @@ class Delivery:
         # The steps and saves that need the slot, each with the task to cancel.
         self.running: dict[Call, asyncio.Task[Any] | None] = {}
         self.left: list[Call] = []  # they were open when the handler ended
+        self.handovers = 0  # branches that wait to be handed over (handover.py)
         self.is_over = False
         self.may_be_failing = False  # the last outcome was a failure
         self._link: Link = weakref.proxy(link)  # a cycle would leave each run to the collector

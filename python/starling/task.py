@@ -18,6 +18,7 @@ from .errors import Invalid
 from .events import Event, moment
 from .fences import refuse_fence
 from .generics import UNTYPED, R, T, TypeOf
+from .handover import hand_over
 from .limits import Amount
 from .offers import TASK_DURATIONS, SubtaskOptions, result_of, subtask_fields
 from .questions import DAY, question_fields
@@ -234,10 +235,14 @@ class Task(Generic[T]):
     async def save(self, state: Any) -> None:
         """Replaces `saved`, and returns when a quorum has stored the value.
 
+        If the handler has read `saved`, a draining worker then hands the task over.
+
         Args:
             state: Any value of up to 16 MiB. Use starling.decode() to get a typed value back.
         """
         await self._log.save(state)
+        if self._log.choices.has_read_saved:  # otherwise the next run would start from the top
+            await hand_over(self._log)
 
     async def sleep(self, name: str, seconds: Duration) -> None:
         """Waits for some time. The first run that gets here fixes the time to wake up.
