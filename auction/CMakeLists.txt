@@ -67,6 +67,7 @@ target_sources(starling_auction PRIVATE
   retention/finished_tasks.cpp
   retention/retention.cpp
   retention/task_archive.cpp
+  steps/closing_logs.cpp
   steps/log_reads.cpp
   steps/log_writer.cpp
   steps/step_log.cpp

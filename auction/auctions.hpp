@@ -33,6 +33,7 @@
 #include "auction/results/long_results.hpp"
 #include "auction/results/pickups.hpp"
 #include "auction/retention/bid_archive.hpp"
+#include "auction/setup.hpp"
 #include "auction/task/members.hpp"
 #include "auction/task/timing.hpp"
 #include "base/effects.hpp"
@@ -47,28 +48,6 @@
 #include <vector>
 
 namespace starling::auction {
-
-struct Setup {
-    NodeId self;
-    Boot boot;
-    std::uint64_t random_seed = 0;
-    Timing timing;
-    std::shared_ptr<NodeInterner> numbers = {};  // see Members
-    bool may_have_forgotten = false;             // see Custodian: its disk is another one
-    Seats seats = {};
-};
-
-enum class Leaving : std::uint8_t { dead, left };
-
-struct Gauges {
-    std::size_t auctions_open = 0;    // tasks run by this node
-    std::size_t tasks_waiting = 0;    // of these, without a worker
-    std::size_t tasks_running = 0;    // by local workers
-    std::size_t results_offered = 0;  // not settled yet
-    std::size_t custody_unfinished = 0;
-    std::size_t custody_finished = 0;
-    std::size_t custody_dormant = 0;  // suspended, and only on the disk
-};
 
 class Auctions {
 public:
@@ -299,6 +278,9 @@ public:
         return participant_.write_log(award, std::move(change), now);
     }
 
+    // The runs that were told to stop, and may still record what they have done.
+    [[nodiscard]] ClosingLogs& closing_logs() { return participant_.closing_logs(); }
+
     // Ends the run. A Settled says whether a majority has confirmed the waits of `change`.
     // REQUIRES: the task has a key.
     ReportVerdict suspend(const Award& award, LogChange change, Afterwards afterwards, Moment now,
@@ -344,6 +326,9 @@ public:
     void watch_end(const TaskId& task, bool is_on) { custodian_.alarms().watch_end(task, is_on); }
 
     void look_again(const TaskId& task, BootTime time) { custodian_.alarms().look_at(task, time); }
+
+    // Asks the voters to wake a task that is suspended under this epoch. They send no reply.
+    void rouse(const TaskId& task, const Epoch& epoch, Effects& out) const;
 
     // Does nothing if the task has changed since take_due() gave `custody`.
     void wake(Custody custody, Wakeup wakeup, Moment now, Effects& out);

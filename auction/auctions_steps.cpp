@@ -108,6 +108,12 @@ std::size_t Auctions::room_for_wakeups(std::size_t wanted) const {
     return announcer_.woken_count() < limits::auctions_open ? wanted : 0;
 }
 
+void Auctions::rouse(const TaskId& task, const Epoch& epoch, Effects& out) const {
+    std::vector<NodeId> voters = members_.custodians_of_key(task);
+    std::erase_if(voters, [&](const NodeId& node) { return !members_.is_alive(node); });
+    out.send_all(voters, Progress{{{task, epoch, DutyNote::roused}}});
+}
+
 void Auctions::wake(Custody custody, Wakeup wakeup, Moment now, Effects& out) {
     const TaskId& task = custody.record.id;
     if (!custodian_.is_suspended_under(task, custody.highest)) return;
@@ -124,8 +130,13 @@ void Auctions::wake(Custody custody, Wakeup wakeup, Moment now, Effects& out) {
     });
 }
 
-// Answers another voter's list of dormant tasks, and uses its answer to this voter's list.
+// Returns whether the duty concerns a suspended task: a request to wake it, an item of another
+// voter's list of dormant tasks, or the answer to this voter's list.
 bool Auctions::compare_suspended(const Duty& duty, Progress& answer, BootTime now, Effects& out) {
+    if (duty.note == DutyNote::roused) {
+        custodian_.rouse(duty.task, duty.epoch, now);
+        return true;
+    }
     if (duty.note == DutyNote::suspended) {
         if (custodian_.outdates(duty)) {
             answer.duties.push_back({duty.task, duty.epoch, DutyNote::outdated});

@@ -60,6 +60,7 @@ target_sources(starling_cli PRIVATE
   commands/state.cpp
   commands/task_output.cpp
   commands/tasks.cpp
+  commands/wake.cpp
   commands/tokens.cpp
   commands/votes.cpp
   commands/wait.cpp

@@ -283,6 +283,7 @@ target_sources(starling_node PRIVATE
   services/state/watchers.cpp
   services/steps/block_choices.cpp
   services/steps/choice_rules.cpp
+  services/steps/closing_steps.cpp
   services/steps/event_topics.cpp
   services/steps/graph_service.cpp
   services/steps/owned_waits.cpp
@@ -295,6 +296,7 @@ target_sources(starling_node PRIVATE
   services/steps/voter_duties.cpp
   services/steps/wait_probes.cpp
   services/steps/wait_release.cpp
+  services/steps/wake_service.cpp
   services/steps/wakeup_rules.cpp
   services/tasks/call_history.cpp
   services/tasks/deadline_service.cpp

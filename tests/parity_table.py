@@ -397,4 +397,7 @@ TABLE = [
         "requeue_with_dependents, requeue_graph",
         "POST /v1/dead-letters/{task}/requeue-graph", "dead requeue --dependents",
         "requeue_dead_letter", NOT_FOR_MODELS),
+    row("Wake suspended tasks", "TaskWakeAsk", "wake_task, wake_skill",
+        "POST /v1/tasks/{task}/wake, POST /v1/skills/{skill}/wake", "task wake", "wake",
+        NOT_FOR_MODELS),
 ]

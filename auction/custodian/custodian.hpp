@@ -25,7 +25,8 @@
 //  I10  A result in pieces is stored once all of them are here; one that a majority has accepted is
 //       final at once, and its pieces follow.
 //  I11  The head of a step log is stored only with all of its segments, and only in place of a
-//       lesser one. It counts as a vote only at or above the highest epoch.
+//       lesser one. It counts as a vote only at or above the highest epoch, or as a closing write
+//       in the life that has ended (steps/closing_logs.hpp).
 //  I12  A suspended task has no runner to watch. After a second without use it is only on the disk,
 //       and every message about it waits until it has been read back.
 //       The same happens to a task that waits for a worker, once many are in memory.
@@ -156,6 +157,9 @@ public:
     [[nodiscard]] std::optional<BootTime> deadline_of(const TaskId& task) const;
 
     [[nodiscard]] BootTime last_deadline() const { return last_deadline_; }
+
+    // Makes the task due as a roused one, if it is suspended under this epoch.
+    void rouse(const TaskId& task, const Epoch& epoch, BootTime now);
 
     // Up to `room` tasks to look at: see Auctions::take_due.
     [[nodiscard]] std::vector<Custody> take_due(std::size_t room, Moment now, Effects& out);
@@ -309,6 +313,8 @@ private:
     void retire(const TaskId& task, Effects& out);
 
     // custodian_steps.cpp
+    Verdict on_closing_write(const NodeId& from, const LogWrite& message, Custody& entry,
+                             BootTime now, Effects& out);
     bool take_head(Custody& entry, const HeadPtr& head, const Bytes& last, BootTime now,
                    Effects& out);
     void store_log(Custody& entry, const HeadPtr& head, std::span<const Bytes> segments,
@@ -416,8 +422,9 @@ private:
     DormantTasks dormant_;
     QueueWatch queues_{members_, timing_, dormant_};
     std::size_t in_memory_max_ = 4 * limits::tasks_waiting / 1000;
-    std::set<TaskId> unclaimed_;  // dormant, and being read because their runner lacks them
-    std::set<TaskId> due_;        // taken from the alarms, and being read
+    std::set<TaskId> unclaimed_;      // dormant, and being read because their runner lacks them
+    std::set<TaskId> due_;            // taken from the alarms, and being read
+    std::map<TaskId, Epoch> roused_;  // until they are due
     SubtaskIndex subtasks_{{entries_, unfinished_, dormant_, archive_}, alarms_};
     DormantComparison comparison_{members_, dormant_};
     std::set<TaskId> unskipped_;  // dormant during a forced recovery, and not read back yet

@@ -25,6 +25,11 @@ bool is_dead_letter(const Custody& entry) {
            !entry.held->outcome.dropped;
 }
 
+// REQUIRES: the task has ended.
+bool has_ended_early(const Custody& entry) {
+    return entry.held->outcome.ending != Ending::done && !entry.held->outcome.dropped;
+}
+
 }  // namespace
 
 bool Custodian::must_copy(const LogWrite& message) const {
@@ -63,6 +68,7 @@ Verdict Custodian::on_log_write(const NodeId& from, const LogWrite& message, Mom
     if (!is_coordinator && was_another(entry.attempts, head.epoch, from)) {
         return Verdict::not_invited;
     }
+    if (message.is_closing) return on_closing_write(from, message, entry, now.boot_time, out);
     const LogHead* own = entry.head.get();
     const bool is_passed = own != nullptr && own->epoch > head.epoch && own->version > head.version;
     if (entry.accepted || is_passed) return refuse(LogVerdict::over);
@@ -75,6 +81,26 @@ Verdict Custodian::on_log_write(const NodeId& from, const LogWrite& message, Mom
         }
     }
     answer_write(from, message, LogVerdict::stored, out);
+    return Verdict::done;
+}
+
+// I11. The next life starts from the heads of a majority, and none of those voters takes this write
+// afterwards. So that life has every closing write that was confirmed.
+Verdict Custodian::on_closing_write(const NodeId& from, const LogWrite& message, Custody& entry,
+                                    BootTime now, Effects& out) {
+    const LogHead& head = *message.head;
+    const LogHead* own = entry.head.get();
+    const bool is_passed =
+        entry.highest.life() > head.epoch.life() || (own != nullptr && own->epoch > head.epoch);
+    if (is_passed || !entry.accepted || !has_ended_early(entry)) {
+        const bool may_end = !is_passed && !entry.accepted;
+        answer_write(from, message, may_end ? LogVerdict::stale : LogVerdict::passed, out);
+        return Verdict::stale;
+    }
+    if (head.outranks(own) && !take_head(entry, message.head, message.segment, now, out)) {
+        return retry_later(message.task, {from, message}, out) ? Verdict::later : Verdict::crowded;
+    }
+    answer_write(from, message, LogVerdict::closed, out);
     return Verdict::done;
 }
 
@@ -114,6 +140,7 @@ void Custodian::store_log(Custody& entry, const HeadPtr& head, std::span<const B
     entry.highest = std::max(entry.highest, head->epoch);
     // The head's coordinator found no outcome at a majority, so this one was never accepted.
     if (entry.held && !entry.accepted && entry.held->epoch < head->epoch) entry.held.reset();
+    if (entry.accepted) end_log(entry, out);
     keep_state(entry, now, out);
     if (entry.is_suspended()) watch(entry, now);
 }
@@ -121,7 +148,7 @@ void Custodian::store_log(Custody& entry, const HeadPtr& head, std::span<const B
 // A head that some holder of an epoch has written may be copied at any time: that is no vote.
 bool Custodian::wants_head(const Custody& entry, const HeadPtr& head) {
     return head != nullptr && head->outranks(entry.head.get()) &&
-           (!entry.accepted || is_dead_letter(entry) ||
+           (!entry.accepted || has_ended_early(entry) ||
             (head->has_output && !entry.held->outcome.dropped)) &&
            head->epoch.life() >= entry.record.first_life &&
            head->epoch.life() <= entry.record.home.life;

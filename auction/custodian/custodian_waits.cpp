@@ -24,6 +24,7 @@ void Custodian::reindex(Custody& entry, BootTime now) {
     if (suspended == entry.indexed) return;
     if (entry.indexed != nullptr) alarms_.remove(task, *entry.indexed);
     entry.indexed = suspended;
+    roused_.erase(task);
     if (suspended == nullptr) return;
     alarms_.add(task, *suspended, now);
     if (entry.deadline) alarms_.look_at(task, *entry.deadline);
@@ -33,6 +34,7 @@ void Custodian::reindex(Custody& entry, BootTime now) {
 void Custodian::unindex(Custody& entry) {
     const TaskId& task = entry.record.id;
     if (entry.indexed != nullptr) alarms_.remove(task, *entry.indexed);
+    roused_.erase(task);
     subtasks_.set(entry.record, false);
     if (const auto catch_up = catch_ups_.extract(task)) log_reads_.cancel(catch_up.mapped().read);
     ended_log_bytes_ -= entry.counted_log_bytes;
@@ -68,6 +70,12 @@ void Custodian::announce_end(const Custody& entry, BootTime now) {
     if (entry.head->wakeups > 0) resumed_ends_.push_back(task);
 }
 
+void Custodian::rouse(const TaskId& task, const Epoch& epoch, BootTime now) {
+    if (!is_suspended_under(task, epoch)) return;
+    roused_[task] = epoch;
+    alarms_.look_at(task, now);
+}
+
 std::vector<Custody> Custodian::take_due(std::size_t room, Moment now, Effects& out) {
     alarms_.on_tick(now);
     while (due_.size() < room) {
@@ -79,8 +87,11 @@ std::vector<Custody> Custodian::take_due(std::size_t room, Moment now, Effects& 
     std::vector<Custody> due;
     std::erase_if(due_, [&](const TaskId& task) {
         const Custody* entry = find(task);
-        if (entry != nullptr) due.push_back(*entry);
-        return !is_on_disk(task);
+        if (is_on_disk(task)) return false;
+        const auto roused = roused_.extract(task);
+        if (entry != nullptr)
+            due.emplace_back(*entry).is_roused = roused && roused.mapped() == entry->highest;
+        return true;
     });
     for (const Custody& entry : due) {
         if (entry.is_suspended() && entry.deadline && *entry.deadline > now.boot_time) {

@@ -5,7 +5,7 @@
 namespace starling::auction {
 
 void LogWrite::encode(Writer& out) const {
-    write_fields(out, task, *head, segment, attempts);
+    write_all_but(is_closing ? 0U : 1U, out, task, *head, segment, attempts, is_closing);
 }
 
 bool LogWrite::decode(Reader& in, LogWrite& message) {
@@ -13,6 +13,7 @@ bool LogWrite::decode(Reader& in, LogWrite& message) {
     message.head = take_head(in);
     message.segment = take_bytes(in, segment_bytes_max + 1024);
     take_list(in, message.attempts, 1);
+    if (in.remaining() > 0) read_field(in, message.is_closing);
     const LogHead* head = message.head.get();
     const bool is_named =
         head != nullptr && (message.segment.empty() ||
@@ -30,7 +31,7 @@ bool LogWritten::decode(Reader& in, LogWritten& message) {
     message.task = in.id<TaskId>();
     take(in, message.epoch);
     read_field(in, message.version);
-    message.verdict = take_enum<LogVerdict>(in, 4);
+    message.verdict = take_enum<LogVerdict>(in, 6);
     take(in, message.highest);
     message.electorate = in.uint();
     return in.ok();

@@ -18,9 +18,10 @@ struct LogWrite {
     static constexpr Kind kind = Kind::log_write;
 
     TaskId task;
-    HeadPtr head;         // never null
-    Bytes segment{};      // the head's last one, if it is new
-    Attempts attempts{};  // of a run that suspends the task: its own
+    HeadPtr head;             // never null
+    Bytes segment{};          // the head's last one, if it is new
+    Attempts attempts{};      // of a run that suspends the task: its own
+    bool is_closing = false;  // from level 15: the run was told to stop (steps/closing_logs.hpp)
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, LogWrite& message);
@@ -31,6 +32,8 @@ enum class LogVerdict : std::uint8_t {
     stale,    // a higher epoch was granted, which may yet go to the same run
     over,     // the task has ended, or a later epoch has written more
     lacking,  // nobody has given this voter the head's earlier segments
+    closed,   // it has stored a closing write
+    passed,   // it will never store this closing write
 };
 
 struct LogWritten {

@@ -417,7 +417,7 @@ void Duty::encode(Writer& out) const {
 bool Duty::decode(Reader& in, Duty& duty) {
     duty.task = in.id<TaskId>();
     take(in, duty.epoch);
-    duty.note = take_enum<DutyNote>(in, 6);
+    duty.note = take_enum<DutyNote>(in, 7);
     return in.ok();
 }
 

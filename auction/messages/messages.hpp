@@ -373,6 +373,7 @@ enum class DutyNote : std::uint8_t {
     finished,   // runner to custodian: the outcome stored under this epoch is accepted
     suspended,  // voter to voter: the task is suspended here under this epoch
     outdated,   // the reply of a voter that knows a later state
+    roused,     // from level 15, to a voter: wake the task if it is suspended under this epoch
 };
 
 struct Duty {

@@ -48,6 +48,7 @@ WorkerVerdict Participant::worker_waiting(const std::string& skill, WorkerId wor
     workers_[worker].grace = owner.grace;
     workers_[worker].skills.insert(skill);
     workers_[worker].winding_down.reset();
+    closing_.seal(worker);
     set_state(worker, WorkerState::waiting, now);
     return WorkerVerdict::waiting;
 }
@@ -59,6 +60,7 @@ void Participant::worker_gone(WorkerId worker, Moment now, Effects& out) {
     const std::set<std::string> skills = known->second.skills;
     const AgentId owner = known->second.owner;
     workers_.erase(known);
+    closing_.seal(worker);
     FailureReason reason = FailureReason::released;
     for (const std::string& skill : skills) {
         const RosterEntry& entry = *roster_.find(skill, owner);
@@ -293,6 +295,7 @@ void Participant::assign(const AcceptProposal& message, WorkerId worker, Moment 
     if (held_for) release(*held_for, now.boot_time);
     const TaskId task = message.record.id;
     const std::uint32_t attempt = message.run > 0 ? message.run : message.epoch.round;
+    closing_.forget(task);
     Worker& slot = workers_.at(worker);
     slot.lineage = lineage_of(message.record.spec);
     slot.lineage.push_back(task);

@@ -35,6 +35,7 @@
 #include "auction/participant/turned_away.hpp"
 #include "auction/results/long_results.hpp"
 #include "auction/shared.hpp"
+#include "auction/steps/closing_logs.hpp"
 #include "auction/steps/log_reads.hpp"
 #include "auction/steps/log_writer.hpp"
 #include "auction/task/members.hpp"
@@ -120,6 +121,8 @@ public:
     Verdict on_log_written(const NodeId& from, const LogWritten& message, Moment now, Effects& out);
     void on_log_read(const LogReads::Ended& read, Moment now, Effects& out);
 
+    [[nodiscard]] ClosingLogs& closing_logs() { return closing_; }
+
     [[nodiscard]] std::vector<LogNews> take_log_news() { return std::exchange(log_news_, {}); }
 
     [[nodiscard]] std::vector<StuckRun> take_stuck() { return std::exchange(stuck_, {}); }
@@ -127,7 +130,8 @@ public:
     [[nodiscard]] bool has_log_news() const { return !log_news_.empty(); }
 
     // Whether a local handler works on the task or on one below it. A handler that was told to stop
-    // counts until it reports, or until its grace period has ended.
+    // counts until it reports, or until its grace period has ended, and while its closing log is
+    // written.
     [[nodiscard]] bool has_handlers(const TaskId& task, BootTime now) const;
     // TaskSpec::ancestors for a subtask of this task; empty unless the task runs here.
     [[nodiscard]] std::vector<TaskId> ancestors_under(const TaskId& parent) const;
@@ -301,6 +305,7 @@ private:
     void write_on(Job& job, Moment now, Effects& out);
     void after_confirmation(Job& job, Moment now, Effects& out);
     void give_up_log(Job& job, Moment now, Effects& out);
+    void begin_closing(const Job& job, bool has_worker);
     void close_log(Job& job);
     void make_way(const TaskId& task, const Epoch& epoch, Effects& out);
     [[nodiscard]] bool continues_log(Job& job, const AcceptProposal& message, BootTime now);
@@ -345,6 +350,7 @@ private:
     std::optional<BootTime> isolate_at_;  // the next call of isolate_suspects()
     Timers<TaskId> job_timers_;
     Timers<TaskId> write_timers_;
+    ClosingLogs closing_{members_, timing_};
     std::map<TaskId, Epoch> ended_;  // the latest epoch run here
     std::deque<TaskId> ended_order_;
     std::vector<TaskId> half_kept_;  // results of the last boot that nobody can use

@@ -87,6 +87,7 @@ void Participant::free_worker(const Award& award, Afterwards afterwards, BootTim
         if (worker.winding_down && *worker.winding_down == award) freed = id;
     }
     if (!freed) return;
+    closing_.seal(*freed);
     const auto worker = workers_.find(*freed);
     if (worker != workers_.end()) worker->second.winding_down.reset();
     set_state(*freed, afterwards == Afterwards::waits ? WorkerState::waiting : WorkerState::resting,
@@ -97,6 +98,7 @@ void Participant::tell_worker(Job& job, StopReason reason, BootTime now) {
     if (std::exchange(job.told, true)) return;  // I6
     if (const auto worker = workers_.find(job.worker); worker != workers_.end() && !job.report) {
         worker->second.told_at = now;
+        begin_closing(job, true);
     }
     if (!suspects_.empty()) isolate_at_ = now;
     close_log(job);
@@ -386,14 +388,16 @@ void Participant::on_tick(Moment now, Effects& out) {
     while (const auto task = write_timers_.take_due(now.boot_time))
         write_on(jobs_.at(*task), now, out);
     if (isolate_at_ && now.boot_time >= *isolate_at_) isolate_suspects(now.boot_time);
+    closing_.on_tick(now, out);
     offer_withheld(now.boot_time);
     serve_turned_away(now.boot_time, out);
     quoter_.on_tick(now.boot_time, out);
 }
 
 std::optional<BootTime> Participant::next_deadline() const {
+    const auto writes = earlier(write_timers_.next(), closing_.next_deadline());
     return earlier(earlier(earlier(hold_timers_.next(), job_timers_.next()), isolate_at_),
-                   earlier(earlier(write_timers_.next(), reoffer_at_), quoter_.next_deadline()));
+                   earlier(earlier(writes, reoffer_at_), quoter_.next_deadline()));
 }
 
 }  // namespace starling::auction

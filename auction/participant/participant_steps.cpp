@@ -148,6 +148,7 @@ void Participant::write_on(Job& job, Moment now, Effects& out) {
 
 Verdict Participant::on_log_written(const NodeId& from, const LogWritten& message, Moment now,
                                     Effects& out) {
+    if (closing_.on_written(from, message)) return Verdict::done;
     const auto known = jobs_.find(message.task);
     if (known == jobs_.end() || !known->second.writer) return Verdict::unknown_task;
     Job& job = known->second;
@@ -185,9 +186,20 @@ void Participant::give_up_log(Job& job, Moment now, Effects& out) {
     send_next(TaskId{job.record.id}, now, out);
 }
 
-// The run writes no more, and what is not confirmed may be lost.
+void Participant::begin_closing(const Job& job, bool has_worker) {
+    if (!members_.has_level_15() || job.record.spec.key.empty() || job.unstarted) return;
+    closing_.begin({{job.record.id, job.given},
+                    job.record,
+                    job.log,
+                    job.payload_bytes,
+                    job.writer.value_or(LogWriter(job.record.id, job.epoch, nullptr)),
+                    has_worker ? std::optional(job.worker) : std::nullopt});
+}
+
+// From now on, only a closing log can store what is not confirmed.
 void Participant::close_log(Job& job) {
     const TaskId& task = job.record.id;
+    if (job.is_writing() && !job.told) begin_closing(job, false);
     job.has_lost_steps = job.has_lost_steps || (job.told && job.is_followed);
     if (job.writer) job.writer->abandon();
     write_timers_.clear(task);

@@ -43,6 +43,7 @@ void Participant::drain_agent(AgentId id, BootTime now) {
 }
 
 bool Participant::has_handlers(const TaskId& task, BootTime now) const {
+    if (closing_.is_writing_under(task)) return true;
     return std::ranges::any_of(workers_, [&](const auto& each) {
         const Worker& worker = each.second;
         const bool is_busy = worker.state == WorkerState::running || worker.winding_down;

@@ -55,6 +55,7 @@ void LogWriter::forget_other_electorate(const Members& members) {
 
 std::size_t LogWriter::send(const Members& members, Moment now, Effects& out) {
     if (!pending_) pending_ = next_write(now);
+    pending_->message.is_closing = is_closing_;
     forget_other_electorate(members);
     std::vector<NodeId> voters = members.custodians_of_key(task_);
     std::erase_if(voters, [&](const NodeId& node) {
@@ -100,6 +101,13 @@ bool LogWriter::continues(const Epoch& epoch, const HeadPtr& awarded) {
     pending_->stored.clear();
     pending_->sent = 0;
     return true;
+}
+
+void LogWriter::begin_closing() {
+    is_closing_ = true;
+    if (!pending_) return;
+    pending_->stored.clear();
+    pending_->sent = 0;
 }
 
 void LogWriter::abandon() {

@@ -53,6 +53,9 @@ public:
     // I2. Returns false, and changes nothing, if another run has written meanwhile.
     [[nodiscard]] bool continues(const Epoch& epoch, const HeadPtr& awarded);
 
+    // From now on the writes are closing ones, and earlier votes on the pending head do not count.
+    void begin_closing();
+
     // Forgets the changes that are not confirmed.
     void abandon();
 
@@ -85,6 +88,7 @@ private:
     std::deque<LogChange> queue_;
     std::uint64_t added_changes_ = 0;
     std::uint64_t confirmed_changes_ = 0;
+    bool is_closing_ = false;
 };
 
 }  // namespace starling::auction

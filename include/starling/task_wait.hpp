@@ -103,6 +103,13 @@ struct STARLING_EXPORT RequeuedTasks {
     std::uint64_t count = 0;
 };
 
+// One page of the tasks that calls::wake_task or calls::wake_skill has woken.
+struct STARLING_EXPORT WokenTasks {
+    std::vector<std::string> tasks{};  // their ids
+    bool more = false;
+    std::string last{};  // the cursor
+};
+
 // At most 1,000 of each.
 struct NewCalls {
     std::vector<std::string> steps{};
@@ -208,6 +215,16 @@ struct RequeueOptions {
 // As requeue_with_dependents(). The options apply to the first task.
 [[nodiscard]] STARLING_EXPORT Request<RequeuedTasks> requeue_graph(const std::string& id,
                                                                    const RequeueOptions& options);
+
+// Runs the handler of a suspended task again, although none of its waits has ended, so that new
+// code can wait for something else. This uses no attempt. The response lists no task if this one
+// is running, has not started, awaits its check or has ended. Errors: task_not_found, no_quorum,
+// upgrade_needed.
+[[nodiscard]] STARLING_EXPORT Request<WokenTasks> wake_task(const std::string& id);
+
+// The same for a page of the suspended tasks of a skill. `after` is the `last` of the page before.
+[[nodiscard]] STARLING_EXPORT Request<WokenTasks> wake_skill(const std::string& skill,
+                                                             const std::string& after = {});
 
 // Lists the locks that tasks hold, from this node's replica. Error: record_undecodable.
 [[nodiscard]] STARLING_EXPORT Request<TaskLockPage> task_locks(const std::string& prefix = {},

@@ -75,6 +75,6 @@ using AllAsks = AskList<
     CallsBeginAsk, TaskLocksAsk, GraphRequeueAsk, DiagnoseAsk, ApiCertificateAsk, ClusterOptionsAsk,
     OverviewAsk, FeedAsk, EscalationsAsk, ConflictResolveAsk, TraceBeginAsk, WhyAsk, CauseMapAsk,
     AuditAsk, UpgradeStatusAsk, UpgradeFinishAsk, UpgradeCancelAsk, OwnAddressesAsk, PeerHintAsk,
-    EmitAsk, OutputAsk>;
+    EmitAsk, OutputAsk, TaskWakeAsk>;
 
 }  // namespace starling::node

@@ -29,6 +29,7 @@ inline constexpr std::size_t most_listed<RefusedCall> = 2 * limits::page_items;
 STARLING_DESCRIBE(RefusedCall, name, error)
 STARLING_DESCRIBE(BeginReport, counts, suspend, keys, steps, refused)
 STARLING_DESCRIBE(RequeuedTasks, tasks, count)
+STARLING_DESCRIBE(WokenTasks, tasks, more, last)
 
 }  // namespace starling
 
@@ -127,6 +128,19 @@ struct GraphRequeueAsk {
 
     Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS_LATER((task), from_step, call_done)
+};
+
+// It names a task, or else a skill.
+struct TaskWakeAsk {
+    static constexpr Call call{497, Effect::some, Repeat::admin, Values::small, Causes::none};
+    using Answer = WokenTasks;
+
+    std::optional<std::string> task{};
+    std::string skill{};
+    std::string after{};
+
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
+    STARLING_FIELDS(task, skill, after)
 };
 
 struct TaskLocksAsk {

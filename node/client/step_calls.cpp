@@ -128,6 +128,14 @@ Request<RequeuedTasks> requeue_graph(const std::string& id, const RequeueOptions
     return detail::request_of(node::GraphRequeueAsk{id, options.from_step, options.call_done});
 }
 
+Request<WokenTasks> wake_task(const std::string& id) {
+    return detail::request_of(node::TaskWakeAsk{id});
+}
+
+Request<WokenTasks> wake_skill(const std::string& skill, const std::string& after) {
+    return detail::request_of(node::TaskWakeAsk{.skill = skill, .after = after});
+}
+
 Request<TaskReport> record_step(const Award& award, const std::string& name, const Value& value,
                                 const std::optional<RunChoices>& choices,
                                 std::chrono::nanoseconds took) {

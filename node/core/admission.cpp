@@ -116,7 +116,8 @@ std::optional<Error> refusal_at_entry(const Serving& request, const Call& call,
 void count_action(const Serving& request, const Call& call, const Actor& actor) {
     Activity& activity = request.parts.decisions.activity();
     if (is_one_of_calls<TaskProgressAsk, DeadLetterRequeueAsk, DeadLetterDropAsk, StepRecordAsk,
-                        WaitOpenAsk, CallsBeginAsk, TaskSuspendAsk, GraphRequeueAsk>(call)) {
+                        WaitOpenAsk, CallsBeginAsk, TaskSuspendAsk, GraphRequeueAsk, TaskWakeAsk>(
+            call)) {
         ++activity.changes.tasks;
     } else if (is_one_of_calls<ReserveAsk, SettleAsk>(call)) {
         ++activity.changes.limits;

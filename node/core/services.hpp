@@ -24,7 +24,7 @@
         MarkService, QuestionService, ConsultService, HandlerService, VoteService, LimitService,   \
         ScheduleService, DeadlineService, StepService, GraphService, DoctorService,                \
         OverviewService, FeedService, LadderService, CauseService, UpgradeService, StorageService, \
-        AddressService, EphemeralService, EmitService, OutputService
+        AddressService, EphemeralService, EmitService, OutputService, WakeService
 
 namespace starling::node {
 

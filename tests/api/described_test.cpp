@@ -64,12 +64,13 @@ std::map<std::string, Bytes> parts_of(const T& value) {
     return parts;
 }
 
-using Structs = std::tuple<Error, Member, MemberPage, MemberEvent, Status, Metric, Histogram,
-                           Metrics, WriteStep, WriteOptions, Written, Entry, EntryPage, StateChange,
-                           CasOptions, RegisterState, Lease, Proposal, Ballot, Vote, Decision,
-                           TaskOffer, TaskAttempt, TaskInfo, TaskQuery, TaskPage, Bid, BidTable,
-                           BidAnswer, BidReceipts, Award, TaskReport, Assignment, TaskWait,
-                           AwaitOptions, WaitReport, BeginReport, RunChoices, RequeuedTasks>;
+using Structs =
+    std::tuple<Error, Member, MemberPage, MemberEvent, Status, Metric, Histogram, Metrics,
+               WriteStep, WriteOptions, Written, Entry, EntryPage, StateChange, CasOptions,
+               RegisterState, Lease, Proposal, Ballot, Vote, Decision, TaskOffer, TaskAttempt,
+               TaskInfo, TaskQuery, TaskPage, Bid, BidTable, BidAnswer, BidReceipts, Award,
+               TaskReport, Assignment, TaskWait, AwaitOptions, WaitReport, BeginReport, RunChoices,
+               RequeuedTasks, WokenTasks>;
 
 TEMPLATE_LIST_TEST_CASE("a public struct crosses with every field", "[api][described]", Structs) {
     const auto sent = filled<TestType>();

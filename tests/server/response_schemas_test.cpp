@@ -86,6 +86,7 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
         {"BeginReport", names_of(BeginReport{})},
         {"WaitReport", names_of(WaitReport{})},
         {"RequeuedTasks", names_of(RequeuedTasks{})},
+        {"WokenTasks", names_of(WokenTasks{})},
         {"Worker", names_of(WorkerInfo{})},
         {"Bid", names_of(Bid{})},
         {"BidRequest", names_of(BidRequest{})},

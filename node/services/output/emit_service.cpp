@@ -60,7 +60,8 @@ EmitService::EmitService(const Cores& cores)
 // ------------------------------------------------------------------------------------------- runs
 
 EmitService::Run* EmitService::run_of(const auction::Award& award, const Turn& turn) {
-    const auto log = auctions_.log_of(award);
+    const auto closing = auctions_.closing_logs().state_of(award);
+    const auto log = closing ? std::optional(closing->log) : auctions_.log_of(award);
     if (!log) return nullptr;
     const auto found = runs_.find(award.task);
     if (found != runs_.end() && found->second.award == award) return &found->second;
@@ -75,6 +76,11 @@ EmitService::Run* EmitService::run_with_output(const Award& named, const Turn& t
     const auto award = award_of(named);
     if (!award) return nullptr;
     if (wishes_.contains(award->task)) changed_.insert(award->task);
+    if (auctions_.closing_logs().state_of(*award)) {  // I3. Its choices no longer void chunks.
+        const auto run = runs_.find(award->task);
+        if (run != runs_.end()) write(run->second, turn);
+        return nullptr;
+    }
     const bool has_log = auctions_.log_of(*award).value_or(nullptr) != nullptr;
     const bool may_have = has_log || runs_.contains(award->task) || wishes_.contains(award->task);
     return may_have ? run_of(*award, turn) : nullptr;
@@ -89,7 +95,8 @@ void EmitService::on(CallId call, const EmitAsk& ask, const Turn& turn) {
 EmitReport EmitService::take(const Emission& emission, const Turn& turn) {
     const auto award = award_of(emission.award);
     if (!award) return {false, award.error()};
-    const auto state = auctions_.follow_run(*award);
+    const auto live = auctions_.follow_run(*award);
+    const auto state = live ? live : auctions_.closing_logs().state_of(*award);
     if (!state) return {};
     if (auto fault = level_.refusal(level_14, gossip_)) return {true, std::move(fault)};
     if (state->record->spec.key.empty() || state->record->spec.local_key) {
@@ -99,7 +106,8 @@ EmitReport EmitService::take(const Emission& emission, const Turn& turn) {
         return {true, std::move(fault)};
     }
     Run& run = *run_of(*award, turn);
-    if (emission.number != 0 && emission.number <= run.number) return run.report;
+    if (emission.number != 0 && emission.number <= run.number)
+        return live ? run.report : EmitReport{};
     run.number = std::max(run.number, emission.number);
     run.report = {true};
     const std::string around = step_around_call(award->task, award->epoch, turn);
@@ -110,24 +118,41 @@ EmitReport EmitService::take(const Emission& emission, const Turn& turn) {
     auctions_.note_activity(*award);
     changed_.insert(award->task);
     if (run.output.unwritten_bytes() > limits::value_bytes) write(run, turn);
-    return run.report;
+    return live ? run.report : EmitReport{};
 }
 
 void EmitService::write(Run& run, const Turn& turn) {
     run.written = turn.now.boot_time;
+    if (run.output.unwritten_bytes() == 0) return;
     // The auctions refuse the result of a followed run that could not write.
-    if (run.output.unwritten_bytes() == 0 || !auctions_.follow_run(run.award)) return;
+    const bool is_live = auctions_.follow_run(run.award).has_value();
+    if (!is_live && !auctions_.closing_logs().state_of(run.award)) return;
     for (auction::LogEntry& entry : run.output.take_unwritten(wall_ms(turn.now.wall))) {
+        if (!is_live) {
+            auctions_.closing_logs().add(run.award, std::move(entry));
+            continue;
+        }
         auctions_.write_log(run.award,
                             {.position = {}, .entry = std::move(entry), .is_progress = false},
                             run.written);
     }
 }
 
+// I3
+void EmitService::write_stopped(const Turn& turn) {
+    for (const auction::Award& award : auctions_.closing_logs().open_awards()) {
+        const auto run = runs_.find(award.task);
+        if (run == runs_.end() || run->second.award != award) continue;
+        if (!std::exchange(run->second.is_closing, true)) write(run->second, turn);
+    }
+}
+
 void EmitService::sweep(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     sweeps_at_ = now + runs_swept_every;
-    std::erase_if(runs_, [](const auto& each) { return each.second.is_over; });
+    std::erase_if(runs_, [&](const auto& each) {
+        return each.second.is_over && !auctions_.closing_logs().state_of(each.second.award);
+    });
     for (auto& [task, run] : runs_) {
         run.is_over = !auctions_.log_of(run.award);
         if (run.is_over) changed_.insert(task);
@@ -193,6 +218,7 @@ void EmitService::serve_wishes(const Turn& turn) {
 }
 
 void EmitService::on_tick(const Turn& turn) {
+    write_stopped(turn);
     if (turn.now.boot_time >= sweeps_at_) sweep(turn);
     if (!changed_.empty()) serve_wishes(turn);
 }

@@ -4,6 +4,8 @@
 // Invariants:
 //   I1  A run's chunks enter its log before its next step, wait, failure or result.
 //   I2  A reader's node gets one slice for each wish, so a slow reader costs the worker nothing.
+//   I3  The chunks of a run that is told to stop enter its closing log at once, and those that its
+//       worker still sends follow before its report.
 //
 // Errors: needs_key, output_full, step_malformed, upgrade_needed. Not thread safe.
 #pragma once
@@ -56,6 +58,7 @@ private:
         std::uint64_t number = 0;  // of its last emission
         EmitReport report{};       // on that emission
         bool is_over = false;
+        bool is_closing = false;
     };
 
     struct Wish {
@@ -69,6 +72,7 @@ private:
     void write(Run& run, const Turn& turn);
     [[nodiscard]] std::optional<OutputSlice> slice_for(const OutputWish& wish);
     void serve_wishes(const Turn& turn);
+    void write_stopped(const Turn& turn);
     void sweep(const Turn& turn);
 
     auction::Auctions& auctions_;

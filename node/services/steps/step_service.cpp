@@ -31,7 +31,8 @@ StepService::StepService(const Cores& cores)
       probes_(cores),
       owned_(cores),
       duties_(cores, probes_, owned_),
-      receipts_(cores) {}
+      receipts_(cores),
+      closing_(cores) {}
 
 // ------------------------------------------------------------------------------------------- runs
 
@@ -69,6 +70,7 @@ RunSteps* StepService::run_for(CallId call, const Ask& ask, const Turn& turn) {
     const auto run = award_of(ask.award).and_then(
         [&](const auction::Award& award) { return run_for(award, turn); });
     if (run && *run == nullptr) {
+        closing_.take(ask, turn);
         turn.out.answer(call, Ok{typename Ask::Answer{}});
         return nullptr;
     }
@@ -115,6 +117,7 @@ void StepService::end_run(const TaskId& task, const Turn& turn) {
         for (const std::uint64_t topic : step.wait->topics())
             listeners_.erase({topic, {task, name}});
     }
+    closing_.keep(std::move(ended.mapped()), turn);
 }
 
 // ---------------------------------------------------------------------------------------- choices
@@ -472,6 +475,7 @@ void StepService::on_tick(const Turn& turn) {
     }
     duties_.on_tick(turn);
     receipts_.on_tick(turn);
+    closing_.forget_sealed();
     blocks_.on_tick(turn);
     owned_.on_tick(turn);
     probes_.events.on_tick(turn);

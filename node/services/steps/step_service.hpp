@@ -18,6 +18,7 @@
 #include "node/kit/position.hpp"
 #include "node/services/gates/permits.hpp"
 #include "node/services/steps/block_choices.hpp"
+#include "node/services/steps/closing_steps.hpp"
 #include "node/services/steps/run_steps.hpp"
 #include "node/services/steps/step_receipts.hpp"
 #include "node/services/steps/voter_duties.hpp"
@@ -166,6 +167,7 @@ private:
     BlockChoices blocks_{owned_};
     VoterDuties duties_;
     StepReceipts receipts_;
+    ClosingSteps closing_;
     std::map<TaskId, RunSteps> runs_;
     Timers<StepKey> timers_;                                 // of sleeps, timeouts and retries
     std::set<std::pair<std::uint64_t, StepKey>> listeners_;  // waits that are tested, by topic

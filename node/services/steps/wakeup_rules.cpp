@@ -43,7 +43,7 @@ std::size_t log_bytes_left(const auction::Custody& task) {
 // The worker's node completes the waits whose entries are left out here.
 std::optional<Wakeup> wakeup_of_handler(const auction::Custody& task, std::vector<Probed> probed) {
     const auto is_pending = [](const Probed& each) { return each.state == Probed::State::pending; };
-    if (std::ranges::all_of(probed, is_pending)) return std::nullopt;
+    if (!task.is_roused && std::ranges::all_of(probed, is_pending)) return std::nullopt;
     Wakeup wakeup{task.head};
     auction::SegmentRoom room;
     std::size_t left = log_bytes_left(task);

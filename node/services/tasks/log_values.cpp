@@ -5,6 +5,7 @@
 #include "node/kit/public_values.hpp"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 namespace starling::node {
@@ -76,6 +77,27 @@ TaskStepInfo shown_call(const CallHistory& history, const std::string& name) {
     return info;
 }
 
+// The steps whose last try began and has no outcome, each with the entry that says so.
+std::map<std::string, const auction::LogEntry*> interrupted_steps(
+    const auction::LogEntries& entries, const CallHistory& history) {
+    std::map<std::string, const auction::LogEntry*> begun;
+    Decoder decoder;
+    for (const auction::LogEntry& entry : entries) {
+        if (!entry.is_choices()) continue;
+        const auto logged = decoded<auction::LoggedChoices>(decoder, entry.details);
+        if (!logged) continue;
+        for (const TaskChoice& choice : logged->choices) {
+            begun.erase(choice.name);
+            if (choice.how == ChoiceKind::began) begun[choice.name] = &entry;
+        }
+    }
+    std::erase_if(begun, [&](const auto& each) {
+        const CallRecord* call = history.find(each.first);
+        return call == nullptr || call->kind != TaskStepKind::step || call->result != nullptr;
+    });
+    return begun;
+}
+
 }  // namespace
 
 Result<Bytes> stored_value(Blobs& blobs, const Value& value, std::size_t inline_max,
@@ -139,12 +161,26 @@ void show_log(TaskInfo& info, const auction::LogEntries& entries) {
             --info.step_count;
         }
     }
+    std::map<std::string, const auction::LogEntry*> interrupted;
+    if (info.state == TaskState::cancelled || info.state == TaskState::dead)
+        interrupted = interrupted_steps(entries, history);
     for (const auto& [name, call] : history.calls()) {
-        if (call.result == nullptr && !call.error.empty()) shown.emplace_back(call.failed_in, name);
+        if (const auto begun = interrupted.find(name); begun != interrupted.end()) {
+            shown.emplace_back(begun->second, name);
+        } else if (call.result == nullptr && !call.error.empty()) {
+            shown.emplace_back(call.failed_in, name);
+        }
     }
     std::ranges::sort(shown);
     for (const auto& [entry, name] :
          std::span(shown).last(std::min(shown.size(), limits::steps_shown))) {
+        if (interrupted.contains(name)) {
+            info.steps.push_back({.name = name,
+                                  .recorded_ms = entry->recorded_ms,
+                                  .failures = history.find(name)->failures,
+                                  .error = "interrupted"});
+            continue;
+        }
         const bool is_call = is_handler_entry(*entry) || entry->is_choices();
         info.steps.push_back(is_call ? shown_call(history, name) : shown_step(*entry));
     }

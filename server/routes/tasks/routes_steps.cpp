@@ -193,6 +193,20 @@ void post_graph_requeue(Node& node, const HttpRequest& request, const Exchange& 
     answer_with(node.ask(calls::requeue_graph(id, options)), exchange, shown_document);
 }
 
+void post_task_wake(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    if (const auto error = Fields::of_body(request).error()) return exchange.fail(*error);
+    answer_with(node.ask(calls::wake_task(path_rest(request, "/v1/tasks/", "/wake"))), exchange,
+                shown_document);
+}
+
+void post_skill_wake(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const std::string after = in.text("after");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.ask(calls::wake_skill(path_rest(request, "/v1/skills/", "/wake"), after)),
+                exchange, shown_document);
+}
+
 void get_task_locks(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
     const std::string prefix = in.text("prefix");
@@ -302,6 +316,22 @@ const std::vector<Route> step_route_table{
      {{"from_step", "the first task forgets this step or wait, and all that began later"},
       {"call_done", "after call_changed: whether the earlier call stands for the new one",
        Field::flag}},
+     Answer::late},
+    {"POST",
+     "/v1/tasks/{task}/wake",
+     needs(scope::admin),
+     "WokenTasks It lists no task if this one is not suspended.",
+     "runs the handler of a suspended task again, although none of its waits has ended",
+     post_task_wake,
+     {},
+     Answer::late},
+    {"POST",
+     "/v1/skills/{skill}/wake",
+     needs(scope::admin),
+     "WokenTasks",
+     "wakes a page of the suspended tasks of a skill",
+     post_skill_wake,
+     {{"after", "the `last` of the previous page"}},
      Answer::late},
     {"GET",
      "/v1/task-locks",

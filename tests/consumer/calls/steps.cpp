@@ -30,6 +30,8 @@ void use_step_calls(starling::Node& node, const starling::Award& award) {
     use(node.ask(calls::suspend_task(award, {"approval"})));
     use(node.ask(calls::suspend_until(award, TaskWait::sleep("rest", 10min))));
     use(node.ask(calls::requeue_with_dependents(award.task)));
+    use(node.ask(calls::wake_task(award.task)));
+    use(node.ask(calls::wake_skill("order")));
 }
 
 void use_steps_of_task(starling::Task& task) {
