@@ -296,6 +296,8 @@ class Attempt:
                 continue
             if mark:
                 self.choices.acknowledge(mark)
+            if has_more or action == "begin":
+                self.choices.take_strikes(sent, report)
             self.is_draining |= bool(report.get("suspend"))
             if not has_more:
                 if action in ("step", "save"):  # a quorum has checked the epoch

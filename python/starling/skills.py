@@ -29,6 +29,7 @@ from .errors import Decline, Error, Invalid, error_of
 from .handlers import arguments_of
 from .limit_records import ReservationUnreachable
 from .local_node import log
+from .misled import report_if_misled
 from .named_errors import FinishUnknown
 from .records import Document, seconds
 from .runs import AFTER_MAX, CLOSED, Outcome, Run, is_ctrl_c, reason_of
@@ -243,6 +244,8 @@ class Skill(Serving):
         action, fields = _report_of(outcome)
         if action != "fail" or outcome.raised is None:
             return action, fields
+        if misled := report_if_misled(run.item._log, outcome.raised):
+            return action, misled | {"traceback": _traceback_of(outcome.raised)}
         escaped = run.item._log.failures.behind(outcome.raised)
         names = list(dict.fromkeys(name for each in escaped for name in each.names))
         step = {"step": names[0]} if names else {}
@@ -253,12 +256,10 @@ class Skill(Serving):
             fields["retry"] = False
         if not attempt.choices.are_stored:
             return action, fields
-        if not names and fields["retry"]:
+        if not names and fields["retry"] and not attempt.choices.spares_fallbacks:
             self._warn_of_fallbacks(run)
         if outcome.end != "retry":
-            text = "".join(traceback.format_exception(outcome.raised))
-            tail = text.encode(errors="backslashreplace")[-TRACEBACK_BYTES:]
-            fields |= {"traceback": tail.decode(errors="ignore"), **step}
+            fields |= {"traceback": _traceback_of(outcome.raised), **step}
         return action, fields | {"escaped": names[:ESCAPED_MAX]}
 
     def _warn_of_fallbacks(self, run: Run) -> None:
@@ -335,6 +336,11 @@ def description_of(handler: Callable[..., Any]) -> str:
     docstring = handler.__doc__ if isinstance(handler.__doc__, str) else ""
     text = inspect.cleandoc(docstring).encode(errors="replace")
     return text[:DESCRIPTION_MAX].decode(errors="ignore")
+
+
+def _traceback_of(error: BaseException) -> str:
+    text = "".join(traceback.format_exception(error))
+    return text.encode(errors="backslashreplace")[-TRACEBACK_BYTES:].decode(errors="ignore")
 
 
 def _version_of(task: Task) -> tuple[str, int]:

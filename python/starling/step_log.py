@@ -20,12 +20,13 @@ from contextvars import ContextVar, copy_context
 from typing import Any
 
 from .call_hooks import Guard, hooks, pass_guards, setting
-from .call_names import has_exact_names, numbered_name
+from .call_names import Numbering, has_exact_names
 from .decoding import shape_of
 from .delivery import Call, Link
 from .enclosing import enclosing_step, is_thread_of_step
 from .errors import Decline, Reject, Retry, ValueMismatch
 from .failures import Failure, Failures, raise_unchanged
+from .misled import check_next_try, end_if_misled
 from .named_errors import NeedsKey, StepRepeated, TaskEnded, UpgradeNeeded
 from .records import Document
 from .stable_values import Defaults, Stable, defaults_in, parts_of
@@ -72,6 +73,7 @@ class StepLog:
         self._saves = [b"null" if self.saved is None else to_json(self.saved)]
         self._saving: asyncio.Lock | None = None  # the last call must win
         self._offers: dict[str, int] = {}
+        self._numbering = Numbering(assignment, self.choices, link.delivery.run)
 
     def continues_as(self, assignment: Document) -> bool:
         """Whether another award of the task has exactly the history that this run has made."""
@@ -169,6 +171,7 @@ class StepLog:
         await self.link.check()
         self._refuse_if_ended()
         self._require_key("task.save")
+        self._numbering.note_save()
         work = Call("", "save", 0.0, None)
         await self.link.resume()
         self._delivery.running[work] = asyncio.current_task()
@@ -190,7 +193,7 @@ class StepLog:
         The payload must come from as_replayed(). Stored tasks depend on the form of the name.
         """
         inside = enclosing_step()
-        numbered = functools.partial(numbered_name, self.has_exact_names)
+        numbered = self._numbering.name
         if not (inside and inside[0] is self):
             return numbered([skill, payload], self._offers)
         # A replay skips the failed tries, so each try counts from one.
@@ -280,6 +283,8 @@ class StepLog:
         check_name(name)
         if not self._has_key:
             self._require_key(f"the {'step' if kind == 'step' else 'wait'} {name!r}")
+        if self.choices.has_setback(name):
+            await check_next_try(self, name)
         inside = enclosing_step()
         step = inside[1] if inside and inside[0] is self else None
         if step is not None:
@@ -382,10 +387,14 @@ class StepLog:
     def _fail(self, call: Call, error: Exception, is_raised: bool = True) -> None:
         self._delivery.may_be_failing = True
         failure = Failure(error, [call.name], call.is_unfit, call.is_unfit)
+        if is_raised and call.choice is None:
+            end_if_misled(self, error)
         if is_raised:
             self.failures.add(failure, self._rewind(call))
         if call.choice is None:
             fields: Document = {"open_ms": call.open_ms, "value": stored_error(error)}
+            if escaped := failure.escaped:
+                fields["value"]["escaped"] = escaped
             if call.is_unfit:
                 fields["value"]["unfit"] = True
             elif call.retries and not isinstance(error, SIGNALS):
