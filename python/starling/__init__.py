@@ -114,6 +114,7 @@ from .search import Hit as Hit
 from .sql import Row as Row
 from .sql import Rows as Rows
 from .task import HumanAnswer as HumanAnswer
+from .step_pools import bound as bound
 from .task import Task as Task
 from .task import current_task as current_task
 from .task_blocks import HeldLock as HeldLock
