@@ -65,12 +65,14 @@ target_sources(starling_auction PRIVATE
   retention/bid_archive.cpp
   retention/dead_letter_order.cpp
   retention/finished_tasks.cpp
+  retention/kept_payloads.cpp
   retention/retention.cpp
   retention/task_archive.cpp
   steps/closing_logs.cpp
   steps/log_reads.cpp
   steps/log_writer.cpp
   steps/step_log.cpp
+  task/attempts.cpp
   task/members.cpp
   task/retry.cpp
   task/task.cpp

@@ -286,6 +286,11 @@ public:
     ReportVerdict suspend(const Award& award, LogChange change, Afterwards afterwards, Moment now,
                           Effects& out);
 
+    // The report of a failure carries these to the task's coordinator. REQUIRES: level 15.
+    void set_retries(const Award& award, const Retries& retries) {
+        participant_.set_retries(award, retries);
+    }
+
     // The handler has started. It is stuck if it neither waits nor makes progress for so long.
     void expect_progress(const Award& award, Duration within, BootTime now) {
         participant_.expect_progress(award, within, now);

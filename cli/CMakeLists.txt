@@ -12,6 +12,7 @@ target_sources(starling_cli PRIVATE
   causes/traces.cpp
   client/asking.cpp
   client/bid_options.cpp
+  client/retry_options.cpp
   client/follow.cpp
   client/node_names.cpp
   client/remote.cpp

@@ -235,6 +235,7 @@ target_sources(starling_node PRIVATE
   services/owned/owners.cpp
   services/owned/task_holds.cpp
   services/owned/task_locks.cpp
+  services/owned/task_orders.cpp
   services/owned/task_votes.cpp
   services/questions/question_drafts.cpp
   services/questions/question_index.cpp
@@ -303,6 +304,7 @@ target_sources(starling_node PRIVATE
   services/tasks/deadlock_search.cpp
   services/tasks/log_values.cpp
   services/tasks/offer_rules.cpp
+  services/tasks/ordered_offers.cpp
   services/tasks/owned_blocks.cpp
   services/tasks/task_details.cpp
   services/tasks/task_service.cpp

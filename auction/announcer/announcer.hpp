@@ -295,7 +295,7 @@ private:
     void end_attempt(Work& work, AttemptEnd end, const std::string& reason, Moment now);
     void end_earlier_attempts(Work& work, Moment now) const;
     void try_again(Work& work, Moment now, Effects& out);
-    void rest(Work& work, Attempt& failed, std::optional<Duration> asked, BootTime now);
+    void rest(Work& work, Attempt& failed, const Failure& message, BootTime now);
     [[nodiscard]] static bool is_winner(const Work& work, const NodeId& from, const Epoch& epoch);
     [[nodiscard]] bool may_report(const Work& work, const NodeId& from, const Epoch& epoch) const;
     [[nodiscard]] static bool is_over(const Work& work, const NodeId& from, const Epoch& epoch);

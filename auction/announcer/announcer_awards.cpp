@@ -39,8 +39,7 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
     end_earlier_attempts(work, now);
     const Attempts earlier = counted_attempts(work);
     Attempt& attempt = attempt_of(work.attempts, work.epoch, bid.node);
-    attempt.failures_before = static_cast<std::uint32_t>(failures_in(earlier));
-    attempt.lost_before = static_cast<std::uint32_t>(lost_in(earlier));
+    inherit(attempt, earlier);
     attempt.started_ms = wall_ms(now.wall);
     if (bid.standing != Standing::able) attempt.run = last_run_at(work.attempts, bid.node);
     ++shared_.counters.awarded;
@@ -206,7 +205,7 @@ void Announcer::lose(Work& work, AttemptEnd end, Moment now, Effects& out) {
 
 void Announcer::try_again(Work& work, Moment now, Effects& out) {
     work.runners_up.clear();
-    if (auto reason = given_up(counted_attempts(work), work.record.spec.attempts_max)) {
+    if (auto reason = given_up(counted_attempts(work), work.record.spec)) {
         bury(work, std::move(*reason), now, out);
         work.is_out_of_attempts = true;
     } else {
@@ -261,20 +260,24 @@ Verdict Announcer::on_failure(const NodeId& from, const Failure& message, Moment
         return Verdict::done;
     }
     ++shared_.counters.retried;
-    rest(*work, attempt_of(work->attempts, work->epoch, from), message.retry_after, now.boot_time);
+    rest(*work, attempt_of(work->attempts, work->epoch, from), message, now.boot_time);
     try_again(*work, now, out);
     return Verdict::done;
 }
 
 // As long as the worker asked for, else longer after every attempt.  It stands with the attempt, so
 // that the next runner keeps to it.
-void Announcer::rest(Work& work, Attempt& failed, std::optional<Duration> asked, BootTime now) {
+void Announcer::rest(Work& work, Attempt& failed, const Failure& message, BootTime now) {
     const TaskSpec& spec = work.record.spec;
-    const bool says_when = asked && *asked > Duration{0};
-    const std::size_t rests = rests_in(counted_attempts(work));
-    failed.rest = says_when ? *asked
-                            : rest_after_failure(rng_, shared_.timing, rests,
-                                                 {spec.backoff_min, spec.backoff_max});
+    set_limits(failed, spec, message.retries, message.outage_for);
+    const Retries retries = preferred(retries_of(spec), message.retries);
+    const Attempts counted = counted_attempts(work);
+    Duration time = message.retry_after.value_or(Duration{0});
+    if (time <= Duration{0}) {
+        time = rest_after_failure(rng_, shared_.timing, rests_in(counted),
+                                  {retries.backoff_min, retries.backoff_max});
+    }
+    failed.rest = bounded_rest(time, failed, counted.size());
     work.rest_until = now + failed.rest;
 }
 

@@ -217,7 +217,7 @@ void Announcer::on_majority(Work& work, Moment now, Effects& out) {
 
 void Announcer::follow_intent(Work& work, Moment now, Effects& out) {
     if (work.intent == Intent::bury && work.is_out_of_attempts &&
-        !given_up(counted_attempts(work), work.record.spec.attempts_max)) {
+        !given_up(counted_attempts(work), work.record.spec)) {
         work.intent = Intent::award;
     }
     const bool runs = work.intent == Intent::award || work.intent == Intent::resume;

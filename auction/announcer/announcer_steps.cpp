@@ -82,7 +82,7 @@ Attempts Announcer::counted_attempts(const Work& work) {
 // I10. Returns false if there is nothing to store.
 bool Announcer::store_head(Work& work, Moment now, Effects& out) {
     const TaskSpec& spec = work.record.spec;
-    if (work.head == nullptr && spec.after.empty() && spec.at_ms == 0) return false;
+    if (work.head == nullptr && !spec.has_preconditions()) return false;
     if (work.head != nullptr && work.head->epoch == work.epoch) return false;
     const bool is_of_life = work.head != nullptr && work.head->epoch.life() == work.epoch.life();
     const Restart& restart = work.record.restart;
@@ -94,6 +94,11 @@ bool Announcer::store_head(Work& work, Moment now, Effects& out) {
     LogHead head = is_of_life ? *work.head : first_head_of(work);
     head.epoch = work.epoch;
     head.written_ms = wall_ms(now.wall);
+    if (!is_of_life && !spec.order_key.empty()) {
+        std::erase_if(head.waits, [](const Wait& wait) { return wait.owned == Owned::order; });
+        head.waits.push_back(
+            wait_for_order(spec.order_key, {work.record.id, work.epoch.life()}, head.written_ms));
+    }
     work.segment = work.wakeup == nullptr ? Bytes() : apply_wakeup(*work.wakeup, head);
     if (restarts) {
         const LoggedChoices logged{

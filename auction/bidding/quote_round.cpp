@@ -44,8 +44,9 @@ PastAttempts PastAttempts::of(const Record& record, const Attempts& attempts, Mo
         }
     }
     if (past.failed.empty()) return past;
-    const std::size_t failures = failures_in(attempts_since(attempts, record.home.life));
-    if (failures + 1 >= record.spec.attempts_max) {
+    const Attempts of_life = attempts_since(attempts, record.home.life);
+    const std::size_t most = limits_in(of_life, record.spec).attempts;
+    if (most > 0 && failures_in(of_life) + 1 >= most) {
         past.waits_for_another = std::max(Duration{0}, last_attempt_waits - since_failure);
     }
     return past;

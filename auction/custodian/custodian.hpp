@@ -52,6 +52,7 @@
 #include "auction/results/long_results.hpp"
 #include "auction/retention/dead_letter_order.hpp"
 #include "auction/retention/finished_tasks.hpp"
+#include "auction/retention/kept_payloads.hpp"
 #include "auction/retention/retention.hpp"
 #include "auction/retention/task_archive.hpp"
 #include "auction/steps/log_reads.hpp"
@@ -364,6 +365,11 @@ private:
     void index_loaded_contents(const Custody& entry);
     void forget_contents(Custody& entry, Effects& out);
     void prune_results(BootTime now, Effects& out);
+    void index_payload(const Custody& entry);
+    void prune_payloads(Effects& out);
+    void on_payload_read(const TaskId& task, std::span<const ByteView> stored);
+    [[nodiscard]] bool lacks_payload(const Custody& entry) const;
+    [[nodiscard]] Verdict await_payload(const TaskId& task, Waiting asked, Effects& out);
     [[nodiscard]] static bool is_away(const Custody& entry);
     [[nodiscard]] static bool lacks_result(const Custody& entry);
     [[nodiscard]] static bool holds(const Custody& entry, const Outcome& outcome);
@@ -414,6 +420,7 @@ private:
     std::size_t dead_max_ = limits::dead_letters_kept;
     std::deque<TaskId> results_;  // those that lie on the disk alone, oldest first
     std::uint64_t results_bytes_ = 0;
+    KeptPayloads payloads_;
     std::deque<TaskId> loaded_;  // ended tasks of an earlier release, with all they hold
     std::vector<std::pair<TaskId, Bytes>> incomplete_;  // accepted results; their lists
     LateAnswers late_;

@@ -15,7 +15,7 @@ bool is_done(const Custody& entry) {
     return entry.held && entry.held->outcome.ending == Ending::done;
 }
 
-// A dead letter has no result, and a done task has at most a short payload.
+// A dead letter has no result, and the payload of a done task stays in its record.
 Bytes& contents_of(Custody& entry) {
     return is_done(entry) ? entry.held->outcome.result : entry.record.spec.payload;
 }
@@ -83,7 +83,7 @@ void Custodian::forget_contents(Custody& entry, Effects& out) {
 void Custodian::index_loaded_contents(const Custody& entry) {
     if (entry.contents) return index_contents(entry);
     const std::size_t long_part =
-        std::max(entry.held->outcome.result.size(), entry.record.spec.payload.size());
+        (is_done(entry) ? entry.held->outcome.result : entry.record.spec.payload).size();
     if (long_part > limits::contents_in_memory) loaded_.push_back(entry.record.id);
 }
 
@@ -157,7 +157,9 @@ Verdict Custodian::await(const Custody& entry, const NodeId& from, LateQuestion 
 std::optional<Verdict> Custodian::await_contents(const NodeId& from, const Query& query,
                                                  Effects& out) {
     const Custody* entry = query.task ? find(*query.task) : nullptr;
-    if (entry == nullptr || !is_away(*entry)) return std::nullopt;
+    if (entry == nullptr) return std::nullopt;
+    if (lacks_payload(*entry)) return await_payload(*query.task, {from, query}, out);
+    if (!is_away(*entry)) return std::nullopt;
     return await(*entry, from, query, out);
 }
 
@@ -180,6 +182,56 @@ std::optional<LateAnswers::Ready> Custodian::on_fetched(std::uint64_t tag,
         ++counters_.malformed;
     }
     return ready;
+}
+
+// ------------------------------------------------------------------------- payloads of done tasks
+
+void Custodian::index_payload(const Custody& entry) {
+    const std::size_t bytes = entry.record.spec.payload.size();
+    if (!is_done(entry) || bytes <= short_payload_bytes) return;
+    payloads_.add(entry.record.id, entry.finished_ms, bytes);
+    while (const auto task = payloads_.take_surplus()) {
+        const auto known = entries_.find(*task);
+        if (known == entries_.end() || *task == entry.record.id) continue;
+        drop_payload(known->second.record.spec);
+    }
+}
+
+// An archived task loses its payload when it has been read back.
+void Custodian::prune_payloads(Effects& out) {
+    const std::uint64_t pool = retention_.rules().result_bytes;
+    for (std::size_t pruned = 0; pruned < tasks_per_page; ++pruned) {
+        if (payloads_.bytes() <= pool - std::min(pool, results_bytes_)) return;
+        const TaskId task = payloads_.oldest();
+        const auto known = entries_.find(task);
+        if (known == entries_.end() && !may_read_archive()) return;
+        payloads_.remove(task);
+        if (known == entries_.end()) {
+            dormant_.await(task, std::nullopt, out);
+            continue;
+        }
+        drop_payload(known->second.record.spec);
+        keep_record(known->second, out);
+    }
+}
+
+bool Custodian::lacks_payload(const Custody& entry) const {
+    return entry.record.spec.payload.empty() && payloads_.contains(entry.record.id);
+}
+
+Verdict Custodian::await_payload(const TaskId& task, Waiting asked, Effects& out) {
+    return dormant_.await(task, std::move(asked), out) ? Verdict::later : Verdict::crowded;
+}
+
+void Custodian::on_payload_read(const TaskId& task, std::span<const ByteView> stored) {
+    const auto known = entries_.find(task);
+    if (known == entries_.end() || !lacks_payload(known->second)) return;
+    Decoder decoder;
+    auto record = stored.empty() ? std::nullopt : decoded<Record>(decoder, stored[0]);
+    if (!record || record->spec.payload.empty()) return payloads_.remove(task);
+    known->second.record.spec.payload = std::move(record->spec.payload);
+    known->second.record.spec.imprint = 0;
+    index_payload(known->second);
 }
 
 // ----------------------------------------------------------------------------- results in pieces

@@ -82,6 +82,7 @@ Verdict Custodian::on_wanted(const NodeId& from, const TasksWanted& message, Boo
     TasksGiven given{message};
     const Custody* entry = message.is_page ? nullptr : find(message.task);
     if (entry != nullptr && !entry->record.spec.key.empty()) {
+        if (lacks_payload(*entry)) return await_payload(message.task, {from, message}, out);
         if (is_away(*entry)) return await(*entry, from, message, out);
         given.tasks.push_back(copy_from(*entry, retention_, members_, now));
     }
@@ -120,7 +121,8 @@ void Custodian::fill_page(TasksGiven& given, BootTime now) const {
             const auto size = std::min<std::size_t>(old->result_bytes, limits::result_bytes);
             if (old->has_key) add_large(size, old->life);
         } else if (const Custody& entry = entries_.at(task); !entry.record.spec.key.empty()) {
-            const std::size_t size = large_size_of(entry);
+            const std::size_t size =
+                std::max(large_size_of(entry), lacks_payload(entry) ? done_payload_bytes : 0);
             if (size > 0) add_large(size, entry.record.home.life);
             if (size == 0) {
                 given.tasks.push_back(copy_from(entry, retention_, members_, now));

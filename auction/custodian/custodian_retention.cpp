@@ -38,6 +38,14 @@ bool Custodian::may_read_archive() const {
     return dormant_.read_count() < archive_reads_max;
 }
 
+void Custodian::prune(BootTime now, Effects& out) {
+    if (!retention_.keeps_all()) prune_dead_letters(out);
+    if (!retention_.rules().are_known) return;
+    prune_payloads(out);
+    prune_results(now, out);
+    prune_logs(now, out);
+}
+
 void Custodian::prune_finished(BootTime now, Effects& out) {
     for (std::size_t pruned = 0; pruned < tasks_per_page && may_read_archive(); ++pruned) {
         const auto due = retention_.first_due(now);
@@ -53,6 +61,7 @@ void Custodian::prune_finished(BootTime now, Effects& out) {
         }
     }
     prune_outlasting(now, out);
+    if (retention_.rules().are_known) prune_payloads(out);
     if (evictions_ == evictions_logged_ || now < logs_evictions_at_) return;
     evictions_logged_ = evictions_;
     logs_evictions_at_ = now + evictions_logged_every;
@@ -126,6 +135,13 @@ void Custodian::restore_archived(Custody entry, BootTime now, Effects& out) {
     Custody& restored = entries_[task] = std::move(entry);
     finished_rows_.put(restored);
     archive_.lend(task, now);
+    if (payloads_.contains(task)) {
+        if (lacks_payload(restored)) payloads_.remove(task);
+        index_payload(restored);
+    } else if (restored.record.spec.payload.size() > short_payload_bytes) {
+        drop_payload(restored.record.spec);
+        keep_record(restored, out);
+    }
     if (row.is_changed) keep_state(restored, now, out);
     if (!row.retained) end_retention(task, now, out);
 }

@@ -137,19 +137,13 @@ void Custodian::finish(Custody& entry, Moment now, Effects& out) {
     if (is_piece_list(outcome.result)) accepted = ContentsKey::of(task, outcome.result).hash;
     long_results_.release(task, Need::custody, out, accepted);  // what others made of it
     put_away(entry, out);
+    index_payload(entry);
     BidArchive::put_away(task, entry.attempts, out);
     end_log(entry, out);
     keep_record(entry, out);
     keep_state(entry, now.boot_time, out);
     if (is_news) announce_end(entry, now.boot_time);
     prune(now.boot_time, out);
-}
-
-void Custodian::prune(BootTime now, Effects& out) {
-    if (!retention_.keeps_all()) prune_dead_letters(out);
-    if (!retention_.rules().are_known) return;
-    prune_results(now, out);
-    prune_logs(now, out);
 }
 
 void Custodian::erase(const TaskId& task, Effects& out) {
@@ -163,6 +157,7 @@ void Custodian::erase(const TaskId& task, Effects& out) {
         drop_log(known->second, out);
         entries_.erase(known);
     }
+    payloads_.remove(task);
     erase_dormant(task, out);
     erase_archived(task, out);
     unfinished_.erase(task);
@@ -189,6 +184,8 @@ void Custodian::forget(Effects& out) {
 }
 
 void Custodian::keep_record(const Custody& entry, Effects& out) const {
+    // Only the stored record has the payload then, and only a move matters more than that.
+    if (lacks_payload(entry) && entry.record.before.empty()) return;
     out.persist(Table::tasks, entry.record.id.view(), entry.record);
 }
 
@@ -248,6 +245,7 @@ void Custodian::load_state(Custody& entry, Moment now) {
     }
     if (entry.accepted) {
         if (state_of(entry.held->outcome) != TaskState::dead) retain(entry, now, true);
+        index_payload(entry);
         return archive_idle(now.boot_time);
     }
     reindex(entry, now.boot_time);

@@ -171,6 +171,7 @@ bool Custodian::on_dormant_read(std::uint64_t tag, std::span<const ByteView> sto
     const TaskId& task = read->task;
     for (Waiting& asked : read->waiting) ready_.emplace_back(task, std::move(asked));
     const bool is_unclaimed = unclaimed_.erase(task) > 0;
+    on_payload_read(task, stored);
     if (!is_on_disk(task)) return true;
     auto entry = stored.size() == 2 ? custody_from(stored[0], stored[1]) : std::nullopt;
     if (!entry || entry->accepted != archive_.contains(task)) {

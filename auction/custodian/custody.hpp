@@ -24,10 +24,6 @@ struct Contents {
     static bool decode(Reader& in, Contents& contents);
 };
 
-// A done task keeps a payload up to this size, so that people can see it beside the result. The
-// encoding of a string takes 4 bytes more than the string.
-inline constexpr std::size_t done_payload_bytes = 512 + 4;
-
 // Everything a custodian knows of a task.
 struct Custody {
     Record record;

@@ -3,6 +3,7 @@
 #include "auction/messages/encoding.hpp"
 #include "auction/results/piece_list.hpp"
 #include "auction/task/rank.hpp"
+#include "auction/task/retry.hpp"
 #include "base/limits.hpp"
 
 namespace starling::auction {
@@ -289,8 +290,9 @@ bool Agree::decode(Reader& in, Agree& message) {
 }
 
 void Failure::encode(Writer& out) const {
-    const bool is_named = worker != WorkerName{};
-    out.list((retry_after || is_named ? 7U : 6U) + (is_named ? 1U : 0U));
+    const bool has_retries = retries != Retries{} || outage_for != Duration{0};
+    const bool is_named = worker != WorkerName{} || has_retries;
+    out.list((retry_after || is_named ? 7U : 6U) + (is_named ? 1U : 0U) + (has_retries ? 2U : 0U));
     out.id(task);
     epoch.encode(out);
     put_enum(out, reason);
@@ -301,6 +303,9 @@ void Failure::encode(Writer& out) const {
     if (!is_named) return;
     if (!retry_after) out.nil();
     worker.encode(out);
+    if (!has_retries) return;
+    retries.encode(out);
+    out.duration(outage_for);
 }
 
 bool Failure::decode(Reader& in, Failure& message) {
@@ -316,6 +321,11 @@ bool Failure::decode(Reader& in, Failure& message) {
         message.retry_after = take_duration(in);
     }
     if (in.remaining() > 0) take(in, message.worker);
+    if (in.remaining() > 0) {
+        read_field(in, message.retries);
+        message.outage_for = take_duration(in);
+        if (fault_in(message.retries)) in.fail();
+    }
     return in.ok();
 }
 

@@ -276,6 +276,8 @@ struct Failure {
     FreeWorkers free;
     std::optional<Duration> retry_after{};  // see Fault
     WorkerName worker{};
+    Retries retries{};      // level 15: those of the policy and the worker
+    Duration outage_for{};  // level 15: see Fault
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Failure& message);

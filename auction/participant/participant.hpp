@@ -74,6 +74,9 @@ struct Fault {
     // says.
     std::optional<Duration> retry_after{};
     FailureReason kind = FailureReason::failed;  // or stopped, or unwanted
+    // With `retry_after`: the task is given up once it has failed for so long, unless it has a
+    // `retry_for` of its own. Zero: it may be postponed for ever.
+    Duration outage_for{};
 };
 
 // The serve call that a slot belongs to.
@@ -117,6 +120,7 @@ public:
     ReportVerdict suspend(const Award& award, LogChange change, Afterwards afterwards, Moment now,
                           Effects& out);
     void expect_progress(const Award& award, Duration within, BootTime now);
+    void set_retries(const Award& award, const Retries& retries);
     void set_waits(const TaskId& task, CallId call, std::vector<Wait> waits, BootTime now);
     Verdict on_log_written(const NodeId& from, const LogWritten& message, Moment now, Effects& out);
     void on_log_read(const LogReads::Ended& read, Moment now, Effects& out);
@@ -233,6 +237,7 @@ private:
         WorkerName name;
         std::optional<Price> price;
         std::optional<Report> report;  // nothing while it runs
+        Retries retries;
         bool fenced = false;
         bool told = false;  // the worker, to stop
         bool asks_custodians = false;

@@ -128,6 +128,10 @@ ReportVerdict Participant::progress(const Award& award, std::uint32_t permille, 
     return ReportVerdict::taken;
 }
 
+void Participant::set_retries(const Award& award, const Retries& retries) {
+    if (Job* job = running(award)) job->retries = retries;
+}
+
 void Participant::revoke(const Award& award, Moment now, Effects& out) {
     Job* job = running(award);
     if (job != nullptr) hand_back(*job, FailureReason::stopped, "permit lost", now, out);
@@ -232,7 +236,8 @@ void Participant::send_report(Job& job, const NodeId& to, Effects& out) {
         out.send(to, Inform{job.record.id, job.epoch, *report.result, free, job.name.agent});
     } else {
         out.send(to, Failure{job.record.id, job.epoch, report.reason, report.fault.retryable,
-                             report.fault.reason, free, report.fault.retry_after, job.name});
+                             report.fault.reason, free, report.fault.retry_after, job.name,
+                             job.retries, report.fault.outage_for});
     }
 }
 

@@ -54,7 +54,8 @@ std::uint64_t topic_of_event(std::string_view type, std::string_view subject) {
 }
 
 std::string_view name_of(Owned owned) {
-    constexpr auto names = std::to_array<std::string_view>({"", "lock", "reservation", "vote"});
+    constexpr auto names =
+        std::to_array<std::string_view>({"", "lock", "reservation", "vote", "order"});
     return names.at(static_cast<std::size_t>(owned));
 }
 
@@ -99,6 +100,16 @@ std::vector<Wait> preconditions_of(const TaskSpec& spec) {
     }
     if (spec.at_ms != 0) waits.push_back({"at", TaskStepKind::sleep, spec.at_ms});
     return waits;
+}
+
+Wait wait_for_order(const std::string& key, const OrderedLife& waiter, std::uint64_t now_ms) {
+    return {.name = "order",
+            .kind = TaskStepKind::owned,
+            .subject = key,
+            .since_ms = now_ms,
+            .outcome = encoded(waiter),
+            .owned = Owned::order,
+            .id = "order-" + waiter.task.hex() + '-' + std::to_string(waiter.life)};
 }
 
 // --------------------------------------------------------------------------------------- the head

@@ -83,10 +83,10 @@ struct LoggedChoices {
 inline constexpr std::size_t wait_types_max = 16;
 
 // A wait of the kind `owned` acquires one of these for its task.
-enum class Owned : std::uint8_t { nothing, lock, reservation, vote };
+enum class Owned : std::uint8_t { nothing, lock, reservation, vote, order };
 
 constexpr Owned last_of(Owned) {
-    return Owned::vote;
+    return Owned::order;
 }
 
 // Empty for `nothing`.
@@ -156,7 +156,7 @@ struct LogHead {
     std::uint32_t suspensions = 0;  // by the handler
     std::uint32_t wakeups = 0;
     std::uint32_t rejections = 0;  // by the check, in this life
-    bool has_started = true;       // false: `waits` are the task's `at` and `after`
+    bool has_started = true;       // false: `waits` are the task's preconditions
     bool has_questions = false;
     bool has_only_choices = false;  // it has segments, but no step or wait
     bool has_output = false;        // so voters copy the log even after the task has ended
@@ -213,6 +213,17 @@ struct Segment {
 
 // The waits of a task that has not started: its `at` and its `after`.
 [[nodiscard]] std::vector<Wait> preconditions_of(const TaskSpec& spec);
+
+// The `outcome` of the wait with which each life of a task with an order key begins.
+struct OrderedLife {
+    TaskId task{};
+    std::uint32_t life = 0;
+
+    STARLING_FIELDS(task, life)
+};
+
+[[nodiscard]] Wait wait_for_order(const std::string& key, const OrderedLife& waiter,
+                                  std::uint64_t now_ms);
 
 // A voter's decision about a suspended task. It applies only if `seen` is still the head.
 struct Wakeup {

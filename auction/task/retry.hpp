@@ -1,5 +1,8 @@
 // When a task is tried again, and when it has had enough.
 //
+// A task is given up at `attempts` failures, or at its first failure once `retry_for` has passed
+// since an earlier one. Both count from the last recorded step.
+//
 // Pure functions, thread safe.
 #pragma once
 
@@ -18,6 +21,22 @@ struct Backoff {
     Duration min{};
     Duration max{};
 };
+
+// The limit and the backoff each come from `first` if it sets either of their two fields.
+[[nodiscard]] Retries preferred(const Retries& first, const Retries& second);
+[[nodiscard]] Retries retries_of(const TaskSpec& spec);
+// Says which field is out of range, if any.
+[[nodiscard]] std::optional<std::string> fault_in(const Retries& retries);
+
+// The limits of the latest attempt that has some, or else those of the offer.
+[[nodiscard]] RetryLimits limits_in(const Attempts& attempts, const TaskSpec& spec);
+// Gives a new attempt the counts and the limits of the earlier ones that count.
+void inherit(Attempt& attempt, const Attempts& earlier);
+// Stores the limits that apply to a failure. `outage_for` is that of Fault.
+void set_limits(Attempt& failed, const TaskSpec& spec, const Retries& of_worker,
+                Duration outage_for);
+// No rest outlasts `retry_for`, and a task that keeps failing is tried at most about 1,000 times.
+[[nodiscard]] Duration bounded_rest(Duration rest, const Attempt& failed, std::size_t tries);
 
 // How long a task rests after its n-th failure (n from 1): full jitter below min(cap, base * 2^n),
 // so that tasks that failed together do not come back together.  Never less than backoff.min.
@@ -49,8 +68,7 @@ struct Backoff {
 
 // Why the task must not be tried again; nothing when it may.  A task during which three different
 // nodes died is poison, whatever its attempts.
-[[nodiscard]] std::optional<std::string> given_up(const Attempts& attempts,
-                                                  std::size_t failures_max);
+[[nodiscard]] std::optional<std::string> given_up(const Attempts& attempts, const TaskSpec& spec);
 
 // The stored reason of a task that is given up, which task_cause() reads.
 [[nodiscard]] inline std::string reason_for(TaskCause cause, const std::string& text) {

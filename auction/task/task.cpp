@@ -5,7 +5,6 @@
 #include "base/limits.hpp"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
 namespace starling::auction {
@@ -19,15 +18,6 @@ TaskId id_from(Hash256 hash) {
     TaskId id;
     std::copy_n(hash.bytes.begin(), TaskId::size, id.bytes.begin());
     return id;
-}
-
-// A table for each attempt would not fit into a frame.
-void drop_earlier_tables(Attempts& attempts) {
-    bool has_later = false;
-    for (auto each = attempts.rbegin(); each != attempts.rend(); ++each) {
-        if (has_later) each->bids = Bytes();
-        has_later = has_later || !each->bids.empty();
-    }
 }
 
 }  // namespace
@@ -50,7 +40,8 @@ bool Epoch::decode(Reader& in, Epoch& epoch) {
 }
 
 void TaskSpec::encode(Writer& out) const {
-    const bool has_links = !sources.empty() || !ancestors.empty() || parent_life != 0 ||
+    const bool is_of_15 = retry_for != Duration{0} || has_attempts || !order_key.empty();
+    const bool has_links = is_of_15 || !sources.empty() || !ancestors.empty() || parent_life != 0 ||
                            is_requeued_alone || local_key;
     const bool has_start = has_waits() || has_links;
     const bool has_kind = transient || has_start;
@@ -82,7 +73,10 @@ void TaskSpec::encode(Writer& out) const {
     out.duration(bid_within);
     if (has_kind) out.boolean(transient);
     if (has_start) write_fields(out, at_ms, after, when, check);
-    if (has_links) write_fields(out, sources, ancestors, parent_life, is_requeued_alone);
+    if (has_links) {
+        write_all_but(is_of_15 ? 0U : 3U, out, sources, ancestors, parent_life, is_requeued_alone,
+                      retry_for, has_attempts, order_key);
+    }
     if (local_key) out.text(*local_key);
 }
 
@@ -124,6 +118,8 @@ bool TaskSpec::decode(Reader& in, TaskSpec& spec) {
         if (spec.ancestors.size() > ancestors_max) in.fail();
         spec.parent_life = static_cast<std::uint32_t>(links.uint(Epoch::last_life));
         spec.is_requeued_alone = links.boolean();
+        if (links.remaining() > 0)
+            read_fields(links, spec.retry_for, spec.has_attempts, spec.order_key);
     }
     if (in.remaining() > 0) spec.local_key = take_text(in, limits::name_bytes);
     if (fault_of(spec) != SpecFault::none) in.fail();
@@ -145,6 +141,7 @@ bool is_other_work(const TaskSpec& a, const TaskSpec& b) {
     const std::uint64_t second = imprint_of(b);
     // Other predecessors could close a cycle when a dead letter is offered again.
     return a.skill != b.skill || a.when != b.when || a.check != b.check ||
+           a.order_key != b.order_key ||
            !std::ranges::equal(a.after, b.after, {}, &Predecessor::task, &Predecessor::task) ||
            (first != second && first != 0 && second != 0);
 }
@@ -175,12 +172,13 @@ SpecFault fault_of(const TaskSpec& spec) {
     if (spec.payload.size() > limits::encoded_value_bytes) return SpecFault::payload_too_large;
     if (spec.key.size() > limits::name_bytes) return SpecFault::key_too_long;
     if (spec.local_key.value_or("").size() > limits::name_bytes) return SpecFault::key_too_long;
+    if (spec.order_key.size() > limits::name_bytes) return SpecFault::key_too_long;
     if (spec.priority > 9) return SpecFault::priority_too_high;
     if (spec.attempts_max == 0 || spec.attempts_max > limits::task_failures) {
         return SpecFault::attempts_out_of_range;
     }
     if (!is_sane(spec.estimate) || !is_sane(spec.deadline) || !is_sane(spec.run_limit) ||
-        spec.run_limit == Duration{0} || !is_sane(spec.bid_within) ||
+        spec.run_limit == Duration{0} || !is_sane(spec.bid_within) || !is_sane(spec.retry_for) ||
         spec.bid_within > limits::bid_within_max) {
         return SpecFault::duration_out_of_range;
     }
@@ -330,165 +328,6 @@ bool Held::decode(Reader& in, Held& held) {
     take(in, held.epoch);
     take(in, held.outcome);
     return in.ok();
-}
-
-std::string_view name_of(AttemptEnd end) {
-    switch (end) {
-        case AttemptEnd::running:
-            return "running";
-        case AttemptEnd::done:
-            return "done";
-        case AttemptEnd::failed:
-            return "failed";
-        case AttemptEnd::crashed:
-            return "crashed";
-        case AttemptEnd::lease_lost:
-            return "lease_lost";
-        case AttemptEnd::left:
-            return "left";
-        case AttemptEnd::run_limit:
-            return "run_limit";
-        case AttemptEnd::declined:
-        case AttemptEnd::unwanted:
-            return "declined";
-        case AttemptEnd::superseded:
-            return "superseded";
-        case AttemptEnd::postponed:
-            return "postponed";
-        case AttemptEnd::stopped:
-            return "stopped";
-        case AttemptEnd::suspended:
-            return "suspended";
-    }
-    return "unknown";
-}
-
-void Attempt::encode(Writer& out) const {
-    const bool has_worker =
-        worker != WorkerName{} || failures_before > 0 || lost_before > 0 || !bids.empty();
-    const bool more = rest != Duration{0} || run > 0 || has_worker;
-    out.list((more ? 10U : 8U) + (has_worker ? 4U : 0U));
-    epoch.encode(out);
-    out.id(node);
-    out.uint(started_ms);
-    out.uint(ended_ms);
-    put_enum(out, end);
-    out.boolean(executed);
-    out.boolean(refused);
-    out.text(reason);
-    if (!more) return;
-    out.duration(rest);
-    out.uint(run);
-    if (!has_worker) return;
-    worker.encode(out);
-    out.uint(failures_before);
-    out.uint(lost_before);
-    out.bytes(bids);
-}
-
-bool Attempt::decode(Reader& in, Attempt& attempt) {
-    take(in, attempt.epoch);
-    attempt.node = in.id<NodeId>();
-    attempt.started_ms = in.uint();
-    attempt.ended_ms = in.uint();
-    attempt.end = take_enum<AttemptEnd>(in, 13);
-    attempt.executed = in.boolean();
-    attempt.refused = in.boolean();
-    attempt.reason = take_text(in, limits::name_bytes);
-    if (in.remaining() > 0) {
-        attempt.rest = in.duration();
-        attempt.run = static_cast<std::uint32_t>(in.uint(limits::task_rounds));
-    }
-    if (in.remaining() > 0) {
-        take(in, attempt.worker);
-        attempt.failures_before = static_cast<std::uint32_t>(in.uint(limits::task_rounds));
-        attempt.lost_before = static_cast<std::uint32_t>(in.uint(limits::task_rounds));
-        attempt.bids = take_bytes(in, limits::bid_table_bytes);
-    }
-    return in.ok();
-}
-
-std::string cut_text(std::string text) {
-    if (text.size() <= limits::name_bytes) return text;
-    std::size_t size = limits::name_bytes;
-    const auto goes_on = [&] { return (static_cast<unsigned char>(text[size]) & 0xc0U) == 0x80U; };
-    while (size > 0 && goes_on()) --size;
-    text.resize(size);
-    return text;
-}
-
-void merge(Attempts& into, const Attempts& news) {
-    for (const Attempt& fresh : news) {
-        Attempt& known = attempt_of(into, fresh.epoch, fresh.node);
-        Attempt other = fresh;
-        // Nobody goes back to running.
-        if (known.end == AttemptEnd::running || fresh.end != AttemptEnd::running) {
-            std::swap(known, other);
-        }
-        known.refused = known.refused || other.refused;
-        known.executed = known.executed || other.executed;
-        known.run = std::max(known.run, other.run);
-        known.failures_before = std::max(known.failures_before, other.failures_before);
-        known.lost_before = std::max(known.lost_before, other.lost_before);
-        if (known.worker == WorkerName{}) known.worker = std::move(other.worker);
-        // A whole table replaces the marker of an archived one.
-        if (known.bids.size() < other.bids.size()) known.bids = std::move(other.bids);
-    }
-    drop_earlier_tables(into);
-}
-
-void set_table(Attempts& attempts, const Epoch& epoch, Bytes table) {
-    const auto attempt = std::ranges::find(attempts, epoch, &Attempt::epoch);
-    if (attempt != attempts.end()) attempt->bids = std::move(table);
-    drop_earlier_tables(attempts);
-}
-
-// Old attempts are forgotten, but not how many they were: runs are numbered.  Two runners of which
-// the second did not know what the first awarded last may have given one number twice.
-std::uint32_t runs_in(const Attempts& attempts) {
-    std::uint32_t last = 0;
-    std::uint32_t unnumbered = 0;
-    std::set<std::pair<std::uint32_t, NodeId>> known;
-    for (const Attempt& each : attempts) {
-        if (!each.executed) continue;
-        last = std::max(last, each.run);
-        if (each.run == 0) ++unnumbered;
-        if (each.run > 0) known.emplace(each.run, each.node);
-    }
-    return std::max(last, static_cast<std::uint32_t>(known.size())) + unnumbered;
-}
-
-void note_run(Attempts& attempts, const Epoch& epoch, const NodeId& node) {
-    std::uint32_t last = 0;
-    for (const Attempt& each : attempts) last = std::max(last, each.run);
-    Attempt& attempt = attempt_of(attempts, epoch, node);
-    if (std::exchange(attempt.executed, true) || attempt.run > 0) return;
-    attempt.run = last + 1;
-}
-
-const Attempt* find_attempt(const Attempts& attempts, const Epoch& epoch) {
-    const auto found = std::find_if(attempts.begin(), attempts.end(),
-                                    [&](const Attempt& each) { return each.epoch == epoch; });
-    return found == attempts.end() ? nullptr : &*found;
-}
-
-bool was_another(const Attempts& attempts, const Epoch& epoch, const NodeId& node) {
-    const Attempt* known = find_attempt(attempts, epoch);
-    return known != nullptr && known->started_ms != 0 && known->node != node;
-}
-
-Attempt& attempt_of(Attempts& attempts, const Epoch& epoch, const NodeId& node) {
-    const auto position = [&] {
-        return std::lower_bound(attempts.begin(), attempts.end(), epoch,
-                                [](const Attempt& a, const Epoch& b) { return a.epoch < b; });
-    };
-    auto place = position();
-    if (place != attempts.end() && place->epoch == epoch) return *place;
-    place = attempts.insert(place, Attempt{.epoch = epoch, .node = node, .reason = {}});
-    if (attempts.size() <= limits::attempts_kept) return *place;
-    // The oldest goes, unless it is the one asked for: then the next.
-    attempts.erase(place == attempts.begin() ? place + 1 : attempts.begin());
-    return *position();
 }
 
 }  // namespace starling::auction

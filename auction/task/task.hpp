@@ -59,6 +59,20 @@ struct OfferSource {
 inline constexpr std::size_t offer_sources_max = 16;
 inline constexpr std::size_t ancestors_max = 16;
 
+inline constexpr std::uint8_t attempts_default = 5;
+
+// How an offer, the policy or a worker wants a task to be retried (retry.hpp). Zero: not set.
+struct Retries {
+    std::uint32_t attempts = 0;
+    Duration retry_for{};
+    Duration backoff_min{};
+    Duration backoff_max{};
+
+    friend bool operator==(const Retries&, const Retries&) = default;
+
+    STARLING_FIELDS(attempts, retry_for, backoff_min, backoff_max)
+};
+
 struct TaskSpec {
     std::string skill;                               // at most limits::name_bytes
     Bytes payload;                                   // at most limits::encoded_value_bytes
@@ -66,7 +80,7 @@ struct TaskSpec {
     Duration deadline{};                             // counted from the offer; zero: none
     Duration run_limit = limits::task_duration_max;  // of each attempt; the longest stands for none
     std::uint8_t priority = 4;                       // 0 to 9; the highest goes first
-    std::uint8_t attempts_max = 5;                   // failures until it is a dead letter
+    std::uint8_t attempts_max = attempts_default;    // failures until it is a dead letter
     std::string key;                                 // same key, same task; empty: none
     std::string agent;                               // who offered it, for people
     std::string trace;                               // names what it belongs to
@@ -93,10 +107,19 @@ struct TaskSpec {
     // Set for a task that only its offering node stores. Unless empty, it names the task there.
     std::optional<std::string> local_key{};
 
+    // Level 15.
+    Duration retry_for{};       // zero: `attempts_max` is the limit
+    bool has_attempts = false;  // the offer has chosen `attempts_max`, although it is the default
+    std::string order_key{};    // tasks with the same one run in the order of their offers
+
     [[nodiscard]] bool is_named() const { return !key.empty() || !local_key.value_or("").empty(); }
 
     // These need a key.
-    [[nodiscard]] bool has_waits() const { return at_ms != 0 || !after.empty() || !check.empty(); }
+    [[nodiscard]] bool has_waits() const { return has_preconditions() || !check.empty(); }
+
+    [[nodiscard]] bool has_preconditions() const {
+        return at_ms != 0 || !after.empty() || !order_key.empty();
+    }
 
     [[nodiscard]] bool has_terms() const { return !require.empty() || prefer.has_value(); }
 
@@ -246,6 +269,21 @@ enum class AttemptEnd : std::uint8_t {
 };
 [[nodiscard]] std::string_view name_of(AttemptEnd end);
 
+// The limits that applied to a task's latest failure. Each attempt inherits them, because only the
+// worker's node knows those of its skill. Level 15; empty: `attempts_max` of the offer applies.
+struct RetryLimits {
+    std::uint32_t attempts = 0;  // zero: any number
+    Duration retry_for{};        // zero: any time
+    std::uint64_t since_ms = 0;  // the first failure before this attempt; zero: there was none
+    bool is_outage = false;      // the attempt was postponed, but counts against `retry_for`
+
+    [[nodiscard]] bool is_set() const { return attempts > 0 || retry_for > Duration{0}; }
+
+    friend bool operator==(const RetryLimits&, const RetryLimits&) = default;
+
+    STARLING_FIELDS(attempts, retry_for, since_ms, is_outage)
+};
+
 // One award and what became of it.
 struct Attempt {
     Epoch epoch;
@@ -264,6 +302,7 @@ struct Attempt {
     std::uint32_t lost_before = 0;
     Bytes
         bids{};  // a stored table (bidding/bids.hpp); only the latest attempt that had one keeps it
+    RetryLimits retry{};
 
     friend bool operator==(const Attempt&, const Attempt&) = default;
 

@@ -25,6 +25,7 @@ WaitReason reason_of_wait(const Wait& wait) {
     if (wait.owned == Owned::lock) return WaitReason::lock;
     if (wait.owned == Owned::reservation) return WaitReason::reservation;
     if (wait.owned == Owned::vote) return WaitReason::vote;
+    if (wait.owned == Owned::order) return WaitReason::order;
     const TaskStepKind kind = wait.kind;
     if (kind == TaskStepKind::sleep) return WaitReason::sleep;
     if (kind == TaskStepKind::event) return WaitReason::event;
@@ -95,6 +96,8 @@ std::string_view name_of(WaitReason reason) {
             return "lock";
         case WaitReason::reservation:
             return "reservation";
+        case WaitReason::order:
+            return "order";
         case WaitReason::vote:
             return "vote";
     }
@@ -146,7 +149,7 @@ bool TaskView::decode(Reader& in, TaskView& view) {
     view.skill = take_text(in, limits::name_bytes);
     view.key = take_text(in, limits::name_bytes);
     view.state = take_enum<TaskState>(in, 7);
-    view.reason = take_enum<WaitReason>(in, 22);
+    view.reason = take_enum<WaitReason>(in, 23);
     view.source = take_enum<Source>(in, 2);
     view.announcer = in.id<NodeId>();
     view.offered_ms = in.uint();

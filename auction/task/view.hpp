@@ -44,6 +44,7 @@ enum class WaitReason : std::uint8_t {
     lock,
     reservation,
     vote,
+    order,
 };
 [[nodiscard]] std::string_view name_of(WaitReason reason);
 

@@ -1,6 +1,7 @@
 #include "cli/client/bid_options.hpp"
 
 #include "cli/client/asking.hpp"
+#include "cli/client/retry_options.hpp"
 #include "cli/typed.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
@@ -108,6 +109,9 @@ Result<std::string> worker_parameters(const Invocation& call) {
                                   {"bid", call.has("bid") ? json_text(*bid) : ""},
                                   {"bidder", call.has("bid-with") ? "true" : ""}});
     if (!query.empty()) query.front() = '&';
+    Value::Map retries;
+    if (const auto added = add_retries(call, retries); !added) return tl::unexpected(added.error());
+    for (const auto& [field, number] : retries) query += '&' + field + '=' + json_text(number);
     return query;
 }
 

@@ -4,6 +4,7 @@
 #include "cli/client/asking.hpp"
 #include "cli/client/bid_options.hpp"
 #include "cli/client/node_names.hpp"
+#include "cli/client/retry_options.hpp"
 #include "cli/client/values.hpp"
 #include "cli/commands.hpp"
 #include "cli/commands/task_output.hpp"
@@ -97,6 +98,12 @@ Result<void> add_start_and_check(const Invocation& call, const HttpClient& clien
     for (const char* option : {"when", "check"}) {
         if (call.has(option)) body[option] = call.text(option);
     }
+    if (!call.has("order-key")) return {};
+    if (call.text("order-key").empty()) {
+        return failure(ErrorCode::invalid, "bad_option", "--order-key: must not be empty",
+                       "starling help task offer");
+    }
+    body["order_key"] = call.text("order-key");
     return {};
 }
 
@@ -117,11 +124,8 @@ Result<Value::Map> offer_of(const Invocation& call, const HttpClient& client) {
         if (!priority) return tl::unexpected(priority.error());
         body["priority"] = static_cast<std::int64_t>(*priority);
     }
-    const auto attempts = call.number("attempts", 1, limits::task_failures);
-    if (!attempts) return tl::unexpected(attempts.error());
-    body["attempts"] = static_cast<std::int64_t>(*attempts);
     const auto added =
-        add_backoff(call, body).and_then([&] { return add_start_and_check(call, client, body); });
+        add_retries(call, body).and_then([&] { return add_start_and_check(call, client, body); });
     if (!added) return tl::unexpected(added.error());
     return body;
 }
@@ -386,7 +390,9 @@ const std::vector<Command> offer_table{
            .help = "dead-letter the task if it is unfinished after TIME",
            .older = "deadline"},
           {"run-limit", "TIME", "timeout for each attempt"},
-          {"attempts", "N", "dead-letter the task after N failures, 1 to 32", "5"},
+          {"attempts", "N",
+           "dead-letter the task after N failures, 1 to 32 (default: the skill's, or 5)"},
+          {"retry-for", "TIME", "retry until TIME after the first failure"},
           {"priority", "0..9", "9 is the highest (default 0, or with --name the parent's)"},
           offer_flag("if-dead", "restart|resume|keep",
                      "if ID names a dead letter (default restart)"),
@@ -404,6 +410,7 @@ const std::vector<Command> offer_table{
            .only_flag = true},
           offer_flag("when", "done|failed|ended", "with --after: how they must end (default done)"),
           offer_flag("check", "SKILL", "another agent with SKILL must accept the result"),
+          offer_flag("order-key", "KEY", "run one at a time with the other tasks of KEY, in order"),
           require_option,
           prefer_option,
           bid_within_option,
@@ -462,22 +469,6 @@ const std::vector<Command> offer_table{
 };
 
 }  // namespace
-
-Result<void> add_backoff(const Invocation& call, Value::Map& body) {
-    if (!call.has("backoff")) return {};
-    const std::string text = call.text("backoff");
-    const auto dots = text.find("..");
-    const auto least = parse_duration(text.substr(0, dots));
-    const auto most = dots == std::string::npos ? least : parse_duration(text.substr(dots + 2));
-    if (!least || !most || *most < *least) {
-        return failure(ErrorCode::invalid, "bad_option",
-                       "--backoff: must be two durations such as 1s..5m",
-                       fmt::format("starling help {}", call.command->name));
-    }
-    body["backoff_min_ms"] = std::int64_t{least->count()};
-    if (dots != std::string::npos) body["backoff_max_ms"] = std::int64_t{most->count()};
-    return {};
-}
 
 std::span<const Command> offer_commands() {
     return offer_table;

@@ -3,6 +3,7 @@
 // Not thread safe.
 #pragma once
 
+#include "cli/client/retry_options.hpp"
 #include "cli/command.hpp"
 #include "server/http/client.hpp"
 
@@ -30,9 +31,5 @@ using QueryFields = std::vector<std::pair<std::string_view, std::string>>;
 // The path /v1/tasks/ID of the task that the command's first argument names: by its id, a prefix of
 // the id, or its key. Errors: task_not_found, task_malformed if the prefix is ambiguous.
 [[nodiscard]] Result<std::string> task_target(const Invocation& call, const HttpClient& client);
-
-// Reads --backoff, which is "1s..5m" or only the first delay, into backoff_min_ms and
-// backoff_max_ms. Error: bad_option.
-[[nodiscard]] Result<void> add_backoff(const Invocation& call, Value::Map& body);
 
 }  // namespace starling::cli

@@ -224,7 +224,11 @@ const std::vector<Command> run_table{
           {.name = "attempts",
            .value = "N",
            .help =
-               "give up after N failed attempts; 0: never (default 8 with --on, 0 with --on-mail)",
+               "give up after N failed attempts (default 5; 8 with --on; 0, never, with --on-mail)",
+           .only_flag = true},
+          {.name = "retry-for",
+           .value = "TIME",
+           .help = "with --skill: retry a task until TIME after its first failed attempt",
            .only_flag = true},
           {.name = "backoff",
            .value = "TIME",
@@ -251,9 +255,10 @@ const std::vector<Command> run_table{
          "the delay that the program prints, such as 30s, or else after the task's backoff. Exit "
          "code 69 declines a task, also in --bid-with: it goes to another worker. Any "
          "other code dead-letters it, with the last line of standard error as the reason; with "
-         "--on and --attempts, and with --on-mail, it is a failed attempt instead. A task gets "
-         "its attempts from "
-         "starling task offer --attempts. Death by a signal is a failed attempt. The "
+         "--on and --attempts, and with --on-mail, it is a failed attempt instead. The retries of "
+         "a "
+         "task's offer, and then those of the policy, override the worker's. Death by a signal is "
+         "a failed attempt. The "
          "environment has STARLING_TASK_ID, STARLING_SKILL, STARLING_NODE and STARLING_SOCKET, and "
          "STARLING_BEHIND=1 if the node is still missing state that the task depends on. While the "
          "program waits for a subtask (starling task offer --wait), its slot can run other tasks. "

@@ -32,6 +32,8 @@ std::string awaited_text(const Value& wait) {
     if (kind == "event") what = subject.empty() ? "an event" : "an event about " + subject;
     if (kind == "human") what = "the answer to " + subject;
     if (kind == "lock" || kind == "vote") what = "the " + kind + ' ' + subject;
+    if (kind == "order")
+        return "waits for its turn in " + subject + (task.empty() ? "" : ", behind task " + task);
     if (kind == "reservation") return "waits for a share of the limit " + subject;
     if (kind == "subtask" || kind == "check") what = kind + ' ' + task;
     if (kind == "dependency") what = "predecessor " + task;

@@ -49,7 +49,7 @@ struct TaskOffer {
     std::uint8_t priority = 0;             // 0 to 9, 9 first
     std::chrono::nanoseconds deadline{};   // from now; zero: none
     std::chrono::nanoseconds run_limit{};  // of one attempt; zero: none while its worker lives
-    std::uint32_t attempts = 0;            // zero: the node's default
+    std::uint32_t attempts = 0;            // zero: see TaskRetries
     std::string agent{};                   // who offers it; at most 256 bytes are kept
     std::string trace{};                   // names what it belongs to; the same
     // Rest between two attempts: backoff_min after the first, longer after each, backoff_max at
@@ -88,6 +88,14 @@ struct TaskOffer {
     // The task waits while this node is off, and is lost with its disk. Its key names it at this
     // node only, and it has no steps or waits. Errors: invalid, needs_key, upgrade_needed.
     bool quorum = true;
+
+    // A task that fails is tried again until this long after its first failure, or after the first
+    // one since its last recorded step. Without `attempts`, any number of failures is allowed.
+    std::chrono::nanoseconds retry_for{};
+    // Tasks with the same value, of at most 256 bytes, run one at a time in the order of their
+    // offers. A requeued task goes to the end. It needs a key. Errors: needs_key, upgrade_needed,
+    // deadlock (a task that waits for this one has the value), lock_queue_full (1,000 have it).
+    std::string order_key{};
 };
 
 struct TaskAttempt {
@@ -134,7 +142,7 @@ struct STARLING_EXPORT TaskInfo {
     std::uint32_t bids_omitted = 0;  // a stored table has 2 KiB, which is about 25 workers
     std::uint64_t finished_ms = 0;   // milliseconds since 1970; 0: unfinished, or not known
     // `offer` lacks the payload: the task was cancelled or dropped, or it is done and the payload
-    // had more than 512 bytes.
+    // had more than 16 KiB, or had to make room for results.
     bool payload_gone = false;
 
     bool stuck = false;                 // its handler has made no progress for `stuck_after`
@@ -200,6 +208,18 @@ struct AwaitedTask {
     Pending<TaskInfo> finished;  // done, dead or cancelled; has no attempts: ask Node::task
 };
 
+// The retries of a skill's tasks. The fields are those of TaskOffer, and zero leaves one unset. The
+// limit (`attempts` and `retry_for`) and the backoff each come from the offer, else from the
+// policy, else from the worker. The default is 5 attempts, which are over within 6 s of rests.
+struct TaskRetries {
+    std::uint32_t attempts = 0;
+    std::chrono::nanoseconds retry_for{};
+    std::chrono::nanoseconds backoff_min{};
+    std::chrono::nanoseconds backoff_max{};
+
+    friend bool operator==(const TaskRetries&, const TaskRetries&) = default;
+};
+
 struct ServeOptions {
     std::vector<std::string> skills{};  // 1 to 64 of 1 to 256 bytes
     std::uint32_t slots = 1;            // tasks at a time, 1 to 256
@@ -216,6 +236,7 @@ struct ServeOptions {
     std::function<void(const BidRequest& request)> on_bid_request{};
     // How long the dependents of a task wait for a handler that was told to stop; zero: 30 s.
     std::chrono::nanoseconds grace{};
+    TaskRetries retries{};  // for tasks of these skills. Errors: worker_refused, upgrade_needed.
 };
 
 // One award of a task, as text that can be handed to another thread or process.

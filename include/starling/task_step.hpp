@@ -78,7 +78,7 @@ struct TaskWaitInfo {
     std::uint64_t until_ms = 0;  // the end of a sleep, or the timeout of an event; 0: none
     std::string task{};          // the id of the subtask, dependency, check or offered task
     std::string subject{};       // names the event's subject, question, lock, limit or vote
-    std::string owned{};         // "lock", "reservation", "vote" or empty
+    std::string owned{};         // "lock", "reservation", "vote", "order" or empty
 };
 
 struct STARLING_EXPORT WaitReport {

@@ -135,6 +135,9 @@ struct RunFailure {
     std::optional<std::chrono::nanoseconds> retry_after{};  // with it, the failure costs no attempt
     bool pause = false;  // also pause the skill for `retry_after`
     FailureTrace trace{};
+    // With `retry_after` and without `pause`: the task is dead-lettered once it has failed for this
+    // long, unless it has a `retry_for` of its own. Zero: it may be postponed for ever.
+    std::chrono::nanoseconds retry_for{};
 };
 
 namespace calls {

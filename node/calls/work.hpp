@@ -48,7 +48,8 @@ STARLING_DESCRIBE_LATER(TaskOffer,
                         (skill, payload, key, estimate, priority, deadline, run_limit, attempts,
                          agent, trace, backoff_min, backoff_max, within, require, prefer,
                          bid_within, at_ms, after, when, check),
-                        if_dead, source, quorum)
+                        if_dead, source, quorum, retry_for, order_key)
+STARLING_DESCRIBE(TaskRetries, attempts, retry_for, backoff_min, backoff_max)
 STARLING_DESCRIBE(TaskAttempt, epoch, node, outcome, reason, executed, awarded_ms, took, worker)
 STARLING_DESCRIBE(BidRequest, id, skill, payload, task, key, agent, trace, within, traceparent)
 STARLING_DESCRIBE(BidEntry, agent, node, cost, seconds, confidence, reliability, score, reason,
@@ -161,7 +162,8 @@ struct WorkerOptions {
           labels(options.labels),
           bid(options.bid),
           bidders((options.bidder ? 1U : 0U) + (options.on_bid_request ? 1U : 0U)),
-          grace(options.grace) {}
+          grace(options.grace),
+          retries(options.retries) {}
 
     WorkerOptions(std::vector<std::string> served, std::uint32_t count, std::string name = {},
                   std::string of_session = {})
@@ -179,8 +181,10 @@ struct WorkerOptions {
     std::optional<Bid> bid{};
     std::uint32_t bidders = 0;  // bid functions
     Duration grace{};
+    TaskRetries retries{};
 
-    STARLING_FIELDS_LATER((skills, slots, agent, session, description, labels, bid, bidders), grace)
+    STARLING_FIELDS_LATER((skills, slots, agent, session, description, labels, bid, bidders), grace,
+                          retries)
 };
 
 // Makes this program a worker: up to `slots` assignments at a time come as a stream of
@@ -223,11 +227,12 @@ struct TaskFailAsk {
     std::optional<Duration> retry_after{};  // it cannot be done now: no failure
     std::optional<RunChoices> choices{};
     FailureTrace where{};
+    Duration retry_for{};
 
     Footprint footprint() const {
         return {Target::none(), Growth::steady, Actor::of_run(award, true)};
     }
-    STARLING_FIELDS_LATER((award, reason, retry, retry_after), choices, where)
+    STARLING_FIELDS_LATER((award, reason, retry, retry_after), choices, where, retry_for)
 };
 
 struct TaskFailAndPauseAsk {

@@ -98,13 +98,15 @@ Request<TaskReport> finish_run(const Award& award, const Value& result,
 
 Request<TaskReport> fail_run(const Award& award, const RunFailure& failure,
                              const std::optional<RunChoices>& choices) {
-    if (failure.pause) {
+    // The node refuses a `retry_for` without `retry_after`, which is how it also refuses a pause.
+    if (failure.pause && failure.retry_for == Duration{0}) {
         return detail::request_of(node::TaskFailAndPauseAsk{
             award, failure.reason, failure.retry_after.value_or(Duration{0}), choices,
             failure.trace});
     }
     return detail::request_of(node::TaskFailAsk{award, failure.reason, failure.retry,
-                                                failure.retry_after, choices, failure.trace});
+                                                failure.pause ? std::nullopt : failure.retry_after,
+                                                choices, failure.trace, failure.retry_for});
 }
 
 Request<TaskReport> decline_run(const Award& award, const std::string& reason,

@@ -210,6 +210,7 @@ void StepRequest::identify(MarkAddAsk& ask) {
 void StepRequest::identify(TaskOfferAsk& ask) {
     TaskOffer& task = ask.task;
     add_arguments(task.skill, task.payload, task.require, task.after, task.when, task.check);
+    if (!task.order_key.empty()) add_arguments(task.order_key);
     const bool is_filled =
         fill_once<TaskOfferAsk>(task.key, {.keys = {touched(Touched::skill, task.skill)},
                                            .label = "offer of '" + cut_label(task.skill) + "'",

@@ -71,6 +71,16 @@ void end_without_result(const Serving& request, const Ask& ask, const FailureTra
     request.parts.the<WorkerService>().on(request.call, ask, request.turn);
 }
 
+std::optional<Error> fault_in_outage(const Serving& request, const TaskFailAsk& ask) {
+    if (ask.retry_for == Duration{0}) return std::nullopt;
+    if (ask.retry_for > Duration{0} && ask.retry_after)
+        return request.parts.level.refusal(level_15, request.parts.gossip);
+    return Error{
+        ErrorCode::invalid, "invalid",
+        "the retry_for of a failure must be positive, needs retry_after, and excludes pause",
+        "omit it, or say when to retry", Changed::no};
+}
+
 // A report that may end a task waits for the task's settlements.
 template <class Ask>
 void report_when_settled(const Serving& request, Ask ask) {
@@ -182,6 +192,10 @@ void on(const Serving& request, const DeadLetterRequeueAsk& ask) {
 }
 
 void on(const Serving& request, const TaskServeAsk& ask) {
+    if (ask.options.retries != TaskRetries{}) {
+        const auto fault = request.parts.level.refusal(level_15, request.parts.gossip);
+        if (fault) return refuse_with(request, *fault);
+    }
     WorkerService& workers = request.parts.the<WorkerService>();
     workers.on(request.call, ask, request.turn);
     if (!workers.is_serving(request.call)) return;  // refused
@@ -222,6 +236,7 @@ void serve_report(const Serving& request, TaskFinishAsk ask) {
 }
 
 void serve_report(const Serving& request, TaskFailAsk ask) {
+    if (const auto fault = fault_in_outage(request, ask)) return refuse_with(request, *fault);
     if (auto failure = failure_of_stopped(request, ask)) ask = std::move(*failure);
     report_when_settled(request, std::move(ask));
 }

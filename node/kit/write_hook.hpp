@@ -68,6 +68,22 @@ struct CommittedSet {
     friend auto operator<=>(const CommittedSet&, const CommittedSet&) = default;
 };
 
+// The queues of the tasks that have an order key (services/owned/task_orders.hpp).
+struct OrderHook {
+    using Joined = std::function<void(bool has_joined, const Turn& turn)>;
+
+    // `waiters` are the tasks that will wait for this one.
+    std::function<std::optional<Error>(const std::string& key, const TaskId& task,
+                                       std::span<const TaskId> waiters, const Turn& turn)>
+        refusal;
+    // Requests for one key take effect in their order.
+    std::function<void(const std::string& key, const TaskId& task, std::uint32_t life,
+                       Joined joined, const Turn& turn)>
+        join;
+    // The task whose turn it is, according to this node's replica.
+    std::function<std::optional<TaskId>(const std::string& key, const Turn& turn)> first;
+};
+
 struct WriteHooks {
     std::vector<EventHook> events;
     std::vector<CopyHook> copies;
@@ -85,6 +101,7 @@ struct WriteHooks {
     std::function<bool(const Turn& turn)> hand_over;
     // The mark of what the local run of a task has emitted, for its result (position.hpp).
     std::function<Bytes(const TaskId& task)> output_of;
+    OrderHook orders;
 
     // The handlers of this node that set keys in the latest commits of their groups.
     std::map<CommittedSet, Cause> set_causes;

@@ -30,6 +30,7 @@
 #pragma once
 
 #include "auction/bidding/bids.hpp"
+#include "auction/task/task.hpp"
 #include "base/bytes.hpp"
 #include "base/condition.hpp"
 #include "base/protocol.hpp"
@@ -161,6 +162,11 @@ public:
         return found == stuck_after_.end() ? limits::stuck_after_default : found->second;
     }
 
+    [[nodiscard]] auction::Retries retries_of(std::string_view skill) const {
+        const auto found = retries_.find(skill);
+        return found == retries_.end() ? auction::Retries{} : found->second;
+    }
+
     // How long finished tasks are kept, for the skills that have a time of their own.
     [[nodiscard]] const std::map<std::string, Duration, std::less<>>& task_keeps() const {
         return task_keeps_;
@@ -241,6 +247,7 @@ private:
     std::map<std::string, auction::Preference, std::less<>> preferences_;  // by skill
     std::map<std::string, SkillLimits, std::less<>> skill_limits_;
     std::map<std::string, Duration, std::less<>> stuck_after_;  // by skill
+    std::map<std::string, auction::Retries, std::less<>> retries_;
     std::map<std::string, Duration, std::less<>> task_keeps_;
 };
 

@@ -1,5 +1,6 @@
 // Turns the document of a policy into its rules.
 #include "auction/bidding/bid_values.hpp"
+#include "auction/task/retry.hpp"
 #include "base/durations.hpp"
 #include "base/nearest.hpp"
 #include "crdt/operation.hpp"
@@ -42,10 +43,16 @@ Result<Condition> deferral_condition(std::string_view text) {
 std::vector<std::string> fields_governing(Governed what) {
     std::vector<std::string> fields{"contract"};
     if (what == Governed::tasks)
-        fields = {"contract", "prefer", "max_running", "rate", "per", "stuck_after", "keep"};
+        fields = {"contract", "prefer",   "max_running", "rate",        "per",        "stuck_after",
+                  "keep",     "attempts", "retry_for",   "backoff_min", "backoff_max"};
     if (what == Governed::events)
         fields = {"contract", "keep", "max_lag", "notify", "within", "when_full"};
     return fields;
+}
+
+bool is_retry_field(std::string_view field) {
+    return field == "attempts" || field == "retry_for" || field == "backoff_min" ||
+           field == "backoff_max";
 }
 
 // The place of a field, for people.
@@ -190,6 +197,8 @@ private:
                     policy_.stuck_after_[name] = time_at(below(place, field), value);
                 } else if (field == "keep" && what == Governed::tasks) {
                     take_task_keep(name, value);
+                } else if (is_retry_field(field) && what == Governed::tasks) {
+                    take_retries(name, field, value);
                 } else if (SkillLimits::has_field(field) && what == Governed::tasks) {
                     take_skill_limit(name, field, rules);
                 } else if (what != Governed::events || !take_event_rule(name, field, rules)) {
@@ -211,6 +220,22 @@ private:
         const Duration keep = policy_.task_keeps_[skill] = time_at(place, value);
         if (keep < std::chrono::hours{1}) fault(place, "expected at least 1h");
         require_level(level_14);
+    }
+
+    void take_retries(const std::string& skill, const std::string& field, const Value& value) {
+        const std::string place = below(below("skills", skill), field);
+        auction::Retries& retries = policy_.retries_[skill];
+        if (field == "retry_for") retries.retry_for = time_at(place, value);
+        if (field == "backoff_min") retries.backoff_min = time_at(place, value);
+        if (field == "backoff_max") retries.backoff_max = time_at(place, value);
+        if (field == "attempts") {
+            const auto* count = value.as<std::int64_t>();
+            if (count == nullptr || *count < 1 || *count > limits::task_failures)
+                return fault(place, "expected a whole number from 1 to 32");
+            retries.attempts = static_cast<std::uint32_t>(*count);
+        }
+        if (const auto mistake = auction::fault_in(retries)) fault(place, *mistake);
+        require_level(level_15);
     }
 
     void take_skill_limit(const std::string& skill, const std::string& field, const Value& rules) {

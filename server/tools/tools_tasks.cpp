@@ -143,6 +143,8 @@ void offer_work(ToolCall& call) {
     task.after = in.texts("after");
     task.when = named_in<TaskWhen>(in, "when").value_or(task.when);
     task.check = in.text("check");
+    task.order_key = in.text("order_key");
+    task.retry_for = call.seconds("retry_seconds");
     task.if_dead = named_in<IfDead>(in, "if_dead").value_or(task.if_dead);
     task.deadline = call.seconds("within_seconds");
     const auto wait = call.seconds("wait_seconds");
@@ -379,6 +381,8 @@ const std::vector<Tool> task_tool_table{
        Field::texts},
       one_of("when", "how the tasks in after must end; default done", "{done,failed,ended}"),
       {"check", "skill of another agent that must accept the result; needs key"},
+      {"order_key", "tasks with the same value run one at a time, in order; needs key"},
+      ranged("retry_seconds", "retry failures for this long", {0, deadline_seconds_max}),
       wait_argument("how long to wait for the result", tool_brief_wait_seconds),
       ranged("within_seconds", "dead-letter the task after this time; default never",
              {0, deadline_seconds_max})}},

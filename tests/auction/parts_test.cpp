@@ -383,10 +383,10 @@ TEST_CASE("who offers a key that this node adopted hears of it once a majority h
 TEST_CASE("three nodes that died over a task make it poison", "[auction][retry]") {
     Attempts attempts;
     for (std::uint8_t i = 1; i <= 3; ++i) {
-        CHECK_FALSE(given_up(attempts, 5));
+        CHECK_FALSE(given_up(attempts, TaskSpec{}));
         attempt_of(attempts, epoch_of(i, self), node(i)).end = AttemptEnd::crashed;
     }
-    CHECK(given_up(attempts, 5)->starts_with("poison"));
+    CHECK(given_up(attempts, TaskSpec{})->starts_with("poison"));
 }
 
 TEST_CASE("one node that dies again and again is no poison", "[auction][retry]") {
@@ -394,7 +394,7 @@ TEST_CASE("one node that dies again and again is no poison", "[auction][retry]")
     for (std::uint32_t i = 1; i < limits::attempts_lost; ++i) {
         attempt_of(attempts, epoch_of(i, self), bob).end = AttemptEnd::crashed;
     }
-    CHECK_FALSE(given_up(attempts, 5));
+    CHECK_FALSE(given_up(attempts, TaskSpec{}));
 }
 
 TEST_CASE("retries are spread below a cap that doubles", "[auction][retry]") {

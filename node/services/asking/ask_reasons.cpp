@@ -78,6 +78,7 @@ std::string unanswered_reason(const std::optional<auction::TaskView>& task, bool
         case WaitReason::check:
         case WaitReason::lock:
         case WaitReason::reservation:
+        case WaitReason::order:
         case WaitReason::vote:
             break;
     }

@@ -8,7 +8,6 @@
 namespace starling::node {
 namespace {
 
-constexpr std::size_t lock_queue_max = 1000;
 constexpr std::size_t locks_per_page = 64;
 constexpr std::size_t lock_waiters_listed = 10;
 
@@ -62,11 +61,14 @@ Error lock_interrupted(const std::string& key) {
 
 }  // namespace
 
-TaskLocks::TaskLocks(const Cores& cores, Owners& owners, std::vector<std::uint64_t>& news)
+TaskLocks::TaskLocks(const Cores& cores, Owners& owners, std::vector<std::uint64_t>& news,
+                     auction::Owned kind)
     : owners_(owners),
       news_(news),
+      kind_(kind),
       position_(cores.store),
-      records_(cores, task_lock_prefix, is_record<TaskLockRecord>,
+      records_(cores, kind == auction::Owned::lock ? task_lock_prefix : task_order_prefix,
+               is_record<TaskLockRecord>,
                [this](const StrictRecord& stored, bool /*is_live*/, const Turn& turn) {
                    on_record(stored, turn.now.boot_time);
                }) {}
@@ -83,10 +85,10 @@ void TaskLocks::on_record(const StrictRecord& stored, BootTime now) {
     Lives& named = named_[stored.name];
     for (const auto& [task, life] : lives) {
         if (named.erase({task, life}) > 0) continue;
-        owners_.add({task, life, auction::Owned::lock, stored.name}, now);
+        owners_.add({task, life, kind_, stored.name}, now);
     }
     for (const auto& [task, life] : named) {
-        owners_.remove({task, life, auction::Owned::lock, stored.name});
+        owners_.remove({task, life, kind_, stored.name});
     }
     named = std::move(lives);
     if (named.empty()) named_.erase(stored.name);
@@ -150,6 +152,34 @@ void TaskLocks::join(const std::string& key, const LockRequest& request,
         then(outcome_in(stored, key, request.ticket, at.now), at);
     };
     edit(key, enqueue, on_stored, turn);
+}
+
+void TaskLocks::join_once(const std::string& key, const LockRequest& request, const OwnedDone& done,
+                          const Turn& turn) {
+    const auto enqueue = [key, request](TaskLockRecord& record) -> std::optional<Error> {
+        const auto own = std::ranges::find(record.queue, request.run.task,
+                                           [](const LockRequest& each) { return each.run.task; });
+        if (own != record.queue.end()) {
+            if (own->run.life() >= request.run.life()) return std::nullopt;
+            if (own == record.queue.begin()) {
+                *own = record.tenure = request;
+                return std::nullopt;
+            }
+            record.queue.erase(own);
+        }
+        // Offers are refused at the limit. This room is for those that were under way.
+        if (record.queue.size() >= lock_queue_max + lock_queue_max / 2) return lock_queue_full(key);
+        record.queue.push_back(request);
+        return std::nullopt;
+    };
+    const auto on_stored = [done](const Result<Value>& stored, const Turn& at) {
+        done(stored.has_value(), at);
+    };
+    edit(key, enqueue, on_stored, turn);
+}
+
+std::vector<LockRequest> TaskLocks::queue_of(const std::string& key, const Turn& turn) {
+    return lock_in(records_.read(key, turn).value).queue;
 }
 
 // By I1, a replica that has the request is enough.

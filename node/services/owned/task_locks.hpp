@@ -25,6 +25,8 @@ namespace starling::node {
 
 inline constexpr std::string_view task_lock_prefix = "starling/lock/";
 inline constexpr std::size_t task_lock_key_bytes = 200;
+inline constexpr std::string_view task_order_prefix = "starling/lock-order/";
+inline constexpr std::size_t lock_queue_max = 1000;
 
 struct LockRequest {
     OwningRun run{};
@@ -45,7 +47,9 @@ struct TaskLockRecord {
 class TaskLocks {
 public:
     // Appends the ticket of each new holder to `news`. It and `owners` outlive this object.
-    TaskLocks(const Cores& cores, Owners& owners, std::vector<std::uint64_t>& news);
+    // The kinds `lock` and `order` have separate keys.
+    TaskLocks(const Cores& cores, Owners& owners, std::vector<std::uint64_t>& news,
+              auction::Owned kind = auction::Owned::lock);
 
     // The outcome of these has the key and the tenure. probe() fails with not_found if the request
     // is not queued, and with no_quorum while this node lacks the previous holder's writes.
@@ -53,6 +57,10 @@ public:
               const std::vector<TaskId>& ancestors, const OwnedThen& then, const Turn& turn);
     void probe(const std::string& key, std::uint64_t ticket, const OwnedThen& then,
                const Turn& turn);
+    // Like join(), but a task has one request. That of a later life goes to the end, unless the
+    // earlier life still holds the lock, because then its handler may not have stopped.
+    void join_once(const std::string& key, const LockRequest& request, const OwnedDone& done,
+                   const Turn& turn);
     // Takes the lock again, unless another task has held it since `outcome`.
     void resume(const std::string& key, const LockRequest& request, const Value& outcome,
                 const OwnedThen& then, const Turn& turn);
@@ -61,6 +69,7 @@ public:
                const Turn& turn);
 
     // According to this node's replica.
+    [[nodiscard]] std::vector<LockRequest> queue_of(const std::string& key, const Turn& turn);
     [[nodiscard]] bool may_have(const std::string& key, std::uint64_t ticket, const Turn& turn);
     [[nodiscard]] bool is_held_by(const Possession& owned, const Turn& turn);
     void list(CallId call, const TaskLocksAsk& ask, const Turn& turn);
@@ -83,6 +92,7 @@ private:
 
     Owners& owners_;
     std::vector<std::uint64_t>& news_;
+    auction::Owned kind_;
     Position position_;
     StrictRecords records_;
     std::map<std::string, Lives> named_;  // by key: the owners that its record names

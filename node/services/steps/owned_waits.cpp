@@ -83,6 +83,7 @@ OwnedWaits::OwnedWaits(const Cores& cores)
       owners_(cores, [this](const Possession& owned, OwnerState owner,
                             const Turn& turn) { return visit(owned, owner, turn); }),
       locks_(cores, owners_, news_),
+      orders_(cores, owners_, news_),
       holds_(cores, owners_),
       votes_(cores, owners_, news_) {}
 
@@ -218,6 +219,13 @@ void OwnedWaits::resume(const RunSteps& run, const NamedStep& step, const Starte
 }
 
 void OwnedWaits::probe(const auction::Wait& wait, const WaitProbes::Then& then, const Turn& turn) {
+    if (wait.owned == Owned::order) {
+        const auto on_probed = [then](std::optional<Duration> again, const Turn& at) {
+            if (!again) return then({Probed::State::succeeded}, at);
+            then({.left = *again == Duration{0} ? std::nullopt : again}, at);
+        };
+        return orders_.probe(wait, on_probed, turn);
+    }
     if (wait.owned == Owned::reservation) {
         // Only a run can request it again, so the task is woken at its time.
         const bool is_due = wall_ms(turn.now.wall) >= wait.until_ms;
@@ -261,6 +269,7 @@ bool OwnedWaits::may_lack(const TaskChoice& choice, const auction::Wait* wait, c
 }
 
 bool OwnedWaits::visit(const Possession& owned, OwnerState owner, const Turn& turn) {
+    if (owned.kind == Owned::order) return orders_.visit(owned, owner, turn);
     if (owned.kind == Owned::vote) return votes_.visit(owned, owner, turn);
     if (owned.kind == Owned::reservation) return holds_.visit(owned, owner, turn);
     const bool was_requeued = auctions_.has_unfinished(owned.task);
@@ -278,6 +287,7 @@ bool OwnedWaits::visit(const Possession& owned, OwnerState owner, const Turn& tu
 
 void OwnedWaits::on_tick(const Turn& turn) {
     locks_.on_tick(turn);
+    orders_.on_tick(turn);
     holds_.on_tick(turn);
     votes_.on_tick(turn);
     owners_.on_tick(turn);
@@ -285,8 +295,9 @@ void OwnedWaits::on_tick(const Turn& turn) {
 
 std::optional<BootTime> OwnedWaits::next_deadline() const {
     if (!news_.empty()) return BootTime{};
-    return earlier(earlier(locks_.next_deadline(), holds_.next_deadline()),
-                   earlier(votes_.next_deadline(), owners_.next_deadline()));
+    return earlier(
+        earlier(earlier(locks_.next_deadline(), orders_.next_deadline()), holds_.next_deadline()),
+        earlier(votes_.next_deadline(), owners_.next_deadline()));
 }
 
 }  // namespace starling::node

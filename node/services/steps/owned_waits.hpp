@@ -10,6 +10,7 @@
 
 #include "node/services/owned/task_holds.hpp"
 #include "node/services/owned/task_locks.hpp"
+#include "node/services/owned/task_orders.hpp"
 #include "node/services/owned/task_votes.hpp"
 #include "node/services/steps/run_steps.hpp"
 #include "node/services/steps/wait_probes.hpp"
@@ -80,6 +81,7 @@ private:
     std::vector<std::uint64_t> news_;
     Owners owners_;
     TaskLocks locks_;
+    TaskOrders orders_;
     TaskHolds holds_;
     TaskVotes votes_;
 };

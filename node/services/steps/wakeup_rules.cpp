@@ -76,7 +76,7 @@ std::optional<Wakeup> wakeup_of_graph(const auction::Custody& task, std::vector<
         auction::LogEntry& entry = probed[i].entry;
         entry.name = input_name(spec, wait.task, entry.name);
         if (probed[i].state == Probed::State::succeeded) {
-            if (wait.kind == TaskStepKind::sleep) continue;
+            if (wait.kind != TaskStepKind::dependency) continue;
             if (entry.whole_bytes() > left) {
                 wakeup.ending = ending_for(Ending::dead, "its inputs take more than 64 MiB");
             } else if (room.takes(entry)) {

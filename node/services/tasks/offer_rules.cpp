@@ -37,6 +37,8 @@ void renew_subtask_options(auction::TaskSpec& stored, const auction::TaskSpec& o
     stored.estimate = offered.estimate;
     stored.run_limit = offered.run_limit;
     stored.attempts_max = offered.attempts_max;
+    stored.has_attempts = offered.has_attempts;
+    stored.retry_for = offered.retry_for;
     stored.backoff_min = offered.backoff_min;
     stored.backoff_max = offered.backoff_max;
     stored.require = offered.require;

@@ -48,6 +48,7 @@ void TaskService::tell_details(const Details& details, const auction::LogEntries
     if (wanted != Wanted::step && wanted != Wanted::requeue) {
         TaskInfo info = shown_info(shown);
         show_log(info, entries);
+        ordered_.describe(info, turn);
         info.partial = info.partial || is_unread;
         return turn.out.answer(shown.call, Ok{std::move(info)});
     }

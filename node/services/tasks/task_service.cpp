@@ -52,10 +52,19 @@ bool TaskService::refuses_offer(CallId call, const std::string& skill, const Val
     return fault.has_value();
 }
 
+Result<auction::TaskSpec> TaskService::spec_at_level(const TaskOffer& offer) const {
+    auto spec = spec_of(offer);
+    if (!spec || level_.current() >= level_15) return spec;
+    if (spec->retry_for != Duration{0} || !spec->order_key.empty())
+        return tl::unexpected(*level_.refusal(level_15, gossip_));
+    spec->has_attempts = false;
+    return spec;
+}
+
 // The offer keeps the policy's `prefer`, so that every later runner ranks by the same rule.
 std::optional<auction::TaskSpec> TaskService::checked_spec(CallId call, const TaskOffer& offer,
                                                            const Turn& turn) {
-    auto spec = spec_of(offer);
+    auto spec = spec_at_level(offer);
     if (!spec) turn.out.answer(call, Failed{spec.error()});
     if (!spec || refuses_offer(call, offer.skill, offer.payload, turn)) return std::nullopt;
     if (!spec->prefer) spec->prefer = rules_.policy().preference_of(offer.skill);
@@ -106,6 +115,8 @@ void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
     } else if (if_dead != IfDead::restart && !spares_scheduled_run(ask.task)) {
         return turn.out.answer(call, Failed{*level_.refusal(level_14, gossip_)});
     }
+    if (auto refusal = ordered_.refusal(*spec, ask.wait, turn))
+        return turn.out.answer(call, Failed{std::move(*refusal)});
     const bool has_terms = ask.spares_steps || !spec->sources.empty() || if_dead != IfDead::restart;
     const auto offered =
         auctions_.offer(*spec, call, turn.now, turn.out, has_terms ? 0 : auction::Epoch::last_life);
@@ -113,6 +124,7 @@ void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
         case auction::OfferVerdict::taken:
             record_offer(causes_, offered.task, *spec, turn);
             offers_[call] = {ask.task.skill, ask.task.key, ask.wait, false};
+            ordered_.expect(call, spec->order_key);
             offers_[call].may_be_displaced = offered.has_joined && may_retry_letter(*spec, if_dead);
             if (has_terms || offers_[call].may_be_displaced) {
                 offers_[call].terms = std::make_shared<const OfferTerms>(
@@ -141,7 +153,7 @@ void TaskService::on(CallId call, const SubtaskResumeAsk& ask, const Turn& turn)
         return turn.out.answer(call, Failed{std::move(*refusal)});
     OfferTerms terms{.spec = {}, .parent_life = ask.parent_life};
     if (ask.offer) {
-        auto spec = spec_of(*ask.offer);
+        auto spec = spec_at_level(*ask.offer);
         if (!spec) return turn.out.answer(call, Failed{spec.error()});
         terms.spec = std::move(*spec);
     }
@@ -203,7 +215,10 @@ void TaskService::requeue(CallId call, const auction::DeadLetter& letter, const 
         return;
     }
     if (refuses_offer(call, spec.skill, detail::unpacked(spec.payload), turn)) return;
+    if (auto refusal = ordered_.refusal(spec, false, turn))
+        return turn.out.answer(call, Failed{std::move(*refusal)});
     offers_[call] = {spec.skill, spec.local_key.value_or(spec.key), false, false};
+    ordered_.expect(call, spec.order_key);
     auction::DeadLetter next = letter;
     next.record.spec.is_requeued_alone =
         auction::parent_in(spec.key) && level_.current() >= level_14;
@@ -312,10 +327,11 @@ void TaskService::on_tick(const Turn& turn) {
     tell_listed(turn);
     tell_bids(turn);
     poll_watches(turn);
+    ordered_.on_tick(turn);
 }
 
 std::optional<BootTime> TaskService::next_deadline() const {
-    std::optional<BootTime> next = polls_.next();
+    std::optional<BootTime> next = earlier(polls_.next(), ordered_.next_deadline());
     if (!cut_off_.empty()) next = earlier(next, ticked_ + std::chrono::milliseconds{100});
     if (!patience_.empty()) next = earlier(next, patience_.begin()->first);
     next = earlier(next, earlier(peeked_.next_deadline(), deadlocks_.next_deadline()));

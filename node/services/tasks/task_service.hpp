@@ -28,8 +28,10 @@
 #include "node/services/gates/permits.hpp"
 #include "node/services/tasks/deadlock_search.hpp"
 #include "node/services/tasks/offer_rules.hpp"
+#include "node/services/tasks/ordered_offers.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -54,7 +56,8 @@ public:
           level_(cores.level),
           gossip_(cores.gossip),
           here_(cores.store),
-          deadlocks_(cores.auctions, cores.calls) {}
+          deadlocks_(cores.auctions, cores.calls),
+          ordered_(cores, std::bind_front(&TaskService::tell_acknowledged, this)) {}
 
     void on(CallId call, const TaskOfferAsk& ask, const Turn& turn);
     void on(CallId call, const TaskListAsk& ask, const Turn& turn);
@@ -163,6 +166,7 @@ private:
     void list(CallId call, const TaskQuery& query, auction::ListFilter filter, const Turn& turn);
 
     void tell_bids(const Turn& turn);
+    [[nodiscard]] Result<auction::TaskSpec> spec_at_level(const TaskOffer& offer) const;
     [[nodiscard]] std::optional<Error> refusal_without_quorum() const;
     [[nodiscard]] TaskId task_of_key(const std::string& key) const;
 
@@ -220,6 +224,7 @@ private:
     const gossip::Gossip& gossip_;
     Position here_;
     DeadlockSearch deadlocks_;
+    OrderedOffers ordered_;
     BootTime ticked_{};
     std::map<std::uint64_t, Details> details_;  // by the read of their steps
     Early<std::pair<CallId, TaskInfo>> peeked_;

@@ -1,6 +1,7 @@
 #include "node/services/tasks/task_values.hpp"
 
 #include "auction/bidding/bid_values.hpp"
+#include "auction/task/retry.hpp"
 #include "auction/task/view.hpp"
 #include "base/characters.hpp"
 #include "base/condition.hpp"
@@ -87,6 +88,8 @@ std::string reason_text(const auction::TaskView& view, const std::vector<std::st
             return "it waits for a lock; starling task locks shows the holder";
         case auction::WaitReason::reservation:
             return "it waits for a node that has the rest of a limit; see starling limit show";
+        case auction::WaitReason::order:
+            return "it waits for the earlier tasks with its order key";
         case auction::WaitReason::vote:
             return "it waits for a vote";
         case auction::WaitReason::backoff:
@@ -151,6 +154,10 @@ std::optional<Error> add_waits(auction::TaskSpec& spec, const TaskOffer& offer) 
         return invalid("`after` names " + std::to_string(offer.after.size()) + " tasks",
                        "name at most 256, and join more through tasks in between");
     }
+    if (offer.order_key.size() > limits::name_bytes) {
+        return invalid("`order_key` has " + std::to_string(offer.order_key.size()) + " bytes",
+                       "shorten it to 256 bytes");
+    }
     if (offer.after.empty() && offer.when != TaskWhen::done) {
         return invalid("`when` has no effect without `after`",
                        "name the tasks that must end first");
@@ -163,17 +170,20 @@ std::optional<Error> add_waits(auction::TaskSpec& spec, const TaskOffer& offer) 
     if (!offer.quorum) {
         const bool needs_voters = !offer.after.empty() || offer.at_ms != 0 ||
                                   !offer.check.empty() || offer.if_dead != IfDead::restart ||
-                                  !offer.source.empty() || auction::parent_in(spec.key);
+                                  !offer.source.empty() || !offer.order_key.empty() ||
+                                  auction::parent_in(spec.key);
         spec.local_key = std::exchange(spec.key, {});
         if (!needs_voters) return std::nullopt;
         return invalid(
             "a task without a quorum is no subtask, and takes none of `at`, `after`, "
-            "`check`, `if_dead` and `source`",
+            "`check`, `order_key`, `if_dead` and `source`",
             "omit them, or offer the task with a quorum");
     }
     spec.when = offer.when;
     spec.at_ms = offer.at_ms;
     spec.check = offer.check;
+    spec.order_key = offer.order_key;
+    if (!spec.order_key.empty() && spec.key.empty()) return needs_key("`order_key`");
     if (spec.has_waits() && spec.key.empty()) return needs_key("`at`, `after` or `check`");
     if (offer.if_dead != IfDead::restart && spec.key.empty()) return needs_key("`if_dead`");
     if (!offer.source.empty() && spec.key.empty()) return needs_key("`source`");
@@ -282,7 +292,7 @@ Failed key_differs(const std::string& key, const TaskId& task) {
         ErrorCode::conflict, "key_differs",
         "the key \"" + key + "\" was already used with a different payload or skill: task " +
             task.hex(),
-        "use a different key for each distinct task; after, when and check count too");
+        "use a different key for each distinct task; after, when, check and order_key count too");
 }
 
 Failed not_ended(const auction::TaskView& view, const std::vector<std::string>& served) {
@@ -416,6 +426,8 @@ Result<auction::TaskSpec> spec_of(const TaskOffer& ask) {
     spec.trace = auction::cut_text(ask.trace);
     spec.backoff_min = ask.backoff_min;
     spec.backoff_max = ask.backoff_max;
+    spec.retry_for = ask.retry_for;
+    spec.has_attempts = ask.attempts == auction::attempts_default;
     spec.within = auction::cut_text(ask.within);
     if (auto fault = fault_in_terms(ask)) return tl::unexpected(std::move(*fault));
     if (auto fault = add_waits(spec, ask)) return tl::unexpected(std::move(*fault));
@@ -438,7 +450,9 @@ TaskOffer offer_of(const auction::TaskSpec& spec) {
     offer.priority = spec.priority;
     offer.deadline = spec.deadline;
     if (spec.run_limit < limits::task_duration_max) offer.run_limit = spec.run_limit;
-    offer.attempts = spec.attempts_max;
+    offer.retry_for = spec.retry_for;
+    offer.attempts = auction::limits_in({}, spec).attempts;
+    offer.order_key = spec.order_key;
     offer.agent = spec.agent;
     offer.trace = plain_trace(spec.trace);
     offer.backoff_min = spec.backoff_min;

@@ -21,7 +21,12 @@ namespace starling::node {
 [[nodiscard]] Failed invalid_offer(auction::SpecFault fault);
 // The error for a task that is done and has no result here. `cause` is what the auctions said.
 [[nodiscard]] std::optional<Failed> missing_result(const TaskInfo& info, const std::string& cause);
+
 // It is known, and no dead letter.
+[[nodiscard]] inline auction::Retries retries_in(const TaskRetries& given) {
+    return {given.attempts, given.retry_for, given.backoff_min, given.backoff_max};
+}
+
 [[nodiscard]] Failed not_given_up(const TaskId& task, TaskState state);
 [[nodiscard]] Failed too_many_calls();
 [[nodiscard]] Failed key_differs(const std::string& key, const TaskId& task);

@@ -122,6 +122,7 @@ void TaskService::apply_terms(CallId call, const OfferTerms& terms, const auctio
     if (action == OfferAction::refuse)
         return on_acknowledged({call, shown.task, auction::AckVerdict::other_work}, turn);
     const auction::DeadLetter letter = letter_for(terms, shown);
+    ordered_.expect(call, letter.record.spec.order_key);
     if (action == OfferAction::requeue) {
         auctions_.retry(letter, call, turn.now, turn.out);
     } else {
@@ -141,6 +142,7 @@ void TaskService::apply_terms(CallId call, const OfferTerms& terms, const auctio
 
 void TaskService::tell_acknowledged(const auction::Acknowledged& acknowledged, TaskInfo info,
                                     const Turn& turn) {
+    if (ordered_.hold(acknowledged, info, turn)) return;
     const auto found = offers_.find(acknowledged.call);
     const bool waits = found->second.waits;
     info.skill = found->second.skill;
@@ -224,6 +226,7 @@ bool TaskService::may_end_wait(CallId call, BootTime now) {
 void TaskService::end_wait(CallId call) {
     const auto offer = offers_.extract(call);
     if (!offer) return;
+    ordered_.forget(call);
     if (offer.mapped().until) patience_.erase({*offer.mapped().until, call});
     if (offer.mapped().loan) calls_.end(*offer.mapped().loan);
     permits_.end_loan(call);

@@ -1,10 +1,12 @@
 #include "node/services/tasks/worker_bids.hpp"
 
 #include "auction/bidding/bid_values.hpp"
+#include "auction/task/retry.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/tasks/task_steps.hpp"
+#include "node/services/tasks/task_values.hpp"
 
 #include <charconv>
 #include <utility>
@@ -61,6 +63,8 @@ Result<auction::Profile> worker_profile(const WorkerOptions& options,
             "the description has " + std::to_string(options.description.size()) + " bytes",
             "shorten it to 1,024 bytes");
     }
+    if (const auto fault = auction::fault_in(retries_in(options.retries)))
+        return refused_worker(*fault, "correct the retries of the skill");
     auto labels = labels_in(options.labels);
     if (!labels) return tl::unexpected(labels.error());
     auction::Profile profile{auction::cut_text(options.agent), node_name, std::move(*labels),

@@ -1,6 +1,7 @@
 #include "node/services/tasks/worker_service.hpp"
 
 #include "auction/bidding/bid_values.hpp"
+#include "auction/task/retry.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "node/blobs/blobs.hpp"
@@ -160,6 +161,7 @@ void WorkerService::await_settlement(Finish finish) {
 
 void WorkerService::on(CallId call, const TaskFailAsk& ask, const Turn& turn) {
     auction::Fault fault{ask.reason, ask.retry, ask.retry_after};
+    fault.outage_for = std::min(ask.retry_for, Duration{limits::task_duration_max});
     if (fault.retry_after) {
         fault.retry_after =
             std::clamp(*fault.retry_after, Duration{0}, Duration{limits::task_duration_max});
@@ -317,6 +319,10 @@ void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const T
         causes_, assignment, attempt,
         behind ? here_.lacked(position_for(task, assignment.head)) : std::vector<crdt::Dot>(),
         turn);
+    const auction::Retries retries =
+        auction::preferred(rules_.policy().retries_of(task.spec.skill), slots_.retries_of(*server));
+    if (retries != auction::Retries{} && level_.current() >= level_15)
+        auctions_.set_retries({task.id, assignment.epoch}, retries);
     if (refuses_assignment(assignment, turn)) return;
     hint_blobs(blobs_, assignment);
     auctions_.expect_progress({task.id, assignment.epoch},

@@ -2,6 +2,7 @@
 
 #include "base/hash.hpp"
 #include "base/limits.hpp"
+#include "node/services/tasks/task_values.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -18,7 +19,8 @@ bool WorkerSlots::add_server(CallId call, const WorkerOptions& options, auction:
     servers_[call] = {options.skills,
                       options.session,
                       {auction::AgentId{call.value}, std::move(profile), grace, process},
-                      slots};
+                      slots,
+                      retries_in(options.retries)};
     for (std::uint32_t slot = 0; slot < slots; ++slot) {
         if (add_slot(call, turn)) continue;
         remove_server(call);

@@ -44,6 +44,11 @@ public:
 
     [[nodiscard]] bool is_serving(CallId call) const { return servers_.contains(call); }
 
+    // REQUIRES: is_serving(call).
+    [[nodiscard]] const auction::Retries& retries_of(CallId call) const {
+        return servers_.at(call).retries;
+    }
+
     [[nodiscard]] std::optional<CallId> server_of(Slot slot) const;
     // The serve call that runs this award, or any attempt of this task.
     [[nodiscard]] std::optional<CallId> server_of(const auction::Award& award) const;
@@ -89,6 +94,7 @@ private:
         std::string session;
         auction::SlotOwner owner;
         std::uint32_t slots = 0;
+        auction::Retries retries{};
     };
 
     struct Busy {

@@ -84,6 +84,7 @@ RunFailure run_failure_in(Fields& in) {
     if (failed.pause && !failed.retry_after) {
         in.fault("pause needs retry_after_ms, which is the length of the pause");
     }
+    failed.retry_for = in.duration("retry_for_ms", {});
     read_into(in, failed.trace);
     return failed;
 }
@@ -131,6 +132,9 @@ void serve_tasks(Node& node, const HttpRequest& request, const Exchange& exchang
     options.agent = in.text("agent");
     options.session = in.text("session");
     options.grace = in.duration("grace_ms", {});
+    options.retries = {static_cast<std::uint32_t>(in.number("attempts", 0, {0, 32})),
+                       in.duration("retry_for_ms", {}), in.duration("backoff_min_ms", {}),
+                       in.duration("backoff_max_ms", {})};
     read_worker_fields(in, options);
     const auto stream = std::make_shared<WorkerStream>(WorkerStream{exchange});
     const std::weak_ptr<WorkerStream> weak = stream;
@@ -219,6 +223,9 @@ const std::vector<Route> task_route_table{
       {"estimate_ms", "expected run time, used for bidding", Field::duration},
       {"priority", "0 to 9; 9 is the highest", Field::number},
       {"attempts", "dead-letter the task after this many failures", Field::number},
+      {"retry_for_ms",
+       "retry until this long after the first failure; without `attempts`, any number of times",
+       Field::duration},
       {"backoff_min_ms", "delay after the first failure", Field::duration},
       {"backoff_max_ms", "maximum delay; the delay grows with each failure", Field::duration},
       require_field,
@@ -233,6 +240,8 @@ const std::vector<Route> task_route_table{
       {"when",
        "done (the default): run if all of `after` are done; failed: if one is not; ended: always"},
       {"check", "the skill of an agent that must accept the result; needs a key"},
+      {"order_key",
+       "tasks with the same value run one at a time, in the order of their offers; needs a key"},
       {"within", "the parent task, which lends its slot while it waits and limits the deadline"},
       {"agent", "the agent name to act as"},
       {"trace", "W3C trace id"}}},
@@ -280,6 +289,10 @@ const std::vector<Route> task_route_table{
       {"retry_after_ms",
        "retry after this delay without using up an attempt; 0 uses the task's backoff",
        Field::duration},
+      {"retry_for_ms",
+       "with retry_after_ms: dead-letter the task once it has failed for this long, unless it has "
+       "its own retry_for",
+       Field::duration},
       {"pause", "also pause the task's skill for retry_after_ms", Field::flag},
       choices_field,
       replayed_field,
@@ -316,6 +329,12 @@ const std::vector<Route> task_route_table{
       {"session", "the session from /v1/session, if the client has one"},
       {"grace_ms", "how long dependents wait for a stopped handler to report; default 30 s",
        Field::duration},
+      {"attempts",
+       "dead-letter a task after this many failures; an offer or the policy overrides it",
+       Field::number},
+      {"retry_for_ms", "retry a task until this long after its first failure", Field::duration},
+      {"backoff_min_ms", "delay after a task's first failure", Field::duration},
+      {"backoff_max_ms", "maximum delay after a failure", Field::duration},
       {"description", "what the skills do, for people and models"},
       {"labels", R"(a JSON object for the `require` of tasks, such as {"gpu": 24})"},
       {"bid", R"(a JSON object with the worker's bid for every task, such as {"cost": 2})"},
