@@ -1,19 +1,46 @@
-"""Skills as tools of the OpenAI Agents SDK. It needs the extra `openai-agents`.
+"""Durable agents of the OpenAI Agents SDK, and skills as tools. It needs the extra `openai-agents`.
 
-Agent("lead", tools=starling.openai_agents.tools(mesh, skills=["research"]))
+lead = durable(Agent("lead", tools=tools(mesh, skills=["research"])))
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Any, TypeVar
 
 from .durations import Duration
 from .extras import needs
 from .skill_tools import WITHIN, Connection, SkillTools
+from .task import current_task
 from .tools import ToolDefinition
 
 with needs("openai-agents"):
-    from agents import FunctionTool, Tool
+    from agents import Agent, FunctionTool, Tool
+
+    from .openai_agents_hooks import STREAMS, install
+    from .openai_agents_run import durable_run
+
+A = TypeVar("A", bound=Agent[Any])
+
+
+def durable(agent: A, *, stream: bool = False) -> A:
+    """Records each model request, tool call and session call of the agent's runs as a step.
+
+    That includes the agents that it hands off to, or uses as tools or guardrails. Outside the
+    handler of a skill it has no effect.
+
+    Args:
+        agent: The agent with which a run starts.
+        stream: Emit the text of each response as the task's output, also after a handoff.
+
+    Returns:
+        The same agent, for any method of `Runner`. Its clones are durable too.
+    """
+    if not isinstance(agent, Agent):
+        raise TypeError(f"durable() needs an agents.Agent, but got {agent!r:.60}")
+    install()
+    setattr(agent, STREAMS, stream)
+    return agent
 
 
 def tools(
@@ -38,7 +65,9 @@ def tools(
 
     def tool_of(definition: ToolDefinition) -> Tool:
         async def invoke(_context: object, arguments: str) -> str:
-            text, _ = await selection.call(definition, arguments)
+            task = current_task()
+            name = definition.name if task and durable_run() else None
+            text, _ = await selection.call(definition, arguments, name)
             return text
 
         # The strict mode makes every property required, and refuses many valid contracts.

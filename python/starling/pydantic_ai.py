@@ -1,13 +1,6 @@
 """Skills as tools of Pydantic AI, and durable agents. It needs the extra `pydantic-ai`.
 
-    Agent(model, name="shop", capabilities=[Durability()], toolsets=[toolset(mesh, skills=[...])])
-
-A step is named by its operation, its scope and the number of equal ones before it. The scope is
-the run of the agent, which its prompt and history identify, and the id of the tool call. Concurrent
-runs and tool calls therefore find their own steps, in whichever order a replay starts them.
-
-If a run fails because of a model's response, a further step marks that response as discarded. Later
-attempts replay the run up to there, and continue in a new scope.
+Agent(model, name="shop", capabilities=[Durability()], toolsets=[toolset(mesh, skills=[...])])
 """
 
 from __future__ import annotations
@@ -16,17 +9,18 @@ import asyncio
 import copy
 import hashlib
 import json
-from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable, Iterator
-from contextlib import contextmanager
-from contextvars import ContextVar
-from dataclasses import dataclass
+from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable
 from typing import Any
 
+from . import agent_steps
+from .agent_steps import DISCARDS_MAX as DISCARDS_MAX
+from .agent_steps import AgentRun, inside, scope, worker_loop
 from .durations import Duration
 from .encoding import with_sorted_sets
 from .extras import needs
 from .runs import in_loop
-from .skill_tools import WITHIN, Connection, SkillTools, worker_loop
+from .skill_tools import WITHIN, Connection, SkillTools
+from .step_log import current_step
 from .task import Task, current_task
 from .tools import ToolDefinition
 
@@ -58,36 +52,6 @@ with needs("pydantic-ai"):
 
 _ANY_OBJECT = SchemaValidator(core_schema.dict_schema())  # the node checks the contract
 
-# Of one run. Each new step resets the task's count of failed attempts, so that cannot end them.
-DISCARDS_MAX = 4
-
-
-@dataclass(slots=True)
-class _Run:
-    """One run of a durable agent."""
-
-    discards: int = 0  # responses that this replay has passed over
-    request: str = ""  # the step of the newest response
-    error: BaseException | None = None  # the last that a step raised
-
-
-# It is None outside the run of a durable agent.
-_current: ContextVar[tuple[_Run, str] | None] = ContextVar("starling_agent_scope", default=None)
-
-
-def _scope() -> str:
-    current = _current.get()
-    return f"{current[1]}#{current[0].discards}" if current else ""
-
-
-@contextmanager
-def _inside(run: _Run, scope: str) -> Iterator[None]:
-    token = _current.set((run, scope))
-    try:
-        yield
-    finally:
-        _current.reset(token)
-
 
 def _identity(ctx: RunContext[Any], task: Task[Any]) -> str:
     """A digest of what was said. Times, ids and system prompts can differ in a replay."""
@@ -101,23 +65,6 @@ def _identity(ctx: RunContext[Any], task: Task[Any]) -> str:
     if task._log.has_exact_names:
         text = to_json(with_sorted_sets([ctx.prompt, said], json.loads(text)))
     return hashlib.sha256(text).hexdigest()
-
-
-def _is_discarded(task: Task[Any], request: str) -> bool:
-    """The same attempt still replays the response, since its handler may catch the error."""
-    mark = task._log.recorded.get(f"{request}/discarded")
-    return mark is not None and mark["value"] != task.attempt
-
-
-async def _step(task: Task[Any], name: str, body: Callable[[], Awaitable[Any]]) -> Any:
-    """Records JSON text, because a stored map sorts its keys and has at most 15 levels."""
-
-    async def encoded() -> str:
-        return json.dumps(await body(), separators=(",", ":"))
-
-    here = asyncio.get_running_loop()
-    step = task.step(name, lambda: in_loop(here, encoded()))
-    return json.loads(await in_loop(worker_loop(), step))
 
 
 class _Backend(JournalCallableOperationBackend[None]):
@@ -134,18 +81,22 @@ class _Backend(JournalCallableOperationBackend[None]):
             return await body()
         agent, _separator, operation = name.partition("__")
         label = f"{agent}.{operation.rpartition('.call_tool:')[2]}"
-        run, _ = _current.get() or (_Run(), "")
-        step = task._log.name_of_call(label, [name, _scope()])
-        if isinstance(operation_id, ModelRequestId):
-            while _is_discarded(task, step):
-                task._log.choices.has_replayed = True  # so the next response counts as progress
-                run.discards += 1
-                step = task._log.name_of_call(label, [name, _scope()])
-            run.request = step
+        run, _ = agent_steps.current.get() or (AgentRun(), "")
+
+        async def as_tool() -> object:
+            if (step := current_step()) is not None:
+                step.is_tool = ".call_tool" in operation
+            return await body()
+
         try:
-            return await _step(task, step, body)
+            if isinstance(operation_id, ModelRequestId):
+                request = agent_steps.name_request(task, run, label, name)
+                return await agent_steps.model_step(task, request, body)
+            return await agent_steps.step(
+                task, task._log.name_of_call(label, [name, scope()]), as_tool
+            )
         except UnexpectedModelBehavior as error:
-            run.error = error  # it is not recorded, so the next attempt repeats this step anyway
+            run.error = error
             raise
 
 
@@ -158,7 +109,7 @@ async def _emitting(events: AsyncIterable[Any]) -> AsyncIterator[Any]:
         elif isinstance(event, PartDeltaEvent) and isinstance(event.delta, TextPartDelta):
             text = event.delta.content_delta
         if text and task is not None:
-            await in_loop(worker_loop(), task._emit_text(text, {}))
+            await agent_steps.emit_text(task, text)
         yield event
 
 
@@ -199,25 +150,23 @@ class Durability(BaseDurabilityCapability[Any]):
         return _Backend(agent_name=self.name, default_model_id=self.default_model_id, config=config)
 
     async def wrap_run(self, ctx: RunContext[Any], *, handler: Any) -> AgentRunResult[Any]:
-        task, run = current_task(), _Run()
+        task, run = current_task(), AgentRun()
         if task is None:
             return await super().wrap_run(ctx, handler=handler)
         try:
-            with _inside(run, task._log.name_of_call(self.name, [_identity(ctx, task), _scope()])):
+            with inside(run, task._log.name_of_call(self.name, [_identity(ctx, task), scope()])):
                 return await super().wrap_run(ctx, handler=handler)
         except UnexpectedModelBehavior as error:
-            if run.request and error is not run.error and run.discards < DISCARDS_MAX:
-                mark = task.step(f"{run.request}/discarded", lambda: task.attempt)
-                await in_loop(worker_loop(), mark)
+            await agent_steps.discard_response(task, run, error)
             raise
 
     async def wrap_tool_execute(
         self, ctx: RunContext[Any], *, call: ToolCallPart, **more: Any
     ) -> Any:
-        current = _current.get()
+        current = agent_steps.current.get()
         if current is None:
             return await super().wrap_tool_execute(ctx, call=call, **more)
-        with _inside(current[0], f"{_scope()}/{ctx.run_step}/{call.tool_call_id}"):
+        with inside(current[0], f"{scope()}/{ctx.run_step}/{call.tool_call_id}"):
             return await super().wrap_tool_execute(ctx, call=call, **more)
 
     async def durable_sleep(self, seconds: float) -> None:
@@ -225,7 +174,7 @@ class Durability(BaseDurabilityCapability[Any]):
         task = current_task()
         if task is None:
             return await asyncio.sleep(seconds)
-        name = task._log.name_of_call(f"{self.name}.sleep", _scope())
+        name = task._log.name_of_call(f"{self.name}.sleep", scope())
         return await in_loop(worker_loop(), task.sleep(name, seconds))
 
 
@@ -263,14 +212,14 @@ class _Toolset(AbstractToolset[Any]):
     async def call_tool(
         self, name: str, tool_args: dict[str, Any], ctx: RunContext[Any], tool: ToolsetTool[Any]
     ) -> Any:
-        definition, task, scope = self._definitions[name], current_task(), _scope()
-        step = task._log.name_of_call(name, scope) if task and scope else None
+        definition, task = self._definitions[name], current_task()
+        step = task._log.name_of_call(name, scope()) if task and scope() else None
 
         def call() -> Awaitable[tuple[str, bool]]:
             return self._selection.call(definition, tool_args, step)
 
         if task and step and not definition.skill:
-            text, is_error = await _step(task, step, call)
+            text, is_error = await agent_steps.step(task, step, call)
         else:
             text, is_error = await call()
         if is_error:

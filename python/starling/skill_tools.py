@@ -15,12 +15,13 @@ from typing import Any, TypeAlias
 from urllib.parse import unquote
 
 from .agent import Agent
+from .agent_steps import worker_loop
 from .blocking import SyncMesh
 from .durations import Duration, in_seconds
-from .errors import Error, Invalid
+from .errors import Error, Invalid, Lost, NoQuorum, Overloaded, Unknown
 from .local_node import log
 from .mesh import Mesh
-from .named_errors import TaskNotFound
+from .named_errors import NeedsKey, StepRepeated, StepsFull, TaskEnded, TaskNotFound
 from .runs import current_run, in_loop
 from .task import current_task
 from .timeouts import time_limit
@@ -31,14 +32,11 @@ from .work import LOOK_FIRST
 
 WITHIN = 600.0  # seconds that the task of a skill has by default
 RESULT_CHARACTERS = 100_000  # of a skill's result that a model gets
+# These say nothing about the skill or its arguments, so the model of a durable agent cannot act on
+# them.
+_OF_THE_TASK = NoQuorum, Unknown, Overloaded, Lost, NeedsKey, StepRepeated, StepsFull, TaskEnded
 
 Connection: TypeAlias = Mesh | SyncMesh | Agent
-
-
-def worker_loop() -> asyncio.AbstractEventLoop:
-    """The event loop of current_task()."""
-    run = current_run.get()
-    return run.job.get_loop() if run and run.job else asyncio.get_running_loop()
 
 
 class SkillTools:
@@ -91,6 +89,8 @@ class SkillTools:
             payload = _payload_of(tool, arguments)
             result = await in_loop(mesh._node._loop, self._offer(tool.skill, payload, name))
         except Error as error:
+            if name is not None and isinstance(error, _OF_THE_TASK):
+                raise
             return json.dumps({"error": error.name, "message": error.message}), True
         text = result if isinstance(result, str) else to_json(result).decode()
         if len(text) > RESULT_CHARACTERS:

@@ -1,0 +1,48 @@
+"""A section is a step whose function is treated like a handler: the tool call of a durable agent.
+
+The names of its calls begin with its own, because a tool uses the same names each time that the
+model calls it. While it awaits a wait, the run can be suspended, and the function then runs again.
+"""
+
+from __future__ import annotations
+
+import re
+
+from .delivery import Call, Delivery
+from .enclosing import enclosing_step
+
+
+def in_section(log: object, name: str) -> str:
+    """The full name of a call."""
+    inside = enclosing_step()
+    step = inside[1] if inside and inside[0] is log else None
+    while step is not None and not step.is_section:
+        step = step.inside
+    return f"{step.name}/{name}" if step and name and isinstance(name, str) else name
+
+
+def name_of_reservation(name: str) -> str:
+    """A tool call may reserve, and all its tries share the reservation.
+
+    That is what a block around the step would do, so the node is not told that it is inside.
+    """
+    inside = enclosing_step()
+    is_in_tool = inside and inside[1].is_tool and name and isinstance(name, str)
+    return f"{inside[1].name}/{name}" if inside and is_in_tool else name
+
+
+def given_name(name: str) -> str:
+    """Reverses in_section(). A section has an automatic name."""
+    return re.sub(r"^.*?-[0-9a-f]{16}-\d+/", "", name)
+
+
+def working_steps(delivery: Delivery) -> set[Call]:
+    """The running steps and saves that prevent a suspension."""
+    working = set(delivery.running)
+    if any(call.is_section for call in working):
+        for wait in (call for call in delivery.open.values() if call.kind != "step"):
+            step = wait.inside
+            while step is not None and step.is_section:
+                working.discard(step)
+                step = step.inside
+    return working
