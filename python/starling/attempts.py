@@ -36,6 +36,7 @@ from .quorum_waits import QuorumWaits
 from .records import Document
 from .run_locks import RunLocks
 from .runs import Run
+from .sections import working_steps
 from .serving import PASSING
 from .slots import Slots
 from .timeouts import time_limit
@@ -336,7 +337,7 @@ class Attempt:
         delivery = self.delivery
         if self._timer is not None:
             self._timer.cancel()
-        if delivery.running or delivery.left:
+        if working_steps(delivery) or delivery.left:
             self._listen()
         elif (delivery.fresh or delivery.handovers) and self.hands_over():
             self._suspend({})

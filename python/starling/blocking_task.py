@@ -18,6 +18,7 @@ from .limits import Amount
 from .offers import SubtaskOptions
 from .records import Document
 from .runs import Run
+from .sections import in_section
 from .step_retries import check_function, run_step
 from .step_threads import StepThread
 from .task import Task
@@ -96,6 +97,7 @@ class BlockingTask(Generic[T]):
         `task.lock`, such a try fails only when its thread has ended.
         """
         check_function(name, function)
+        name = in_section(self._task._log, name)
         thread = None
         if threading.current_thread() is not self._loop_thread:
             function = thread = StepThread(

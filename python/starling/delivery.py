@@ -61,6 +61,8 @@ class Call:
     retries: bool = False
     follows_wait: bool = False  # the handler called it in response to a wait
     is_in_function: bool = False
+    is_tool: bool = False  # an agent's tool call, whose function may use task.reserve
+    is_section: bool = False  # sections.py
     is_unfit: bool = False  # its function has returned, but the result is of no use
 
     @property
@@ -446,7 +448,7 @@ class Delivery:
 
     def _note_began(self, call: Call) -> None:
         fields: Document = {} if call.kind == "step" else {"kind": call.kind}
-        if call.inside is not None:
+        if call.inside is not None and call.kind != "reservation":  # see name_of_reservation
             fields["inside"] = call.inside.name
         self.choices.note("began", call.name, **fields)
         self.may_be_failing = False

@@ -24,6 +24,7 @@ from .offers import TASK_DURATIONS, SubtaskOptions, result_of, subtask_fields
 from .questions import DAY, question_fields
 from .records import Decision, Document, Record, TaskInfo, Vote, time_of
 from .runs import current_run
+from .sections import in_section
 from .shapes import Shape
 from .spellings import released
 from .step_ids import mesh_of
@@ -212,6 +213,7 @@ class Task(Generic[T]):
             NeedsKey: As for emit(). The function has not run.
         """
         check_function(name, function)
+        name = in_section(self._log, name)
         result: R = await run_step(self._log, name, function, returns, attempts, backoff, run_limit)
         return result
 
@@ -229,7 +231,7 @@ class Task(Generic[T]):
         Raises:
             UpgradeNeeded: With `with_mesh`, the node is of release 0.2 or the mesh below level 14.
         """
-        key = self._log.choices.key_of(name)
+        key = self._log.choices.key_of(in_section(self._log, name))
         return f"{mesh_of(self.document)}/{key}" if with_mesh else key
 
     async def save(self, state: Any) -> None:
@@ -251,6 +253,7 @@ class Task(Generic[T]):
             name: The name of the wait, as for step().
             seconds: The duration, at most 366 days.
         """
+        name = in_section(self._log, name)
         await self._log.wait(
             name, "sleep", {"duration_ms": max(0, milliseconds("seconds", seconds))}
         )
@@ -292,6 +295,7 @@ class Task(Generic[T]):
                 f"the wait {name!r} has an empty subject",
                 "pass the subject of the event, or subject=None for any subject",
             )
+        name = in_section(self._log, name)
         shape = self._log.shape_of(name, returns)
         fields = given(
             types=[type] if isinstance(type, str) else list(type),
@@ -324,6 +328,7 @@ class Task(Generic[T]):
         Returns:
             The answer. Its `state` is "answered", "expired" or "withdrawn".
         """
+        name = in_section(self._log, name)
         shape = self._log.shape_of(name, returns)
         for unknown in sorted(more.keys() - QuestionOptions.__annotations__.keys()):
             raise TypeError(f"task.ask_human() got an unexpected keyword argument {unknown!r}")
@@ -370,7 +375,7 @@ class Task(Generic[T]):
         Raises:
             LimitReached: Too little is free.
             LimitMissing: There is no such limit.
-            Invalid: The block is inside a step.
+            Invalid: The block is inside a step other than a tool call of a durable agent.
         """
         return TaskHold(self, name, limit, amount, unit)
 
@@ -397,6 +402,7 @@ class Task(Generic[T]):
         """
         self._log.require_choices("task.decide")
         vote = motion_fields(question, options, electors, **more) | {"agent": self._log.agent}
+        name = in_section(self._log, name)
         return Decision.of((await self._log.wait(name, "vote", {"vote": vote}))["value"])
 
     @released(**TASK_DURATIONS)
@@ -436,8 +442,8 @@ class Task(Generic[T]):
             payload, trace = as_replayed("payload", data), current_trace()
         fields = {"skill": skill, "payload": payload, **subtask_fields(options)}
         fields |= given(agent=self._log.agent or None, trace=trace and trace.id)
-        if name is None:
-            name = self._log.name_of_call(skill, payload)
+        log = self._log
+        name = log.name_of_call(skill, payload) if name is None else in_section(log, name)
         shape = self._log.shape_of(name, returns)
 
         def read(step: Document) -> Any:

@@ -30,6 +30,7 @@ from .hold_replay import note_spent_in_step, spent_in_step
 from .limits import Amount, _cost, _settled_once
 from .records import Document
 from .runs import current_run
+from .sections import name_of_reservation
 from .step_log import StepLog, current_step
 from .wire import given, milliseconds, not_a_string
 
@@ -79,7 +80,7 @@ class _Block:
 
     async def _begin(self, method: str, kind: str, fields: Document) -> None:
         self._task._log.require_choices(method)
-        if (step := current_step()) is not None:
+        if (step := current_step()) is not None and not (step.is_tool and kind == "reservation"):
             raise Invalid(
                 f"{method}({self._name!r}) is inside the step {step.name!r}, which may run again "
                 "after the block has ended",
@@ -314,7 +315,7 @@ class TaskHold(_Block):
     def __init__(
         self, task: _Task, name: str, limit: str, amount: Amount, unit: str | None
     ) -> None:
-        super().__init__(task, name)
+        super().__init__(task, name_of_reservation(name))
         self.id = ""
         self.limit = limit
         self.amount = _cost(amount)

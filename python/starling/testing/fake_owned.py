@@ -10,6 +10,7 @@ from ..limit_records import LimitReached
 from ..limits import Amount
 from ..named_errors import NoSuchOption
 from ..records import Document
+from ..sections import given_name
 from .fake_link import FakeLink
 
 
@@ -53,6 +54,7 @@ class FakeOwned:
 
     def _decide(self, name: str, vote: Document) -> Document:
         closed = {**vote, "name": name, "closed": True, "why": "no elector has voted"}
+        name = name if name in self._answers else given_name(name)
         if name not in self._answers:
             default = vote.get("human", {}).get("default")
             return closed | {"decided": default, "by": "expired" if "human" in vote else None}

@@ -28,6 +28,7 @@ from ..records import Document
 from ..runs import Run, current_run
 from ..step_values import as_replayed
 from ..stored import as_stored
+from ..sections import given_name
 from ..task import Task
 from ..values import to_json
 from .fake_link import FakeLink
@@ -183,6 +184,7 @@ class _FakeMesh(FakeLink):
 
     def _answer(self, name: str, question: Document) -> tuple[Any, Document]:
         details = {"id": f"task-{self._task.id}-{name}", "state": "expired"}
+        name = name if name in self._answers else given_name(name)
         if name not in self._answers:
             return question.get("default"), details
         if question["options"] and self._answers[name] not in question["options"]:
