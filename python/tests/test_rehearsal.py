@@ -71,6 +71,8 @@ def test_a_rehearsal_works_and_never_contacts_the_original_mesh(
     token = first.must("token", "create", "--agent", "pricing", "--allow", "read")["token"]
     first.must("backup", place / "backup.db")
     before = first.must("status")
+    # A node that has not read its members yet denies them too.
+    denied = [counter(node, "keys_denied") for node in original]
 
     api = f"127.0.0.1:{free_ports(1)[0]}"
     copy = rehearse(place, nodes, "--api", api)
@@ -93,7 +95,7 @@ def test_a_rehearsal_works_and_never_contacts_the_original_mesh(
     assert "another mesh" in refusal("status", "--url", f"starling://{token}@{api}?pin={pin}")
 
     assert counter(copy, "frames_sent") == counter(copy, "frames_received") == 0
-    assert [counter(node, "keys_denied") for node in original] == [0, 0, 0]
+    assert [counter(node, "keys_denied") for node in original] == denied
     assert first.must("status")["boot"] == before["boot"]
     assert first.must("get", "greeting")["items"][0]["value"] == "hello"
 
