@@ -282,7 +282,7 @@ enum class WatchFrom : std::uint8_t {
 
 // An item of a watch: current entries, one `caught_up`, then every change in the order it came.
 // `caught_up` waits until the node has the state of its mesh: then nothing that was there is
-// missing.
+// missing. A change of a set has only the element that was inserted or removed.
 struct StateChange {
     Phase phase{};
     Entry entry;

@@ -22,8 +22,9 @@
 
 namespace starling {
 
-// Of one task. A chunk counts with the name of its step, and with 16 further bytes.
+// These limit the output of one task. Only the data of a chunk counts towards the bytes.
 inline constexpr std::size_t output_bytes_max = std::size_t{4} * 1024 * 1024;
+inline constexpr std::size_t output_chunks_max = std::size_t{256} * 1024;
 
 struct EmittedChunk {
     Value data{};        // at most 64 KiB

@@ -30,6 +30,8 @@ CHUNKS_PER_REQUEST = 1000
 REQUEST_BYTES = 128 * 1024
 # Seconds between two requests. The first chunk after a pause leaves at once.
 LINGER = 0.004
+# The event loop needs fewer iterations than this to read a response and write the next request.
+TURNS_TO_SEND = 12
 
 LISTS_STEPS = "starling/lists-steps"
 FROM_START = "starling/from-start"
@@ -104,6 +106,8 @@ class RunOutput:
         self.append(fields, step, size)
         if len(self._unsent) >= CHUNKS_PER_REQUEST:
             await self.flush()
+        else:
+            await self._outbox.let_send()
 
     def raise_refusal(self) -> None:
         """Raises, once, the error with which the node has refused an earlier chunk."""
@@ -171,6 +175,17 @@ class _Outbox:
         self._node = node
         self._due: dict[RunOutput, None] = {}
         self._sender: asyncio.Task[None] | None = None
+        self._lingers_until = 0.0
+
+    async def let_send(self) -> None:
+        """Runs the loop until due chunks have left, because a handler may block it afterwards."""
+        now = asyncio.get_running_loop().time()
+        if now < self._lingers_until:
+            return
+        self._lingers_until = now + LINGER
+        for _ in range(TURNS_TO_SEND):
+            if self._due:
+                await asyncio.sleep(0)
 
     def wake(self, run: RunOutput) -> None:
         self._due[run] = None

@@ -246,12 +246,14 @@ async def test_stream_has_progress_then_the_artifact(mesh: PrivateMesh, urls: li
 
 async def test_stream_appends_and_replaces_the_output(mesh: PrivateMesh, urls: list[str]) -> None:
     async with clients(urls, "speak", streaming=True) as (one, _), mesh.connect() as control:
-        text = ""
+        text, ends = "", []
         async for event in one.send_message(request("go")):
             if (update := event.artifact_update).artifact.artifact_id == "output":
                 text = (text if update.append else "") + update.artifact.parts[0].text
                 await control.set(f"heard/{text}", True)
+                ends.append(update.last_chunk)
     assert text == "try 2."
+    assert ends[-1] and not any(ends[:-1])
 
 
 async def test_input_requests_are_answered_at_either_gateway(urls: list[str]) -> None:

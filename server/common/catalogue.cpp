@@ -463,7 +463,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "see what each task waits for with starling task show ID, and remove one of the waits"},
     {"E533", "step_not_found", Exit::failed, "The task has recorded no step of this name.",
      "list its steps with starling task show ID"},
-    {"E534", "output_full", Exit::failed, "The output of the task has reached 4 MiB.",
+    {"E534", "output_full", Exit::failed, "The output of the task has reached its limit.",
      "emit less, and return large data as the result"},
     {"E535", "output_gone", Exit::failed,
      "The task is done, but its steps and output were evicted, or all their voters were replaced.",

@@ -63,11 +63,14 @@ void Exchange::when_abandoned(std::function<void()> then) const {
     if (client->state == HttpServer::State::handling) client->ended = std::move(then);
 }
 
-void Exchange::begin_stream(std::function<void()> ended) const {
+void Exchange::begin_stream(std::function<void()> ended, StreamUse use) const {
     auto* client = server_->client(connection_, request_);
     if (client == nullptr || client->state != HttpServer::State::handling) return ended();
-    if (!server_->is_free(HttpServer::Seat::streaming, client->place)) {
-        fail(HttpServer::full("1024 streams are open"));
+    const bool works = use == StreamUse::working;
+    client->stream_seat = works ? HttpServer::Seat::working : HttpServer::Seat::reading;
+    if (!server_->is_free(client->stream_seat, client->place)) {
+        fail(HttpServer::full(works ? "1024 streams are open for workers and holders"
+                                    : "all seats for readers of streams are taken"));
         return ended();
     }
     client->state = HttpServer::State::streaming;
@@ -106,8 +109,8 @@ void Exchange::end_stream() const {
     client->since = HttpServer::Clock::now();
 }
 
-void Exchange::end_stream(const Error& why) const {
-    push("error", problem(why).body);
+void Exchange::end_stream(const Error& why, std::string_view id) const {
+    push("error", problem(why).body, id);
     end_stream();
 }
 

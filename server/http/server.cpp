@@ -251,8 +251,13 @@ bool HttpServer::is_port_full() const {
            static_cast<std::size_t>(taken) >= http_port_connections;
 }
 
+// Under a low limit of descriptors, readers would otherwise keep workers from connecting at all.
+std::size_t HttpServer::seats_of_readers() {
+    return std::min(http_streams, static_cast<std::size_t>(descriptors_for_clients()) / 2);
+}
+
 HttpServer::Seat HttpServer::seat_of(const Client& client) {
-    if (client.state == State::streaming) return Seat::streaming;
+    if (client.state == State::streaming) return client.stream_seat;
     if (client.state == State::parting) return Seat::parting;
     if (client.remote && !client.remote->has_asked) return Seat::greeting;
     return client.state == State::handling && client.patient ? Seat::waiting : Seat::asking;
@@ -265,7 +270,8 @@ bool HttpServer::is_free(Seat seat, Place place) const {
                              : seat == Seat::greeting ? remote_greeting_max
                              : seat == Seat::waiting  ? http_waiting
                              : seat == Seat::parting  ? http_parting
-                                                      : http_streams;
+                             : seat == Seat::working  ? http_streams
+                                                      : seats_of_readers();
     if (clients_.size() < most) return true;
     const auto taken = std::ranges::count_if(clients_, [&](const auto& each) {
         const Client& client = each.second;

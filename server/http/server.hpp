@@ -5,9 +5,9 @@
 //                                      └──begin_stream──> streaming ──> closed
 //
 // Invariants:
-//   I1  At most 256 connections ask, 1,024 wait for a late answer and 1,024 read streams: those
-//       that wait never lock out those that ask.  One more is answered with 503, unless there is a
-//       connection that says nothing: the one that is silent longest makes room.
+//   I1  At most 256 connections ask, 1,024 wait for a late answer, 1,024 read streams and 1,024
+//       work through streams, and no kind locks out another.  One more is answered with 503, unless
+//       there is a connection that says nothing: the one that is silent longest makes room.
 //       Others of this machine can dial a port: one beside a Unix socket has 64 connections in all,
 //       and so never takes the seats of the socket.
 //   I2  At most 1 MiB, or one event, waits for a reader of a stream; past that it gets the event
@@ -51,9 +51,9 @@ struct Metrics;
 
 namespace starling::cli {
 
-inline constexpr std::size_t http_connections = 256;  // that ask, or say nothing
-inline constexpr std::size_t http_waiting = 1024;     // for an answer without a deadline
-inline constexpr std::size_t http_streams = 1024;
+inline constexpr std::size_t http_connections = 256;      // that ask, or say nothing
+inline constexpr std::size_t http_waiting = 1024;         // for an answer without a deadline
+inline constexpr std::size_t http_streams = 1024;         // of each StreamUse
 inline constexpr std::size_t http_port_connections = 64;  // of a port beside a Unix socket
 inline constexpr std::size_t http_parting = 64;           // that were refused and still write
 inline constexpr std::size_t http_queued_bytes = 1024 * 1024;
@@ -63,6 +63,9 @@ inline constexpr std::size_t http_room_below = http_queued_bytes / 4;  // has_ro
 
 class HttpServer;
 class Pollable;
+
+// Clients that serve work or hold a lock through a stream have seats that readers cannot take.
+enum class StreamUse : std::uint8_t { reading, working };
 
 // One request on its way to an answer.  Copyable; answering after the client is gone does nothing.
 class Exchange {
@@ -87,7 +90,7 @@ public:
 
     // Begins a stream of events; `ended` is called once, when the client is gone or too slow, or at
     // once when there are as many streams as there may be.
-    void begin_stream(std::function<void()> ended) const;
+    void begin_stream(std::function<void()> ended, StreamUse use = StreamUse::reading) const;
     // A client that reconnects sends the last `id` as the header Last-Event-ID.
     void push(std::string_view event, std::string_view text, std::string_view id = {}) const;
     // The same for a worker's assignment, which may wait in any size: its slots bound their number.
@@ -99,7 +102,7 @@ public:
     void when_drained(std::function<void()> then) const;
     // What waits is still sent.
     void end_stream() const;
-    void end_stream(const Error& why) const;  // told by the event `error`
+    void end_stream(const Error& why, std::string_view id = {}) const;  // as the event `error`
 
     // A remote client may act on a lock for this long without noticing that its stream has ended,
     // so the stream's `ended` is not called earlier. The client waives that by sending any byte.
@@ -192,7 +195,7 @@ private:
     // Parting: it was refused and may not have read that yet; what it still writes is dropped.
     enum class State : std::uint8_t { reading, handling, streaming, last_words, parting };
     // Each has its bound, once for local clients and once for remote ones.
-    enum class Seat : std::uint8_t { greeting, asking, waiting, streaming, parting };
+    enum class Seat : std::uint8_t { greeting, asking, waiting, reading, working, parting };
     enum class Place : std::uint8_t { unix_socket, tcp_port, tls_port };
 
     struct Door {
@@ -209,6 +212,7 @@ private:
         std::size_t sent = 0;         // of a long output, which is not moved after each send
         std::size_t large_bytes = 0;  // of the exempt events since the output was last empty
         State state = State::reading;
+        Seat stream_seat = Seat::reading;
         bool keep_alive = true;
         Body body = Body::whole;  // what it gets of an answer
         std::string remark{};     // see Exchange::remark_when_empty
@@ -230,6 +234,7 @@ private:
     void admit(Descriptor fd, Place place);
     [[nodiscard]] bool drop_silent(Place place);
     [[nodiscard]] bool is_port_full() const;
+    [[nodiscard]] static std::size_t seats_of_readers();
     [[nodiscard]] static Seat seat_of(const Client& client);
     [[nodiscard]] bool is_free(Seat seat, Place place) const;
     void serve(std::uint64_t id, Client& client, short events);

@@ -127,7 +127,8 @@ void EmitService::write(Run& run, const Turn& turn) {
     // The auctions refuse the result of a followed run that could not write.
     const bool is_live = auctions_.follow_run(run.award).has_value();
     if (!is_live && !auctions_.closing_logs().state_of(run.award)) return;
-    for (auction::LogEntry& entry : run.output.take_unwritten(wall_ms(turn.now.wall))) {
+    auto entries = run.output.take_unwritten(wall_ms(turn.now.wall), level_.current() >= level_15);
+    for (auction::LogEntry& entry : entries) {
         if (!is_live) {
             auctions_.closing_logs().add(run.award, std::move(entry));
             continue;

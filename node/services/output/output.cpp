@@ -22,13 +22,35 @@ std::optional<OutputMark> OutputMark::from(ByteView bytes) {
     return OutputMark{load_u64(bytes.first(8)), load_u64(bytes.last(8))};
 }
 
+void OutputEdits::shorten() {
+    for (std::size_t at = edits.size(); at-- > 1;) {
+        OutputEdit& edit = edits[at];
+        if (edit.verb != OutputVerb::add || edit.chunk.scope != edits[at - 1].chunk.scope) continue;
+        edit.verb = OutputVerb::more;
+        edit.chunk.scope.clear();
+    }
+}
+
+OutputEdits OutputEdits::of(const auction::LogEntry& entry, Decoder& decoder) {
+    auto logged = decoded<OutputEdits>(decoder, entry.value).value_or(OutputEdits{});
+    std::string_view scope;
+    for (OutputEdit& edit : logged.edits) {
+        if (edit.verb == OutputVerb::more) {
+            edit.verb = OutputVerb::add;
+            edit.chunk.scope = scope;
+        }
+        scope = edit.chunk.scope;
+    }
+    return logged;
+}
+
 Output Output::of(const auction::LogEntries& log, const std::optional<OutputMark>& until) {
     Output output;
     Decoder decoder;
     for (const auction::LogEntry& entry : log) {
         if (output.mark() == until) break;
         if (!entry.is_output()) continue;
-        const auto logged = decoded<OutputEdits>(decoder, entry.value).value_or(OutputEdits{});
+        const auto logged = OutputEdits::of(entry, decoder);
         for (const OutputEdit& edit : logged.edits) output.apply(edit);
     }
     return output;
@@ -63,12 +85,14 @@ void Output::apply(const OutputEdit& edit) {
 void Output::add(ScopedChunk chunk) {
     hashes_.push_back(short_hash(chunk.data, short_hash(view_of(chunk.scope), hashes_.back())));
     bytes_ += chunk.bytes();
+    data_bytes_ += chunk.data.size();
     chunks_.push_back(std::move(chunk));
 }
 
 void Output::truncate(std::size_t count) {
     for (; chunks_.size() > count; chunks_.pop_back()) {
         bytes_ -= chunks_.back().bytes();
+        data_bytes_ -= chunks_.back().data.size();
         hashes_.pop_back();
         last_cut_ = count;
     }

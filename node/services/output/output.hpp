@@ -51,10 +51,11 @@ enum class OutputVerb : std::uint8_t {
     cut,   // the scope keeps only its first `kept` chunks
     save,  // later runs start after the handler's first `kept` chunks
     move,  // the chunks of `scopes` go to the end
+    more,  // level 15, only in the log: adds to the scope of the edit before it
 };
 
 constexpr OutputVerb last_of(OutputVerb) {
-    return OutputVerb::move;
+    return OutputVerb::more;
 }
 
 struct OutputEdit {
@@ -69,6 +70,13 @@ struct OutputEdit {
 // The value of an entry in the step log.
 struct OutputEdits {
     std::vector<OutputEdit> edits{};
+
+    // Stores the name of a step once for a run of its chunks, which may be far shorter than it.
+    // REQUIRES: level 15.
+    void shorten();
+
+    // Returns the edits of an output entry, each with its scope.
+    [[nodiscard]] static OutputEdits of(const auction::LogEntry& entry, Decoder& decoder);
 
     STARLING_FIELDS(edits)
 };
@@ -86,6 +94,8 @@ public:
     [[nodiscard]] const std::vector<ScopedChunk>& chunks() const { return chunks_; }
 
     [[nodiscard]] std::size_t bytes() const { return bytes_; }
+
+    [[nodiscard]] std::size_t data_bytes() const { return data_bytes_; }
 
     [[nodiscard]] std::size_t saved() const { return saved_; }
 
@@ -106,6 +116,7 @@ private:
     std::vector<ScopedChunk> chunks_;
     std::vector<std::uint64_t> hashes_{0};  // of each prefix
     std::size_t bytes_ = 0;
+    std::size_t data_bytes_ = 0;
     std::size_t saved_ = 0;
     std::size_t last_cut_ = 0;
 };

@@ -37,7 +37,7 @@ RejectedOutput RejectedOutput::of(const auction::LogEntries& log, const CallHist
             if (logged && logged->has_saved) save = &entry;
         }
         if (!entry.is_output()) continue;
-        const auto logged = decoded<OutputEdits>(decoder, entry.value).value_or(OutputEdits{});
+        const auto logged = OutputEdits::of(entry, decoder);
         for (const OutputEdit& edit : logged.edits) {
             const auction::LogEntry* result = result_of_scope(history, edit.chunk.scope);
             if (result == nullptr || &entry < result) recorded.apply(edit);

@@ -82,8 +82,11 @@ std::optional<Error> RunOutput::append(ScopedChunk chunk) {
     move_restarted();
     if (!std::exchange(has_added_, true)) end_replays();
     end_replay(chunk.scope, scope);
-    if (output_.bytes() + chunk.bytes() > output_bytes_max) {
-        return Error{ErrorCode::invalid, "output_full", "the output of the task would exceed 4 MiB",
+    const bool is_too_long = output_.data_bytes() + chunk.data.size() > output_bytes_max;
+    if (is_too_long || output_.chunks().size() >= output_chunks_max) {
+        return Error{ErrorCode::invalid, "output_full",
+                     std::string("the output of the task would exceed ") +
+                         (is_too_long ? "4 MiB" : "262,144 chunks"),
                      "emit less, and return large data as the result", Changed::no};
     }
     ++scope.kept;
@@ -206,12 +209,13 @@ void RunOutput::end_replays() {
     }
 }
 
-auction::LogEntries RunOutput::take_unwritten(std::uint64_t now_ms) {
+auction::LogEntries RunOutput::take_unwritten(std::uint64_t now_ms, bool has_level_15) {
     auction::LogEntries entries;
     OutputEdits part;
     std::size_t bytes = 0;
     const auto close = [&] {
         entries.push_back(auction::LoggedChoices{}.entry(now_ms));
+        if (has_level_15) part.shorten();
         entries.back().value = encoded(std::exchange(part, {}));
         bytes = 0;
     };

@@ -353,6 +353,8 @@ class SkillHandler(RequestHandler):
                 task = change.result()
                 while task.status.state in until and (last := await output.next_update()):
                     yield last
+                if task.status.state in until and (end := output.last_update()):
+                    yield end
                 for artifact in task.artifacts:
                     yield types.TaskArtifactUpdateEvent(
                         task_id=id, context_id=task.context_id, artifact=artifact, last_chunk=True

@@ -33,6 +33,7 @@ class OutputArtifact:
         self._mesh, self._task = mesh, task
         self._chunks: list[Any] = []
         self._cursor = ""
+        self._has_begun = False
 
     async def updates_until(
         self, other: asyncio.Future[Any]
@@ -62,10 +63,20 @@ class OutputArtifact:
         first = items[0]["index"]
         appends = first > 0 and not items[0]["void"]
         self._chunks[first:] = [item["data"] for item in items if not item["void"]]
-        parts = _parts_of(self._chunks[first if appends else 0 :])
+        self._has_begun = True
+        return self._update(self._chunks[first if appends else 0 :], appends)
+
+    def last_update(self) -> types.TaskArtifactUpdateEvent | None:
+        """Ends the artifact with an empty text, because no chunk is known to be the last one."""
+        return self._update([], True, is_last=True) if self._has_begun else None
+
+    def _update(
+        self, chunks: list[Any], appends: bool, is_last: bool = False
+    ) -> types.TaskArtifactUpdateEvent:
         return types.TaskArtifactUpdateEvent(
             task_id=self._task.id,
             context_id=self._task.context_id,
-            artifact=types.Artifact(artifact_id="output", parts=parts),
+            artifact=types.Artifact(artifact_id="output", parts=_parts_of(chunks)),
+            last_chunk=is_last,
             append=appends,
         )

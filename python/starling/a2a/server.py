@@ -228,9 +228,12 @@ def _listen(address: str, has_tokens: bool) -> socket.socket:
         )
     try:
         family = socket.AF_INET6 if ":" in host else socket.AF_INET
-        return socket.create_server((host, int(port)), family=family)
+        listener = socket.create_server((host, int(port)), family=family)
     except OSError as cause:
         raise Failed(f"cannot listen on {address}: {cause}", "choose another address") from None
+    # Connections inherit this. asyncio sets it only on sockets that name their protocol.
+    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return listener
 
 
 async def _connect(stack: AsyncExitStack, agent: str, node: str | None) -> Mesh:

@@ -38,7 +38,7 @@ void serve_consultations(Node& node, const HttpRequest& request, const Exchange&
         [exchange](const Result<Consultation>& item) { push_consultation(exchange, item); });
     if (!watch) return exchange.fail(watch.error());
     const auto kept = std::make_shared<std::optional<Watch>>(std::move(*watch));
-    exchange.begin_stream([kept] { kept->reset(); });
+    exchange.begin_stream([kept] { kept->reset(); }, StreamUse::working);
 }
 
 void confirm_consult_call(Node& node, calls::Request<Unit> call, const Exchange& exchange) {

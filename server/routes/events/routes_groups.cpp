@@ -41,7 +41,7 @@ void serve_group(Node& node, const HttpRequest& request, const Exchange& exchang
     });
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
-    exchange.begin_stream([kept] { kept->reset(); });
+    exchange.begin_stream([kept] { kept->reset(); }, StreamUse::working);
 }
 
 void report_work(Node& node, const HttpRequest& request, const Exchange& exchange) {

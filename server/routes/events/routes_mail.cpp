@@ -118,7 +118,7 @@ void serve_mail(Node& node, const HttpRequest& request, const Exchange& exchange
                              });
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
-    exchange.begin_stream([kept] { kept->reset(); });
+    exchange.begin_stream([kept] { kept->reset(); }, StreamUse::working);
 }
 
 // A receipt's `causationid` is the message's id, its subject the sender, and its data the state.

@@ -31,10 +31,12 @@ void attach_agent(const Served& served, const HttpRequest& request, const Exchan
         });
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
-    exchange.begin_stream([kept, acts = served.acts, session] {
-        kept->reset();
-        if (!session.empty()) acts->end_session(session);
-    });
+    exchange.begin_stream(
+        [kept, acts = served.acts, session] {
+            kept->reset();
+            if (!session.empty()) acts->end_session(session);
+        },
+        StreamUse::working);
 }
 
 void drain_session(Node& node, const HttpRequest& request, const Exchange& exchange) {

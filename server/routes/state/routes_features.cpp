@@ -95,7 +95,7 @@ void stream_feature_work(Node& node, const HttpRequest& request, const Exchange&
         [exchange](const Result<FeatureWork>& work) { push_feature_work(exchange, work); });
     if (!watch) return exchange.fail(watch.error());
     const auto kept = std::make_shared<std::optional<Watch>>(std::move(*watch));
-    exchange.begin_stream([kept] { kept->reset(); });
+    exchange.begin_stream([kept] { kept->reset(); }, StreamUse::working);
 }
 
 void drain_feature_server(Node& node, const HttpRequest& request, const Exchange& exchange) {

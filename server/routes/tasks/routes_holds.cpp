@@ -41,7 +41,7 @@ void hold_lease(Node& node, const HttpRequest& request, const Exchange& exchange
     auto watch = node.follow(std::move(stream), told);
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
-    exchange.begin_stream([kept] { kept->reset(); });
+    exchange.begin_stream([kept] { kept->reset(); }, StreamUse::working);
     if (options.fence != 0) exchange.promise_for(options.term);  // as in push_lock()
 }
 

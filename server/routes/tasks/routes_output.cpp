@@ -48,6 +48,10 @@ void emit_chunks(Node& node, const HttpRequest& request, const Exchange& exchang
     });
 }
 
+bool is_failure_of_task(const Error& error) {
+    return error.name == "dead_lettered" || error.name == "task_cancelled";
+}
+
 void list_chunks(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
     const std::string after = in.text("after");
@@ -55,10 +59,7 @@ void list_chunks(Node& node, const HttpRequest& request, const Exchange& exchang
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto respond = [exchange, after](const Result<OutputPage>& read) {
         // The failure of the task is no failure of this request.
-        if (!read && read.error().name != "dead_lettered" &&
-            read.error().name != "task_cancelled") {
-            return exchange.fail(read.error());
-        }
+        if (!read && !is_failure_of_task(read.error())) return exchange.fail(read.error());
         const OutputPage page = read.value_or(OutputPage{{}, after, true});
         Value::List items;
         for (const OutputChunk& chunk : page.items) items.emplace_back(chunk_document(chunk));
@@ -72,12 +73,28 @@ void list_chunks(Node& node, const HttpRequest& request, const Exchange& exchang
     keep_while_connected(node.follow(std::move(stream), respond), exchange);
 }
 
+// An EventSource reconnects whenever a stream ends, unless the response has another status than
+// 200. The last event of an output has this id, so the node can tell it to stop.
+constexpr std::string_view last_output_event = "end";
+
 // Asks for the next page only when the client has read the last one.
 class ChunkStream : public std::enable_shared_from_this<ChunkStream> {
 public:
     ChunkStream(Node& node, std::string task, std::string after, const Exchange& exchange)
         : node_(node), task_(std::move(task)), after_(std::move(after)), exchange_(exchange) {}
 
+    // The first response decides the status, so an unknown task is a 404.
+    void begin() {
+        node_.ask(calls::task_output(task_, after_, {}))
+            .then([self = shared_from_this()](const Result<OutputPage>& page) {
+                if (!page && page.error().name != "no_quorum" && !is_failure_of_task(page.error()))
+                    return self->exchange_.fail(page.error());
+                self->exchange_.begin_stream([] {});
+                self->take(page);
+            });
+    }
+
+private:
     void ask() {
         if (!exchange_.is_open()) return;
         if (!exchange_.has_room()) {
@@ -88,16 +105,18 @@ public:
                 [self = shared_from_this()](const Result<OutputPage>& page) { self->take(page); });
     }
 
-private:
     void take(const Result<OutputPage>& page) {
-        if (!page)
-            return page.error().name == "no_quorum" ? ask() : exchange_.end_stream(page.error());
+        if (!page) {
+            const Error& error = page.error();
+            if (error.name == "no_quorum") return ask();
+            return exchange_.end_stream(error, is_failure_of_task(error) ? last_output_event : "");
+        }
         for (const OutputChunk& chunk : page->items) {
             exchange_.push("chunk", json_text(chunk_document(chunk)), chunk.cursor);
         }
         after_ = page->last;
         if (!page->ended) return ask();
-        exchange_.push("end", "{}");
+        exchange_.push("end", "{}", last_output_event);
         exchange_.end_stream();
     }
 
@@ -111,9 +130,10 @@ void stream_chunks(Node& node, const HttpRequest& request, const Exchange& excha
     Fields in = Fields::of_query(request);
     const std::string after = header_in(request, "last-event-id").value_or(in.text("after"));
     if (const auto error = in.error()) return exchange.fail(*error);
-    exchange.begin_stream([] {});
+    if (after == last_output_event) return exchange.reply(HttpResponse{.status = 204});
+    if (!exchange.be_patient()) return;
     std::make_shared<ChunkStream>(node, path_rest(request, "/v1/watch/output/"), after, exchange)
-        ->ask();
+        ->begin();
 }
 
 constexpr Field chunk_cursor_field{"after", "only items after the one with this cursor"};

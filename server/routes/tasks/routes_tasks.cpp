@@ -119,7 +119,7 @@ struct WorkerStream {
 void begin_worker_stream(const std::weak_ptr<WorkerStream>& weak) {
     const auto stream = weak.lock();
     if (!stream || std::exchange(stream->has_begun, true)) return;
-    stream->exchange.begin_stream([stream] { stream->watch.reset(); });
+    stream->exchange.begin_stream([stream] { stream->watch.reset(); }, StreamUse::working);
 }
 
 // A worker for as long as the client listens.  Events: `task`, an assignment; `stop` {id, epoch,
