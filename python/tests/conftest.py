@@ -47,8 +47,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     if item.get_closest_marker("nightly") and not NIGHTLY:
         pytest.skip("it runs with STARLING_NIGHTLY=1")
     for name in MISSING:
-        page = "frameworks" if name in ("pydantic_ai", "openai_agents") else name
-        if f"docs/guides/{page}.md" in item.name:
+        if any(f"docs/guides/{each}.md" in item.name for each in (name, "frameworks", "testing")):
             pytest.skip(f"{FRAMEWORKS[name]} is not installed")
 
 

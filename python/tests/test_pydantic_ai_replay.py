@@ -239,3 +239,18 @@ async def test_bytes_and_floats_from_a_tool_are_unchanged(
     result = ToolReturn(value, metadata=[b"\xff"]) if is_wrapped else value
     agent.tool_plain(lambda: result, name="read")
     assert [await call(handler, task), await call(handler, task)] == [repr(expected or value)] * 2
+
+
+async def test_requeue_asks_the_model_again_after_the_last_discard(node: PrivateMesh) -> None:
+    answers = ["bad"] * (1 + DISCARDS_MAX) + [5]
+    agent = durable(lambda *_: number(answers.pop(0)), output_type=int, retries=0)
+    async with node.connect() as mesh:
+
+        @mesh.skill("requeued")
+        async def requeued(_: None) -> int:
+            return (await agent.run("go")).output
+
+        task = await mesh.offer("requeued", attempts=2, backoff_min_ms=1, wait=False)
+        with pytest.raises(starling.DeadLettered):
+            await mesh.result(task.id)
+        assert await mesh.result((await mesh.requeue_dead_letter(task.id)).id) == 5

@@ -22,6 +22,7 @@ from ...runs import Run
 from ...task import Task
 from . import hashes, sources, waits
 from .baton import Watched, baton
+from .fake_models import replace_model
 from .guard import Guard
 from .link import Link, request_in
 from .outcome import call_texts, stable_repr
@@ -110,6 +111,8 @@ class AgentLife:
 
     def _replace(self, target: str, stub: Stub) -> None:
         real = self._find(target)
+        if stub.is_fake and replace_model(real, stub):
+            return
         if (
             not callable(real)
             or inspect.isgeneratorfunction(real)

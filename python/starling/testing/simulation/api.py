@@ -159,10 +159,13 @@ class Simulation:
         self._stage.start(target, node)
 
     def fake(self, target: str, function: Callable[..., Any], *, takes: Duration = 0.1) -> None:
-        """Replaces a function in the agents that are started later.
+        """Replaces a function or a model in the agents that are started later.
 
         Args:
-            target: `"module:name"` of a function or coroutine function.
+            target: `"module:name"` of a function or coroutine function. For an agent of the OpenAI
+                Agents SDK or Pydantic AI, or a LangChain chat model, `function` is the model. It
+                gets the messages, and returns a text, `{"tool": NAME, "arguments": {...}}` or a
+                list of such calls.
             function: A plain function that does not wait. It runs in the test, so its state
                 survives crashes, and a failed assertion in it fails the run. Its arguments,
                 results and other exceptions are pickled.

@@ -29,6 +29,7 @@ class Replacement(NamedTuple):
 class Stub:
     def __init__(self, replacement: Replacement, link: Link, draws: random.Random) -> None:
         self._target, self._mode, self._takes = replacement
+        self.is_fake = self._mode == "fake"
         self._link = link
         self._draws = draws
 
