@@ -19,6 +19,7 @@ from ..blocking import SyncMesh
 from ..call_names import position
 from ..durations import Duration, in_seconds
 from ..errors import Invalid, Reject
+from ..graph_guards import Guards
 from ..local_node import log
 from ..mesh import Mesh
 from ..questions import DAY
@@ -130,6 +131,8 @@ async def _run(
         context = context(task)
         context = await context if inspect.isawaitable(context) else context
     asked: list[Asked] = []
+    guards = Guards()
+    graph = graph.with_config(callbacks=[guards])
     while True:
         try:
             output = await graph.ainvoke(given, config, context=context, durability="sync")
@@ -142,6 +145,7 @@ async def _run(
         interrupts = output.get(INTERRUPT) if isinstance(output, dict) else None
         if not interrupts:
             return output
+        await guards.check_interrupts()
         await mark_begun(task)
         answered = await _answers_so_far(saver, config)
         named = {f"interrupt/{each.id}/{answered.get(each.id, 0)}": each for each in interrupts}
