@@ -5,7 +5,7 @@
 //   next stream:  current items that differ from what was shown, as changes; then those that are
 //                 gone, as removals; then every event as it comes
 //
-// What a listing after a restart or a lag shows may be half of any transaction, so it counts as
+// A listing after a restart or a lag may show half of any transaction, so it counts as
 // one: all its items but the last are `partial`.
 //
 // It remembers 100,000 items.  With more it shows `lagged` and all of them again.

@@ -1,4 +1,4 @@
-// What a command does before a new step or wait in the block of a lock or reservation: it opens the
+// Before a new step or wait in the block of a lock or reservation, a command opens the
 // blocks that have ended, and gets the leases of the locks from the worker.
 //
 // Not thread safe.

@@ -58,7 +58,7 @@ enum class Effect : std::uint8_t {
     kept,  // it begins something that needs room on the disk: refused when that is low
 };
 
-// What happens when a step makes a request, fails, and is retried. tests/combinations has a row
+// A step may make a request, fail, and be retried with this effect. tests/combinations has a row
 // for each request that is `once` or `again`.
 enum class Repeat : std::uint8_t {
     once,      // It takes effect once for all tries of the step.

@@ -1,4 +1,4 @@
-// What a request changes and for whom. The node checks and counts this before a service sees it.
+// A footprint says what a request changes and for whom. The node checks it before any service.
 //
 // Every request with an effect declares it beside its Call, and no part has a default:
 //
@@ -39,7 +39,7 @@ struct Target {
     const std::vector<WriteStep>* steps;
 };
 
-// What the request does to the amount of data, which matters when disk or memory is low.
+// A request may add or free data, which matters when disk or memory is low.
 enum class Growth : std::uint8_t {
     shrinks,  // It only deletes, so the node accepts it on a low disk.
     steady,   // It adds little, adds only on the disk, or continues work that has begun.

@@ -1,4 +1,4 @@
-// What a node checks and counts for each request of a client, before a service sees it. The rules
+// A node checks and counts each request of a client before a service sees it. The rules
 // come from the request's Call and Footprint.
 //
 // Errors: invalid, not_ready, disk_low, journal_missing, memory_low.

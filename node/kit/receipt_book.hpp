@@ -21,7 +21,7 @@
 
 namespace starling::node {
 
-// What a call changes. Equal names of different kinds are different things.
+// This names the thing that a call changes. Equal names of different kinds are different things.
 enum class Touched : std::uint8_t { key, event, mailbox, mark, skill, limit, schedule };
 
 [[nodiscard]] inline std::uint64_t touched(Touched kind, std::string_view name) {

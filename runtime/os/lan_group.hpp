@@ -19,7 +19,7 @@ namespace starling::io {
 
 inline constexpr std::uint16_t lan_node_port = 7847;  // the default of a node with --lan
 
-// What failed, each as a sentence that names the interface and the cause.
+// Each failure is a sentence that names the interface and the cause.
 using LanFaults = std::set<std::string>;
 
 // Several nodes on one machine can each have such a socket. It receives from the interfaces that a

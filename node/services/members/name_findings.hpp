@@ -1,4 +1,4 @@
-// What `starling doctor` says about host names that do not resolve.
+// `starling doctor` reports these findings about host names that do not resolve.
 //
 // Pure functions, thread safe.
 #pragma once

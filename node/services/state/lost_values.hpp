@@ -1,4 +1,4 @@
-// What a listing shows in place of a large value that no reachable node has: null, and in an entry
+// In place of a large value that no reachable node has, a listing shows null, and in an entry
 // also the mark `unavailable`. The other keys of the page are listed as usual.
 //
 // Not thread safe.
