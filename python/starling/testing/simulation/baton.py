@@ -15,6 +15,7 @@ import ctypes
 import hashlib
 import math
 import random
+import sys
 from collections.abc import Callable
 from typing import TypeAlias
 
@@ -29,6 +30,16 @@ Idle: TypeAlias = Callable[[int, list[Watched]], None]
 
 def _never() -> bool:
     return False
+
+
+def _reseed_packages(label: str) -> None:
+    """These packages seed a generator at their import, which all simulated processes inherit."""
+    if numpy := sys.modules.get("numpy.random"):
+        numpy.seed(list(hashlib.sha256(f"numpy of {label}".encode()).digest()))
+    if faker := sys.modules.get("faker.generator"):
+        faker.random.seed(f"Faker of {label}")
+    if reseed := getattr(sys.modules.get("uuid_utils"), "reseed_rng", None):
+        reseed()
 
 
 class Seat:
@@ -65,6 +76,7 @@ class Baton:
         """Gives the process the random stream of this label."""
         self._entropy.value = int.from_bytes(hashlib.sha256(label.encode()).digest()[:8]) | 1
         random.seed(label)
+        _reseed_packages(label)
         self._draws = random.Random(f"threads of {label}")
 
     def begin(self, label: str, now: int, idle: Idle) -> None:
