@@ -1,0 +1,154 @@
+"""Durable agents with the real OpenAI client, against a local endpoint that fails on demand."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
+
+import openai
+import pytest
+from agents import Agent, OpenAIChatCompletionsModel, Runner, function_tool
+
+from starling.openai_agents import durable
+from starling.outages import outage_delay
+from starling.testing import FakeTask, PrivateMesh, call
+
+WORKER = """
+import os, signal, sys, agents, openai, starling
+from starling.openai_agents import durable
+
+@agents.function_tool
+async def pay(number: int) -> None:
+    if number == int(sys.argv[3]):
+        os.kill(os.getpid(), signal.SIGKILL)
+    print(number, flush=True)
+
+client = openai.AsyncOpenAI(base_url=sys.argv[2], api_key="none")
+model = agents.OpenAIChatCompletionsModel("m", client)
+support = durable(agents.Agent("support", model=model, tools=[pay]))
+agent = starling.Agent("worker")
+
+@agent.skill
+async def many(text):
+    return (await agents.Runner.run(support, text, max_turns=None)).final_output
+
+agent.run(node=sys.argv[1])
+"""
+
+
+class Endpoint(ThreadingHTTPServer):
+    """Its model calls `pay` so often, and then says "done"."""
+
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), Completions)
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.calls, self.requests = 1, 0
+        self.failures: list[int] = []  # the statuses of the requests after the last call
+
+
+class Completions(BaseHTTPRequestHandler):
+    server: Endpoint
+
+    def do_POST(self) -> None:
+        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self.server.requests += 1
+        number = 1 + sum(each["role"] == "tool" for each in request["messages"])
+        message: dict[str, Any] = {"role": "assistant", "content": "done"}
+        if number <= self.server.calls:
+            function = {"name": "pay", "arguments": json.dumps({"number": number})}
+            made = {"index": 0, "id": f"c{number}", "type": "function", "function": function}
+            message = {"role": "assistant", "tool_calls": [made]}
+        elif self.server.failures:
+            self.respond(self.server.failures.pop(0), '{"error": {"message": "no"}}')
+            return
+        reason = "tool_calls" if "tool_calls" in message else "stop"
+        choice = {"index": 0, "message": message, "delta": message, "finish_reason": reason}
+        usage = {"prompt_tokens": 7, "completion_tokens": 2, "total_tokens": 9}
+        fields = {"id": "r", "object": "chat.completion", "created": 1, "model": "m"}
+        body = json.dumps(fields | {"choices": [choice], "usage": usage})
+        self.respond(200, f"data: {body}\n\ndata: [DONE]\n\n" if request.get("stream") else body)
+
+    def respond(self, status: int, body: str) -> None:
+        self.send_response(status)
+        self.send_header("Content-Type", "application/json")
+        self.send_header("Retry-After", "0.02")
+        self.end_headers()
+        self.wfile.write(body.encode())
+
+    def log_message(self, *_: Any) -> None:
+        pass
+
+
+@pytest.fixture(scope="module")
+def node() -> Iterator[PrivateMesh]:
+    with PrivateMesh(nodes=1) as node:
+        yield node
+
+
+@pytest.fixture
+def endpoint() -> Iterator[Endpoint]:
+    with Endpoint() as server:
+        thread = threading.Thread(target=server.serve_forever, args=(0.01,))
+        thread.start()
+        yield server
+        server.shutdown()
+        thread.join()
+
+
+def replier(client: openai.AsyncOpenAI, paid: list[int], stream: bool = False) -> Any:
+    def pay(number: int) -> None:
+        paid.append(number)
+
+    model = OpenAIChatCompletionsModel("m", client)
+    support = durable(Agent("support", model=model, tools=[function_tool(pay)]), stream=stream)
+
+    async def reply(text: str) -> Any:
+        result = await Runner.run(support, text)
+        return [result.final_output, result.context_wrapper.usage.total_tokens]
+
+    return reply
+
+
+def client_of(endpoint: Endpoint) -> openai.AsyncOpenAI:
+    return openai.AsyncOpenAI(base_url=endpoint.url, api_key="none", max_retries=0)
+
+
+@pytest.mark.parametrize(("status", "delay"), [(429, 0.02), (503, 0.02), (400, None)])
+@pytest.mark.parametrize("stream", [False, True])
+async def test_handler_gets_the_error_of_the_client_with_its_delay(
+    endpoint: Endpoint, status: int, delay: float | None, stream: bool
+) -> None:
+    endpoint.failures, paid, task = [status], [], FakeTask("go")
+    async with client_of(endpoint) as client:
+        reply = replier(client, paid, stream)
+        with pytest.raises(openai.APIStatusError) as raised:
+            await call(reply, task)
+        assert outage_delay(raised.value) == delay
+        assert (await call(reply, task), paid) == (["done", 18], [1])
+
+
+@pytest.mark.nightly
+async def test_agent_that_is_killed_at_its_90th_tool_call_repeats_no_request(
+    node: PrivateMesh, endpoint: Endpoint
+) -> None:
+    def start(killed_at: int) -> subprocess.Popen[str]:
+        words = [sys.executable, "-c", WORKER, node.address(1), endpoint.url, str(killed_at)]
+        return subprocess.Popen(words, stdout=subprocess.PIPE, text=True)
+
+    endpoint.calls = 100
+    async with node.connect() as mesh:
+        task = await mesh.offer("many", "go", wait=False)
+        before, _ = await asyncio.to_thread(start(90).communicate)
+        with start(0) as second:
+            try:
+                assert await mesh.result(task.id) == "done"
+            finally:
+                second.kill()
+            after, _ = second.communicate()
+    assert (endpoint.requests, (before + after).split()) == (101, [*map(str, range(1, 101))])
