@@ -99,6 +99,10 @@ class Agent(metaclass=AlsoNamesRecords):
         bid: Bid | BidFunction | None = None,
         validate: bool = False,
         suspend_after: Duration = SUSPEND_AFTER,
+        attempts: int | None = None,
+        retry_for: Duration | None = None,
+        backoff_min: Duration | None = None,
+        backoff_max: Duration | None = None,
     ) -> Any:
         """Declares a function as the worker of a skill: `@agent.skill` or `@agent.skill("name")`.
 
@@ -112,6 +116,8 @@ class Agent(metaclass=AlsoNamesRecords):
             bid: A fixed Bid, or a function that receives a task's data and returns one.
             validate: Whether to check the data against annotations such as `int` or `dict` too.
             suspend_after: After how many seconds a function that only waits is suspended.
+            attempts, retry_for, backoff_min, backoff_max: The retries of the skill's tasks, as for
+                Mesh.offer. Those of an offer, and then those of the policy, take precedence.
 
         Returns:
             The function, or a decorator that returns it.
@@ -124,6 +130,8 @@ class Agent(metaclass=AlsoNamesRecords):
             slots=slots, description=description, labels=labels, bid=bid, validate=validate
         )
         options["suspend_after"] = suspend_after
+        options |= {"attempts": attempts, "retry_for": retry_for}
+        options |= {"backoff_min": backoff_min, "backoff_max": backoff_max}
         if callable(name):
             return self.skill(**options)(name)
         self._checker.skill(name, **options)

@@ -149,13 +149,26 @@ class Retry(Exception):
 
     With `pause=True`, a skill's handler also pauses its skill for that time, across the mesh. The
     task then waits with the others until the pause ends.
+
+    It uses no attempt. With `retry_for`, a task is dead-lettered once it has failed for that many
+    seconds, or for its own `retry_for` if it has one. That applies only to skills, without `pause`.
     """
 
-    def __init__(self, why: str = "", *, after: Duration = 0.0, pause: bool = False) -> None:
+    def __init__(
+        self,
+        why: str = "",
+        *,
+        after: Duration = 0.0,
+        pause: bool = False,
+        retry_for: Duration | None = None,
+    ) -> None:
         super().__init__(why)
         self.why = why
         self.after = in_seconds(after)
         self.pause = pause
+        self.retry_for = in_seconds(retry_for)
+        if self.retry_for is not None and (pause or not self.retry_for > 0):
+            raise ValueError(f"invalid retry_for={retry_for!r}: it must be positive, without pause")
 
 
 class Reject(Exception):

@@ -34,6 +34,7 @@ from .mail import Mail
 from .mail_handler import MailHandlers
 from .marks import Marks
 from .named_errors import AgentMismatch
+from .offers import retry_fields
 from .output import Outputs
 from .overview import Overviews
 from .pauses import Pauses
@@ -195,6 +196,10 @@ class Mesh(
         bid: Bid | BidFunction | None = None,
         validate: bool = False,
         suspend_after: Duration = SUSPEND_AFTER,
+        attempts: int | None = None,
+        retry_for: Duration | None = None,
+        backoff_min: Duration | None = None,
+        backoff_max: Duration | None = None,
     ) -> Any:
         """Registers a function as a worker for a skill: `@mesh.skill("price")`.
 
@@ -221,6 +226,8 @@ class Mesh(
                 is cancelled, and its task is resumed later. That happens at once if the worker
                 drains, or if 64 others of the skill wait here. It also happens shortly before the
                 run limit. With math.inf, only a drain or the run limit does it.
+            attempts, retry_for, backoff_min, backoff_max: The retries of the skill's tasks, as for
+                Mesh.offer. Those of an offer, and then those of the policy, take precedence.
 
         Returns:
             A decorator, which returns the function unchanged.
@@ -230,6 +237,7 @@ class Mesh(
             TypeError: The function needs other arguments.
         """
         suspend_after = in_seconds(suspend_after)
+        retries = retry_fields(attempts, retry_for, backoff_min, backoff_max)
         bare, name = (name, None) if callable(name) else (None, name)
         if name is not None and not (isinstance(name, str) and name):
             raise Invalid(f"invalid skill name: {name!r}", 'write @mesh.skill("NAME")')
@@ -250,6 +258,7 @@ class Mesh(
             def make() -> Skill:
                 text = description_of(handler) if description is None else description
                 bidding = Bidding(text, labels, bidder)
+                bidding.query |= retries
                 return Skill(self, skill, slots, function, bidding, suspend_after)
 
             self._begin(Registration(("skill", skill), handler, make), replace=True)

@@ -21,6 +21,9 @@ After: TypeAlias = str | TaskInfo | Iterable[str | TaskInfo] | None
 When: TypeAlias = Literal["done", "failed", "ended"] | None
 IfDead: TypeAlias = Literal["restart", "resume", "keep"] | None
 
+ATTEMPTS_MAX = 32
+RETRY_SECONDS_MAX = 366 * 86400
+
 # Released keywords, with their conventional spellings.
 TASK_DURATIONS = {f"{x}_ms": x for x in ("run_limit", "backoff_min", "backoff_max", "estimate")}
 HTTP_NAMES = {
@@ -45,6 +48,8 @@ class SubtaskOptions(TypedDict, total=False):
     bid_within: Duration | None
     priority: int | None
     attempts: int | None
+    retry_for: Duration | None
+    order_key: str | None
     run_limit: Duration | None
     backoff_min: Duration | None
     backoff_max: Duration | None
@@ -82,9 +87,42 @@ def subtask_fields(options: SubtaskOptions) -> dict[str, Any]:
     fields |= auction_fields(
         *(rest.pop(name, None) for name in ("require", "prefer", "bid_within"))
     )
+    fields |= order_and_retry_fields(rest.pop("order_key", None), rest.pop("retry_for", None))
     if (within := rest.pop("within", None)) is not None:
         fields["deadline_ms"] = max(1, milliseconds("within", within))
     return fields | given(**rest)
+
+
+def order_and_retry_fields(order_key: str | None, retry_for: Duration | None) -> dict[str, Any]:
+    if order_key is not None and not (isinstance(order_key, str) and order_key):
+        raise Invalid(f"invalid order_key={order_key!r:.60}", "use a string of 1 to 256 bytes")
+    return given(order_key=order_key, retry_for_ms=_positive_ms("retry_for", retry_for))
+
+
+def retry_fields(
+    attempts: int | None,
+    retry_for: Duration | None,
+    backoff_min: Duration | None,
+    backoff_max: Duration | None,
+) -> dict[str, Any]:
+    """The retries of a skill. Only those that were given, so that older nodes take the others."""
+    if attempts is not None and not (type(attempts) is int and 1 <= attempts <= ATTEMPTS_MAX):
+        raise Invalid(f"invalid attempts={attempts!r}", "use 1 to 32, or retry_for= for more")
+    least = _positive_ms("backoff_min", backoff_min)
+    most = _positive_ms("backoff_max", backoff_max)
+    if least and most and most < least:
+        raise Invalid("backoff_max is less than backoff_min", "swap them")
+    time = _positive_ms("retry_for", retry_for)
+    return given(attempts=attempts, retry_for_ms=time, backoff_min_ms=least, backoff_max_ms=most)
+
+
+def _positive_ms(name: str, time: Duration | None) -> int | None:
+    seconds = in_seconds(time)
+    if seconds is None:
+        return None
+    if not isinstance(seconds, int | float) or not 0 < seconds <= RETRY_SECONDS_MAX:
+        raise Invalid(f"invalid {name}={time!r}", "use more than 0 seconds, and at most 366 days")
+    return max(1, round(seconds * 1000))
 
 
 def start_fields(

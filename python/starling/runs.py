@@ -45,6 +45,7 @@ class Outcome:
     error: BaseException | None = None  # of failed and reject
     pauses: bool = False  # of retry
     raised: BaseException | None = None  # by the handler, with its groups
+    retry_for_ms: int = 0  # of retry; 0: no limit
 
 
 @dataclass(slots=True, eq=False)
@@ -236,7 +237,10 @@ def outcome_of(error: BaseException) -> Outcome:
             after_ms = round(1000 * min(max(after, 0.0), AFTER_MAX))
             reason = reason_of(getattr(cause, "why", "") or "not now")
             pauses = bool(getattr(cause, "pause", False))
-            return Outcome("retry", reason=reason, after_ms=after_ms, pauses=pauses)
+            outcome = Outcome("retry", reason=reason, after_ms=after_ms, pauses=pauses)
+            if retry_for := getattr(cause, "retry_for", None):
+                outcome.retry_for_ms = max(1, round(1000 * min(retry_for, AFTER_MAX)))
+            return outcome
         reason = f"invalid Retry(after={after!r}): expected a number of seconds"
         return Outcome("failed", reason=reason_of(reason), error=error)
     reason = f"{type(cause).__name__}: {reason_of(cause)}".removesuffix(": ")

@@ -41,6 +41,10 @@ class SkillOptions(TypedDict, total=False):
     bid: Bid | BidFunction | None
     validate: bool
     suspend_after: Duration
+    attempts: int | None
+    retry_for: Duration | None
+    backoff_min: Duration | None
+    backoff_max: Duration | None
 
 
 class EventOptions(TypedDict, total=False):

@@ -29,6 +29,7 @@ from .offers import (
     Prefer,
     When,
     auction_fields,
+    order_and_retry_fields,
     result_of,
     start_fields,
 )
@@ -47,7 +48,7 @@ REASON_WITHIN = 1.0  # seconds for the node to say why a task has not ended
 HINT_AFTER = 3.0  # seconds without a result
 SOURCES_TRIED_AFTER = 1.0  # seconds after a node of an earlier release has refused one
 ENDED = ("done", "dead", "cancelled")
-INTENDED_WAITS = ("sleep", "event", "human", "subtask", "dependency", "check", "lock", "vote")
+INTENDED_WAITS = "sleep event human subtask dependency check lock vote order".split()
 FIRST_OFFER_COUNTS = "an id that was offered before retains its first require= and within="
 
 
@@ -92,6 +93,8 @@ class Work(Session):
         within: Duration | None = None,
         id: str | None = None,
         attempts: int | None = None,
+        retry_for: Duration | None = None,
+        order_key: str | None = None,
         run_limit: Duration | None = None,
         timeout: Duration | None = None,
         priority: int | None = None,
@@ -132,7 +135,11 @@ class Work(Session):
                 a handler waits for gets less time than the handler's own task has left.
             id: An idempotency key. For a day, it refers to the same task for every client, and that
                 task retains the deadline and the other options of its first offer.
-            attempts: Dead-letter the task after this many failures.
+            attempts: Dead-letter the task after this many failures. Without it and `retry_for`, the
+                policy or the skill decides, and the default is 5.
+            retry_for: Retry the task until this many seconds after its first failure.
+            order_key: Tasks with the same value, such as the id of a conversation, run one at a
+                time in the order of their offers. A task keeps its turn while it waits.
             run_limit: The timeout of each attempt.
             timeout: Raise TimedOut after this time. The task continues.
             priority: 0 to 9, where 9 is the highest.
@@ -197,6 +204,8 @@ class Work(Session):
         if (require, prefer, bid_within, bid_within_ms) != (None,) * 4:
             fields |= given(bid_within_ms=bid_within_ms)
             fields |= auction_fields(require, prefer, bid_within)
+        if (order_key, retry_for) != (None, None):
+            fields |= order_and_retry_fields(order_key, retry_for)
         if (at, at_ms, after, when, check) != (None,) * 5:
             fields |= given(at_ms=at_ms) | start_fields(at, after, when, check)
         if within is not None:
