@@ -48,7 +48,10 @@ REASON_WITHIN = 1.0  # seconds for the node to say why a task has not ended
 HINT_AFTER = 3.0  # seconds without a result
 SOURCES_TRIED_AFTER = 1.0  # seconds after a node of an earlier release has refused one
 ENDED = ("done", "dead", "cancelled")
-INTENDED_WAITS = "sleep event human subtask dependency check lock vote order".split()
+INTENDED_WAITS = (
+    *("sleep", "event", "human", "subtask", "dependency", "check"),
+    *("lock", "vote", "order"),
+)
 FIRST_OFFER_COUNTS = "an id that was offered before retains its first require= and within="
 
 

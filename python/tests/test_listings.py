@@ -72,7 +72,7 @@ def test_tasks_are_filtered_counted_and_listed_newest_first(mesh):
     assert told("task", "count", "--agent", "ann")["waiting"] == 4
 
 
-@pytest.mark.parametrize(("size", "is_kept"), [(512, True), (513, False)])
+@pytest.mark.parametrize(("size", "is_kept"), [(16384, True), (16385, False)])
 def test_a_done_task_keeps_a_short_payload(mesh, size, is_kept):
     task = offer(mesh, "echo", payload="x" * size, wait=True)
     await_true(lambda: mesh.task(task).document["payload_gone"] != is_kept)

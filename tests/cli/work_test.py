@@ -22,7 +22,8 @@ def everything_arrives(place):
              "agent": "ann", "trace": "4bf92f3577b34da6a3ce929d0e0e4736",
              "backoff_min_ms": 1000, "backoff_max_ms": 60000, "within": "0" * 32,
              "require": '.agent != "bob"', "prefer": "fastest", "bid_within_ms": 2000,
-             "at_ms": 0, "after": [], "when": "done", "check": ""}
+             "at_ms": 0, "after": [], "when": "done", "check": "",
+             "retry_for_ms": 90000, "order_key": ""}
     status, taken = place.http("POST", "/v1/tasks", offer)
     assert status == 200, taken
     status, shown = place.http("GET", "/v1/tasks/" + taken["id"])

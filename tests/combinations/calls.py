@@ -88,6 +88,27 @@ class Offer(Served):
         return {"ls": len(await mesh.tasks(skill=self.name)), "sql": rows[0][0]}
 
 
+class OfferInOrder(Offer):
+    """No two of its tasks may run at once, and none may keep its turn after its end."""
+
+    name, requests = "offer-in-order", ""
+    _is_running = False
+
+    def serve(self, office: starling.Mesh) -> None:
+        office.skill(self.name, slots=4)(self._run)
+
+    async def _run(self, data: Any) -> None:
+        if self._is_running:
+            self.flaws.append("two tasks with one order key ran at the same time")
+        self._is_running = True
+        await asyncio.sleep(0.5)
+        self._is_running = False
+        self.effects.append(data)
+
+    async def do(self, site: Site) -> None:
+        await site.mesh.offer(self.name, id=site.id, order_key="conversation", wait=False)
+
+
 class OfferWithoutQuorum(Served):
     name, requests, needs_peers = "offer-without-quorum", "TaskOfferAsk", False
 
@@ -332,6 +353,6 @@ CALLS: list[Operation] = [
     for call in (
         *(Publish, Send, Mark, Offer, OfferWithoutQuorum, Cancel, RunSchedule, Ask, AskAll),
         *(Decide, Propose, Vote, AskHuman, Withdraw, Reserve, ReturnAmount, RegisterCas),
-        *(RegisterSettle, Lease, LeaseByRequests, Claim, ClaimByRequests),
+        *(OfferInOrder, RegisterSettle, Lease, LeaseByRequests, Claim, ClaimByRequests),
     )
 ]

@@ -1,0 +1,113 @@
+"""Tasks with one order key run one at a time, in the order of their offers."""
+
+import asyncio
+from typing import Any
+
+import pytest
+
+import starling
+from starling.testing import Simulation, simulate
+
+agent = starling.Agent("desk")
+
+
+async def note(what: str) -> None:
+    raise NotImplementedError
+
+
+@agent.skill(slots=8)
+async def reply(message: str, task: starling.Task) -> str:
+    await task.step("begin", lambda: note(message))
+    if message == "ask":
+        await task.ask_human("review", message, ["yes", "no"])
+    elif message == "nested":
+        with pytest.raises(starling.Deadlock):
+            await task.offer("reply", "inner", order_key="chat")
+    elif message == "bad" and task.attempt == 1:
+        raise starling.Reject("not repaired")
+    else:
+        await task.sleep("think", 0.3)
+    await task.step("end", lambda: note(message))
+    return message
+
+
+def start(sim: Simulation) -> list[str]:
+    """The list gets a message when it takes over from another one."""
+    turns: list[str] = []
+    sim.fake(f"{__name__}:note", lambda what: turns[-1:] == [what] or turns.append(what))
+    for node in 2, 3:
+        sim.start(f"{__name__}:agent", node=node)
+    return turns
+
+
+async def send(mesh: starling.Mesh, message: str, **options: Any) -> starling.TaskInfo:
+    options = {"id": message, "order_key": "chat", "attempts": 20, **options}
+    return await mesh.offer("reply", message, wait=False, **options)
+
+
+@simulate(seeds=12)
+async def test_the_order_survives_kills_and_partitions(sim: Simulation) -> None:
+    turns, messages = start(sim), [f"m{number}" for number in range(4)]
+    async with starling.connect("web") as mesh:
+        for message in [*messages, *reversed(messages)]:
+            await send(mesh, message)
+        await mesh.result(messages[-1])
+        assert turns == messages
+
+
+@simulate(seeds=0, faults=())
+async def test_a_task_keeps_its_turn_while_it_waits_for_a_person(sim: Simulation) -> None:
+    turns = start(sim)
+    async with starling.connect("web") as mesh:
+        first = await send(mesh, "ask")
+        async with starling.connect("other", node=sim.address(3)) as other:
+            await send(other, "cancelled")
+            await send(other, "late", within=5)
+            await send(other, "last")
+        await send(mesh, "unrelated", order_key="another chat")
+        await mesh.cancel("cancelled")
+        await asyncio.sleep(60)
+        waiting = await mesh.task("last")
+        assert (waiting.why, waiting.document["waits"][0]["task"]) == ("order", first.id)
+        assert len(await mesh.ls("starling/lock-order/")) == 1
+        assert set(turns) == {"ask", "unrelated"}
+        await mesh.answer_question((await mesh.questions())[0].id, "yes")
+        await mesh.result("last")
+        assert turns[-2:] == ["ask", "last"]
+        await asyncio.sleep(5)
+        assert not await mesh.ls("starling/lock-order/")
+
+
+@simulate(seeds=0, faults=())
+async def test_a_dead_letter_frees_its_turn_and_is_requeued_at_the_end(sim: Simulation) -> None:
+    turns = start(sim)
+    async with starling.connect("web") as mesh:
+        for message in "bad", "nested", "ask":
+            await send(mesh, message)
+        while not (questions := await mesh.questions()):
+            await asyncio.sleep(0.1)
+        await mesh.requeue_dead_letter("bad")
+        await send(mesh, "last")
+        await asyncio.sleep(20)
+        await mesh.answer_question(questions[0].id, "yes")
+        await mesh.result("last")
+        assert turns == ["bad", "nested", "ask", "bad", "last"]
+
+
+@simulate(seeds=0, faults=())
+async def test_an_offer_whose_node_dies_blocks_no_later_task(sim: Simulation) -> None:
+    turns = start(sim)
+    async with starling.connect("web") as mesh:
+        await send(mesh, "first")
+        async with starling.connect("other", node=sim.address(3)) as other:
+            offers = []
+            for number in range(8):
+                offers.append(asyncio.create_task(send(other, f"m{number}")))
+                await asyncio.sleep(0.001)
+            sim.kill(3)
+            await asyncio.gather(*offers, return_exceptions=True)
+        await send(mesh, "last")
+        await mesh.result("last")
+        await asyncio.sleep(60)
+        assert {task.state for task in await mesh.tasks()} == {"done"}
+        assert len(turns) == len(set(turns))
