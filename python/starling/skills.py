@@ -313,6 +313,11 @@ class Skill(Serving):
                     log.error("%s: %s cannot be suspended: %s", self.name, run.id, error)
                     action, fields = "fail", {"reason": reason_of(error), "retry": True}
                     continue
+                is_too_old = getattr(error, "name", "") == "upgrade_needed"
+                if "retry_for_ms" in fields and (is_too_old or isinstance(error, Invalid)):
+                    # An older mesh could not end the retries, so this counts as an attempt.
+                    del fields["retry_for_ms"], fields["retry_after_ms"]
+                    continue
                 if action != "finish" or getattr(error, "changed", "no") == "yes":
                     raise  # with "yes", the node has failed the attempt itself
                 what = "output" if getattr(error, "name", "") == "output_full" else "result"
@@ -356,6 +361,7 @@ def _report_of(outcome: Outcome) -> Report:
         return "finish", {"result": outcome.value}
     if outcome.end == "retry":
         later = {"reason": outcome.reason, "retry": True, "retry_after_ms": outcome.after_ms}
+        later |= {"retry_for_ms": outcome.retry_for_ms} if outcome.retry_for_ms else {}
         return "fail", later | ({"pause": True} if outcome.pauses else {})
     if outcome.end == "stopped":  # the attempt is over already; this frees the slot
         return "fail", {"reason": f"stopped: {outcome.reason}", "retry": True}
