@@ -19,7 +19,7 @@ REJECTED_FLAGS = [
     ("--out", "run --skill s --out b -- true"),
     ("--out", "run --on-mail --as ann --out b -- true"),
     ("--keep", "run --skill s --keep -- true"),
-    ("--attempts", "run --skill s --attempts 2 -- true"),
+    ("--attempts", "run --vote --attempts 2 -- true"),
     ("--unordered", "run --on-mail --as ann --unordered -- true"),
     ("--slots", "run --on-mail --as ann --slots 2 -- true"),
     ("--acp", "run --on a --group g --acp -- true"),

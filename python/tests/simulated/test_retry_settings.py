@@ -75,7 +75,7 @@ async def test_a_full_pool_drops_payloads_before_results(sim: Simulation) -> Non
         mesh.skill(expand)
         for number in range(10):
             await mesh.offer("expand", "x" * 16000, id=f"t{number}")
-        await asyncio.sleep(1)
+            await asyncio.sleep(1)  # replicas learn of ends in batches
         for key, is_gone in ("t0", True), ("t9", False):
             task = await mesh.task(key)
             assert (task.document["payload_gone"], task.result) == (is_gone, "r" * 2000)
