@@ -12,7 +12,9 @@ from collections.abc import Iterator
 from contextlib import suppress
 from email.utils import parsedate_to_datetime
 
-from .errors import Error
+from .errors import Error, Retry
+
+OUTAGE_FOR = 3600.0  # seconds that a task waits, unless it has its own `retry_for`
 
 _NOTE = "_starling_outage"  # the attribute with the seconds that the provider has asked for
 _CLASSES = {
@@ -39,6 +41,13 @@ def outage_delay(error: BaseException) -> float | None:
         return vars(error).get(_NOTE)
     delays = [each for each in map(outage_delay, error.exceptions) if each is not None]
     return max(delays) if len(delays) == len(error.exceptions) else None
+
+
+def as_retry(error: BaseException) -> Retry | None:
+    """The signal that replaces an exception of a handler, if that is the outage of a model."""
+    if (delay := outage_delay(error)) is None:
+        return None
+    return Retry(f"{type(error).__name__}: {error}", after=delay, retry_for=OUTAGE_FOR)
 
 
 def _causes_of(error: BaseException | None, depth: int = 4) -> Iterator[BaseException]:
