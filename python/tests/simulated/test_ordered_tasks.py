@@ -34,7 +34,12 @@ async def reply(message: str, task: starling.Task) -> str:
 def start(sim: Simulation) -> list[str]:
     """The list gets a message when it takes over from another one."""
     turns: list[str] = []
-    sim.fake(f"{__name__}:note", lambda what: turns[-1:] == [what] or turns.append(what))
+
+    def record(what: str) -> None:
+        if turns[-1:] != [what]:
+            turns.append(what)
+
+    sim.fake(f"{__name__}:note", record)
     for node in 2, 3:
         sim.start(f"{__name__}:agent", node=node)
     return turns
