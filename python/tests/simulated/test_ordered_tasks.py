@@ -116,3 +116,26 @@ async def test_an_offer_whose_node_dies_blocks_no_later_task(sim: Simulation) ->
         await asyncio.sleep(60)
         assert {task.state for task in await mesh.tasks()} == {"done"}
         assert len(turns) == len(set(turns))
+
+
+@simulate(seeds=0, faults=())
+async def test_the_next_task_waits_until_a_cancelled_handler_has_stopped(sim: Simulation) -> None:
+    events: list[str] = []
+
+    async def slow_to_stop(message: str) -> None:
+        events.append(message)
+        try:
+            await asyncio.sleep(100 if message == "first" else 0)
+        except asyncio.CancelledError:
+            await asyncio.sleep(10)
+            events.append("stopped")
+            raise
+
+    async with starling.connect("web") as mesh:
+        mesh.skill("reply", slots=4)(slow_to_stop)
+        for message in "first", "second":
+            await send(mesh, message)
+        await asyncio.sleep(2)
+        await mesh.cancel("first")
+        await mesh.result("second")
+        assert events == ["first", "stopped", "second"]
