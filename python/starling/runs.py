@@ -24,6 +24,7 @@ from typing import Any, Literal, TypeVar
 
 from . import forks
 from .errors import Reject, Retry
+from .outages import as_retry
 
 REASON_BYTES = 256
 AFTER_MAX = 30 * 86400.0  # seconds; the longest delay of Retry
@@ -225,7 +226,7 @@ async def in_loop(loop: asyncio.AbstractEventLoop, call: Coroutine[Any, Any, _T]
 
 def outcome_of(error: BaseException) -> Outcome:
     """The outcome of a handler that raised."""
-    cause = error
+    cause = as_retry(error) or error
     while isinstance(cause, BaseExceptionGroup) and len(cause.exceptions) == 1:
         cause = cause.exceptions[0]  # from a TaskGroup
     if isinstance(cause, Reject):

@@ -15,6 +15,7 @@ import openai
 import pytest
 from agents import Agent, OpenAIChatCompletionsModel, Runner, function_tool
 
+import starling
 from starling.openai_agents import durable
 from starling.outages import outage_delay
 from starling.testing import FakeTask, PrivateMesh, call
@@ -131,6 +132,19 @@ async def test_handler_gets_the_error_of_the_client_with_its_delay(
             await call(reply, task)
         assert outage_delay(raised.value) == delay
         assert (await call(reply, task), paid) == (["done", 18], [1])
+
+
+async def test_outage_uses_no_attempt_until_retry_for_has_passed(
+    node: PrivateMesh, endpoint: Endpoint
+) -> None:
+    endpoint.failures, paid = [429, 500, 503], []
+    async with client_of(endpoint) as client, node.connect() as mesh:
+        mesh.skill("reply")(replier(client, paid))
+        assert (await mesh.offer("reply", "go", attempts=1), paid) == (["done", 18], [1])
+        endpoint.failures = [429] * 10_000
+        mesh.skill("brief", retry_for=0.2)(replier(client, paid))
+        with pytest.raises(starling.DeadLettered, match="RateLimitError"):
+            await mesh.offer("brief", "go")
 
 
 @pytest.mark.nightly
