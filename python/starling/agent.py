@@ -433,7 +433,8 @@ class Agent(metaclass=AlsoNamesRecords):
         """Runs the agent while a block runs: `async with agent.running() as mesh:`.
 
         The block begins when the node has registered all handlers. When it ends, the agent drains;
-        if it raises, running work is stopped at once. Signals are left to the application.
+        if it raises, running work is stopped at once. Signals are left to the application, and the
+        process is never ended: a handler that hangs only keeps its slot until it returns.
 
         Args:
             node: The node to connect to, instead of the agent's own.
@@ -448,7 +449,7 @@ class Agent(metaclass=AlsoNamesRecords):
         run = self._new_run(node)
         try:
             await run.start()
-            waiting = asyncio.create_task(run.wait())
+            waiting = asyncio.create_task(run.wait(may_exit=False, watches=False))
             try:
                 yield run.mesh
                 run.stop()
@@ -479,7 +480,7 @@ class Agent(metaclass=AlsoNamesRecords):
             try:
                 if await run.start():
                     on_ready(run)
-                await run.wait()
+                await run.wait(may_exit=handle_signals)
             finally:
                 await run.close()
 

@@ -50,7 +50,7 @@ class _BorrowedLoop(LoopThread):
     """The running event loop, for calls from other threads. Closing it leaves the loop running."""
 
     def __init__(self) -> None:
-        self._generation = forks.count
+        self._generation = forks.generation()
         self._is_ending = False
         self._loop = asyncio.get_running_loop()
         self._thread = threading.current_thread()
@@ -64,7 +64,7 @@ class _BorrowedMesh(SyncMesh):
 
     def __init__(self, mesh: Mesh, loop: LoopThread) -> None:
         self._mesh = mesh
-        self._loops = {forks.count: loop}
+        self._loops = {forks.generation(): loop}
 
 
 class AgentRun:
@@ -99,10 +99,10 @@ class AgentRun:
             self._register(registration)
         return await self._interruptible(self.mesh.ready())
 
-    async def wait(self) -> None:
+    async def wait(self, *, may_exit: bool, watches: bool = True) -> None:
         """Returns after a signal and its drain. Raises if a handler cannot be served any more."""
         if self._is_serving:
-            await self.mesh._run()
+            await self.mesh._run(may_exit=may_exit, watches=watches)
 
     async def close(self) -> None:
         """Stops what still runs, calls the shutdown hooks and disconnects."""

@@ -112,7 +112,7 @@ class SyncMesh:
 
     def __init__(self, mesh: Mesh) -> None:
         self._mesh = mesh
-        self._loops = {forks.count: LoopThread()}  # a forked child starts its own
+        self._loops = {forks.generation(): LoopThread()}  # a forked child starts its own
         try:
             self._loop.run(mesh.__aenter__())
         except BaseException:
@@ -122,13 +122,13 @@ class SyncMesh:
 
     @property
     def _loop(self) -> LoopThread:
-        if forks.count not in self._loops:
+        if (generation := forks.generation()) not in self._loops:
             if self._mesh._node.is_closed:
                 raise Failed("this mesh was closed", "connect again")
             loop = LoopThread()
-            if self._loops.setdefault(forks.count, loop) is not loop:  # another thread was faster
+            if self._loops.setdefault(generation, loop) is not loop:  # another thread was faster
                 loop.close()
-        return self._loops[forks.count]
+        return self._loops[generation]
 
     def __repr__(self) -> str:
         return repr(self._mesh)
@@ -147,7 +147,7 @@ class SyncMesh:
     def close(self) -> None:
         """Stops skills, streams, connections and the background thread."""
         atexit.unregister(self.close)
-        if forks.count not in self._loops:  # a forked child that has opened nothing
+        if forks.generation() not in self._loops:  # a forked child that has opened nothing
             self._mesh._node.is_closed = True
         elif self._loop.is_open:
             self._loop.run(self._mesh.close())

@@ -101,7 +101,7 @@ class BlockingTask(Generic[T]):
         thread = None
         if threading.current_thread() is not self._loop_thread:
             function = thread = StepThread(
-                function, self._loop, run_limit is not None, bool(self._task._locks)
+                function, self._loop, self._run, run_limit is not None, bool(self._task._locks)
             )
         options = returns, attempts, backoff, run_limit, thread is not None
         result: R = self._call(run_step(self._task._log, name, function, *options), thread)

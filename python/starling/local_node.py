@@ -70,7 +70,7 @@ class LocalNode:
         self.timeout = timeout
         self.number = act_scopes.next_number()
         self.is_down = False  # the last attempt to connect failed
-        self._generation = forks.count
+        self._generation = forks.generation()
         self._parent = parent  # kept, so that the child never finalizes the parent's transports
         self._bind(parent._loop if parent else asyncio.get_running_loop())
         self._is_bound = parent is None
@@ -100,11 +100,11 @@ class LocalNode:
     @property
     def is_inherited(self) -> bool:
         """Whether this process is a forked child of the one that made this object."""
-        return self._generation != forks.count
+        return self._generation != forks.generation()
 
     def check_caller(self) -> None:
         """Raises Invalid unless the caller runs in the process and loop of these connections."""
-        if self._generation != forks.count:
+        if self._generation != forks.generation():
             raise Invalid(
                 "this lock, task, message or stream belongs to the process before the fork",
                 "use the mesh in the child to get one of its own",

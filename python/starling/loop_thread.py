@@ -6,11 +6,11 @@ import asyncio
 import threading
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future, wait
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from contextvars import copy_context
 from typing import Any, TypeVar
 
-from . import forks
+from . import forks, gevent_loops
 from .errors import Failed, Invalid
 
 T = TypeVar("T")
@@ -23,14 +23,18 @@ class LoopThread:
     """An event loop in a thread of its own."""
 
     def __init__(self) -> None:
-        self._generation = forks.count
+        self._generation = forks.generation()
         self._is_ending = False
-        self._loop = asyncio.new_event_loop()
+        self._is_greenlet = gevent_loops.is_patched()
+        self._loop = gevent_loops.new_loop() if self._is_greenlet else asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._live, daemon=True, name="starling")
         self._thread.start()
 
     def _live(self) -> None:
-        with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
+        with (
+            gevent_loops.hidden_loop() if self._is_greenlet else nullcontext(),
+            asyncio.Runner(loop_factory=lambda: self._loop) as runner,
+        ):
             while not self._is_ending:
                 # asyncio lets these escape from any task, such as one that a handler started.
                 with suppress(SystemExit, KeyboardInterrupt):
@@ -43,7 +47,7 @@ class LoopThread:
     @property
     def is_inherited(self) -> bool:
         """Whether this process is a forked child, in which the thread does not exist."""
-        return self._generation != forks.count
+        return self._generation != forks.generation()
 
     @property
     def is_open(self) -> bool:

@@ -10,6 +10,7 @@ A coroutine is cancelled when its run is stopped. A thread cannot be interrupted
 from __future__ import annotations
 
 import asyncio
+import functools
 import os
 import signal
 import sys
@@ -25,6 +26,7 @@ from typing import Any, Literal, TypeVar
 from . import forks
 from .errors import Reject, Retry
 from .outages import as_retry
+from .worker_threads import UNPOOLED, Jobs, SlotThreads
 
 REASON_BYTES = 256
 AFTER_MAX = 30 * 86400.0  # seconds; the longest delay of Retry
@@ -70,6 +72,8 @@ class Run:
     waits: int = 0  # calls of mesh.offer() and mesh.ask() that it is in
     pins: set[object] = field(default_factory=set)  # what forbids a suspension, such as a lease
     thread: threading.Thread | None = None  # of a handler that is not a coroutine
+    threads: SlotThreads = UNPOOLED
+    jobs: Jobs | None = None  # once it has called asyncio.to_thread()
     timer: asyncio.TimerHandle | None = None
     offers: dict[str, int] = field(default_factory=dict)  # counts outside steps, by id
 
@@ -85,7 +89,7 @@ class Run:
 
     async def call(self, handler: Callable[..., Any], is_async: bool, arguments: Any) -> Any:
         """Returns the handler's result. A decorator may hide a coroutine, so that is awaited."""
-        generation = forks.count
+        generation = forks.generation()
         _contain_exits()
         try:
             if is_async:
@@ -103,32 +107,32 @@ class Run:
         return value
 
     async def _in_thread(self, handler: Callable[..., Any], arguments: Any) -> Any:
-        """The thread is a daemon, so that a handler that hangs cannot keep the process alive."""
         loop = asyncio.get_running_loop()
         ended: asyncio.Future[tuple[Any, BaseException | None]] = loop.create_future()
-        generation = forks.count
+        generation = forks.generation()
 
         def settle(result: Any, error: BaseException | None) -> None:
             if not ended.done():
                 ended.set_result((result, error))
 
-        def run() -> None:
+        def announce(result: Any, error: BaseException | None) -> None:
+            self.is_in_thread = False
+            with suppress(RuntimeError):  # the loop was closed meanwhile
+                loop.call_soon_threadsafe(settle, result, error)
+
+        def run() -> Callable[[], None]:
+            self.thread = threading.current_thread()
             result, error = None, None
             try:
                 result = handler(*arguments)
             except BaseException as raised:
                 error = raised
             _end_forked_child(generation, error)
-            self.is_in_thread = False
-            with suppress(RuntimeError):  # the loop was closed meanwhile
-                loop.call_soon_threadsafe(settle, result, error)
+            return functools.partial(announce, result, error)
 
-        self.thread = threading.Thread(
-            target=copy_context().run, args=(run,), daemon=True, name="starling-handler"
-        )
         self.is_in_thread = True
         try:
-            self.thread.start()
+            self.threads.own.start(functools.partial(copy_context().run, run))
         except RuntimeError:
             self.is_in_thread = False
             raise
@@ -172,7 +176,7 @@ class Keys:
 
 
 keys = Keys()  # of the whole process, which may have several clients
-forks.on_fork(after_in_child=keys.clear)
+forks.on_new_process(keys.clear)
 
 
 def _contain_exits() -> None:
@@ -185,6 +189,27 @@ def _contain_exits() -> None:
     factory = loop.get_task_factory()
     if not isinstance(factory, _ContainingFactory):
         loop.set_task_factory(_ContainingFactory(factory))
+        _divert_jobs(loop)
+
+
+def _divert_jobs(loop: Any) -> None:
+    """Gives the calls of asyncio.to_thread() in handlers their own threads, in this loop.
+
+    The loop's default pool is small, so calls that hang would stop all others, the application's
+    too. A default pool that the application has set remains in use.
+    """
+    original = loop.run_in_executor
+
+    def run_in_executor(executor: Any, func: Callable[..., Any], *arguments: Any) -> Any:
+        run, default = current_run.get(), getattr(loop, "_default_executor", None)
+        is_chosen = default is not None and getattr(default, "_thread_name_prefix", "") != "asyncio"
+        if run is None or executor is not None or is_chosen:
+            return original(executor, func, *arguments)
+        run.jobs = run.jobs or Jobs(run.threads, run.id)
+        return run.jobs.submit(loop, functools.partial(func, *arguments))
+
+    with suppress(AttributeError):  # the loop's class is written in C
+        loop.run_in_executor = run_in_executor
 
 
 class _ContainingFactory:
@@ -208,11 +233,11 @@ class _ContainingFactory:
 
 
 async def _contained(call: Coroutine[Any, Any, _T]) -> _T:
-    generation = forks.count
+    generation = forks.generation()
     try:
         return await call
     except (SystemExit, KeyboardInterrupt) as error:
-        if is_ctrl_c(error) or generation != forks.count:
+        if is_ctrl_c(error) or generation != forks.generation():
             raise
         raise RuntimeError(f"the handler raised {error!r}") from error
 
@@ -268,7 +293,7 @@ def is_ctrl_c(error: BaseException) -> bool:
 
 def _end_forked_child(generation: int, error: BaseException | None) -> None:
     """A child that a handler forked exits when it leaves the handler: it is not the worker."""
-    if generation == forks.count or isinstance(error, GeneratorExit):
+    if generation == forks.generation() or isinstance(error, GeneratorExit):
         return
     if isinstance(error, SystemExit):
         exit_now(error.code if isinstance(error.code, int) else int(error.code is not None))

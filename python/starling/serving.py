@@ -2,7 +2,7 @@
 
     serving ──drain()──> draining: no new runs ──close()──> closed: runs are stopped
        ├── retire() ──> draining, while the client's other handlers go on ──idle──> closed
-       └── the node refuses it, or every slot is stuck ──> failed
+       └── the node refuses it, or every slot is stuck while run() waits ──> failed
 
 Invariants:
   I1  Every way out of the handler becomes an Outcome, and serving continues.
@@ -36,6 +36,7 @@ from .runs import CLOSED, Outcome, Run, current_run, is_ctrl_c, keys, outcome_of
 from .session import Session
 from .slots import SLOT_LOOK, Slots
 from .timeouts import time_limit
+from .worker_threads import SlotThreads, stack_of
 
 FAREWELL = 1.0  # seconds that a stopping client waits for a node that does not respond
 
@@ -68,6 +69,8 @@ class Serving:
         self._handler = handler
         self._is_async = is_async(handler)
         self._slots = slots
+        self._threads = SlotThreads(name, slots, self._grace)
+        self._is_watched = lambda: session._watchers > 0
         self._runs: set[Run] = set()
         self._unknown: set[Run] = set()  # runs that the node does not count
         self._is_draining = False
@@ -99,6 +102,7 @@ class Serving:
         """It registers with the node once the tasks `after` have ended."""
         self._on_failure = on_failure
         self._reader = self._loop.create_task(self._serve(after))
+        self._reader.add_done_callback(lambda _: self._threads.close())
 
     def adopt(self, other: Serving) -> bool:
         """Takes over the function of a handler with equal terms, which then need not start.
@@ -210,7 +214,7 @@ class Serving:
         """Calls the handler as soon as the run has a slot (I1, I2)."""
         token = current_run.set(run)
         handler, is_coroutine = self._handler, self._is_async  # adopt() may change them meanwhile
-        run.is_cancellable, run.handler = True, handler
+        run.is_cancellable, run.handler, run.threads = True, handler, self._threads
         try:
             while not run.stopped and not run.has_slot and self._take_slot(run) is not None:
                 await asyncio.sleep(SLOT_LOOK)
@@ -235,12 +239,7 @@ class Serving:
             if outcome.pauses and not self._can_pause:
                 log.error("%s: Retry(pause=True) pauses only a skill; call mesh.pause()", self.name)
         finally:
-            run.is_cancellable = False
-            keys.release(run)
-            if self._lending is not None:
-                self._lending.release(run)
-            if run.timer is not None:
-                run.timer.cancel()
+            self._release(run)
         current_run.reset(token)  # the job's context would keep the run in a cycle
         if run.job is not None and run.job.cancelling():
             with suppress(asyncio.CancelledError):  # one may be pending; it must not hit the report
@@ -249,6 +248,16 @@ class Serving:
                 pass
         # A stopped handler may have returned early, so its value is not a result.
         return Outcome("stopped", reason=run.stopped) if run.stopped else outcome
+
+    def _release(self, run: Run) -> None:
+        run.is_cancellable = False
+        keys.release(run)
+        if self._lending is not None:
+            self._lending.release(run)
+        if run.timer is not None:
+            run.timer.cancel()
+        if run.is_stuck and not self._is_closing:
+            log.warning("%s: the handler of %s has stopped after all", self.name, run.id)
 
     def _take_slot(self, run: Run) -> Run | None:
         """Gives the run a slot, or returns a run that is in its way.
@@ -278,19 +287,27 @@ class Serving:
             return
         run.is_stuck = True
         log.error(
-            "%s: the handler of %s has not stopped %g s after it was asked to (%s)",
+            "%s: the handler of %s has not stopped %g s after it was asked to (%s). It is at:\n%s",
             *(self.name, run.id, self._grace, run.stopped),
+            stack_of(run.thread if run.is_in_thread else run.job),
         )
-        if sum(each.is_stuck and each.has_slot for each in self._runs) >= self._slots:
-            self._fail(
-                Failed(
-                    f"{self.name} has no slot left: {self._slots} of {self._slots} handlers have "
-                    f"not stopped within {self._grace:g} s",
-                    "give blocking calls a timeout, check `stopped` of the task or event, or raise "
-                    "connect(grace=)",
-                    stuck=True,
-                )
-            )
+        self.check_slots()
+
+    def check_slots(self) -> None:
+        """Fails if all slots are stuck. Inside an application, it waits for one to come back."""
+        if self.failure or sum(x.is_stuck and x.has_slot for x in self._runs) < self._slots:
+            return
+        error = Failed(
+            f"{self.name} has no slot left: {self._slots} of {self._slots} handlers have "
+            f"not stopped within {self._grace:g} s",
+            "give blocking calls a timeout, check `stopped` of the task or event, or raise "
+            "connect(grace=)",
+            stuck=True,
+        )
+        if self._is_watched():
+            self._fail(error)
+        else:
+            log.error("%s; it takes work again when one of them returns", error.message)
 
     async def _post(self, path: str, fields: Document) -> bool:
         """Sends a report until the node responds. Returns whether the report was accepted."""

@@ -23,6 +23,7 @@ class Session:
         self._session = secrets.token_hex(16)
         self._connected: LocalNode | None = None
         self._grace = GRACE
+        self._watchers = 0  # calls that raise when a handler has no slot left, such as run()
 
     @property
     def _node(self) -> LocalNode:

@@ -32,10 +32,10 @@ from .local_node import log
 from .misled import report_if_misled
 from .named_errors import FinishUnknown
 from .records import Document, seconds
-from .runs import AFTER_MAX, CLOSED, Outcome, Run, is_ctrl_c, reason_of
+from .runs import AFTER_MAX, CLOSED, Outcome, Run, is_ctrl_c, keys, reason_of
 from .serving import PASSING, Serving
 from .session import Session
-from .slots import Slots
+from .slots import SLOT_LOOK, Slots
 from .step_log import StepLog
 from .task import Task
 from .tracing import handle
@@ -45,6 +45,9 @@ DESCRIPTION_MAX = 1024  # bytes; nodes refuse a longer one
 REMEMBERED_MAX = 256  # results that came too late, in case their tasks come again
 RESULT_MAX = 16 * 1024 * 1024  # bytes; nodes refuse a longer one, too
 TRACEBACK_BYTES = 16 * 1024  # a node keeps no more
+NO_RUN_LIMIT = 30 * 86400.0  # seconds; the node sends this for a task without one
+START_WITHIN = 1.0  # seconds of its run limit, and at most 5%, that a task may wait for a slot
+HUNG_AFTER_MS = 2000  # until a task comes again whose earlier run hangs here
 ESCAPED_MAX = 1000
 REPORT_WITHIN = 0.5  # seconds of its run limit that a failed run keeps for its report
 UNREACHABLE_AFTER_MS = 2000  # until a task tries again to reach its reservation
@@ -198,12 +201,14 @@ class Skill(Serving):
         is_overtaken = False
         timer = None
         if attempt.suspend_by < math.inf and self._lending.has_lent:
-            timer = self._loop.call_at(attempt.suspend_by, self._hand_over_unstarted, run)
+            timer = self._loop.call_later(_start_within(task), self._hand_over_unstarted, run)
         try:
             if _version_of(task) in self._late:
                 report = self._late.pop(_version_of(task))
             elif self._is_draining:  # it was assigned before the node knew
                 report = _hand_over(attempt, "the worker is stopping")
+            elif self._take_slot(run) is not None and (busy := await self._await_turn(run)):
+                report = busy
             else:
                 given = task if self._is_async else BlockingTask(task, self._loop, run)
                 outcome = await self._execute(run, self._arguments(task.data, given))
@@ -227,6 +232,25 @@ class Skill(Serving):
                 del self._newest[task.id]
                 if is_overtaken and award is not None:
                     self._take(award)
+
+    async def _await_turn(self, run: Run) -> Report | None:
+        """Waits for an earlier run to end. Returns a report if the task must start afresh.
+
+        That costs no attempt, and the next award has the whole run limit.
+        """
+        task, since = run.item, self._loop.time()
+        patience = min(START_WITHIN, task.run_limit / 2) if _has_run_limit(task) else math.inf
+        while not run.stopped and (earlier := self._take_slot(run)) is not None:
+            if earlier.is_stuck:
+                why = f"waits for the handler of {earlier.id}, which hangs in this worker"
+                return _report_of(Outcome("retry", reason=why, after_ms=HUNG_AFTER_MS))
+            if self._loop.time() - since >= patience:
+                break
+            await asyncio.sleep(SLOT_LOOK)
+        if run.stopped or (run.has_slot and self._loop.time() - since <= _start_within(task)):
+            return None
+        keys.release(run)
+        return _hand_over(self._attempts[run], "an earlier run has not stopped in this worker")
 
     def _hand_over_unstarted(self, run: Run) -> None:
         """A task must not use up its run limit while returning runs have the slots."""
@@ -346,6 +370,14 @@ def description_of(handler: Callable[..., Any]) -> str:
 def _traceback_of(error: BaseException) -> str:
     text = "".join(traceback.format_exception(error))
     return text.encode(errors="backslashreplace")[-TRACEBACK_BYTES:].decode(errors="ignore")
+
+
+def _has_run_limit(task: Task) -> bool:
+    return 0 < (task.run_limit or 0) < NO_RUN_LIMIT
+
+
+def _start_within(task: Task) -> float:
+    return min(START_WITHIN, (task.run_limit or 0) / 20) if _has_run_limit(task) else NO_RUN_LIMIT
 
 
 def _version_of(task: Task) -> tuple[str, int]:

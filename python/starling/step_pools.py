@@ -5,6 +5,8 @@ that a step gives them. Python has no hook for this, so their methods are wrappe
 runs its first step. Outside steps the wrappers do nothing, and they copy no other variable. In a
 thread, that context also names the enclosing step, which owns its chunks and nested calls. The
 scopes of acts (act_scopes.py) travel in the same way, from the first act on.
+
+With STARLING_WRAP_THREADS=0 nothing is wrapped, and the program calls bound() itself.
 """
 
 from __future__ import annotations
@@ -14,10 +16,13 @@ import importlib
 import os
 import threading
 from collections.abc import Callable, Iterable, Iterator
-from types import FunctionType
-from typing import Any
+from types import MethodType
+from typing import Any, ParamSpec, TypeVar
 
 from . import act_scopes, step_ids
+
+P = ParamSpec("P")
+R = TypeVar("R")
 
 _END = object()
 
@@ -30,6 +35,9 @@ def prepare() -> None:
 
 @functools.cache
 def install() -> None:
+    """Where public methods share a private one, that is wrapped: a program may have bound them."""
+    if os.environ.get("STARLING_WRAP_THREADS", "").lower() in ("0", "false", "no", "off"):
+        return
     futures = importlib.import_module("concurrent.futures")
     pool = importlib.import_module("multiprocessing.pool").Pool
     _wrap(threading.Thread, "start", _start_thread)
@@ -37,18 +45,28 @@ def install() -> None:
     _wrap(futures.Future, "add_done_callback", _binding(fn=0))
     for executor in futures.ThreadPoolExecutor, futures.ProcessPoolExecutor:
         _wrap(executor, "__init__", _binding(initializer=2))
-        _wrap(executor, "submit", _submit)
+    _wrap(importlib.import_module("concurrent.futures.thread")._WorkItem, "__init__", _make_job)
+    _wrap(futures.ThreadPoolExecutor, "_adjust_thread_count", outside)
+    _wrap(futures.ProcessPoolExecutor, "submit", _submit)
     _wrap(pool, "__init__", _binding(initializer=1))
-    for name in "map", "starmap":
-        _wrap(pool, name, _binding(func=0))
-    for name in "apply_async", "map_async", "starmap_async":
-        _wrap(pool, name, _binding(func=0, callback=3, error_callback=4))
+    _wrap(pool, "apply_async", _binding(func=0, callback=3, error_callback=4))
+    _wrap(pool, "_map_async", _binding(func=0, callback=4, error_callback=5))
     for name in "imap", "imap_unordered":
         _wrap(pool, name, _imap)
 
 
-def bound(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Returns a function whose requests belong to the current step, wherever it is called."""
+def bound(function: Callable[P, R]) -> Callable[P, R]:
+    """Ties a function to the current step and acts: `pool.submit(starling.bound(pay), order)`.
+
+    Its calls to the mesh then get the step's ids, in whichever thread or process it runs. Use it
+    for your own queues and pools, and for the standard library's with `STARLING_WRAP_THREADS=0`.
+
+    Args:
+        function: A function that is not a coroutine.
+
+    Returns:
+        A function with the same parameters. It can be pickled if `function` can.
+    """
     return functools.partial(_call_in, step_ids.execution(), os.getpid(), _in_acts(function))
 
 
@@ -69,47 +87,43 @@ def _call_in(
 
 
 def _wrap(owner: type, name: str, in_step: Callable[..., Any]) -> None:
-    """Changes a plain function in place, because a program may already have bound the method."""
-    method = original = getattr(owner, name)
-    if is_plain := type(method) is FunctionType and not method.__closure__:
-        original = FunctionType(method.__code__, method.__globals__, name, method.__defaults__)
-        original.__kwdefaults__ = method.__kwdefaults__
-        original.__annotations__ = method.__annotations__
+    original = getattr(owner, name)
 
+    @functools.wraps(original)
     def wrapper(*arguments: Any, **options: Any) -> Any:
         if step_ids.is_inside() or step_ids.execution().enclosing or act_scopes.is_inside():
             return in_step(original, *arguments, **options)
         return original(*arguments, **options)
 
-    if is_plain:
-        method.__wrapped__ = original
-        method.__kwdefaults__ = {**(method.__kwdefaults__ or {}), "_starling_wrapper": wrapper}
-        method.__code__ = _forward.__code__
-    else:  # another library has wrapped it
-        setattr(owner, name, functools.wraps(method)(wrapper))
+    setattr(owner, name, wrapper)
 
 
-def _forward(*arguments: Any, _starling_wrapper: Callable[..., Any], **options: Any) -> Any:
-    """This code runs with the globals of another module."""
-    return _starling_wrapper(*arguments, **options)
+def _bind_run(runner: Any) -> None:
+    """`run` stays a method, because other wrappers, such as Sentry's, call its `__func__`."""
+    work = bound(runner.run)
+
+    def run(own: Any, /, *arguments: Any, **options: Any) -> Any:
+        vars(own).pop("run", None)  # it refers to its owner
+        return work(*arguments, **options)
+
+    runner.run = MethodType(run, runner)
 
 
-def _start_thread(start: Callable[..., None], thread: Any) -> None:
-    work = bound(thread.run)
-
-    def run() -> None:
-        vars(thread).pop("run", None)  # it refers to the thread
-        work()
-
-    thread.run = run
-    start(thread)
+def _start_thread(start: Callable[..., Any], thread: Any, /, *given: Any, **options: Any) -> Any:
+    _bind_run(thread)
+    return start(thread, *given, **options)
 
 
-def _start_process(start: Callable[..., None], process: Any) -> None:
+def _make_job(make: Callable[..., None], job: Any, /, *given: Any, **options: Any) -> None:
+    make(job, *given, **options)
+    _bind_run(job)
+
+
+def _start_process(start: Callable[..., Any], process: Any, /, *given: Any, **options: Any) -> Any:
     run = _in_acts(process.run)
     process.run = functools.partial(_run_process, step_ids.execution().for_process(), run)
     try:
-        start(process)
+        return start(process, *given, **options)
     finally:
         del process.run  # it refers to the process
 
@@ -129,18 +143,24 @@ def _binding(**positions: int) -> Callable[..., Any]:
                 arguments[position] = bound(arguments[position])
             elif callable(options.get(name)):
                 options[name] = bound(options[name])
-        return _outside(method, owner, *arguments, **options)
+        return outside(method, owner, *arguments, **options)
 
     return call
 
 
 def _submit(submit: Callable[..., Any], pool: object, /, *arguments: Any, **options: Any) -> Any:
     """The keywords belong to the job."""
-    return _outside(submit, pool, *map(bound, arguments[:1]), *arguments[1:], **options)
+    return outside(submit, pool, *map(bound, arguments[:1]), *arguments[1:], **options)
 
 
 def _imap(
-    imap: Callable[..., Any], pool: object, func: Any, iterable: Iterable[Any], chunksize: int = 1
+    imap: Callable[..., Any],
+    pool: object,
+    /,
+    func: Any,
+    iterable: Iterable[Any],
+    *given: Any,
+    **options: Any,
 ) -> Any:
     """A thread of the pool reads the iterable, which may be a generator that makes calls."""
     in_step = step_ids.execution().run
@@ -150,10 +170,10 @@ def _imap(
         while (item := in_step(next, iterator, _END)) is not _END:
             yield item
 
-    return _outside(imap, pool, bound(func), items(), chunksize)
+    return outside(imap, pool, bound(func), items(), *given, **options)
 
 
-def _outside(method: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
+def outside(method: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
     """The method may start a pool's workers, which also serve other steps."""
     with step_ids.inside(""), act_scopes.inside():
         return method(*arguments, **options)

@@ -4,7 +4,8 @@
     Ctrl-C ──> run() returns; close() stops the handlers
     a handler cannot serve any more ──> drain ──> run() raises
 
-A process whose handler has no slot left always exits, because only that ends the stuck code.
+A process that waits in run() exits if a handler has no slot left, because only that ends the stuck
+code. Any other process belongs to an application, and is never ended.
 """
 
 from __future__ import annotations
@@ -114,12 +115,14 @@ class Supervisor(Session):
         self._failure: Exception | None = None
         self._wakers: set[asyncio.Event] = set()  # one for each run() that waits
         self._ending: asyncio.Task[None] | None = None
+        self._owners = 0  # calls of run() that may end the process
 
     def _after_fork(self) -> None:
         super()._after_fork()
         self._inherited += self._handlers.values()
         self._handlers, self._signals, self._wakers = {}, [], set()
         self._retired, self._farewells = {}, set()
+        self._owners = self._watchers = 0
 
     def _begin(self, new: Registration, replace: bool = False) -> None:
         self._node.check_caller()
@@ -234,11 +237,16 @@ class Supervisor(Session):
         with stop_signals(listener):
             await self._run()
 
-    async def _run(self) -> None:
+    async def _run(self, *, may_exit: bool = True, watches: bool = True) -> None:
+        """Unless it `watches`, a handler whose slots are all stuck is not a failure."""
         self._start_inherited()
         woken = asyncio.Event()
         self._wakers.add(woken)
+        self._owners += may_exit
+        self._watchers += watches
         try:
+            for handler in self._handlers:
+                handler.check_slots()
             if not self._signals and self._failure is None and not self._node.is_closed:
                 await woken.wait()
             if self._ending is not None:
@@ -246,6 +254,8 @@ class Supervisor(Session):
             elif self._failure is not None or self._signals[:1] == [signal.SIGTERM]:
                 await self._drain()
         finally:
+            self._owners -= may_exit
+            self._watchers -= watches
             self._wakers.discard(woken)
             self._signals.clear()
         failure, self._failure = self._failure, None
@@ -263,7 +273,7 @@ class Supervisor(Session):
     def _on_failure(self, error: Exception) -> None:
         self._failure = self._failure or error
         self._wake()
-        if getattr(error, "stuck", False) and self._ending is None:
+        if getattr(error, "stuck", False) and self._owners and self._ending is None:
             self._ending = asyncio.get_running_loop().create_task(self._end_process())
 
     async def _end_process(self) -> None:
@@ -283,7 +293,7 @@ class Supervisor(Session):
             if len(self._signals) > 1 or signal.SIGINT in self._signals:
                 break
             await asyncio.sleep(LOOK)
-        if not await self._close_handlers(CLEANUP):
+        if not await self._close_handlers(CLEANUP) and self._owners:
             _exit_after(EXIT_WITHIN)
 
     async def _close_handlers(self, patience: float) -> bool:

@@ -1,7 +1,6 @@
 """Which concurrent work belongs to a step, while its function runs and after that has ended."""
 
 import asyncio
-import inspect
 import multiprocessing
 import multiprocessing.pool
 import secrets
@@ -127,18 +126,14 @@ def test_an_initializer_belongs_to_the_step_that_makes_the_pool(make: Callable[.
         assert (ours.recv(), job) == ("step", "")
 
 
-def test_a_method_that_was_bound_before_it_was_wrapped_passes_the_step_on() -> None:
-    class Pool:
-        def submit(self, function: Callable[[], str], times: int = 2) -> list[str]:
+def test_a_submit_that_was_bound_before_the_first_step_passes_the_step_on() -> None:
+    with ThreadPoolExecutor(1) as pool:
+        early = pool.submit
+        step_pools.install()
+        with step_ids.inside("step"):
+            assert early(look).result() == "step"
             with step_ids.inside(""):
-                return [function()] * times
-
-    early = Pool().submit
-    signature = inspect.signature(early)
-    step_pools._wrap(Pool, "submit", step_pools._binding(function=0))
-    with step_ids.inside("step"):
-        assert early(look) == ["step"] * 2
-    assert (early(look, times=1), inspect.signature(early)) == ([""], signature)
+                assert early(look).result() == ""
 
 
 def report_twice(pipe: Any) -> None:

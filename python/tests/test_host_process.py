@@ -1,0 +1,112 @@
+"""The client beside other code that wraps threads or forks. Each program has a fresh process."""
+
+import os
+import subprocess
+import sys
+from importlib.util import find_spec
+
+import pytest
+from conftest import PATIENCE
+
+from starling.testing import PrivateMesh
+
+WRAPPERS = """
+import concurrent.futures as futures, multiprocessing.pool, threading
+import starling
+from starling import step_ids, step_pools
+
+def methods():
+    owners = threading.Thread, multiprocessing.process.BaseProcess, multiprocessing.pool.Pool
+    owners += futures.Future, futures.ThreadPoolExecutor, futures.ProcessPoolExecutor
+    return [each for owner in owners for each in vars(owner).values() if hasattr(each, "__code__")]
+
+def wrap_as_sentry_does():
+    plain = threading.Thread.start
+    def start(thread, *, extra=None):
+        body = getattr(thread.run, "__func__", thread.run)
+        thread.run = lambda: body(threading.current_thread())
+        plain(thread)
+    threading.Thread.start = start
+
+def in_thread(**options):
+    seen = []
+    thread = threading.Thread(target=lambda: seen.append(step_ids.current()))
+    thread.start(**options)
+    thread.join()
+    return seen
+"""
+
+FORK_IN_C = """
+import ctypes, os, starling
+mesh = starling.connect_sync("web")
+mesh.set("forked", "hello")
+if (child := ctypes.PyDLL(None).fork()) == 0:
+    print(mesh.get("forked").value, flush=True)
+    os._exit(0)
+os.waitpid(child, 0)
+print(mesh.get("forked").value)
+"""
+
+GEVENT = """
+from gevent import monkey; monkey.patch_all()
+import asyncio, gevent, os, starling
+mesh, second = starling.connect_sync("web"), starling.connect_sync("worker")
+second.skill("green", slots=2)(lambda x, task: task.step("same", lambda: x, run_limit=60))
+print([each.get() for each in [gevent.spawn(mesh.offer, "green", x) for x in range(3)]])
+print(asyncio._get_running_loop(), flush=True)
+if (child := os.fork()) == 0:
+    print(mesh.offer("green", "child"), flush=True)
+    os._exit(0)
+os.waitpid(child, 0)
+print(mesh.offer("green", "parent"))
+"""
+
+
+def output_of(program: str, **variables: str) -> list[str]:
+    done = subprocess.run(
+        [sys.executable, "-c", program],
+        env=os.environ | variables,
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE,
+    )
+    assert done.returncode == 0, done.stderr
+    return done.stdout.splitlines()
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_thread_belongs_to_its_step_beside_another_wrapper(order: int) -> None:
+    program = f"""
+for wrap in (wrap_as_sentry_does, step_pools.install)[::{order}]:
+    wrap()
+with step_ids.inside("step"):
+    print(in_thread(extra=1))
+print(in_thread())
+"""
+    assert output_of(WRAPPERS + program) == ["['step']", "['']"]
+
+
+@pytest.mark.parametrize("switch", ["", "0"])
+def test_the_switch_leaves_the_standard_library_alone(switch: str) -> None:
+    program = """
+before = methods()
+codes = [each.__code__ for each in before]
+with futures.ThreadPoolExecutor(1) as pool:
+    early = pool.submit
+    step_pools.install()
+    print(before == methods(), codes == [each.__code__ for each in before])
+    with step_ids.inside("step"):
+        print([early(x).result() for x in (step_ids.current, step_pools.bound(step_ids.current))])
+    print([early(step_ids.current).result()])
+"""
+    wanted = ["True True", "['', 'step']"] if switch else ["False True", "['step', 'step']"]
+    assert output_of(WRAPPERS + program, STARLING_WRAP_THREADS=switch) == [*wanted, "['']"]
+
+
+def test_a_child_that_was_forked_without_hooks_opens_its_own_connections(dev: PrivateMesh) -> None:
+    assert output_of(FORK_IN_C) == ["hello", "hello"]
+
+
+@pytest.mark.skipif(find_spec("gevent") is None, reason="gevent is not installed")
+def test_blocking_clients_work_under_gevent(dev: PrivateMesh) -> None:
+    assert output_of(GEVENT) == ["[0, 1, 2]", "None", "child", "parent"]
