@@ -266,6 +266,7 @@ class SyncMesh:
     watch_task = _iterating(Mesh.watch_task)
     output = _iterating(Mesh.output)
     cancel = _blocking(Mesh.cancel)
+    wake = _blocking(Mesh.wake)
     pause = _blocking(Mesh.pause)
     resume = _blocking(Mesh.resume)
     pauses = _blocking(Mesh.pauses)

@@ -55,6 +55,7 @@ from .tools import Tools
 from .transactions import Transactions
 from .upgrades import Upgrades
 from .votes import Votes
+from .waking import Waking
 from .watches import Watches
 from .wire import given, not_a_string, query_of
 from .work import Work
@@ -62,6 +63,7 @@ from .work import Work
 
 class Mesh(
     Search,
+    Waking,
     Causes,
     Watches,
     Conflicts,

@@ -16,7 +16,7 @@ import inspect
 import math
 import traceback
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import aclosing, suppress
 from typing import Any, TypeAlias
 
@@ -25,6 +25,7 @@ from .attempts import SUSPENDED, Attempt
 from .bidding import Bidding
 from .blocking_task import BlockingTask
 from .choices import failed_steps
+from .closing import Closing
 from .errors import Decline, Error, Invalid, error_of
 from .handlers import arguments_of
 from .limit_records import ReservationUnreachable
@@ -88,6 +89,7 @@ class Skill(Serving):
         self._lending = Slots(slots)
         self._attempts: dict[Run, Attempt] = {}
         self._newest: dict[str, Run] = {}  # by the id of the task
+        self._closings: dict[Run, Closing] = {}
         self._awarded_again: dict[Run, Document] = {}
         self._late: OrderedDict[tuple[str, int], Report] = OrderedDict()
 
@@ -128,6 +130,20 @@ class Skill(Serving):
         super()._stop(run, why)
         self._attempts[run].end()
 
+    def _on_stop_notice(self, run: Run, why: str) -> None:
+        attempt = self._attempts[run]
+        if not attempt.has_ended and attempt.choices.are_stored and run.item.key:
+
+            def post(action: str, fields: Document, epoch: str = attempt.epoch) -> Awaitable[bool]:
+                return self._post(f"{attempt.path}/{action}", fields | {"epoch": epoch})
+
+            # After any other stop, the next attempt would have to wait for a thread that may hang.
+            work, awaits = run.item._log.late_work, why == "cancelled"
+            self._closings[run] = Closing(
+                work, attempt.choices, post, self._grace, awaits_jobs=awaits
+            )
+        self._stop(run, why)
+
     def _give_up(self, run: Run) -> None:
         self._attempts[run].locks.close()  # from now on, only the fencing token protects
         super()._give_up(run)
@@ -153,7 +169,7 @@ class Skill(Serving):
                 elif name == "stop":
                     run = self._newest.get(document["id"])
                     if run is not None and self._attempts[run].epoch == document["epoch"]:
-                        self._stop(run, document.get("why") or "lost")
+                        self._on_stop_notice(run, document.get("why") or "lost")
                 elif name == "opened":
                     self._on_opened()
                 elif name == "error":
@@ -216,6 +232,8 @@ class Skill(Serving):
                 attempt.locks.close()
                 if outcome.end == "stopped" and outcome.reason == CLOSED:
                     return  # the node hands the task back when the stream ends
+                if run in self._closings:
+                    await self._closings[run].finish()
                 report = self._report_on(run, outcome)
             is_overtaken = await self._report(run, *report)
         except Error as error:
@@ -223,6 +241,8 @@ class Skill(Serving):
         finally:
             if timer is not None:
                 timer.cancel()
+            if closing := self._closings.pop(run, None):
+                closing.cancel()
             self._runs.discard(run)
             self._attempts.pop(run).end()
             attempt.locks.close()

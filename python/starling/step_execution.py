@@ -6,9 +6,11 @@ import asyncio
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from types import CoroutineType
 from typing import Any
 
 from . import step_ids, step_pools
+from .closing import TO_THREAD, LateWork
 from .delivery import STEPS_LOOK, Call, Link
 from .enclosing import started_by
 from .errors import Error
@@ -22,7 +24,8 @@ class StepExecutor:
     """It adds each stored result to `recorded`."""
 
     def __init__(self, link: Link, recorded: dict[str, Document]) -> None:
-        self.sent: dict[str, Any] = {}  # the values of steps that the node has not confirmed
+        self.late = LateWork()
+        self.sent = self.late.results
         self._link = link
         self._delivery = link.delivery
         self._recorded = recorded
@@ -70,6 +73,8 @@ class StepExecutor:
         try:
             with execution:
                 value = function()
+                if type(value) is CoroutineType and value.cr_code is TO_THREAD:
+                    self.late.in_thread.add(call.name)
                 while type(value) not in DATA_TYPES and hasattr(type(value), "__await__"):
                     value = await value
                 return value

@@ -69,6 +69,7 @@ class StepLog:
         self._used: set[str] = set()
         self._opened: set[str] = set()  # the names of waits
         self._executor = StepExecutor(link, self.recorded)
+        self.late_work = self._executor.late
         # What the mesh may have as the saved value. It is JSON, as the handler may change `saved`.
         self._saves = [b"null" if self.saved is None else to_json(self.saved)]
         self._saving: asyncio.Lock | None = None  # the last call must win

@@ -117,6 +117,7 @@ def _start_thread(start: Callable[..., Any], thread: Any, /, *given: Any, **opti
 def _make_job(make: Callable[..., None], job: Any, /, *given: Any, **options: Any) -> None:
     make(job, *given, **options)
     _bind_run(job)
+    note_job(job.future)
 
 
 def _start_process(start: Callable[..., Any], process: Any, /, *given: Any, **options: Any) -> Any:
@@ -150,7 +151,15 @@ def _binding(**positions: int) -> Callable[..., Any]:
 
 def _submit(submit: Callable[..., Any], pool: object, /, *arguments: Any, **options: Any) -> Any:
     """The keywords belong to the job."""
-    return outside(submit, pool, *map(bound, arguments[:1]), *arguments[1:], **options)
+    job = outside(submit, pool, *map(bound, arguments[:1]), *arguments[1:], **options)
+    note_job(job)
+    return job
+
+
+def note_job(job: Any) -> None:
+    """Tells the current step of the future of a job, which its run awaits if it is cancelled."""
+    if step := step_ids.execution().enclosing:
+        outside(step[0].late_work.note_job, step[1].name, job)
 
 
 def _imap(

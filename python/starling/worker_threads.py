@@ -122,6 +122,7 @@ class Jobs:
     def submit(self, loop: asyncio.AbstractEventLoop, function: Callable[[], Any]) -> Any:
         job: Future[Any] = Future()
         awaited = asyncio.wrap_future(job, loop=loop)
+        step_pools.note_job(job)
         awaited.add_done_callback(functools.partial(self._on_done, job))
         self._line.append((step_pools.bound(function), job, awaited))
         self._advance()
