@@ -42,7 +42,7 @@ def worker() -> None:
 def supervise(sim: Simulation) -> list[tuple[str, str, float]]:
     notes: list[tuple[str, str, float]] = []
     sim.fake(f"{__name__}:note", lambda name, what: notes.append((name, what, time.time())))
-    sim.start(worker, node=2)
+    sim.start(f"{__name__}:worker", node=2)
     return notes
 
 

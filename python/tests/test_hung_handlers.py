@@ -96,7 +96,7 @@ async def test_a_slot_keeps_its_thread(sim: Simulation, kind: str) -> None:
             if kind in ("task", "step"):
                 await mesh.offer(kind)
             else:
-                await (mesh.send("worker", 1) if kind == "mail" else mesh.emit(kind, 1))
+                await (mesh.send("worker", 1) if kind == "mail" else mesh.publish(kind, 1))
             while len(threads) <= number:
                 await asyncio.sleep(0.1)
     assert len(set(threads)) == 1
@@ -120,12 +120,12 @@ async def test_an_application_outlives_a_handler_that_blocks_all_slots(
         if kind == "task":
             await mesh.offer("report", 60, run_limit=1, attempts=1, wait=False)
         else:
-            await mesh.emit("report", 60)
+            await mesh.publish("report", 60)
         await asyncio.sleep(30)
         assert any("the log shows this line" in each for each in lines)
         assert await mesh.offer("other", 0, within=5) == 0
         assert await mesh.offer("report", 0, within=60) == 0
-        await mesh.emit("report", 0)
+        await mesh.publish("report", 0)
         while 0 not in ended:
             await asyncio.sleep(1)
 
