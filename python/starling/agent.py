@@ -7,7 +7,7 @@ import sys
 from collections.abc import AsyncIterator, Callable, Hashable, Mapping
 from contextlib import asynccontextmanager, nullcontext
 from contextvars import ContextVar
-from typing import Any, Unpack, overload
+from typing import Any, Literal, Unpack, overload
 
 from .agent_record import AlsoNamesRecords
 from .agent_run import AgentRun, Definition, Hook, Registration, cancel_and_wait, checked_hook
@@ -54,6 +54,7 @@ class Agent(metaclass=AlsoNamesRecords):
         node: The node to connect to, as for connect().
         timeout: How many seconds a call waits for its response.
         grace: How many seconds running handlers get to finish when the agent drains.
+        version: A text such as a commit's id, as for connect().
 
     Raises:
         Invalid: The name is empty, or `grace` is not a number of seconds.
@@ -66,14 +67,14 @@ class Agent(metaclass=AlsoNamesRecords):
         node: str | int | None = None,
         timeout: Duration = 5.0,
         grace: Duration = GRACE,
+        version: str | None = None,
     ) -> None:
         if not isinstance(name, str) or not name:
             raise Invalid(f"invalid agent name: {name!r}", 'write starling.Agent("pricing")')
         self.name: str = name
         self.grace: float = in_seconds(grace)  # seconds
-        self._where = node
-        self._timeout = timeout
-        self._checker = Mesh(name, node, timeout, grace)  # never connected: it checks options
+        self._where, self._timeout, self._version = node, timeout, version
+        self._checker = Mesh(name, node, timeout, grace, version)  # it only checks options
         self._definition = Definition()
 
     def __repr__(self) -> str:
@@ -103,6 +104,7 @@ class Agent(metaclass=AlsoNamesRecords):
         retry_for: Duration | None = None,
         backoff_min: Duration | None = None,
         backoff_max: Duration | None = None,
+        changed: Mapping[str, Literal["reuse", "repeat"]] | None = None,
     ) -> Any:
         """Declares a function as the worker of a skill: `@agent.skill` or `@agent.skill("name")`.
 
@@ -118,6 +120,7 @@ class Agent(metaclass=AlsoNamesRecords):
             suspend_after: After how many seconds a function that only waits is suspended.
             attempts, retry_for, backoff_min, backoff_max: The retries of the skill's tasks, as for
                 Mesh.offer. Those of an offer, and then those of the policy, take precedence.
+            changed: Continues tasks that a deploy has stopped, as in `{"pay": "reuse"}`.
 
         Returns:
             The function, or a decorator that returns it.
@@ -131,7 +134,7 @@ class Agent(metaclass=AlsoNamesRecords):
         )
         options["suspend_after"] = suspend_after
         options |= {"attempts": attempts, "retry_for": retry_for}
-        options |= {"backoff_min": backoff_min, "backoff_max": backoff_max}
+        options |= {"backoff_min": backoff_min, "backoff_max": backoff_max, "changed": changed}
         if callable(name):
             return self.skill(**options)(name)
         self._checker.skill(name, **options)
@@ -470,7 +473,8 @@ class Agent(metaclass=AlsoNamesRecords):
 
     def _new_run(self, node: str | int | None) -> AgentRun:
         where = self._where if node is None else node
-        return AgentRun(self._definition, Mesh(self.name, where, self._timeout, self.grace))
+        mesh = Mesh(self.name, where, self._timeout, self.grace, self._version)
+        return AgentRun(self._definition, mesh)
 
     async def _serve(
         self, node: str | int | None, handle_signals: bool, on_ready: Callable[[AgentRun], None]

@@ -28,10 +28,12 @@ from .clock import since_boot
 from .delivery import Call, Delivery
 from .emitting import RunOutput, follows_rejection
 from .errors import Error, NoQuorum, Unknown, error_of
+from .holding import DIVERGED
 from .leases import Lease
 from .local_node import LAST_PAUSE, LocalNode, log
 from .lock_yielding import LockYielding
 from .named_errors import TimedOut
+from .path import Stop
 from .quorum_waits import QuorumWaits
 from .records import Document
 from .run_locks import RunLocks
@@ -198,6 +200,14 @@ class Attempt:
                 return await self._call(action, fields, has_choices=True)
             async with self._calls:
                 return await self._call(action, fields, has_choices=True)
+
+    def diverge(self, stop: Stop) -> None:
+        self._stop(self._run, DIVERGED)
+
+    async def question(self, id: str) -> Document:
+        with suppress(Error):
+            return cast(Document, await self._node.call("GET", path_of("questions", id)))
+        return {}
 
     async def progress(self, note: str) -> bool:
         path = f"{self.path}/progress"

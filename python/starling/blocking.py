@@ -477,13 +477,14 @@ def connect_sync(
     url: str | None = None,
     timeout: Duration = 5.0,
     grace: Duration = GRACE,
+    version: str | None = None,
 ) -> SyncMesh:
     """Connects an agent with the blocking client: `with starling.connect_sync() as mesh:`.
 
     Without `with`, as in a notebook, the connection lasts until close() or until the program exits.
 
     Args:
-        agent, node, url, timeout, grace: As for connect().
+        agent, node, url, timeout, grace, version: As for connect().
 
     Returns:
         The connected client.
@@ -492,4 +493,4 @@ def connect_sync(
         NoNode: None of your nodes is running on this machine.
         NodeUnreachable: No node is listening on the socket.
     """
-    return SyncMesh(Mesh(agent, selected_node(node, url), timeout, grace))
+    return SyncMesh(Mesh(agent, selected_node(node, url), timeout, grace, version))

@@ -20,16 +20,15 @@ import asyncio
 import heapq
 import time
 import weakref
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Coroutine, Iterator
 from contextlib import contextmanager, suppress
-from contextvars import Context
-from dataclasses import dataclass
-from typing import Any, Protocol, TypeAlias, cast
+from typing import Any, TypeAlias, cast
 
+from .calls import Call as Call
+from .calls import Link as Link
 from .choices import Choices
 from .errors import Error
 from .records import Document
-from .run_locks import Locks
 from .runs import CLOSED, Run, current_run
 
 SETTLE_MAX = 100  # iterations of the event loop; a handler that polls never settles
@@ -37,89 +36,6 @@ SETTLE_BLIND = 32  # the same, for an event loop that does not show what is read
 PATIENCE = 10.0  # seconds by which a given-up call may outlast the run that gave it up
 STEPS_LOOK = 0.01  # seconds between two checks whether running steps have ended
 UNWINDING = 1.0  # seconds for a handler to fail, before its cancellations are sent
-
-
-@dataclass(slots=True, eq=False)
-class Call:
-    """One try of a step, or one wait."""
-
-    name: str
-    kind: str
-    since: float  # monotonic
-    inside: Call | None  # the step whose function made it
-    task: asyncio.Task[Any] | None = None  # that awaits it
-    choice: Document | None = None  # the one that it replays
-    outcome: Document | Exception | None = None
-    future: asyncio.Future[None] | None = None
-    timer: asyncio.TimerHandle | None = None
-    # Of a wait:
-    fields: Document | None = None
-    context: Context | None = None  # has the cause of its subtask or question
-    fits: Callable[[Document], bool] | None = None  # an outcome that does not fit is rejected
-    outlives: bool = False  # a cancellation does not give it up
-    # Of a step:
-    retries: bool = False
-    follows_wait: bool = False  # the handler called it in response to a wait
-    is_in_function: bool = False
-    is_tool: bool = False  # an agent's tool call, whose function may use task.reserve
-    is_section: bool = False  # sections.py
-    is_unfit: bool = False  # its function has returned, but the result is of no use
-
-    @property
-    def is_nested(self) -> bool:
-        return self.inside is not None and self.inside.is_in_function
-
-    @property
-    def depth(self) -> int:
-        return self.inside.depth + 1 if self.inside and self.is_nested else 0
-
-    @property
-    def open_ms(self) -> int:
-        return int(1000 * (time.monotonic() - self.since))
-
-
-class Link(Protocol):
-    """The way from a run to the mesh. Its coroutines raise CancelledError if the run must stop."""
-
-    delivery: Delivery
-    epoch: str
-
-    @property
-    def locks(self) -> Locks: ...
-
-    async def check(self) -> None:
-        """Raises if the run was stopped."""
-
-    def has_slot(self) -> bool:
-        """If the run has lent its slot, this asks for one, and pokes the delivery when it comes."""
-
-    async def resume(self) -> None:
-        """Returns when the run has a slot."""
-
-    def is_current(self) -> bool:
-        """Whether the mesh has confirmed the run so recently that a step needs no begin()."""
-
-    def hands_over(self) -> bool:
-        """Whether further steps are left to another worker."""
-
-    async def begin(self, calls: list[Call]) -> None:
-        """Passes each call to Delivery.begun() or Delivery.ended()."""
-
-    def forget(self, call: Call) -> None:
-        """The handler has cancelled the call."""
-
-    def rest(self) -> None:
-        """The handler has settled, and nothing can be delivered."""
-
-    async def store(self, action: str, fields: Document) -> Document:
-        """Sends the run's choices with a "step", a "save" or an empty "begin"."""
-
-    async def progress(self, note: str) -> bool: ...
-
-    async def emit(self, fields: Document, step: Call | None, size: int) -> None: ...
-
-    def replayed(self, step: Call) -> None:
-        """The chunks of this recorded step follow those that the run has emitted."""
 
 
 _Queue: TypeAlias = list[tuple[float, int, Call]]
@@ -180,7 +96,7 @@ class Delivery:
 
     def begin(self, call: Call) -> bool:
         """Returns whether the function of a step may start at once. Otherwise, park() the call."""
-        if call.kind == "step" and self._needs_no_request() and self._is_alone(call):
+        if call.kind == "step" and self._needs_no_request(call) and self._is_alone(call):
             self._note_began(call)
             return True
         self.fresh[call.name] = call
@@ -382,6 +298,11 @@ class Delivery:
                 return turns >= SETTLE_MAX
         return True
 
+    def is_quiet(self, looks: int) -> bool:
+        """Whether the handler has settled and nothing is replayed, as seen `looks` times."""
+        is_replaying = self._next_queue() is self._replays
+        return not is_replaying and (self._has_settled(0) or looks >= SETTLE_MAX)
+
     def _is_alone(self, call: Call) -> bool:
         """Whether the handler itself awaits its only call, so that it has settled already."""
         run = self.run
@@ -416,8 +337,9 @@ class Delivery:
 
     # ---- beginning
 
-    def _needs_no_request(self) -> bool:
-        return not self.choices.are_urgent and self._link.is_current()
+    def _needs_no_request(self, step: Call) -> bool:
+        is_urgent = self.choices.are_urgent or "changed" in (step.mark or ())
+        return not is_urgent and self._link.is_current()
 
     def _begin_fresh(self) -> bool:
         calls = list(self.fresh.values())
@@ -430,7 +352,7 @@ class Delivery:
         for call in calls:
             del self.fresh[call.name]
             self._note_began(call)
-        if all(call.kind == "step" for call in calls) and self._needs_no_request():
+        if all(call.kind == "step" and self._needs_no_request(call) for call in calls):
             for call in calls:
                 _wake(call)
             self.poke()
@@ -450,6 +372,8 @@ class Delivery:
         fields: Document = {} if call.kind == "step" else {"kind": call.kind}
         if call.inside is not None and call.kind != "reservation":  # see name_of_reservation
             fields["inside"] = call.inside.name
+        if call.mark:
+            fields["value"] = call.mark
         self.choices.note("began", call.name, **fields)
         self.may_be_failing = False
 

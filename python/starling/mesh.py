@@ -6,13 +6,14 @@ import asyncio
 import math
 from collections.abc import AsyncGenerator, Callable, Generator, Iterable, Mapping
 from types import TracebackType
-from typing import Any, Unpack, overload
+from typing import Any, Literal, Unpack, overload
 
 from .acts import Act
 from .asking import Asking
 from .attempts import SUSPEND_AFTER
 from .bidding import Bidding, BidFunction
 from .bids import Bid
+from .builds import Build, check_version, checked_changed
 from .causes import Causes
 from .claims import Claim
 from .conflicts import Conflicts
@@ -98,7 +99,12 @@ class Mesh(
     """
 
     def __init__(
-        self, agent: str, node: str | int | None, timeout: Duration, grace: Duration = GRACE
+        self,
+        agent: str,
+        node: str | int | None,
+        timeout: Duration,
+        grace: Duration = GRACE,
+        version: str | None = None,
     ) -> None:
         timeout, grace = in_seconds(timeout), in_seconds(grace)
         if agent and not isinstance(agent, str):
@@ -106,7 +112,8 @@ class Mesh(
         super().__init__(agent)
         if not isinstance(grace, int | float) or not 0 <= grace < math.inf:
             raise Invalid(f"invalid grace={grace!r}", "pass a number of seconds, 0 or more")
-        self._grace = grace
+        check_version(version)
+        self._grace, self._version = grace, version
         self._where = node
         self._timeout = timeout
         self._attached: asyncio.Task[None] | None = None
@@ -202,6 +209,7 @@ class Mesh(
         retry_for: Duration | None = None,
         backoff_min: Duration | None = None,
         backoff_max: Duration | None = None,
+        changed: Mapping[str, Literal["reuse", "repeat"]] | None = None,
     ) -> Any:
         """Registers a function as a worker for a skill: `@mesh.skill("price")`.
 
@@ -230,6 +238,10 @@ class Mesh(
                 run limit. With math.inf, only a drain or the run limit does it.
             attempts, retry_for, backoff_min, backoff_max: The retries of the skill's tasks, as for
                 Mesh.offer. Those of an offer, and then those of the policy, take precedence.
+            changed: Continues tasks that stop because a deploy has changed a call. Each key is the
+                name of the recorded or the new call, or the skill of an unnamed subtask, and `*`
+                matches any text. "reuse" gives the new call the recorded result, and "repeat"
+                makes it.
 
         Returns:
             A decorator, which returns the function unchanged.
@@ -251,17 +263,20 @@ class Mesh(
                 "pass a number of seconds, 0 or more",
             )
 
+        remedies = checked_changed(changed)
+
         def serve(handler: Handler) -> Handler:
             check_handler(handler)
             skill = name or skill_name_of(handler)
             function = decoding(handler, "task", validate)
             bidder = decoding_bid(bid, handler, validate)
+            build = Build.of(handler, self._version, remedies)
 
             def make() -> Skill:
                 text = description_of(handler) if description is None else description
                 bidding = Bidding(text, labels, bidder)
                 bidding.query |= retries
-                return Skill(self, skill, slots, function, bidding, suspend_after)
+                return Skill(self, skill, slots, function, bidding, suspend_after, build)
 
             self._begin(Registration(("skill", skill), handler, make), replace=True)
             return handler
@@ -426,6 +441,7 @@ def connect(
     url: str | None = None,
     timeout: Duration = 5.0,
     grace: Duration = GRACE,
+    version: str | None = None,
 ) -> Mesh:
     """Connects an agent to the mesh: `async with starling.connect("sales") as mesh:`.
 
@@ -438,6 +454,8 @@ def connect(
         timeout: How many seconds a call waits for its response, including across a node restart.
         grace: How many seconds running handlers get to finish after SIGTERM, and to end after they
             were asked to stop.
+        version: A text such as a commit's id. Workers with different versions count as different
+            code, which matters if prompts or settings live outside the handler's package.
 
     Returns:
         A client, which connects when it is entered or awaited.
@@ -447,4 +465,4 @@ def connect(
         NodeUnreachable: No node is listening on the socket, or at any address of the string.
         ServerUntrusted: No node has a certificate that the connection string accepts.
     """
-    return Mesh(agent, selected_node(node, url), timeout, grace)
+    return Mesh(agent, selected_node(node, url), timeout, grace, version)

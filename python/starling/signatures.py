@@ -7,7 +7,7 @@ option sets serve the overloads of a method; a test compares them with its param
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypedDict, TypeVar
+from typing import Any, Literal, TypedDict, TypeVar
 
 from .bidding import BidFunction
 from .bids import Bid
@@ -45,6 +45,7 @@ class SkillOptions(TypedDict, total=False):
     retry_for: Duration | None
     backoff_min: Duration | None
     backoff_max: Duration | None
+    changed: Mapping[str, Literal["reuse", "repeat"]] | None
 
 
 class EventOptions(TypedDict, total=False):

@@ -24,6 +24,7 @@ from . import step_pools
 from .attempts import SUSPENDED, Attempt
 from .bidding import Bidding
 from .blocking_task import BlockingTask
+from .builds import Build
 from .choices import failed_steps
 from .closing import Closing
 from .errors import Decline, Error, Invalid, error_of
@@ -71,6 +72,7 @@ class Skill(Serving):
         handler: Callable[..., Any],
         bidding: Bidding,
         suspend_after: float,
+        build: Build,
     ) -> None:
         super().__init__(session, f"skill {name}", handler, slots)
         step_pools.prepare()
@@ -84,6 +86,7 @@ class Skill(Serving):
         )
         self._terms = self._path
         self._grace_ms = max(1, round(1000 * min(self._grace, AFTER_MAX)))
+        self.build = build
         self._bidding = bidding
         self._suspend_after = suspend_after
         self._lending = Slots(slots)
@@ -97,7 +100,7 @@ class Skill(Serving):
         if not isinstance(other, Skill) or not super().adopt(other):
             return False
         self._arguments, self._bidding = other._arguments, other._bidding
-        self._suspend_after = other._suspend_after
+        self._suspend_after, self.build = other._suspend_after, other.build
         return True
 
     async def drain(self) -> None:
@@ -206,7 +209,7 @@ class Skill(Serving):
             seconds(said("run_limit_ms") or None),
             bool(said("behind")),
             document,
-            StepLog(document, attempt, self._agent),
+            StepLog(document, attempt, self._agent, self.build),
         )
         if run.item.run_limit:
             attempt.limit(run.item.run_limit)
@@ -279,13 +282,18 @@ class Skill(Serving):
 
     def _report_on(self, run: Run, outcome: Outcome) -> Report:
         attempt = self._attempts[run]
+        steps: StepLog = run.item._log
+        if steps.path.stop is not None:
+            return "decline", steps.holding.decline(steps.path.stop)
         if attempt.locks.report is not None:
             return attempt.locks.report
         if run.stopped == SUSPENDED:
             if attempt.suspension:
-                return "suspend", attempt.suspension
+                return "suspend", attempt.suspension | steps.holding.report(has_ended=False)
             return _hand_over(attempt, "the worker has no free slot")
         action, fields = _report_of(outcome)
+        if action == "finish" and steps.path.has_calls:
+            fields |= steps.holding.report(has_ended=True)
         if action != "fail" or outcome.raised is None:
             return action, fields
         if misled := report_if_misled(run.item._log, outcome.raised):

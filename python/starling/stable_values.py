@@ -54,6 +54,10 @@ class Stable(Shape):
         self.new: Defaults = []
         self._shape, self._earlier = shape, earlier
 
+    def apply(self, earlier: Defaults) -> None:
+        """The call turns out to have other recorded defaults. It has decoded nothing yet."""
+        self._earlier = earlier
+
     def whole(self, value: Any) -> Any:
         return self._shape.whole(value)
 

@@ -19,6 +19,7 @@ from contextlib import AbstractContextManager
 from contextvars import ContextVar, copy_context
 from typing import Any
 
+from .builds import Build
 from .call_hooks import Guard, hooks, pass_guards, setting
 from .call_names import Numbering, has_exact_names
 from .decoding import shape_of
@@ -26,8 +27,10 @@ from .delivery import Call, Link
 from .enclosing import enclosing_step, is_thread_of_step
 from .errors import Decline, Reject, Retry, ValueMismatch
 from .failures import Failure, Failures, raise_unchanged
+from .holding import Holding
 from .misled import check_next_try, end_if_misled
 from .named_errors import NeedsKey, StepRepeated, TaskEnded, UpgradeNeeded
+from .path import Path
 from .records import Document
 from .stable_values import Defaults, Stable, defaults_in, parts_of
 from .step_execution import StepExecutor
@@ -35,9 +38,11 @@ from .step_values import as_replayed, check_name, pending_ms, steps_in, typed_re
 from .stored import is_identical
 from .stored_errors import replayed_error, stored_error
 from .values import from_json, to_json
+from .work_digests import asked_in, work_of_wait
 
 SIGNALS = (Retry, Reject, Decline)  # they are meant for the task, so a step does not retry them
 
+_NO_BUILD = Build()
 _outlives = ContextVar("starling_outlives", default=False)
 
 
@@ -50,7 +55,9 @@ def current_step() -> Call | None:
 class StepLog:
     """It starts from the task's assignment."""
 
-    def __init__(self, assignment: Document, link: Link, agent: str) -> None:
+    def __init__(
+        self, assignment: Document, link: Link, agent: str, build: Build = _NO_BUILD
+    ) -> None:
         self.link = link
         self.agent = agent  # that runs the handler
         self.choices = link.delivery.choices
@@ -59,6 +66,7 @@ class StepLog:
         self.has_exact_names = has_exact_names(assignment)
         self.recorded = steps_in(assignment)
         self.saved: Any = assignment.get("saved")
+        self.path = Path(assignment, self.recorded, self.choices, build)
         self.guards: list[Guard] = []  # of a blocking handler, for the threads that it starts too
         self._task = assignment.get("id")
         self._has_key = bool(assignment.get("key", True))  # if it does not say, the node decides
@@ -75,6 +83,10 @@ class StepLog:
         self._saving: asyncio.Lock | None = None  # the last call must win
         self._offers: dict[str, int] = {}
         self._numbering = Numbering(assignment, self.choices, link.delivery.run)
+
+    @functools.cached_property
+    def holding(self) -> Holding:
+        return Holding(self.path, self.link, str(self._task))
 
     def continues_as(self, assignment: Document) -> bool:
         """Whether another award of the task has exactly the history that this run has made."""
@@ -111,10 +123,11 @@ class StepLog:
         *,
         retries: bool = False,
         in_thread: bool = False,
+        work: str = "",
     ) -> Any:
         """One try of a step. A function that runs `in_thread` cannot be cancelled."""
-        call = await self._admit(name, "step")
-        call.retries, typed = retries, None
+        call = await self._admit(name, "step", work, shape)
+        name, call.retries, typed = call.name, retries, None
         try:
             if not self._open(call):
                 is_replay = call.choice is not None
@@ -150,7 +163,8 @@ class StepLog:
         shape: Stable | None = None,
     ) -> Any:
         """Returns the step of the wait, or `read` of it. If that raises, the wait has failed."""
-        call = await self._admit(name, kind)
+        call = await self._admit(name, kind, work_of_wait(kind, fields), shape, fields)
+        name = call.name
         call.fields, call.context = {"name": name, "kind": kind, **fields}, copy_context()
         call.outlives = _outlives.get()
         if read is not None and name in self.choices.unfit:
@@ -183,6 +197,7 @@ class StepLog:
                 self._saves.append(to_json(value))
                 await self.link.store("save", {"value": value})
                 self.saved, self._saves = value, self._saves[-1:]
+                self.path.note_save(value)
         finally:
             del self._delivery.running[work]
             self._delivery.poke()
@@ -278,16 +293,24 @@ class StepLog:
             self.failures.add(Failure(error, [], is_final=True))
             raise error
 
-    async def _admit(self, name: str, kind: str) -> Call:
+    async def _admit(
+        self, name: str, kind: str, work: str, shape: Stable | None, fields: Document | None = None
+    ) -> Call:
         await self.link.check()
         self._refuse_if_ended()
         check_name(name)
         if not self._has_key:
             self._require_key(f"the {'step' if kind == 'step' else 'wait'} {name!r}")
-        if self.choices.has_setback(name):
-            await check_next_try(self, name)
         inside = enclosing_step()
         step = inside[1] if inside and inside[0] is self else None
+        wanted = self.path.wanted(name, kind, work, asked_in(kind, fields) if fields else None)
+        if self.path.has_calls:
+            await self.holding.follow(wanted, step)
+            if shape is not None and wanted.name != name:
+                shape.apply(defaults_in(self.choices.defaults.get(wanted.name, ())))
+            name = wanted.name
+        if self.choices.has_setback(name):
+            await check_next_try(self, name)
         if step is not None:
             self.choices.nest(name, step.name)
         else:
@@ -305,7 +328,8 @@ class StepLog:
         else:
             self._used.add(name)
             self.choices.has_replayed |= name in self.choices.earlier
-            return Call(name, kind, time.monotonic(), step, asyncio.current_task())
+            mark = self.path.mark_of(wanted) if self.has_choices else None
+            return Call(name, kind, time.monotonic(), step, asyncio.current_task(), mark=mark)
         raise StepRepeated(
             f"{problem} {name!r}",
             'give each step and wait its own name, such as f"turn-{n}"',

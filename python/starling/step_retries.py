@@ -18,12 +18,14 @@ from .delivery import STEPS_LOOK
 from .durations import Duration, in_seconds
 from .errors import Invalid
 from .failures import Failure, StepFailed
+from .recorded_calls import label_of
 from .runs import reason_of
 from .step_code import run_marked
 from .step_log import SIGNALS, StepLog, current_step
 from .step_threads import StepThread
 from .step_values import NAME_BYTES, awaited, check_name
 from .timeouts import time_limit
+from .work_digests import work_of_step
 
 BACKOFF = 1.0  # seconds before the second try, by default
 BACKOFF_MAX = 60.0  # the pauses double up to this, unless the first one is longer
@@ -55,6 +57,7 @@ def run_step(
     backoff, run_limit = in_seconds(backoff), in_seconds(run_limit)
     shape = log.shape_of(name, returns)
     source = function._function if isinstance(function, StepThread) else function
+    work = work_of_step(source) if isinstance(name, str) and not label_of(name) else ""
     run = log.link.delivery.run
     function = functools.partial(run_marked, run and run.handler, source, function)
     if run_limit is not None:
@@ -66,14 +69,16 @@ def run_step(
     if attempts is None:
         if backoff is not None:
             raise Invalid(f"step {name!r} has backoff=, but it does not retry", "add attempts=")
-        return log.step(name, function, shape, in_thread=in_thread)
+        return log.step(name, function, shape, in_thread=in_thread, work=work)
     if type(attempts) is not int or attempts < 1:
         raise Invalid(f"invalid attempts={attempts!r:.60}", "use a whole number of at least 1")
     backoff = BACKOFF if backoff is None else backoff
     _check_seconds("backoff", backoff, 0)
     check_name(name, NAME_BYTES - SUFFIX_BYTES)
     log.require_choices("a step with attempts=")
-    one_try = functools.partial(log.step, name, function, shape, retries=True, in_thread=in_thread)
+    one_try = functools.partial(
+        log.step, name, function, shape, retries=True, in_thread=in_thread, work=work
+    )
     return _retry(log, name, one_try, attempts, backoff)
 
 
@@ -96,7 +101,7 @@ async def _retry(
                 raise
         if left and backoff:
             duration = {"duration_ms": math.ceil(1000 * pauses.take())}
-            await log.wait(f"{name}/retry-{last.number}", "sleep", duration)
+            await log.wait(f"{log.path.name_of(name)}/retry-{last.number}", "sleep", duration)
     assert last is not None
     cause = f"{type(last.error).__name__}: {reason_of(last.error)}".removesuffix(": ")
     times = "once" if attempts == 1 else f"{attempts} times"

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from typing import Any, ClassVar, Generic, Literal, TypedDict, Unpack
 from urllib.parse import quote
 
+from .asked import asked_question, warn_if_unmarked
 from .bids import Bid
 from .decoding import decoded
 from .durations import Duration
@@ -58,6 +59,8 @@ class HumanAnswer(Generic[T]):
     by: str  # "human:NAME", "expired" or "withdrawn", as in a Decision
     reason: str
     at: datetime | None  # when it ended
+    question: str = ""  # the text that was asked, which an earlier run may have chosen
+    options: list[str] = field(default_factory=list)  # those that were offered
 
     @property
     def outcome(self) -> T | None:
@@ -231,7 +234,7 @@ class Task(Generic[T]):
         Raises:
             UpgradeNeeded: With `with_mesh`, the node is of release 0.2 or the mesh below level 14.
         """
-        key = self._log.choices.key_of(in_section(self._log, name))
+        key = self._log.choices.key_of(self._log.path.name_of(in_section(self._log, name)))
         return f"{mesh_of(self.document)}/{key}" if with_mesh else key
 
     async def save(self, state: Any) -> None:
@@ -339,6 +342,7 @@ class Task(Generic[T]):
         asked = {"question": fields | {"agent": self._log.agent}}
         answer: HumanAnswer[R]
         answer = await self._log.wait(name, "human", asked, lambda x: _answer_of(x, shape), shape)
+        answer.question, answer.options = await asked_question(self._log, name, fields, answer.id)
         return answer
 
     def lock(self, name: str, key: str, *, timeout: Duration | None = None) -> Block[HeldLock]:
@@ -403,7 +407,9 @@ class Task(Generic[T]):
         self._log.require_choices("task.decide")
         vote = motion_fields(question, options, electors, **more) | {"agent": self._log.agent}
         name = in_section(self._log, name)
-        return Decision.of((await self._log.wait(name, "vote", {"vote": vote}))["value"])
+        decision = (await self._log.wait(name, "vote", {"vote": vote}))["value"]
+        warn_if_unmarked(self._log, name, "vote", {"vote": vote}, decision)
+        return Decision.of(decision)
 
     @released(**TASK_DURATIONS)
     async def offer(

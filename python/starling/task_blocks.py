@@ -20,6 +20,7 @@ from contextlib import AbstractAsyncContextManager, ExitStack
 from decimal import Decimal
 from typing import Any, Generic, NoReturn, Protocol, TypeAlias, TypeVar
 
+from .asked import warn_if_unmarked
 from .call_hooks import guarding, watching
 from .durations import Duration, in_seconds
 from .enclosing import apart_from_step, is_thread_of_step
@@ -88,6 +89,7 @@ class _Block:
             )
         self._number, self._request = 0, (kind, fields)
         await self._wait(self._name, kind, fields)
+        self._given_name = self._task._log.path.name_of(self._given_name)
         self._is_inside = True
         self._on_acquired()
         self._pass_openings()
@@ -349,6 +351,8 @@ class TaskHold(_Block):
         wanted = given(limit=self.limit, amount=str(self.amount), unit=self._unit)
         wanted["agent"] = self._task._log.agent
         await self._begin("task.reserve", "reservation", {"reservation": wanted})
+        log, name = self._task._log, self._name
+        warn_if_unmarked(log, name, *self._request, log.recorded[name]["details"])
         self._is_open = True
         self._worker = asyncio.get_running_loop()
         return self

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from ..choices import Choices
 from ..delivery import SETTLE_MAX, Call, Delivery
 from ..errors import Reject
+from ..path import Stop
 from ..records import Document
 from ..runs import Run
 from ..step_log import StepLog
@@ -130,6 +131,12 @@ class FakeLink:
 
     def hands_over(self) -> bool:
         return False
+
+    def diverge(self, stop: Stop) -> None:
+        raise AssertionError(f"a worker would stop the task: {stop.reason}; use {stop.hint}")
+
+    async def question(self, id: str) -> Document:
+        return {}
 
     def rest(self) -> None:
         pass

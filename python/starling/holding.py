@@ -1,0 +1,179 @@
+"""Holds a call that would leave the recorded path (path.py), and then stops the run.
+
+    held ──the other branches have settled──> stopping ──running steps have ended──> stopped
+      └── a branch makes the twin, or `changed=` applies ──┴──> the call goes ahead
+
+Invariants:
+  I1  Held calls are decided in their order, so that "reuse" pairs them with their records.
+  I2  A run with a held call is not suspended, because no wait may ever resume it.
+  I3  A stopping run begins no new call outside its running steps, and no timeout ends its hold.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import asynccontextmanager, suppress
+
+from .delivery import STEPS_LOOK, Call, Link
+from .errors import Error
+from .local_node import log
+from .path import Path, Stop, Wanted
+from .recorded_calls import is_open
+from .records import Document
+from .runs import reason_of
+
+DIVERGED = "diverged"  # why a run is stopped
+QUIET = 0.25  # seconds without a replayed call, after which other branches count as settled
+STEPS_WITHIN = 300.0  # seconds for running steps to end; one of them may wait for the held call
+
+
+class Holding:
+    """It serves one run."""
+
+    def __init__(self, path: Path, link: Link, task: str) -> None:
+        self.quiet = QUIET
+        self._path, self._link, self._task = path, link, task
+        self._delivery = link.delivery
+        self._turn = asyncio.Lock()  # I1
+        self._held: list[Call | None] = []  # for each held call, the step that it is in
+        self._is_stopping = False
+        self._claimed = 0, 0.0  # the count of claims, and when it was first seen
+
+    async def follow(self, call: Wanted, step: Call | None) -> None:
+        """Returns if the call may be made. It may then have the name of its record."""
+        path = self._path
+        if not path.is_new(call):
+            name, stop = call.name, path.claim(call)
+            self.log_warnings()
+            if stop is not None:
+                await self.stop(stop, step)
+            if call.name != name and call.kind != "reservation":
+                self._withdraw(name, call.kind)
+            return
+        if path.twin_of(call) is not None or (self._is_stopping and step is None):
+            name, since = call.name, asyncio.get_running_loop().time()
+            async with self._holding(step):
+                await self._decide(call, since)
+            if call.name != name:
+                return
+        path.admit(call)
+
+    async def stop(self, stop: Stop, step: Call | None) -> None:
+        """Raises CancelledError when the run has stopped."""
+        async with self._holding(step):
+            await self._stop_if(lambda: True, stop)
+
+    def report(self, *, has_ended: bool) -> Document:
+        """Logs what the run has not used. Returns the fields for its finish or suspension."""
+        diverged = self._path.report(has_ended=has_ended)
+        self.log_warnings()
+        return {"diverged": diverged} if diverged and self._path.is_known_to_node else {}
+
+    def decline(self, stop: Stop) -> Document:
+        """Logs a stop, and returns the fields for /decline. They must go without choices."""
+        log.warning(
+            "task %s is stopped: %s; roll the deploy back, or give the skill %s",
+            *(self._task, stop.reason, stop.hint),
+        )
+        if not self._path.is_known_to_node:
+            return {"reason": reason_of(f"diverged: {stop.reason}")}
+        diverged = {"build": self._path.build.digest, "call": stop.call, "recorded": [stop.key]}
+        return {"reason": reason_of(stop.reason), "diverged": diverged}
+
+    def log_warnings(self) -> None:
+        for text in self._path.warnings:
+            log.warning("task %s: %s", self._task, text)
+        self._path.warnings.clear()
+
+    def _withdraw(self, name: str, kind: str) -> None:
+        """No code would read the answer to a question that has been replaced."""
+        choices = self._delivery.choices
+        if is_open(name, choices) and not self._path.has_result(name):
+            choices.note("gave_up", name, open_ms=0, kind=kind, keep=True)
+
+    @asynccontextmanager
+    async def _holding(self, step: Call | None) -> AsyncIterator[None]:
+        pins, pin = self._delivery.run.pins if self._delivery.run else set(), object()
+        pins.add(pin)  # I2
+        self._held.append(step)
+        try:
+            async with self._turn:
+                await self._check()
+                yield
+        finally:
+            self._held.remove(step)
+            pins.discard(pin)
+
+    async def _decide(self, call: Wanted, since: float) -> None:
+        path, looks = self._path, 0
+        while (twin := path.twin_of(call)) is not None:
+            if not self._has_settled(since, looks):
+                await asyncio.sleep(STEPS_LOOK)
+                await self._check()
+                looks += 1
+            elif (stop := path.resolve(call, twin)) is None:
+                return
+            else:
+                await self._stop_if(lambda: path.twin_of(call) is twin, stop)
+
+    def _has_settled(self, since: float, looks: int) -> bool:
+        """Threads and sleeps outside steps are invisible, so other branches get some time."""
+        run, now = self._delivery.run, asyncio.get_running_loop().time()
+        if run is not None and asyncio.current_task() is run.job and not run.has_tasks:
+            return True
+        if self._claimed[0] != self._path.claims:
+            self._claimed = self._path.claims, now
+        is_due = now >= max(since, self._claimed[1]) + self.quiet
+        return is_due and self._delivery.is_quiet(looks)
+
+    async def _stop_if(self, still_holds: Callable[[], bool], stop: Stop) -> None:
+        loop, cancellation = asyncio.get_running_loop(), None
+        until = loop.time() + STEPS_WITHIN
+        self._is_stopping = True
+        try:
+            while still_holds() and self._has_working_steps() and loop.time() < until:
+                try:
+                    await asyncio.sleep(STEPS_LOOK)
+                except asyncio.CancelledError as error:  # I3
+                    cancellation = error
+                await self._check()
+            if still_holds():
+                await self._end(stop)
+        finally:
+            self._is_stopping = False
+        if cancellation is not None:
+            raise cancellation
+
+    async def _end(self, stop: Stop) -> None:
+        if self._delivery.choices.unsent():
+            with suppress(Error):  # a later run makes these choices again
+                await self._delivery.uninterrupted(self._flush())
+        await self._check()
+        self._path.stop = stop
+        self._link.diverge(stop)
+        await self._link.check()
+        raise asyncio.CancelledError
+
+    async def _flush(self) -> None:
+        await self._link.store("begin", {})
+
+    def _has_working_steps(self) -> bool:
+        """A step around a held call or an open wait cannot end by itself."""
+        delivery = self._delivery
+        waiting = [*self._held, *(call.inside for call in delivery.listening.values())]
+        beginning = (x for x in delivery.open.values() if x.kind == "step" and x.outcome is None)
+        working = {*delivery.running, *(x for x in beginning if x not in delivery.dormant)}
+        return bool(working.difference(_with_outer(waiting)))
+
+    async def _check(self) -> None:
+        await self._link.check()
+        if self._delivery.is_over:
+            raise asyncio.CancelledError
+
+
+def _with_outer(steps: Iterable[Call | None]) -> Iterable[Call]:
+    for step in steps:
+        while step is not None:
+            yield step
+            step = step.inside
