@@ -66,7 +66,12 @@ async def step(task: Task[Any], name: str, body: Callable[[], Awaitable[Any]]) -
         return json.dumps(await body(), separators=(",", ":"))
 
     here = asyncio.get_running_loop()
-    return json.loads(await _record(task, name, lambda: in_loop(here, encoded())))
+    text = await _record(task, name, lambda: in_loop(here, encoded()))
+    log = task._log
+    if log.path.has_calls:  # the node does not know that a tool's reservations are inside its step
+        start = f"{log.path.name_of(name)}/"
+        log.path.pass_over(each for each in log.path.left if each.startswith(start))
+    return json.loads(text)
 
 
 async def _record(task: Task[Any], name: str, function: Callable[[], Any]) -> Any:
@@ -91,6 +96,7 @@ def name_request(task: Task[Any], run: AgentRun, label: str, operation: str) -> 
     name = task._log.name_of_call(label, [operation, scope()])
     while _passes_over(task, run, name):
         task._log.choices.has_replayed = True  # so the next response counts as progress
+        _claim_discarded(task, name, label)
         run.discards += 1
         name = task._log.name_of_call(label, [operation, scope()])
     run.request = name
@@ -116,6 +122,14 @@ def _passes_over(task: Task[Any], run: AgentRun, request: str) -> bool:
         return False
     run.recent_discards += 1
     return True
+
+
+def _claim_discarded(task: Task[Any], request: str, label: str) -> None:
+    """The run skips the response, the calls that the agent made for it, and its mark."""
+    left, agent = task._log.path.left, f"{label.partition('.')[0]}."
+    if request in left and (mark := f"{request}/discarded") in left:
+        between = left[left.index(request) : left.index(mark)]
+        task._log.path.pass_over([mark, *(each for each in between if each.startswith(agent))])
 
 
 def _life_of(task: Task[Any]) -> int:
