@@ -23,6 +23,7 @@ from .events import Since
 from .features import FEATURE_SLOTS, FeatureHandler, check_feature_handler
 from .handlers import arguments_of, check_handler, skill_name_of
 from .local_node import log
+from .loop_thread import is_loop_running
 from .mesh import Mesh
 from .session import GRACE
 from .signatures import (
@@ -407,7 +408,7 @@ class Agent(metaclass=AlsoNamesRecords):
                 "the module calls agent.run() while it is imported",
                 'put the call under `if __name__ == "__main__":`',
             )
-        if _is_loop_running():
+        if is_loop_running():
             raise Invalid(
                 "agent.run() was called inside a running event loop",
                 "use `await agent.serve()` or `async with agent.running():`",
@@ -495,11 +496,3 @@ class Agent(metaclass=AlsoNamesRecords):
             log.info("%s", line)
         else:
             print(line, file=sys.stderr, flush=True)
-
-
-def _is_loop_running() -> bool:
-    try:
-        asyncio.get_running_loop()
-    except RuntimeError:
-        return False
-    return True

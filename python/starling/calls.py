@@ -1,4 +1,4 @@
-"""A step or wait of a run, and what a run needs of the mesh to make one."""
+"""A step or wait of a run."""
 
 from __future__ import annotations
 
@@ -7,14 +7,9 @@ import time
 from collections.abc import Callable
 from contextvars import Context
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any
 
 from .records import Document
-from .run_locks import Locks
-
-if TYPE_CHECKING:
-    from .delivery import Delivery
-    from .path import Stop
 
 
 @dataclass(slots=True, eq=False)
@@ -55,53 +50,3 @@ class Call:
     @property
     def open_ms(self) -> int:
         return int(1000 * (time.monotonic() - self.since))
-
-
-class Link(Protocol):
-    """The way from a run to the mesh. Its coroutines raise CancelledError if the run must stop."""
-
-    delivery: Delivery
-    epoch: str
-
-    @property
-    def locks(self) -> Locks: ...
-
-    async def check(self) -> None:
-        """Raises if the run was stopped."""
-
-    def has_slot(self) -> bool:
-        """If the run has lent its slot, this asks for one, and pokes the delivery when it comes."""
-
-    async def resume(self) -> None:
-        """Returns when the run has a slot."""
-
-    def is_current(self) -> bool:
-        """Whether the mesh has confirmed the run so recently that a step needs no begin()."""
-
-    def hands_over(self) -> bool:
-        """Whether further steps are left to another worker."""
-
-    async def begin(self, calls: list[Call]) -> None:
-        """Passes each call to Delivery.begun() or Delivery.ended()."""
-
-    def forget(self, call: Call) -> None:
-        """The handler has cancelled the call."""
-
-    def diverge(self, stop: Stop) -> None:
-        """Stops the run, because its code has left the recorded path."""
-
-    def rest(self) -> None:
-        """The handler has settled, and nothing can be delivered."""
-
-    async def store(self, action: str, fields: Document) -> Document:
-        """Sends the run's choices with a "step", a "save" or an empty "begin"."""
-
-    async def question(self, id: str) -> Document:
-        """The question in the human inbox, or nothing if it cannot be read."""
-
-    async def progress(self, note: str) -> bool: ...
-
-    async def emit(self, fields: Document, step: Call | None, size: int) -> None: ...
-
-    def replayed(self, step: Call) -> None:
-        """The chunks of this recorded step follow those that the run has emitted."""

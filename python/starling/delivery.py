@@ -22,13 +22,14 @@ import time
 import weakref
 from collections.abc import Coroutine, Iterator
 from contextlib import contextmanager, suppress
-from typing import Any, TypeAlias, cast
+from typing import Any, Protocol, TypeAlias, cast
 
 from .calls import Call as Call
-from .calls import Link as Link
 from .choices import Choices
 from .errors import Error
+from .path import Stop
 from .records import Document
+from .run_locks import Locks
 from .runs import CLOSED, Run, current_run
 
 SETTLE_MAX = 100  # iterations of the event loop; a handler that polls never settles
@@ -36,6 +37,56 @@ SETTLE_BLIND = 32  # the same, for an event loop that does not show what is read
 PATIENCE = 10.0  # seconds by which a given-up call may outlast the run that gave it up
 STEPS_LOOK = 0.01  # seconds between two checks whether running steps have ended
 UNWINDING = 1.0  # seconds for a handler to fail, before its cancellations are sent
+
+
+class Link(Protocol):
+    """The way from a run to the mesh. Its coroutines raise CancelledError if the run must stop."""
+
+    delivery: Delivery
+    epoch: str
+
+    @property
+    def locks(self) -> Locks: ...
+
+    async def check(self) -> None:
+        """Raises if the run was stopped."""
+
+    def has_slot(self) -> bool:
+        """If the run has lent its slot, this asks for one, and pokes the delivery when it comes."""
+
+    async def resume(self) -> None:
+        """Returns when the run has a slot."""
+
+    def is_current(self) -> bool:
+        """Whether the mesh has confirmed the run so recently that a step needs no begin()."""
+
+    def hands_over(self) -> bool:
+        """Whether further steps are left to another worker."""
+
+    async def begin(self, calls: list[Call]) -> None:
+        """Passes each call to Delivery.begun() or Delivery.ended()."""
+
+    def forget(self, call: Call) -> None:
+        """The handler has cancelled the call."""
+
+    def diverge(self, stop: Stop) -> None:
+        """Stops the run, because its code has left the recorded path."""
+
+    def rest(self) -> None:
+        """The handler has settled, and nothing can be delivered."""
+
+    async def store(self, action: str, fields: Document) -> Document:
+        """Sends the run's choices with a "step", a "save" or an empty "begin"."""
+
+    async def question(self, id: str) -> Document:
+        """The question in the human inbox, or nothing if it cannot be read."""
+
+    async def progress(self, note: str) -> bool: ...
+
+    async def emit(self, fields: Document, step: Call | None, size: int) -> None: ...
+
+    def replayed(self, step: Call) -> None:
+        """The chunks of this recorded step follow those that the run has emitted."""
 
 
 _Queue: TypeAlias = list[tuple[float, int, Call]]

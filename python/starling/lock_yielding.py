@@ -6,23 +6,29 @@ import asyncio
 import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import Protocol
 
-from .delivery import Call
+from .delivery import Call, Delivery
 from .errors import Error
 from .local_node import LocalNode
 from .runs import Run
 from .slots import Slots
 from .step_log import current_step
 
-if TYPE_CHECKING:
-    from .attempts import Attempt
+
+class _Attempt(Protocol):
+    delivery: Delivery
+    epoch: str
+    path: str
+
+    @property
+    def has_ended(self) -> bool: ...
 
 
 class LockYielding:
     """A run yields only while all its running steps wait for locks."""
 
-    def __init__(self, attempt: Attempt, node: LocalNode, run: Run, slots: Slots) -> None:
+    def __init__(self, attempt: _Attempt, node: LocalNode, run: Run, slots: Slots) -> None:
         self._attempt, self._node, self._run, self._slots = attempt, node, run, slots
         self._blocked: list[Call | None] = []  # for each wait for a lock, the step that it is in
         self._yielded = ""  # the epoch under which the permit is yielded

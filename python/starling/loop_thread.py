@@ -107,3 +107,11 @@ def _hand_over(job: asyncio.Task[T], answer: Future[T]) -> None:
         answer.set_exception(error)
     else:
         answer.set_result(job.result())
+
+
+def is_loop_running() -> bool:
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True

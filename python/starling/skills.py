@@ -34,11 +34,12 @@ from .local_node import log
 from .misled import report_if_misled
 from .named_errors import FinishUnknown
 from .records import Document, seconds
+from .rolling import Rollout
 from .runs import AFTER_MAX, CLOSED, Outcome, Run, is_ctrl_c, keys, reason_of
 from .serving import PASSING, Serving
-from .session import Session
 from .slots import SLOT_LOOK, Slots
 from .step_log import StepLog
+from .supervisor import Supervisor
 from .task import Task
 from .tracing import handle
 from .wire import query_of
@@ -66,7 +67,7 @@ class Skill(Serving):
 
     def __init__(
         self,
-        session: Session,
+        session: Supervisor,
         name: str,
         slots: int,
         handler: Callable[..., Any],
@@ -80,11 +81,13 @@ class Skill(Serving):
         self._agent = session.agent
         self._session = session._session
         self._arguments = arguments_of(handler)
-        self._path = "/v1/serve" + query_of(
-            {"skill": name, "slots": slots, "agent": session.agent, "session": self._session}
-            | bidding.query
-        )
-        self._terms = self._path
+        query = {"skill": name, "slots": slots, "agent": session.agent, "session": self._session}
+        self._terms = query_of(query | bidding.query)
+        self._rollout = Rollout(session, name, handler, build.digest)
+        self._path = "/v1/serve" + query_of(self._rollout.published_in(query | bidding.query))
+        self._published = build  # after adopt(), the node still has this build as a label
+        self._has_diverged = False
+        self._restart = session._restart
         self._grace_ms = max(1, round(1000 * min(self._grace, AFTER_MAX)))
         self.build = build
         self._bidding = bidding
@@ -97,7 +100,11 @@ class Skill(Serving):
         self._late: OrderedDict[tuple[str, int], Report] = OrderedDict()
 
     def adopt(self, other: Serving) -> bool:
-        if not isinstance(other, Skill) or not super().adopt(other):
+        if not isinstance(other, Skill):
+            return False
+        # A stopped task waits for a worker that publishes another build.
+        is_awaited = self._has_diverged or other.build.changed != self._published.changed
+        if (is_awaited and other.build != self._published) or not super().adopt(other):
             return False
         self._arguments, self._bidding = other._arguments, other._bidding
         self._suspend_after, self.build = other._suspend_after, other.build
@@ -284,6 +291,9 @@ class Skill(Serving):
         attempt = self._attempts[run]
         steps: StepLog = run.item._log
         if steps.path.stop is not None:
+            self._has_diverged = True
+            if self.build != self._published and not self._is_draining:
+                self._restart(self)
             return "decline", steps.holding.decline(steps.path.stop)
         if attempt.locks.report is not None:
             return attempt.locks.report

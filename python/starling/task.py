@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import Any, ClassVar, Generic, Literal, TypedDict, Unpack
-from urllib.parse import quote
 
 from .asked import asked_question, warn_if_unmarked
+from .awaited_events import event_of, from_ms
 from .bids import Bid
 from .decoding import decoded
 from .durations import Duration
@@ -307,7 +307,7 @@ class Task(Generic[T]):
             since_ms=None if since is None else moment(since),
         )
         event: Event[R] | None
-        event = await self._log.wait(name, "event", fields, lambda x: _event_of(x, shape), shape)
+        event = await self._log.wait(name, "event", fields, lambda x: event_of(x, shape), shape)
         return event
 
     async def ask_human(
@@ -476,26 +476,4 @@ def _answer_of(step: Document, shape: Shape | None) -> HumanAnswer[Any]:
         answer = decoded(shape, answer, "answer", f"question {said('id')}", "yes")
     state, reason = said("state"), said("reason") or ""
     by = f"human:{said('by')}" if state == "answered" else state
-    return HumanAnswer(said("id"), state, answer, by, reason, _time(said("ended_ms")))
-
-
-def _time(milliseconds: int | None) -> datetime | None:
-    return datetime.fromtimestamp(milliseconds / 1000, UTC) if milliseconds else None
-
-
-def _event_of(step: Document, shape: Shape | None) -> Event[Any] | None:
-    """Builds the CloudEvent that a subscriber gets."""
-    if not step.get("details"):
-        return None
-    said = step["details"].get
-    agent, time = said("agent"), _time(said("published_ms"))
-    source = f"/agents/{quote(agent, safe='')}" if agent else f"/nodes/{said('node', '')[:12]}"
-    document = {"specversion": "1.0", "source": source, "time": time and time.isoformat()}
-    document |= {name: said(name) for name in ("traceparent", "trace") if said(name)}
-    document |= said("attributes") or {}
-    names = ("id", "type", "subject", "agent", "reason")
-    document |= {name: said(name) for name in names if said(name)}
-    event = Event.of({**document, "data": step.get("value")})
-    if shape is not None:
-        event.data = decoded(shape, event.data, "data", f"event {event.id}", "yes")
-    return event
+    return HumanAnswer(said("id"), state, answer, by, reason, from_ms(said("ended_ms")))
