@@ -11,7 +11,7 @@ from .generics import T
 
 NUMBERS = ("cost", "seconds", "confidence")
 # A Python worker adds these labels itself (rolling.py).
-BUILD_LABEL, PAYLOAD_LABEL = "starling/build", "starling/payload"
+BUILD_LABEL, PAYLOAD_LABEL = "starling_build", "starling_payload"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
