@@ -22,7 +22,7 @@ Result<Value::List> wake_all_pages(const HttpClient& client, const std::string& 
             if (!tasks.empty()) error.changed = Changed::yes;
             return tl::unexpected(std::move(error));
         }
-        const auto& woken = list_at(*page, "tasks");
+        const auto& woken = list_at(*page, "items");
         tasks.insert(tasks.end(), woken.begin(), woken.end());
         if (!flag_at(*page, "more")) return tasks;
         body["after"] = at(*page, "last");

@@ -38,7 +38,7 @@ class Waking(Session):
         fields: dict[str, str] = {}
         while True:
             page = await self._node.call("POST", path, fields, safe=True, waits=WAKE_WITHIN)
-            woken += page["tasks"]
+            woken += page["items"]
             if not page["more"]:
                 return woken
             fields = {"after": page["last"]}

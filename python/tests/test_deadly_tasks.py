@@ -82,11 +82,14 @@ async def test_a_suspect_waits_for_running_tasks_with_its_whole_run_limit(sim: S
         await mesh.offer("convert", {"kills": True}, id="deadly", run_limit=2, wait=False)
         await until(lambda: count(notes, "deadly", "crash") == 1)
         await until(lambda: count(notes, "deadly", "begin") == 2)
-        await mesh.pause("convert", duration=10)
+        await mesh.pause("convert")
         await until(lambda: count(notes, "deadly", "crash") == 2)
-        await mesh.offer("other", {"takes": 30}, id="healthy")
+        await mesh.offer("other", {"takes": 20}, id="healthy", wait=False)
+        await until(lambda: count(notes, "healthy", "begin") == 1)
+        await mesh.resume("convert")
+        await mesh.result("healthy")
         await until(lambda: count(notes, "deadly", "crash") == 3)
-        ends = [each.end for each in (await mesh.task("deadly")).attempts]
+        ends = [each["outcome"] for each in (await mesh.task("deadly")).document["attempts"]]
     assert (count(notes, "healthy", "begin"), "run_limit" in ends) == (1, False)
 
 

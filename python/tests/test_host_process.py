@@ -3,7 +3,6 @@
 import os
 import subprocess
 import sys
-from importlib.util import find_spec
 
 import pytest
 from conftest import PATIENCE
@@ -107,6 +106,5 @@ def test_a_child_that_was_forked_without_hooks_opens_its_own_connections(dev: Pr
     assert output_of(FORK_IN_C) == ["hello", "hello"]
 
 
-@pytest.mark.skipif(find_spec("gevent") is None, reason="gevent is not installed")
 def test_blocking_clients_work_under_gevent(dev: PrivateMesh) -> None:
     assert output_of(GEVENT) == ["[0, 1, 2]", "None", "child", "parent"]
