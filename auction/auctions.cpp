@@ -395,8 +395,7 @@ void Auctions::drop(const DeadLetter& letter, CallId call, Moment now, Effects& 
 }
 
 AskVerdict Auctions::show(CallId call, const TaskId& task, Moment now, Effects& out,
-                          bool seeks_handlers) {
-    const auto purpose = seeks_handlers ? Ledger::Purpose::handlers : Ledger::Purpose::show;
+                          Ledger::Purpose purpose) {
     return step(now, out, [&] { return ledger_.inquire(purpose, call, task, now, out); });
 }
 

@@ -182,6 +182,8 @@ public:
 
     void set_retention(RetentionRules rules) { custodian_.set_retention(std::move(rules)); }
 
+    [[nodiscard]] std::size_t stopped_count() const { return announcer_.stopped_count(); }
+
     void set_stuck_test(StuckTest test) { custodian_.set_stuck_test(std::move(test)); }
 
     [[nodiscard]] FinishedUse finished_use() const { return custodian_.finished_use(); }
@@ -220,7 +222,7 @@ public:
     // Nobody needs it any more; `call` gets a CancelAnswer.
     void drop(const DeadLetter& letter, CallId call, Moment now, Effects& out);
     AskVerdict show(CallId call, const TaskId& task, Moment now, Effects& out,
-                    bool seeks_handlers = false);
+                    Ledger::Purpose purpose = Ledger::Purpose::show);
     AskVerdict list(CallId call, const ListRequest& request, Moment now, Effects& out);
     // `call` gets a BidsCollected. Returns false if too many rounds are open.
     bool collect_bids(CallId call, const TaskSpec& spec, Moment now, Effects& out);

@@ -32,6 +32,7 @@ QueryAnswer Auctions::answer_of(const Query& query, BootTime now) const {
     if (view) answer.views.push_back(std::move(*view));
     const Custody* custody = custodian_.find(task);
     if (custody != nullptr) answer.record = custody->record;
+    if (custody != nullptr && query.wants_head) answer.head = custody->head;
     answer.has_handlers = query.seeks_handlers && participant_.has_handlers(task, now);
     return answer;
 }

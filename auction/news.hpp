@@ -128,6 +128,7 @@ struct Shown {
     std::optional<Record> record{};
     bool by_majority = false;   // of the custodians in `record`; without a view, of the voters
     bool has_handlers = false;  // as in QueryAnswer
+    HeadPtr head{};             // the greatest one, if it was asked for
 };
 
 struct Listed {

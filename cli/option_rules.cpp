@@ -104,7 +104,7 @@ std::vector<OptionRule> task_option_rules() {
         {{"task offer"}, {"when"}, OptionRule::needs, {"after"}},
         {{"task offer"}, {"id"}, OptionRule::excludes, {"name"}, "the node chooses the key"},
         {{"task offer"}, {"timeout"}, OptionRule::excludes, {"name"}, "use --within"},
-        {{"dead requeue"}, {"dependents", "from-step", "call-done"}, OptionRule::excludes, {"all"}},
+        {{"dead requeue"}, {"dependents", "from-step"}, OptionRule::excludes, {"all"}},
         {{"get"}, {"type"}, OptionRule::excludes, {"snapshot"}},
         {{"task step"}, {"backoff"}, OptionRule::needs, {"attempts"}},
         {shows, {"raw", "json-value"}, OptionRule::needs, {"step"}},

@@ -302,6 +302,7 @@ target_sources(starling_node PRIVATE
   services/tasks/call_history.cpp
   services/tasks/deadline_service.cpp
   services/tasks/deadlock_search.cpp
+  services/tasks/divergence.cpp
   services/tasks/log_values.cpp
   services/tasks/offer_rules.cpp
   services/tasks/ordered_offers.cpp

@@ -174,6 +174,8 @@ public:
 
     [[nodiscard]] std::size_t woken_count() const { return works_.size() - open_.size(); }
 
+    [[nodiscard]] std::size_t stopped_count() const { return lines_.stopped_count(); }
+
     [[nodiscard]] const OpenTasks& open_tasks() const { return open_; }
 
     [[nodiscard]] const TaskRows& stored() const { return backlog_.rows(); }

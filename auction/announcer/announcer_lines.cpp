@@ -78,7 +78,8 @@ bool Announcer::may_load(const std::string& skill) const {
 
 LineKey Announcer::line_key_of(const Work& work) const {
     const TaskSpec& spec = work.record.spec;
-    return {spec.skill, spec.priority, spec.require, tenant_of_ ? tenant_of_(spec) : 0};
+    return {spec.skill, spec.priority, spec.require, tenant_of_ ? tenant_of_(spec) : 0,
+            work.stopped_by()};
 }
 
 // Returns false if the task has to be stored. That waits for the tick, as callers still use it.
@@ -126,7 +127,7 @@ void Announcer::tend_lines(Moment now, Effects& out) {
             continue;
         }
         TaskView shown = view_of(work->record, work->epoch, work->attempts);
-        shown.reason = work->reason;
+        shown.reason = work->stopped_by().empty() ? work->reason : WaitReason::diverged;
         if (work->head != nullptr) shown.log = work->head->tip();
         backlog_.store(*work, shown, *work->line);
         erase(task);

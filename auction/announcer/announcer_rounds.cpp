@@ -305,7 +305,7 @@ void Announcer::close_round(Work& work) {
 bool Announcer::needs_quotes(const Work& work, Moment now) const {
     const TaskSpec& spec = work.record.spec;
     if (STARLING_MUTANT(270, spec.has_terms(), true)) return true;
-    return shared_.digests.asks_for_quotes(spec.skill) ||
+    return shared_.digests.asks_for_quotes(spec.skill) || !work.stopped_by().empty() ||
            !PastAttempts::of(work.record, work.attempts, now).empty();
 }
 

@@ -22,6 +22,7 @@ LogHead first_head_of(const Work& work) {
     }
     LogHead head = *work.head;
     head.rejections = 0;
+    head.stopped_by.clear();
     if (head.has_started) head.waits.clear();
     for (Wait& wait : head.waits) wait.has_failed = false;
     return head;
@@ -101,8 +102,7 @@ bool Announcer::store_head(Work& work, Moment now, Effects& out) {
     }
     work.segment = work.wakeup == nullptr ? Bytes() : apply_wakeup(*work.wakeup, head);
     if (restarts) {
-        const LoggedChoices logged{
-            .life = restart.life, .restart = restart.step, .call_done = restart.call_done};
+        const LoggedChoices logged{.life = restart.life, .restart = restart.step};
         work.segment = head.append({logged.entry(head.written_ms)});
     }
     work.progress = std::max(work.progress, head.progress);

@@ -4,7 +4,8 @@
 //    └──> stored ──room──> coming ──┘
 //
 // A line holds the tasks that are interchangeable for the order: those with one skill, priority,
-// `require` and tenant. Its first tasks are present, which means that they look for a worker.
+// `require` and tenant, which the same builds have stopped. Its first tasks are present, which means
+// that they look for a worker.
 //
 // Invariants:
 //   I1  A line whose tasks cannot run delays no other line.
@@ -15,6 +16,7 @@
 // Not thread safe.
 #pragma once
 
+#include "auction/steps/step_log.hpp"
 #include "auction/task/rank.hpp"
 #include "base/ids.hpp"
 
@@ -34,6 +36,7 @@ struct LineKey {
     std::uint8_t priority = 0;
     std::string require{};
     std::uint64_t tenant = 0;  // 0: the skill has no `per`
+    Builds stopped_by{};
 
     friend auto operator<=>(const LineKey&, const LineKey&) = default;
 };
@@ -83,6 +86,8 @@ public:
 
     // Makes the next refill() look at the lines that `may_load` has held back.
     void retry() { has_news_ = !short_.empty(); }
+
+    [[nodiscard]] std::size_t stopped_count() const;
 
     // Returns a task of a lower priority if it is time for its share of the awards.
     [[nodiscard]] std::optional<TaskId> on_award(const LineKey& key, std::uint64_t turn);

@@ -132,6 +132,11 @@ struct Work {
     std::set<std::pair<NodeId, std::uint64_t>>
         watchers;  // nodes whose programs wait; their queries
 
+    // The task goes to no worker of these.
+    [[nodiscard]] Builds stopped_by() const {
+        return head == nullptr ? Builds() : head->stopped_by;
+    }
+
     [[nodiscard]] bool awaits_permit() const {
         return stage == Stage::open && permit == Permit::awaited && !rest_until;
     }

@@ -16,20 +16,24 @@ constexpr Duration parked_probe = std::chrono::seconds{5};
 Market::Market(const Shared& shared, std::uint64_t seed)
     : shared_(shared), rng_(seed, 6), last_request_(draw(seed, 7, 0) >> 16U) {}
 
-Market::LaneId Market::lane_for(const TaskSpec& spec) {
+Market::LaneId Market::lane_for(const Work& work) {
+    const TaskSpec& spec = work.record.spec;
     const auto [skill, is_new_skill] = skills_.try_emplace(spec.skill);
     if (is_new_skill) skill->second.version = shared_.digests.marks(spec.skill).version;
-    const auto [lane, is_new] = skill->second.by_require.try_emplace(spec.require, last_lane_ + 1);
-    if (is_new) lanes_.emplace(++last_lane_, Lane{spec.skill, spec.require});
+    const auto [lane, is_new] =
+        skill->second.by_require.try_emplace({spec.require, work.stopped_by()}, last_lane_ + 1);
+    if (is_new) lanes_.emplace(++last_lane_, Lane{spec.skill, spec.require, work.stopped_by()});
     return lane->second;
 }
 
 void Market::add(const Work& work, Moment now, Effects& out) {
-    Entry& entry = tasks_[work.record.id] = {&work, lane_for(work.record.spec)};
+    Entry& entry = tasks_[work.record.id] = {&work, lane_for(work)};
     lanes_.at(entry.lane).queue.insert(entry.place());
     startable_.insert(entry.lane);
     // A busy worker may be running this task already, so it does not wait for a free slot.
-    if (work.awarded_before && rounds_.size() < limits::quote_rounds) ask_for(entry, now, out);
+    const bool may_run =
+        work.awarded_before && (work.intent == Intent::resume || work.stopped_by().empty());
+    if (may_run && rounds_.size() < limits::quote_rounds) ask_for(entry, now, out);
 }
 
 void Market::withdraw(const TaskId& task) {
@@ -49,7 +53,7 @@ void Market::withdraw(const TaskId& task) {
     startable_.insert(id);
     if (!lane.queue.empty() || !lane.parked.empty() || lane.asking > 0) return;
     const auto skill = skills_.find(lane.skill);
-    skill->second.by_require.erase(lane.require);
+    skill->second.by_require.erase({lane.require, lane.stopped_by});
     if (skill->second.by_require.empty()) skills_.erase(skill);
     startable_.erase(id);
     probes_.clear(id);
@@ -218,6 +222,9 @@ void Market::describe(TaskView& view) const {
         view.state = TaskState::open;
         view.reason = WaitReason::none;
     }
+    const bool has_none =
+        view.reason == WaitReason::no_match || view.reason == WaitReason::no_agent;
+    if (has_none && !lane.stopped_by.empty()) view.reason = WaitReason::diverged;
 }
 
 }  // namespace starling::auction

@@ -4,8 +4,8 @@
 //            ^          ├─ all matching workers are busy, or none matches: queued again
 //            └─ parked <┘  free workers refused this task
 //
-// Tasks with the same skill and `require` share a lane, because the same workers match them. A lane
-// remembers the free slots of these workers, and runs at most that many rounds at a time.
+// Tasks with the same skill, `require` and stopping builds share a lane, because the same workers
+// match them. A lane remembers their free slots, and runs at most that many rounds at a time.
 //
 // Invariants:
 //   I1  A task that waits delays no task of another lane, and a parked task delays none at all.
@@ -91,6 +91,7 @@ private:
     struct Lane {
         std::string skill;
         std::string require;
+        Builds stopped_by;
         std::set<Place> queue{};
         std::set<Place> parked{};
         std::map<WorkerKey, std::set<Place>> parked_for{};  // by a worker that was busy
@@ -126,11 +127,11 @@ private:
 
     struct SkillLanes {
         std::uint64_t version = 0;
-        std::map<std::string, LaneId> by_require;
+        std::map<std::pair<std::string, Builds>, LaneId> by_require;
     };
 
     // market.cpp
-    [[nodiscard]] LaneId lane_for(const TaskSpec& spec);
+    [[nodiscard]] LaneId lane_for(const Work& work);
     void review_workers();
     void on_notice(const NodeId& from, const Quotes& notice);
     [[nodiscard]] std::size_t rounds_allowed(const Lane& lane) const;

@@ -75,6 +75,7 @@ bool Market::ask_for(Entry& entry, Moment now, Effects& out) {
     const Record& record = entry.work->record;
     Lane& lane = lanes_.at(entry.lane);
     QuoteWanted wanted{.task = record.id, .epoch = entry.work->epoch, .spec = record.spec};
+    wanted.stopped_by = lane.stopped_by;
     wanted.spec.priority = entry.work->rank.priority();
     if (ask(std::move(wanted), record.spec.has_terms(), now, out) == nullptr) {
         const bool anybody = shared_.digests.anybody(lane.skill);

@@ -132,6 +132,7 @@ void Ledger::ask(std::uint64_t request, const NodeId& node, Effects& out) {
         query.task = inquiry.task;
         query.watches = inquiry.purpose == Purpose::watch;
         query.seeks_handlers = inquiry.purpose == Purpose::handlers;
+        query.wants_head = inquiry.purpose == Purpose::head;
     }
     out.send(node, query);
 }
@@ -163,6 +164,8 @@ Verdict Ledger::on_answer(const NodeId& from, const QueryAnswer& message, Moment
         if (message.record && message.record->id == inquiry.task)
             take_record(inquiry, *message.record);
         inquiry.has_handlers = inquiry.has_handlers || message.has_handlers;
+        if (message.head != nullptr && message.head->outranks(inquiry.head.get()))
+            inquiry.head = message.head;
         // Who runs it knows more than its custodians.
         if (inquiry.view && !is_final(inquiry.view->state)) {
             const NodeId& runner = inquiry.view->epoch.granter;
@@ -228,8 +231,9 @@ void Ledger::end(std::uint64_t request, Moment now) {
     switch (inquiry.purpose) {
         case Purpose::show:
         case Purpose::handlers:
+        case Purpose::head:
             shown_.push_back({inquiry.call, inquiry.task, inquiry.view, partial, inquiry.record,
-                              by_majority, inquiry.has_handlers});
+                              by_majority, inquiry.has_handlers, inquiry.head});
             break;
         case Purpose::list:
             end_list(inquiry);

@@ -42,6 +42,7 @@ public:
     enum class Purpose : std::uint8_t {
         show,
         handlers,  // as show, and every member says whether it still has handlers of the task
+        head,      // as show, with the head of its step log
         watch,     // the outcome of a task that another node runs
         cancel,  // the record of a task that is to be cancelled, or why there is nothing to cancel
         list,
@@ -96,6 +97,7 @@ private:
         std::optional<TaskId> complete_to;  // nothing: to the end
         bool too_many_nodes = false;
         bool has_handlers = false;
+        HeadPtr head;
     };
 
     AskVerdict begin(Inquiry inquiry, Moment now, Effects& out);

@@ -30,12 +30,22 @@ struct TaskFacts {
     std::string_view worker{};
     const NodeId* winner = nullptr;
     bool is_stuck = false;
+    bool is_diverged = false;
 };
 
 TaskFacts facts_of(const TaskView& view) {
     const std::string& key = view.key.empty() ? view.local_key : view.key;
-    return {view.id,        view.skill, key,         view.agent,   view.trace,
-            view.announcer, view.after, view.worker, &view.winner, view.is_stuck};
+    return {view.id,
+            view.skill,
+            key,
+            view.agent,
+            view.trace,
+            view.announcer,
+            view.after,
+            view.worker,
+            &view.winner,
+            view.is_stuck,
+            view.reason == WaitReason::diverged};
 }
 
 TaskFacts facts_of(const Custody& entry) {
@@ -104,13 +114,13 @@ bool matches_but_for_state(const TaskFacts& task, const TaskFilter& filter) {
            (filter.trace.empty() || searched_trace(filter.trace) == searched_trace(task.trace)) &&
            (filter.nodes.empty() || is_at_one_of(task, filter.nodes)) &&
            (filter.text.empty() || has_searched_text(task, filter)) &&
-           (!filter.is_stuck || task.is_stuck) &&
+           (!filter.is_stuck || task.is_stuck) && (!filter.is_diverged || task.is_diverged) &&
            (filter.follows.is_zero() || follows_task(task, filter.follows));
 }
 
 bool has_filter_by_names(const TaskFilter& filter) {
     return !filter.skill.empty() || !filter.agent.empty() || !filter.trace.empty() ||
-           !filter.nodes.empty() || !filter.text.empty() || filter.is_stuck ||
+           !filter.nodes.empty() || !filter.text.empty() || filter.is_stuck || filter.is_diverged ||
            !filter.follows.is_zero();
 }
 
@@ -291,6 +301,13 @@ SearchResult Auctions::search(const SearchRequest& request, BootTime now) const 
         if (!view.id.is_zero()) merge(stored, std::move(view));
         return stored;
     };
+    if (request.filter.is_diverged) {  // only its runner knows that of a task
+        for (const auto& [task, row] : announcer_.stored().rows()) {
+            if (row.reason != WaitReason::diverged || run_here.contains(task)) continue;
+            scan.add(TaskRows::brief_of(task, row), *announcer_.view(task, now));
+        }
+        return scan.result(view_of_task);
+    }
     if (request.filter.is_stuck) {
         scan_blocked(scan, custodian_, members_, run_here, now);
         return scan.result(view_of_task);

@@ -51,7 +51,8 @@ struct TaskFilter {
     std::string text{};
     std::vector<NodeId> text_nodes{};  // those whose names contain `text`
     bool is_stuck = false;
-    TaskId follows{};  // their parent, or one of their predecessors
+    TaskId follows{};          // their parent, or one of their predecessors
+    bool is_diverged = false;  // level 15
 
     [[nodiscard]] static std::uint8_t bit_of(TaskState state) {
         return static_cast<std::uint8_t>(1U << static_cast<unsigned>(state));
@@ -62,7 +63,8 @@ struct TaskFilter {
         return states == 0 || ((states & bit_of(state)) != 0 && !dropped);
     }
 
-    STARLING_FIELDS(states, skill, agent, trace, nodes, text, text_nodes, is_stuck, follows)
+    STARLING_FIELDS_LATER((states, skill, agent, trace, nodes, text, text_nodes, is_stuck, follows),
+                          is_diverged)
 };
 
 struct SearchRequest {

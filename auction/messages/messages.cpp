@@ -442,7 +442,8 @@ bool Progress::decode(Reader& in, Progress& message) {
 }
 
 void Query::encode(Writer& out) const {
-    out.list((watches || seeks_handlers ? 6U : 5U) + (seeks_handlers ? 1U : 0U));
+    const unsigned flags = wants_head ? 3U : seeks_handlers ? 2U : watches ? 1U : 0U;
+    out.list(5 + flags);
     out.uint(request);
     if (task) {
         out.id(*task);
@@ -452,8 +453,9 @@ void Query::encode(Writer& out) const {
     out.id(after);
     put_enum(out, filter);
     out.uint(limit);
-    if (watches || seeks_handlers) out.boolean(watches);
-    if (seeks_handlers) out.boolean(seeks_handlers);
+    if (flags >= 1) out.boolean(watches);
+    if (flags >= 2) out.boolean(seeks_handlers);
+    if (flags >= 3) out.boolean(wants_head);
 }
 
 bool Query::decode(Reader& in, Query& message) {
@@ -469,16 +471,18 @@ bool Query::decode(Reader& in, Query& message) {
     message.limit = static_cast<std::uint32_t>(in.uint(limits::list_entries));
     if (in.remaining() > 0) message.watches = in.boolean();
     if (in.remaining() > 0) message.seeks_handlers = in.boolean();
+    if (in.remaining() > 0) message.wants_head = in.boolean();
     return in.ok();
 }
 
 void QueryAnswer::encode(Writer& out) const {
-    out.list(has_handlers ? 5 : 4);
+    out.list(head != nullptr ? 6 : has_handlers ? 5 : 4);
     out.uint(request);
     put_list(out, views);
     out.boolean(more);
     put_optional(out, record);
-    if (has_handlers) out.boolean(has_handlers);
+    if (has_handlers || head != nullptr) out.boolean(has_handlers);
+    if (head != nullptr) put_head(out, head);
 }
 
 bool QueryAnswer::decode(Reader& in, QueryAnswer& message) {
@@ -487,6 +491,7 @@ bool QueryAnswer::decode(Reader& in, QueryAnswer& message) {
     message.more = in.boolean();
     take_optional(in, message.record);
     if (in.remaining() > 0) message.has_handlers = in.boolean();
+    if (in.remaining() > 0) message.head = take_head(in);
     return in.ok();
 }
 

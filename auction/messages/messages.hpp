@@ -407,6 +407,7 @@ struct Query {
     std::uint32_t limit = 0;
     bool watches = false;  // whoever runs the task answers once more when it has ended
     bool seeks_handlers = false;
+    bool wants_head = false;  // level 15
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Query& message);
@@ -421,6 +422,7 @@ struct QueryAnswer {
     std::optional<Record> record;  // of the one task that was asked for
     // If the query seeks handlers: a local one still works on the task, or on a task below it.
     bool has_handlers = false;
+    HeadPtr head{};  // if the query wants it
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, QueryAnswer& message);

@@ -6,12 +6,13 @@
 namespace starling::auction {
 
 void QuoteWanted::encode(Writer& out) const {
-    out.list(5);
+    out.list(stopped_by.empty() ? 5 : 6);
     out.uint(request);
     out.id(task);
     epoch.encode(out);
     spec.encode(out);
     out.duration(within);
+    if (!stopped_by.empty()) write_field(out, stopped_by);
 }
 
 bool QuoteWanted::decode(Reader& in, QuoteWanted& message) {
@@ -20,6 +21,7 @@ bool QuoteWanted::decode(Reader& in, QuoteWanted& message) {
     take(in, message.epoch);
     take(in, message.spec);
     message.within = in.duration();
+    if (in.remaining() > 0) read_field(in, message.stopped_by);
     const bool in_range = message.within >= Duration{0} && message.within <= limits::bid_within_max;
     if (message.request == 0 || !in_range) in.fail();
     return in.ok();

@@ -19,8 +19,9 @@ struct QuoteWanted {
     std::uint64_t request = 0;  // never zero
     TaskId task;                // zero: a program asks for bids without a task
     Epoch epoch;
-    TaskSpec spec;      // without the payload if the runner knows of no bids
-    Duration within{};  // for bid functions; zero: none is asked
+    TaskSpec spec;        // without the payload if the runner knows of no bids
+    Duration within{};    // for bid functions; zero: none is asked
+    Builds stopped_by{};  // level 15: workers of these builds do not match
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, QuoteWanted& message);

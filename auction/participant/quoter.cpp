@@ -74,6 +74,11 @@ void Quoter::on_wanted(const NodeId& from, const QuoteWanted& message, const Quo
         if (worker.is_draining) continue;
         std::vector<Quote>& quotes = request.answer.quotes;
         quotes.push_back(quote_of(id, worker, request.requirement, room, now));
+        if (std::ranges::count(message.stopped_by, worker.profile.build) > 0) {
+            quotes.back().outcome = BidOutcome::unmatched;
+            quotes.back().price.reason = "its build has stopped this task";
+            quotes.back().is_candidate = false;
+        }
         if (quotes.back().is_candidate && !message.task.is_zero()) note_asker(worker, from);
         if (quotes.back().outcome != BidOutcome::late || !may_ask) continue;
         // One request at a time is enough to see whether a slow worker has recovered.

@@ -32,6 +32,7 @@ struct Profile {
     Value::Map labels{};
     std::optional<Price> fixed_bid{};
     bool has_bid_function = false;
+    std::uint64_t build = 0;  // workers with the same code have the same number
 
     [[nodiscard]] bool bids() const { return fixed_bid || has_bid_function; }
 };

@@ -6,6 +6,18 @@
 #include <utility>
 
 namespace starling::auction {
+namespace {
+
+// A task that gets ahead is open to every build again.
+void update_stops(LogHead& head, const std::optional<std::uint64_t>& build) {
+    Builds& builds = head.stopped_by;
+    if (head.progress == head.epoch || (!build && !head.waits.empty())) builds.clear();
+    if (!build || std::ranges::find(builds, *build) != builds.end()) return;
+    if (builds.size() == stopping_builds_max) builds.erase(builds.begin());
+    builds.push_back(*build);
+}
+
+}  // namespace
 
 std::uint64_t LogWriter::add(LogChange change) {
     queue_.push_back(std::move(change));
@@ -28,6 +40,7 @@ LogWriter::Pending LogWriter::next_write(Moment now) {
     Pending write{.message = {task_, nullptr}};
     const Epoch progress = head.progress;
     bool is_progress = false;
+    std::optional<std::uint64_t> stopped_by;
     LogEntries entries;
     for (SegmentRoom room; !queue_.empty(); queue_.pop_front(), ++write.changes) {
         LogChange& change = queue_.front();
@@ -38,12 +51,14 @@ LogWriter::Pending LogWriter::next_write(Moment now) {
         if (change.saved) head.saved = std::move(*change.saved);
         if (!change.position.empty()) head.position = std::move(change.position);
         head.waits = std::move(change.waits);
+        stopped_by = change.stopped_by;
         write.message.attempts = std::move(change.attempts);
     }
     // The run after a rejection is a new attempt, and the run after any other wait is not.
     if (!head.waits.empty() && head.waits.front().kind != TaskStepKind::check) ++head.suspensions;
     if (!entries.empty()) write.message.segment = head.append(entries);
     if (!is_progress) head.progress = progress;
+    update_stops(head, stopped_by);
     write.message.head = std::make_shared<const LogHead>(std::move(head));
     return write;
 }

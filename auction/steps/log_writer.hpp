@@ -30,6 +30,7 @@ struct LogChange {
     Attempts attempts{};        // the attempt that it ends
     bool is_progress = true;    // false: its step does not reset the count of attempts
     bool awaits_disk = false;   // it leaves only when this node's earlier writes are durable
+    std::optional<std::uint64_t> stopped_by{};  // with `waits`: the run of this build has diverged
 };
 
 class LogWriter {

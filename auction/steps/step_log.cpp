@@ -138,9 +138,10 @@ Bytes LogHead::append(const LogEntries& entries) {
 
 void LogHead::encode(Writer& out) const {
     const unsigned unset = has_only_choices ? 1U : 2U;
-    write_all_but(has_output ? 0U : unset, out, epoch, version, segments, hash, previous, steps,
-                  bytes, saved, waits, position, written_ms, progress, suspensions, wakeups,
-                  rejections, has_started, has_questions, has_only_choices, has_output);
+    const unsigned omitted = !stopped_by.empty() ? 0U : 1U + (has_output ? 0U : unset);
+    write_all_but(omitted, out, epoch, version, segments, hash, previous, steps, bytes, saved,
+                  waits, position, written_ms, progress, suspensions, wakeups, rejections,
+                  has_started, has_questions, has_only_choices, has_output, stopped_by);
 }
 
 bool LogHead::decode(Reader& in, LogHead& head) {
@@ -156,6 +157,8 @@ bool LogHead::decode(Reader& in, LogHead& head) {
                 head.has_questions);
     if (in.remaining() > 0) read_field(in, head.has_only_choices);
     if (in.remaining() > 0) read_field(in, head.has_output);
+    if (in.remaining() > 0) read_field(in, head.stopped_by);
+    if (head.stopped_by.size() > stopping_builds_max) in.fail();
     // A head is sent on in other frames, which must have room for it.
     const bool may_be_long = !head.waits.empty() || head.saved.size() > limits::saved_in_head;
     if (may_be_long && encoded(head).size() > log_head_bytes_max) in.fail();

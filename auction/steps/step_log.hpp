@@ -69,13 +69,14 @@ struct LoggedChoices {
     std::optional<FailureTrace> failure{};  // the attempt has failed
     std::string restart{};                  // the task was requeued from this call
 
-    // Level 15 (node/services/steps/receipts.hpp).
-    Bytes receipts{};
-    Bytes doubt{};                    // the task has stopped at a call that it may have made
-    std::optional<bool> call_done{};  // it was requeued with this answer to its last doubt
+    // Level 15.
+    Bytes receipts{};         // see node/services/steps/receipts.hpp
+    std::string gap{};        // the key of a step that lacked receipts; a requeue accepts that
+    std::uint32_t rules = 0;  // TaskReplay::rules, with the first choice of the task
+    Bytes diverged{};         // an encoded Divergence
 
     STARLING_FIELDS_LATER((life, freed, choices), has_saved, struck, failure, restart, receipts,
-                          doubt, call_done)
+                          gap, rules, diverged)
 
     [[nodiscard]] LogEntry entry(std::uint64_t now_ms) const;
 };
@@ -140,6 +141,10 @@ struct LogTip {
     STARLING_FIELDS_LATER((round, version, segments, hash, steps), has_only_choices)
 };
 
+// Hashes that stand for the code of workers (Profile::build).
+using Builds = std::vector<std::uint64_t>;
+inline constexpr std::size_t stopping_builds_max = 64;
+
 struct LogHead {
     Epoch epoch;
     std::uint32_t version = 0;
@@ -160,6 +165,9 @@ struct LogHead {
     bool has_questions = false;
     bool has_only_choices = false;  // it has segments, but no step or wait
     bool has_output = false;        // so voters copy the log even after the task has ended
+    // Level 15. Runs of these builds have stopped the task since it last got ahead, so it waits for
+    // a worker of another one.
+    Builds stopped_by{};
 
     // Custodians keep the greatest head, and a coordinator continues from it.
     [[nodiscard]] bool outranks(const LogHead* other) const;

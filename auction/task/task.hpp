@@ -178,16 +178,14 @@ struct HomeTag {
     static bool decode(Reader& in, HomeTag& tag);
 };
 
-// The last requeue that named a step, or said whether a call is done. The first head of that life
-// or a later one logs it.
+// The last requeue that named a step. The first head of that life or a later one logs it.
 struct Restart {
     std::string step{};
-    std::uint32_t life = 0;           // 0: there was none
-    std::optional<bool> call_done{};  // level 15
+    std::uint32_t life = 0;  // 0: there was none
 
     friend bool operator==(const Restart&, const Restart&) = default;
 
-    STARLING_FIELDS_LATER((step, life), call_done)
+    STARLING_FIELDS(step, life)
 };
 
 struct Record {

@@ -100,6 +100,8 @@ std::string_view name_of(WaitReason reason) {
             return "order";
         case WaitReason::vote:
             return "vote";
+        case WaitReason::diverged:
+            return "diverged";
     }
     return "unknown";
 }
@@ -149,7 +151,7 @@ bool TaskView::decode(Reader& in, TaskView& view) {
     view.skill = take_text(in, limits::name_bytes);
     view.key = take_text(in, limits::name_bytes);
     view.state = take_enum<TaskState>(in, 7);
-    view.reason = take_enum<WaitReason>(in, 23);
+    view.reason = take_enum<WaitReason>(in, 24);
     view.source = take_enum<Source>(in, 2);
     view.announcer = in.id<NodeId>();
     view.offered_ms = in.uint();

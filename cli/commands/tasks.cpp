@@ -258,7 +258,6 @@ std::string requeued_graph_text(const Value& requeued) {
 Value::Map requeue_body(const Invocation& call) {
     Value::Map body;
     if (call.has("from-step")) body["from_step"] = call.text("from-step");
-    if (call.has("call-done")) body["call_done"] = call.text("call-done") == "yes";
     return body;
 }
 
@@ -281,9 +280,6 @@ Result<Exit> dead_requeue(const Invocation& call, Terminal& terminal) {
         return failure(ErrorCode::invalid, "bad_option", "--from-step: must not be empty",
                        "starling dead show ID lists the steps");
     }
-    if (const auto done = call.text("call-done");
-        call.has("call-done") && done != "yes" && done != "no")
-        return failure(ErrorCode::invalid, "bad_option", "--call-done: must be yes or no");
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
     if (call.has("all")) {
@@ -402,10 +398,6 @@ const std::vector<Command> task_table{
                  {.name = "from-step",
                   .value = "NAME",
                   .help = "forget this step or wait and all that began later, and run them again",
-                  .only_flag = true},
-                 {.name = "call-done",
-                  .value = "yes|no",
-                  .help = "after call_changed: whether the earlier call stands for the new one",
                   .only_flag = true}},
      .examples = {"starling dead requeue 0f3a...", "starling dead requeue parse/line-17",
                   "starling dead requeue parse --all", "starling dead requeue link --dependents",
@@ -449,6 +441,7 @@ std::vector<Option> task_filters_and(std::vector<Option> options) {
          filter("trace", "ID", "only tasks of this trace"),
          filter("match", "TEXT", "only tasks with this text in their skill, key, agents or nodes"),
          filter("stuck", "", "only tasks that hang, or wait for a lock, longer than stuck_after"),
+         filter("diverged", "", "only tasks that new code has stopped"),
          filter("follows", "ID", "only the subtasks and dependents of this task")});
     return options;
 }
@@ -464,6 +457,7 @@ Result<QueryFields> task_filters(const Invocation& call, const HttpClient& clien
                        {"trace", call.text("trace")},
                        {"q", call.text("match")},
                        {"stuck", call.has("stuck") ? "true" : ""},
+                       {"diverged", call.has("diverged") ? "true" : ""},
                        {"follows", *followed}};
 }
 

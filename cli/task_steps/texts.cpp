@@ -122,6 +122,10 @@ std::string task_waits_text(const Value& task) {
     }
     const std::string check = printable(text_at(offer, "check"));
     if (!check.empty()) text += "  checked by " + check + '\n';
+    if (const Value& stop = at(task, "diverged"); !stop.is_null()) {
+        text += "  stopped: " + printable(text_at(stop, "reason")) + '\n';
+        text += "  next: " + printable(text_at(stop, "next")) + '\n';
+    }
     if (flag_at(task, "stuck")) text += "  stuck: no step, progress or lock within stuck_after\n";
     for (const Value& wait : list_at(task, "waits")) {
         const std::string kind = text_at(wait, "kind");

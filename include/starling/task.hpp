@@ -159,6 +159,8 @@ struct STARLING_EXPORT TaskInfo {
     // In the response to an offer with a `source`: it has restarted a dead letter, and so has
     // discarded this many recorded steps.
     std::uint64_t discarded_steps = 0;
+    // Why a run has stopped the task, while `why` is "diverged". Only Node::task has it.
+    std::optional<Divergence> diverged{};
 };
 
 struct TaskQuery {
@@ -179,6 +181,7 @@ struct TaskQuery {
     std::string text{};
     bool stuck = false;     // only tasks that are stuck
     std::string follows{};  // the id or key of a task: only its subtasks and its dependents
+    bool diverged = false;  // only stopped tasks, which wait for a worker of another build
 };
 
 // The tasks that pass all filters of a query except its states.
@@ -253,6 +256,7 @@ namespace detail {
 struct Assigned;
 }  // namespace detail
 
+struct Assignment;
 struct TaskWait;
 
 // A task that this program runs now.  Movable; any thread may end it, one at a time.  A task that
@@ -330,6 +334,8 @@ public:
     [[nodiscard]] const std::vector<std::string>& feedback() const;
     // The choices of earlier runs. Empty if the task has no key, or the mesh is below level 14.
     [[nodiscard]] const std::optional<TaskReplay>& replay() const;
+    // All of the above as one value (starling/agent.hpp).
+    [[nodiscard]] const Assignment& assignment() const;
 
     // Runs `function` and records its result, or returns what an earlier run got: the result, or an
     // error that the handler went past. An exception becomes the error `failed`. This blocks, so

@@ -17,6 +17,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -51,18 +52,49 @@ struct TaskChoice {
     bool before_save = false;    // a run that reads Task::saved skips this choice
 };
 
+// How a run has left the path that earlier runs recorded. The node keeps 256 bytes of each text,
+// and 32 names of each list.
+struct Divergence {
+    std::string reason{};                 // only of a stop
+    std::string build{};                  // of the worker
+    std::string call{};                   // the new call before which the run has stopped
+    std::vector<std::string> recorded{};  // the calls that it would repeat
+    std::vector<std::string> unused{};    // recorded calls that the run has not made
+    std::vector<std::string> changed{};   // recorded calls whose work is different now
+    std::string next{};                   // in TaskInfo: how to continue the task
+};
+
 // Each request of a run carries the choices that the node has not acknowledged.
 struct RunChoices {
     std::vector<TaskChoice> choices{};
     // The run has replayed a call or read Task::saved. Otherwise its new steps reset the count of
     // attempts only if the task had no steps.
     bool replayed = false;
+    // A finish or a suspension reports this. A decline stops the task with it, until a worker of
+    // another build serves the skill. The build of a worker is its label `starling_build`.
+    std::optional<Divergence> diverged{};
 };
 
 struct StepKey {
     std::string name{};
     std::string key{};           // the idempotency key, which only a deliberate restart changes
     std::uint32_t failures = 0;  // how often the step has failed or was cancelled under this key
+};
+
+// A call of an earlier run. Its mark is the value of its choice `began`, without "build".
+struct RecordedCall {
+    std::string name{};
+    TaskStepKind kind{};
+    std::string owned{};  // "lock", "reservation", "vote" or empty
+    std::string inside{};
+    Value mark{};
+    std::string build{};       // empty if it has no mark
+    bool left = false;         // false: it began before the last rejection of a result
+    bool before_save = false;  // it is not left for a run that reads Task::saved
+    bool newest = false;       // the last left call that is inside no step
+    bool has_result = false;
+    bool failed = false;    // a replay delivers the failure of its last try
+    bool built_on = false;  // a later call depends on that failure
 };
 
 // A run uses this part of its assignment to repeat the choices of earlier runs.
@@ -77,6 +109,14 @@ struct TaskReplay {
     std::uint64_t sent_ms = 0;
     bool predates_choices = false;  // the task's first call was recorded without choices
     std::string mesh{};             // the id of the mesh; empty from a node of release 0.2
+
+    // The version of the rules for strikes. Under 2, which tasks get that make their first call at
+    // level 15, a failure that was built on is only tried again if it ends the handler.
+    std::uint32_t rules = 1;
+    std::uint32_t saved_at = 0;  // the number of the first choice after the last save
+    std::string build{};         // the last one that a mark has named
+    // In the order in which they began, and without those inside a step that will not run again.
+    std::vector<RecordedCall> path{};
 };
 
 // Where an attempt has failed.

@@ -15,6 +15,7 @@
 // Values: thread safe to read.
 #pragma once
 
+#include <starling/agent.hpp>
 #include <starling/export.hpp>
 #include <starling/limit.hpp>
 #include <starling/question.hpp>
@@ -127,6 +128,9 @@ struct STARLING_EXPORT BeginReport {
     std::vector<StepKey> keys{};    // of the steps that may begin
     std::vector<TaskStep> steps{};  // the calls that have already ended, the earliest first
     std::vector<RefusedCall> refused{};
+    // The nested calls that the request's failed or cancelled steps have struck, each with the number
+    // of that step's choice. `failed`: the call has lost all its choices. `gave_up`: only that one.
+    std::vector<TaskChoice> struck{};
 };
 
 struct RunFailure {
@@ -192,6 +196,10 @@ namespace calls {
 [[nodiscard]] STARLING_EXPORT Request<TaskStep> task_step(const std::string& id,
                                                           const std::string& name);
 
+// Returns the assignment that the next run of an unfinished or dead-lettered task would get, without
+// an epoch. It changes nothing. Errors: task_not_found, no_quorum, upgrade_needed.
+[[nodiscard]] STARLING_EXPORT Request<Assignment> task_replay(const std::string& id);
+
 // Requeues a dead letter, which forgets this call, the steps that enclose it, and all calls that
 // began later. They get new keys. Errors: step_not_found, upgrade_needed, and those of
 // Node::requeue_dead_letter.
@@ -202,22 +210,6 @@ namespace calls {
 // depth. `from_step` applies to the first one. Errors: those of the previous call.
 [[nodiscard]] STARLING_EXPORT Request<RequeuedTasks> requeue_with_dependents(
     const std::string& id, const std::string& from_step = {});
-
-struct RequeueOptions {
-    std::string from_step{};  // as for requeue_from_step()
-
-    // For a task that has stopped with call_changed. True: the earlier call stands for the new one,
-    // which gets its response. False: the new call takes effect as well.
-    std::optional<bool> call_done{};
-};
-
-// It fails as requeue_from_step() does, and with `invalid` if `call_done` answers nothing.
-[[nodiscard]] STARLING_EXPORT Request<TaskInfo> requeue(const std::string& id,
-                                                        const RequeueOptions& options);
-
-// As requeue_with_dependents(). The options apply to the first task.
-[[nodiscard]] STARLING_EXPORT Request<RequeuedTasks> requeue_graph(const std::string& id,
-                                                                   const RequeueOptions& options);
 
 // Runs the handler of a suspended task again, although none of its waits has ended, so that new
 // code can wait for something else. This uses no attempt. The response lists no task if this one

@@ -27,7 +27,7 @@ template <>
 inline constexpr std::size_t most_listed<RefusedCall> = 2 * limits::page_items;
 
 STARLING_DESCRIBE(RefusedCall, name, error)
-STARLING_DESCRIBE(BeginReport, counts, suspend, keys, steps, refused)
+STARLING_DESCRIBE_LATER(BeginReport, (counts, suspend, keys, steps, refused), struck)
 STARLING_DESCRIBE(RequeuedTasks, tasks, count)
 STARLING_DESCRIBE(WokenTasks, tasks, more, last)
 
@@ -124,10 +124,9 @@ struct GraphRequeueAsk {
 
     std::string task;
     std::string from_step{};
-    std::optional<bool> call_done{};  // level 15
 
     Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
-    STARLING_FIELDS_LATER((task), from_step, call_done)
+    STARLING_FIELDS_LATER((task), from_step)
 };
 
 // It names a task, or else a skill.

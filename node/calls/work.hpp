@@ -35,11 +35,17 @@ inline constexpr std::size_t most_listed<TaskStep> = limits::task_steps;
 template <>
 inline constexpr std::size_t most_listed<StepKey> = limits::task_choices;
 
-STARLING_DESCRIBE(RunChoices, choices, replayed)
+template <>
+inline constexpr std::size_t most_listed<RecordedCall> = limits::task_choices;
+
+STARLING_DESCRIBE(Divergence, reason, build, call, recorded, unused, changed, next)
+STARLING_DESCRIBE(RecordedCall, name, kind, owned, inside, mark, build, left, before_save, newest,
+                  has_result, failed, built_on)
+STARLING_DESCRIBE_LATER(RunChoices, (choices, replayed), diverged)
 STARLING_DESCRIBE(StepKey, name, key, failures)
 STARLING_DESCRIBE_LATER(TaskReplay,
                         (choices, next_choice, key_suffix, keys, unfit, sent_ms, predates_choices),
-                        mesh)
+                        mesh, rules, saved_at, build, path)
 STARLING_DESCRIBE_LATER(TaskStep, (name, kind, value, details), at_ms)
 STARLING_DESCRIBE_LATER(TaskStepInfo, (name, kind, recorded_ms, bytes, summary, task), took,
                         failures, error, owned)
@@ -64,9 +70,11 @@ STARLING_DESCRIBE_LATER(TaskInfo,
                          agent, trace, deadline_left, offer, behind, worker, note, bids,
                          bids_omitted, finished_ms, payload_gone, stuck, waits, steps, step_count,
                          parent, after),
-                        failed_step, traceback, resumable, discarded_steps)
-STARLING_DESCRIBE(TaskQuery, after, max, state, newest, counts, states, skill, agent, node, trace,
-                  text, stuck, follows)
+                        failed_step, traceback, resumable, discarded_steps, diverged)
+STARLING_DESCRIBE_LATER(TaskQuery,
+                        (after, max, state, newest, counts, states, skill, agent, node, trace, text,
+                         stuck, follows),
+                        diverged)
 STARLING_DESCRIBE(TaskCounts, waiting, open, awarded, running, done, dead, cancelled, total, exact)
 STARLING_DESCRIBE(TaskPage, tasks, last, more, partial, counts)
 
@@ -288,10 +296,9 @@ struct DeadLetterRequeueAsk {
 
     std::string task;
     std::string from_step{};
-    std::optional<bool> call_done{};  // level 15
 
     Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
-    STARLING_FIELDS_LATER((task), from_step, call_done)
+    STARLING_FIELDS_LATER((task), from_step)
 };
 
 // Answered with a TaskInfo.
@@ -464,10 +471,20 @@ struct TaskStepAsk {
     STARLING_FIELDS(task, step)
 };
 
+// Level 15.
+struct TaskReplayAsk {
+    static constexpr Call call{498, Effect::none};
+    using Answer = Assignment;
+
+    std::string task;
+
+    STARLING_FIELDS(task)
+};
+
 using TaskAsks =
     std::tuple<TaskOfferAsk, TaskListAsk, TaskShowAsk, TaskCancelAsk, DeadLetterListAsk,
                DeadLetterShowAsk, DeadLetterRequeueAsk, DeadLetterDropAsk, BidsAsk, TaskWatchAsk,
-               TaskPeekAsk, TaskStepAsk, SubtaskResumeAsk, OutputPlaceAsk>;
+               TaskPeekAsk, TaskStepAsk, TaskReplayAsk, SubtaskResumeAsk, OutputPlaceAsk>;
 using WorkerAsks = std::tuple<TaskServeAsk, TaskFinishAsk, TaskFailAsk, TaskProgressAsk,
                               BidAnswerAsk, BidAnswersAsk, TaskDeclineAsk, TaskHandBackAsk,
                               WorkersDrainAsk, SlotLendAsk, TaskFailAndPauseAsk, PermitYieldAsk>;

@@ -18,7 +18,8 @@ namespace calls {
 Request<TaskPage> tasks(const TaskQuery& query) {
     const bool filters = query.state || !query.states.empty() || !query.skill.empty() ||
                          !query.agent.empty() || !query.node.empty() || !query.trace.empty() ||
-                         !query.text.empty() || query.stuck || !query.follows.empty();
+                         !query.text.empty() || query.stuck || query.diverged ||
+                         !query.follows.empty();
     if (filters || query.newest || query.counts) {
         return detail::request_of(node::TaskSearchAsk{query});
     }

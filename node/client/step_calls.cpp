@@ -122,12 +122,8 @@ Request<TaskInfo> requeue_from_step(const std::string& id, const std::string& na
     return detail::request_of(node::DeadLetterRequeueAsk{id, name});
 }
 
-Request<TaskInfo> requeue(const std::string& id, const RequeueOptions& options) {
-    return detail::request_of(node::DeadLetterRequeueAsk{id, options.from_step, options.call_done});
-}
-
-Request<RequeuedTasks> requeue_graph(const std::string& id, const RequeueOptions& options) {
-    return detail::request_of(node::GraphRequeueAsk{id, options.from_step, options.call_done});
+Request<Assignment> task_replay(const std::string& id) {
+    return detail::request_of(node::TaskReplayAsk{id});
 }
 
 Request<WokenTasks> wake_task(const std::string& id) {

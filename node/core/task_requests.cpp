@@ -5,6 +5,7 @@
 #include "node/services/output/emit_service.hpp"
 #include "node/services/steps/graph_service.hpp"
 #include "node/services/steps/step_service.hpp"
+#include "node/services/tasks/divergence.hpp"
 #include "node/services/tasks/task_budget.hpp"
 #include "node/services/tasks/task_service.hpp"
 #include "node/services/tasks/task_values.hpp"
@@ -50,24 +51,50 @@ void write_receipts(const Serving& request, const Award& named) {
         request.parts.the<StepService>().receipts().write(award->task, request.turn);
 }
 
-// A run that has met a call in doubt dead-letters its task, however its handler ends.
+void report_divergence(const Serving& request, const Award& named, Divergence given) {
+    const auto award = award_of(named);
+    RunSteps* run = award ? request.parts.the<StepService>().run_of(*award, request.turn) : nullptr;
+    if (run == nullptr) return;
+    const Divergence kept = trimmed_divergence(std::move(given));
+    if (request.parts.level.current() < level_15 || run->note_divergence(stored_divergence(kept)))
+        request.parts.the<WorkerService>().publish_diverged(*award, kept);
+}
+
 template <class Ask>
-std::optional<TaskFailAsk> failure_of_stopped(const Serving& request, const Ask& ask) {
-    const auto award = award_of(ask.award);
-    const Doubt* doubt =
-        award ? request.parts.the<StepService>().receipts().doubt_of(*award) : nullptr;
-    if (doubt == nullptr) return std::nullopt;
-    const Error& error = doubt->error;
-    TaskFailAsk failure{ask.award, error.name + ": " + error.message + "; " + error.hint, false};
-    failure.choices = ask.choices;
-    if constexpr (requires { ask.where; }) failure.where = ask.where;
-    return failure;
+void report_divergence_in(const Serving& request, const Ask& ask) {
+    if (!ask.choices || !ask.choices->diverged) return;
+    Divergence report = *ask.choices->diverged;
+    report.reason.clear();
+    report_divergence(request, ask.award, std::move(report));
+}
+
+// A stop is a suspension that ends at once, after which the task avoids the build of its worker.
+void stop_run(const Serving& request, const Award& named, const std::optional<RunChoices>& choices,
+              const Divergence& stop) {
+    const auto& [parts, call, turn] = request;
+    StepService& steps = parts.the<StepService>();
+    WorkerService& workers = parts.the<WorkerService>();
+    write_receipts(request, named);
+    steps.prepare_end(named, choices, std::nullopt, turn);
+    report_divergence(request, named, stop);
+    const auto award = award_of(named);
+    if (!award || parts.level.current() < level_15 || steps.run_of(*award, turn) == nullptr)
+        return workers.on(call, TaskDeclineAsk{named, stop.reason}, turn);
+    const auto suspend = [&workers, asked = call](const auction::Award& ended,
+                                                  Result<std::vector<auction::Wait>> waits,
+                                                  const Turn& later) {
+        if (!waits || waits->empty()) return workers.end_attempt_late(asked, ended, later);
+        workers.suspend(asked, ended, std::move(*waits), later, true);
+    };
+    workers.await_report(named, turn.now.boot_time);
+    steps.prepare(call, TaskSuspendAsk{named, {}, {}, RunChoices{}}, suspend, turn);
 }
 
 template <class Ask>
 void end_without_result(const Serving& request, const Ask& ask, const FailureTrace& where) {
     write_receipts(request, ask.award);
-    request.parts.the<StepService>().prepare_end(ask.award, ask.choices, where, request.turn);
+    request.parts.the<StepService>().prepare_end(ask.award, ask.choices, where, request.turn,
+                                                 std::same_as<Ask, TaskDeclineAsk>);
     request.parts.the<WorkerService>().on(request.call, ask, request.turn);
 }
 
@@ -94,6 +121,29 @@ void report_when_settled(const Serving& request, Ask ask) {
         on(Serving{*parts, call, later}, held);
     };
     steps.when_ready(*run, std::move(report), request.turn);
+}
+
+// Ends a run that has met a call in doubt, however its handler has ended. Other code stops the task,
+// and missing receipts dead-letter it.
+template <class Ask>
+bool ends_in_doubt(const Serving& request, const Ask& ask) {
+    const auto award = award_of(ask.award);
+    const Doubt* doubt =
+        award ? request.parts.the<StepService>().receipts().doubt_of(*award) : nullptr;
+    if (doubt == nullptr) return false;
+    const Error& error = doubt->error;
+    if (doubt->is_of_other_code()) {
+        Divergence stop{
+            .reason = error.message, .call = doubt->step_name(), .recorded = {doubt->step_name()}};
+        if (ask.choices && ask.choices->diverged) stop.build = ask.choices->diverged->build;
+        stop_run(request, ask.award, ask.choices, stop);
+        return true;
+    }
+    TaskFailAsk failure{ask.award, error.name + ": " + error.message + "; " + error.hint, false};
+    failure.choices = ask.choices;
+    if constexpr (requires { ask.where; }) failure.where = ask.where;
+    report_when_settled(request, std::move(failure));
+    return true;
 }
 
 }  // namespace
@@ -129,8 +179,8 @@ void on(const Serving& request, const TaskOfferAsk& ask) {
 
 // A wait that came with the call and is refused ends the attempt, because its caller has left it.
 void on(const Serving& request, const TaskSuspendAsk& ask) {
-    if (auto failure = failure_of_stopped(request, ask))
-        return report_when_settled(request, std::move(*failure));
+    if (ends_in_doubt(request, ask)) return;
+    report_divergence_in(request, ask);
     write_receipts(request, ask.award);
     const auto suspend = [parts = &request.parts, call = request.call,
                           opens = ask.wait.has_value()](const auction::Award& award,
@@ -171,11 +221,16 @@ void on(const Serving& request, const TaskFailAsk& ask) {
 }
 
 void on(const Serving& request, const TaskFailAndPauseAsk& ask) {
-    end_without_result(request, ask, {ask.where.escaped});
+    if (!ends_in_doubt(request, ask)) end_without_result(request, ask, {ask.where.escaped});
 }
 
 void on(const Serving& request, const TaskDeclineAsk& ask) {
-    end_without_result(request, ask, {});
+    if (ends_in_doubt(request, ask)) return;
+    if (!ask.choices || !ask.choices->diverged) return end_without_result(request, ask, {});
+    Divergence stop = *ask.choices->diverged;
+    if (!ask.reason.empty()) stop.reason = ask.reason;
+    if (stop.reason.empty()) stop.reason = "the run has left the recorded path";
+    stop_run(request, ask.award, ask.choices, stop);
 }
 
 void on(const Serving& request, const TaskHandBackAsk& ask) {
@@ -186,7 +241,6 @@ void on(const Serving& request, const TaskHandBackAsk& ask) {
 void on(const Serving& request, const DeadLetterRequeueAsk& ask) {
     const auto& [parts, call, turn] = request;
     auto fault = ask.from_step.empty() ? std::nullopt : parts.level.refusal(level_14, parts.gossip);
-    if (ask.call_done) fault = parts.level.refusal(level_15, parts.gossip);
     if (fault) return refuse_with(request, *fault);
     parts.the<TaskService>().on(call, ask, turn);
 }
@@ -230,15 +284,14 @@ void offer_again(const Serving& request, const TaskOfferAsk& ask) {
 }
 
 void serve_report(const Serving& request, TaskFinishAsk ask) {
-    if (auto failure = failure_of_stopped(request, ask))
-        return report_when_settled(request, std::move(*failure));
+    if (ends_in_doubt(request, ask)) return;
+    report_divergence_in(request, ask);
     report_when_settled(request, std::move(ask));
 }
 
 void serve_report(const Serving& request, TaskFailAsk ask) {
     if (const auto fault = fault_in_outage(request, ask)) return refuse_with(request, *fault);
-    if (auto failure = failure_of_stopped(request, ask)) ask = std::move(*failure);
-    report_when_settled(request, std::move(ask));
+    if (!ends_in_doubt(request, ask)) report_when_settled(request, std::move(ask));
 }
 
 template <class Ask>

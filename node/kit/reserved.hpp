@@ -22,8 +22,9 @@ inline constexpr std::string_view mail_types = "starling/mail/";
 inline constexpr std::string_view receipt_types = "starling/receipt/";
 inline constexpr std::string_view gap_types = "starling/gap/";
 inline constexpr std::string_view stuck_types = "starling/stuck/";
+inline constexpr std::string_view diverged_types = "starling/diverged/";
 
-// The agent under which nodes publish the events of the last two kinds.
+// The agent under which nodes publish the events of the last three kinds.
 inline constexpr std::string_view mesh_agent = "starling";
 
 // The prefix of the service's records that the key lies under, or an empty view. Clients cannot

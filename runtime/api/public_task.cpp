@@ -120,6 +120,10 @@ const std::string& Task::skill() const {
     return assigned_->assignment.skill;
 }
 
+const Assignment& Task::assignment() const {
+    return assigned_->assignment;
+}
+
 const Value& Task::payload() const {
     return assigned_->assignment.payload;
 }

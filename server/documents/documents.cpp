@@ -108,6 +108,7 @@ Value::Map document_of(const TaskOffer& offer) {
 Value::Map document_of(const TaskInfo& task) {
     Value::Map document = all_fields(task);
     if (!task.result) document.erase("result");
+    if (!task.diverged) document.erase("diverged");
     if (!task.offer) document.erase("offer");
     if (task.discarded_steps == 0) document.erase("discarded_steps");
     const TaskCause cause = task.state == TaskState::dead ? task_cause(task.why) : TaskCause::none;
@@ -117,26 +118,30 @@ Value::Map document_of(const TaskInfo& task) {
 }
 
 Value::Map document_of(const Task& task) {
-    Value::Map document{{"id", task.award().task},
-                        {"epoch", task.award().epoch},
-                        {"skill", task.skill()},
-                        {"payload", task.payload()},
-                        {"key", task.key()},
-                        {"scheduled_at", time_value(scheduled_ms(task.key()))},
-                        {"trace", task.trace()},
-                        {"traceparent", task.traceparent()},
-                        {"attempt", number_value(task.attempt())},
-                        {"deadline_ms", ms_value(task.deadline())},
-                        {"run_limit_ms", ms_value(task.run_limit())},
-                        {"agent", task.agent()},
-                        {"deadline_left_ms", ms_value(task.deadline_left())},
-                        {"behind", task.behind()},
-                        {"bid", shown("bid", task.bid())}};
-    if (!task.steps().empty()) document["steps"] = shown("steps", task.steps());
-    if (!task.saved().is_null()) document["saved"] = task.saved();
-    if (!task.inputs().empty()) document["inputs"] = values_by_name(task.inputs());
-    if (!task.feedback().empty()) document["feedback"] = texts_value(task.feedback());
-    if (task.replay()) document["replay"] = document_of(*task.replay());
+    return document_of(task.assignment());
+}
+
+Value::Map document_of(const Assignment& task) {
+    Value::Map document{{"id", task.award.task},
+                        {"epoch", task.award.epoch},
+                        {"skill", task.skill},
+                        {"payload", task.payload},
+                        {"key", task.key},
+                        {"scheduled_at", time_value(scheduled_ms(task.key))},
+                        {"trace", task.trace},
+                        {"traceparent", task.traceparent},
+                        {"attempt", number_value(task.attempt)},
+                        {"deadline_ms", ms_value(task.deadline)},
+                        {"run_limit_ms", ms_value(task.run_limit)},
+                        {"agent", task.agent},
+                        {"deadline_left_ms", ms_value(task.deadline_left)},
+                        {"behind", task.behind},
+                        {"bid", shown("bid", task.bid)}};
+    if (!task.steps.empty()) document["steps"] = shown("steps", task.steps);
+    if (!task.saved.is_null()) document["saved"] = task.saved;
+    if (!task.inputs.empty()) document["inputs"] = values_by_name(task.inputs);
+    if (!task.feedback.empty()) document["feedback"] = texts_value(task.feedback);
+    if (task.replay) document["replay"] = document_of(*task.replay);
     return document;
 }
 
@@ -163,6 +168,13 @@ Value::Map document_of(const TaskChoice& choice) {
     for (const auto& [name, value] : defaults) {
         if (name != "number" && name != "how" && document[name] == value) document.erase(name);
     }
+    return document;
+}
+
+Value::Map document_of(const RecordedCall& call) {
+    Value::Map document = all_fields(call);
+    if (!call.owned.empty()) document["kind"] = call.owned;
+    document.erase("owned");
     return document;
 }
 

@@ -35,6 +35,8 @@ namespace starling::cli {
 [[nodiscard]] Value::Map document_of(const TaskStep& step);  // `at_ms` is a number
 [[nodiscard]] Value::Map document_of(const TaskChoice& choice);  // without default values
 [[nodiscard]] Value::Map document_of(const TaskReplay& replay);  // `sent_ms` is a number
+[[nodiscard]] Value::Map document_of(const Assignment& task);
+[[nodiscard]] Value::Map document_of(const RecordedCall& call);
 [[nodiscard]] Value::Map document_of(const TaskStepInfo& info);
 [[nodiscard]] Value::Map document_of(const TaskWaitInfo& info);
 [[nodiscard]] Value::Map document_of(const Award& award, TaskStop why);

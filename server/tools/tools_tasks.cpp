@@ -32,6 +32,7 @@ Value::Map shown_task(const TaskInfo& task) {
     if (!task.winner.empty()) shown["worker"] = "node " + task.winner.substr(0, 8);
     if (!task.worker.empty()) shown["worker"] = task.worker;
     if (!task.note.empty()) shown["progress"] = task.note;
+    if (task.diverged) shown["diverged"] = task.diverged->reason + "; " + task.diverged->next;
     if (task.stuck) shown["stuck"] = true;
     if (!task.parent.empty()) shown["parent"] = task.parent;
     if (task.result) shown["result"] = *task.result;
@@ -177,6 +178,7 @@ void show_work(ToolCall& call) {
 void list_work(ToolCall& call) {
     TaskQuery query;
     query.state = named_in<TaskState>(call.arguments, "state");
+    query.diverged = call.arguments.flag("diverged");
     query.stuck = call.arguments.flag("stuck");
     query.follows = call.arguments.text("follows");
     query.after = call.arguments.text("after");
@@ -351,7 +353,8 @@ void fail_work(ToolCall& call) {
 }
 
 const std::string task_members =
-    "task state skill? key? why? offered_by? worker? progress? stuck?:bool parent? result?:any";
+    "task state skill? key? why? offered_by? worker? progress? stuck?:bool diverged? parent? "
+    "result?:any";
 const std::string bid_list =
     "[(agent? node outcome reason? cost?:number seconds?:number confidence?:number "
     "reliability?:number score?:number)]";
@@ -411,6 +414,7 @@ const std::vector<Tool> task_tool_table{
      "items:[(" + task_members + ")] more_after? partial?:bool",
      {one_of("state", "filter; dead means dead-lettered",
              "{waiting,open,awarded,running,done,dead,cancelled}"),
+      {"diverged", "only tasks that new code has stopped", Field::flag},
       {"stuck", "only tasks that hang or wait long for a lock", Field::flag},
       {"follows", "only subtasks and dependents of this task"},
       ranged("max", "page size", {1, 100}, 20),

@@ -46,7 +46,7 @@ TEST_CASE("only other code on the keys of an unclaimed receipt is in doubt") {
     CHECK(receipts.find(receipt_of_call("second", 4, "a=2")).kind == FoundReceipt::nothing);
 }
 
-TEST_CASE("a gap stops a new call when ids no longer cover it, until an operator accepts that") {
+TEST_CASE("a gap stops a new call when ids no longer cover it, until its mark accepts that") {
     Receipts receipts;
     receipts.put(receipt_of_call("", 1));
     Receipt call = receipt_of_call("late", 2);
@@ -54,9 +54,9 @@ TEST_CASE("a gap stops a new call when ids no longer cover it, until an operator
     CHECK(receipts.find(receipt_of_call("edited", 3, "a=2")).kind == FoundReceipt::doubt);
     call.made_ms = ids_trusted_ms;
     CHECK(receipts.find(call).kind == FoundReceipt::doubt);
-    receipts.resolve({}, true);
+    receipts.resolve(true);
     CHECK(receipts.find(call).kind == FoundReceipt::doubt);
-    receipts.resolve({}, false);
+    receipts.resolve(false);
     CHECK(receipts.find(call).kind == FoundReceipt::nothing);
 }
 

@@ -50,6 +50,7 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
     TaskInfo task;
     task.result.emplace();
     task.offer.emplace();
+    task.diverged.emplace();
     task.state = TaskState::dead;
     task.why = "deadline: no result in time";
     task.discarded_steps = 1;
@@ -82,6 +83,8 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
         {"TaskStepInfo", names_of(TaskStepInfo{})},
         {"TaskWaitInfo", names_of(TaskWaitInfo{})},
         {"TaskReplay", names_of(TaskReplay{})},
+        {"RecordedCall", names_of(RecordedCall{})},
+        {"Divergence", names_of(Divergence{})},
         {"StepKey", names_of(StepKey{})},
         {"BeginReport", names_of(BeginReport{})},
         {"WaitReport", names_of(WaitReport{})},

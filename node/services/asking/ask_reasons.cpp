@@ -79,6 +79,7 @@ std::string unanswered_reason(const std::optional<auction::TaskView>& task, bool
         case WaitReason::lock:
         case WaitReason::reservation:
         case WaitReason::order:
+        case WaitReason::diverged:
         case WaitReason::vote:
             break;
     }

@@ -180,7 +180,8 @@ bool is_for_group(std::string_view group, std::string_view handled, std::string_
 
 Result<void> check_own_type(std::string_view type, const Value& contents, std::string_view agent) {
     if (!type.starts_with(reserved_prefix)) return {};
-    const bool is_of_node = type.starts_with(gap_types) || type.starts_with(stuck_types);
+    const bool is_of_node = type.starts_with(gap_types) || type.starts_with(stuck_types) ||
+                            type.starts_with(diverged_types);
     if (is_of_node && agent == mesh_agent) return {};
     const bool is_fine = !agent.empty() && (is_mail(type) ? text_in(contents, "subject") == agent
                                                           : type == receipt_type(agent));

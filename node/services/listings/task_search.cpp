@@ -100,6 +100,7 @@ Result<auction::SearchRequest> TaskSearchService::request_for(const TaskQuery& q
     if (!after) return tl::unexpected(after.error());
     auction::TaskFilter filter{0, query.skill, query.agent, query.trace, {}, query.text};
     filter.is_stuck = query.stuck;
+    filter.is_diverged = query.diverged;
     if (!query.follows.empty()) filter.follows = task_named(query.follows);
     if (query.state) filter.states = auction::TaskFilter::bit_of(*query.state);
     for (const TaskState state : query.states) filter.states |= auction::TaskFilter::bit_of(state);
@@ -116,6 +117,11 @@ Result<auction::SearchRequest> TaskSearchService::request_for(const TaskQuery& q
 void TaskSearchService::on(CallId call, const TaskSearchAsk& ask, const Turn& turn) {
     const auto request = request_for(ask.query);
     if (!request) return turn.out.answer(call, Failed{request.error()});
+    if (ask.query.diverged && !auctions_.members().has_level_15()) {  // no task can be stopped yet
+        TaskPage none;
+        if (ask.query.counts) none.counts.emplace().exact = true;
+        return turn.out.answer(call, Ok{std::move(none)});
+    }
     if (searches_.size() >= searches_max) return turn.out.answer(call, too_many_calls());
     begin_round(
         {.call = call, .request = *request, .max = request->limit, .has_counts = request->counts},

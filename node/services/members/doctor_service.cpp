@@ -77,13 +77,17 @@ void DoctorService::diagnose(CallId call, const ProtocolRefusals& refusals,
     }
     round.survey = {gossip_, std::move(probed), {patience, probe_pause, true}, now};
     rounds_[++last_round_] = std::move(round);
-    calls_.ask(TaskSearchAsk{{.max = 1, .counts = true, .stuck = true}},
-               [this, number = last_round_](const Result<TaskPage>& page, const Turn& later) {
-                   const auto open = rounds_.find(number);
-                   if (open == rounds_.end()) return;
-                   open->second.stuck_tasks = page && page->counts ? page->counts->total : 0;
-                   advance(number, open->second, later);
-               });
+    const auto count = [&](const TaskQuery& query, std::optional<std::uint64_t> Round::*total) {
+        calls_.ask(TaskSearchAsk{query}, [this, total, number = last_round_](
+                                             const Result<TaskPage>& page, const Turn& later) {
+            const auto open = rounds_.find(number);
+            if (open == rounds_.end()) return;
+            open->second.*total = page && page->counts ? page->counts->total : 0;
+            advance(number, open->second, later);
+        });
+    };
+    count({.max = 1, .counts = true, .stuck = true}, &Round::stuck_tasks);
+    count({.max = 1, .counts = true, .diverged = true}, &Round::diverged_tasks);
 }
 
 // The pin is the last word of the claim's attributes (kit/api_endpoint.hpp).
@@ -156,7 +160,7 @@ void DoctorService::on_tick(const Turn& turn) {
 void DoctorService::advance(std::uint64_t number, Round& round, const Turn& turn) {
     round.is_probed = round.is_probed || round.survey.is_over(turn.now.boot_time);
     if (!round.is_probed) return round.survey.send_due(Checkup{number, boot_ms_of(turn.now)}, turn);
-    if (!round.stuck_tasks || std::exchange(round.is_over, true)) return;
+    if (!round.stuck_tasks || !round.diverged_tasks || std::exchange(round.is_over, true)) return;
     calls_.ask(StatusAsk{}, [this, number](const auto& status, const Turn& later) {
         conclude(number, status.value_or(Status{}), later);
     });
@@ -187,6 +191,7 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
         (finding.check.empty() ? examination.ahead : examination.others)
             .push_back(std::move(finding));
     examination.stuck_tasks = round.stuck_tasks.value_or(0);
+    examination.diverged_tasks = round.diverged_tasks.value_or(0);
     examination.certificate = certificate_;
     examination.is_journal_deleted = health_.is_journal_deleted;
     examination.cluster = cluster_;

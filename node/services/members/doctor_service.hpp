@@ -90,6 +90,7 @@ private:
         std::map<NodeId, ProbedPeer> peers{};
         std::size_t unprobed = 0;
         std::optional<std::uint64_t> stuck_tasks{};  // nothing: they are being counted
+        std::optional<std::uint64_t> diverged_tasks{};
         bool is_probed = false;
         bool is_over = false;  // it waits only for this node's status
     };

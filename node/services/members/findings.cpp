@@ -403,13 +403,22 @@ Findings check_versions(const Examination& exam) {
 }
 
 Findings check_tasks(const Examination& exam) {
-    if (exam.stuck_tasks == 0) return {};
-    return {finding_about(
+    Findings found;
+    if (exam.diverged_tasks > 0) {
+        found.push_back(finding_about(
+            {}, Severity::warning, "tasks_diverged",
+            "new code has stopped " + std::to_string(exam.diverged_tasks) +
+                (exam.diverged_tasks == 1 ? " task" : " tasks"),
+            "see starling task ls --diverged and task show; roll back, or deploy changed="));
+    }
+    if (exam.stuck_tasks == 0) return found;
+    found.push_back(finding_about(
         {}, Severity::warning, "tasks_stuck",
         std::to_string(exam.stuck_tasks) + (exam.stuck_tasks == 1 ? " task has" : " tasks have") +
             " made no progress, or waited for a lock or a reservation, for longer than stuck_after",
         "list them with starling task ls --stuck, and the holders of locks with starling task "
-        "locks; if tasks wait for each other, cancel one of them")};
+        "locks; if tasks wait for each other, cancel one of them"));
+    return found;
 }
 
 // Tools renew a certificate when a third of its lifetime is left, which may be only hours.

@@ -66,6 +66,7 @@ struct Examination {
 
     std::set<std::string> unresolved{};  // the HOST:PORT of such names
     std::uint64_t stuck_tasks = 0;
+    std::uint64_t diverged_tasks = 0;
     std::vector<Finding> others{};  // complete ones, which other services have made
 };
 

@@ -223,6 +223,14 @@ void add_attention(Overview& overview, const MeshSurvey& survey, std::uint64_t d
                          "reservation, for longer than its skill's stuck_after.",
                          "starling task ls --stuck"});
     }
+    if (const std::uint64_t count = survey.diverged.counts.value_or(TaskCounts{}).total;
+        count > 0) {
+        items.push_back({"tasks_diverged", Severity::warning, "tasks", "diverged",
+                         "New code has stopped " + plural_of(count, "task"),
+                         "A stopped task could repeat recorded work. It continues after a "
+                         "rollback, or after a deploy with changed=.",
+                         "starling task ls --diverged"});
+    }
     attend_to_gauges(items, overview);
     const std::uint64_t listed = std::min<std::uint64_t>(survey.questions.open, questions.size());
     overview.attention_total = items.size() + survey.questions.open - listed;

@@ -90,6 +90,8 @@ void OverviewService::begin(CallId call, const ActivityWindow& window, const Tur
     read_into(number, QuestionListAsk{{.max = overview_questions}}, &MeshSurvey::questions);
     read_into(number, ContestsAsk{}, &MeshSurvey::conflicts);
     read_into(number, TaskSearchAsk{{.max = 1, .counts = true, .stuck = true}}, &MeshSurvey::stuck);
+    read_into(number, TaskSearchAsk{{.max = 1, .counts = true, .diverged = true}},
+              &MeshSurvey::diverged);
 }
 
 void OverviewService::measure_groups(BootTime now) {

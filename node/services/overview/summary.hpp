@@ -40,6 +40,7 @@ struct MeshSurvey {
     QuestionPage questions{};
     ContestPage conflicts{};
     TaskPage stuck{};                   // only its counts matter
+    TaskPage diverged{};                // likewise
     std::optional<GroupList> groups{};  // nothing: the first measurement is still running
     std::vector<std::string> former_workers{};
     std::set<std::string> stalled{};  // ids of members that have paused for their disks

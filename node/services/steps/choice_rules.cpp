@@ -46,9 +46,7 @@ std::vector<auction::LoggedChoices> report_of_failure(const CallHistory& history
             parts.push_back({.struck = {name}});
         }
     }
-    const bool strikes = std::ranges::any_of(history.calls(), [&](const auto& call) {
-        return history.is_retried_by_attempt(call.first);
-    });
+    const bool strikes = !history.retried_after(trace.escaped).empty();
     if (!strikes && is_same_field(kept, history.last_failure())) return {};
     parts.front().failure = std::move(kept);
     return parts;

@@ -71,7 +71,7 @@ void GraphService::on(CallId call, const GraphRequeueAsk& ask, const Turn& /*tur
                [this, call, ask](const Result<TaskInfo>& root, const Turn& turn) {
                    if (!root) return turn.out.answer(call, Failed{root.error()});
                    requeues_[call] = {root->id, root->state == TaskState::dead, {root->id}};
-                   requeues_[call].of_root = {root->id, ask.from_step, ask.call_done};
+                   requeues_[call].of_root = {root->id, ask.from_step};
                    search(call, {});
                });
 }

@@ -28,6 +28,11 @@ std::size_t Receipt::bytes() const {
            node.size() + response.size();
 }
 
+std::string Doubt::step_name() const {
+    const std::string name = step.substr(step.find('/') + 1);
+    return name.substr(0, name.rfind("/restart-"));
+}
+
 bool is_other_code(std::string_view one, std::string_view other) {
     while (!one.empty()) {
         const auto [part, name_size] = take_code_part(one);
@@ -60,14 +65,6 @@ void Receipts::put(Receipt receipt) {
     Kept& kept = kept_[receipt.id];
     if (kept.place == 0) kept.place = ++places_;
     kept.receipt = std::move(receipt);
-}
-
-void Receipts::resolve(const Doubt& doubt, bool is_done) {
-    if (doubt.earlier_shape) {
-        resolved_.emplace_back(doubt, is_done);
-    } else if (!is_done) {
-        put({.state = ReceiptState::refused});
-    }
 }
 
 std::uint64_t Receipts::origin_of(std::uint64_t arguments) const {
@@ -109,10 +106,6 @@ const Receipts::Kept* Receipts::same_call(const Execution& execution, const Rece
 Receipts::Found Receipts::under_other_code(const Execution& execution, const Receipt& call) const {
     const auto differs = [&](const std::string& code) { return is_other_code(code, call.code); };
     if (call.is_gap() || std::ranges::none_of(codes_, differs)) return {};  // I1
-    const auto answer = std::find_if(resolved_.rbegin(), resolved_.rend(), [&](const auto& each) {
-        return each.first.shape == call.shape && !differs(each.first.code);
-    });
-    const bool is_answered = answer != resolved_.rend();
     Found found;
     for (const auto& [place, id] : execution.unclaimed) {
         const Receipt& receipt = kept_.at(id).receipt;
@@ -121,10 +114,9 @@ Receipts::Found Receipts::under_other_code(const Execution& execution, const Rec
             if (call.chosen == receipt.chosen) return {Found::earlier, id};
             continue;
         }
-        if (is_answered && !answer->second) continue;
-        if (is_answered && answer->first.earlier_shape == receipt.shape)
-            return {Found::declared, id};
-        if (found.kind == Found::nothing) found = {Found::doubt, id};
+        if (reuses_ == false) continue;
+        if (reuses_ && receipt.shape == call.shape) return {Found::declared, id};
+        if (found.kind == Found::nothing) found = {reuses_ ? Found::declared : Found::doubt, id};
     }
     return found;
 }
@@ -147,7 +139,7 @@ Receipts::Found Receipts::find(const Receipt& call) {
         return execution.found[call.id] = found;
     }
     const Receipt* gap = at({});
-    if (gap != nullptr && gap->execution != call.execution &&
+    if (gap != nullptr && reuses_ != false && gap->execution != call.execution &&
         (gap->is_old(call.made_ms) || is_other_code(gap->code, call.code))) {
         return {Found::doubt};
     }

@@ -4,8 +4,8 @@
 //
 //   1. the oldest receipt whose captured values, before or after its call, lead to its own
 //   2. the receipt with its id
-//   3. under other code, a receipt on one of its keys that has its chosen id, or that an operator
-//      has declared to be this call
+//   3. under other code, a receipt on one of its keys that has its chosen id, or any if the step's
+//      mark says `reuse`
 //
 // A call that claims nothing is new. It is in doubt if other code has left an unclaimed receipt on
 // one of its keys, or if receipts are missing that the node's ids no longer replace.
@@ -81,15 +81,15 @@ struct LoggedReceipts {
     STARLING_FIELDS(step, receipts)
 };
 
-// LoggedChoices::doubt: the call at which the task has stopped.
+// The call at which a run has stopped.
 struct Doubt {
     std::string step;  // its key
-    std::string code{};
-    std::uint64_t shape = 0;
-    std::optional<std::uint64_t> earlier_shape{};  // nothing: it has met a gap
     Error error{};
 
-    STARLING_FIELDS(step, code, shape, earlier_shape, error)
+    // Otherwise the step has lacked receipts under the same code.
+    [[nodiscard]] bool is_of_other_code() const { return error.name == "call_changed"; }
+
+    [[nodiscard]] std::string step_name() const;
 };
 
 // Whether two values of StepContext::code give one name different hashes.
@@ -102,7 +102,7 @@ public:
             nothing,   // the call is new, and `id` is that of its receipt
             own,       // of this execution
             earlier,   // claimed
-            declared,  // claimed, because an operator has said that the call is done
+            declared,  // claimed, because the step's mark says `reuse`
             doubt,
         };
 
@@ -119,8 +119,8 @@ public:
     // Adds, replaces or withdraws a receipt.
     void put(Receipt receipt);
 
-    // An operator's answer. It covers each call with the code and the shape of the one in doubt.
-    void resolve(const Doubt& doubt, bool is_done);
+    // The `changed` of the step's mark: whether the calls of other code stand for the new ones.
+    void resolve(bool reuses) { reuses_ = reuses; }
 
 private:
     struct Kept {
@@ -143,7 +143,7 @@ private:
     std::set<std::string> codes_;
     std::map<std::uint64_t, std::uint64_t> origins_;  // arguments, and the first that led to them
     std::map<std::uint64_t, Execution> executions_;
-    std::vector<std::pair<Doubt, bool>> resolved_;
+    std::optional<bool> reuses_;
 };
 
 }  // namespace starling::node

@@ -80,7 +80,7 @@ bool is_allowed_in_doubt(const RunSteps& run, const StepRecordAsk& ask, const st
     for (std::vector left{ask.step}; !left.empty();) {
         const std::string name = std::move(left.back());
         left.pop_back();
-        if (run.history.key_of(run.award.task, run.first_life, name).key == key) return false;
+        if (run.key_of(name) == key) return false;
         const CallRecord* call = run.history.find(name);
         if (call == nullptr) continue;
         for (const std::string& inner : call->nested) {
@@ -162,8 +162,17 @@ std::optional<Error> RunSteps::choose(const TaskChoice& choice) {
     if (!has_room(bytes)) return too_many_step_bytes();
     unwritten_bytes_ += bytes;
     unwritten.choices.push_back(choice);
+    if (std::exchange(is_first, false)) unwritten.rules = history.rules();
+    may_strike =
+        may_strike || choice.how == ChoiceKind::failed || choice.how == ChoiceKind::gave_up;
     history.add(choice);
     return std::nullopt;
+}
+
+bool RunSteps::note_divergence(Bytes stored) {
+    if (stored == history.divergence()) return false;
+    if (has_room(stored.size())) unwritten.diverged = std::move(stored);
+    return true;
 }
 
 bool RunSteps::has_unwritten() const {
@@ -190,6 +199,7 @@ std::optional<auction::LogEntry> RunSteps::take_unwritten(std::uint64_t now_ms) 
 
 BeginReport RunSteps::report_on(const CallsBeginAsk& ask, std::vector<RefusedCall> refused) {
     BeginReport report{.counts = true, .refused = std::move(refused)};
+    report.struck = history.struck_by(ask.choices.choices);
     std::set<std::string> reported;
     const auto add_result = [&](const std::string& name, TaskStepKind kind) {
         const NamedStep* step = find(name);

@@ -78,6 +78,8 @@ public:
     [[nodiscard]] std::optional<Error> choose(const TaskChoice& choice);
     // Returns the entry for `unwritten` unless that is empty, and counts its bytes.
     [[nodiscard]] std::optional<auction::LogEntry> take_unwritten(std::uint64_t now_ms);
+    // Keeps a stop or a report for the next write. Returns false if it is the task's last one.
+    bool note_divergence(Bytes stored);
     [[nodiscard]] bool has_unwritten() const;
     [[nodiscard]] bool has_room(std::size_t bytes) const;
 
@@ -91,6 +93,10 @@ public:
     void free_event(NamedStep& step);
 
     [[nodiscard]] bool has_taken(std::uint64_t event) const { return taken_.contains(event); }
+
+    [[nodiscard]] std::string key_of(const std::string& step) const {
+        return history.key_of(award.task, first_life, step).key;
+    }
 
     [[nodiscard]] bool holds_lock() const;
 
@@ -116,6 +122,8 @@ public:
     std::map<std::string, auction::Wait> releasing;  // nor before these given-up waits are released
     std::vector<std::function<void(RunSteps* run, const Turn& turn)>> after_releases;
     bool makes_progress = true;  // its new steps reset the count of attempts
+    bool is_first = false;       // its first choice must record the rules of the task
+    bool may_strike = false;     // it has met a failure, or has replayed a call
 
 private:
     void note_event(const auction::LogEntry& entry);

@@ -5,6 +5,7 @@
 #include "base/characters.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/step_ids.hpp"
+#include "node/services/tasks/owned_blocks.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -29,12 +30,14 @@ Error error_for_doubt(const std::string& key, const Receipt& call, const Receipt
         return {ErrorCode::conflict, is_changed ? "call_changed" : "steps_full",
                 step_in_words(key) + " made more calls than a task has receipts for, and its " +
                     "next try could repeat them",
-                "to accept that, run starling dead requeue ID --call-done no", Changed::no};
+                is_changed ? "roll back, or deploy changed={STEP: \"repeat\"}"
+                           : "to accept that, run starling dead requeue ID",
+                Changed::no};
     }
     return {ErrorCode::conflict, "call_changed",
             "other code made the " + earlier.label + " in " + step_in_words(key) +
                 ", and the new call may repeat it",
-            "check its effect, then run starling dead requeue ID --call-done yes|no", Changed::no};
+            R"(roll back, or deploy changed={STEP: "reuse"} or "repeat")", Changed::no};
 }
 
 }  // namespace
@@ -63,17 +66,12 @@ StepReceipts::Run* StepReceipts::run_of(const TaskId& task) {
 
 void StepReceipts::read(Run& run, const auction::LogEntries& log) {
     Decoder decoder;
-    std::uint32_t doubted_in = 0;
     for (const auction::LogEntry& entry : log) {
         if (!entry.is_choices()) continue;
         const auto logged = decoded<auction::LoggedChoices>(decoder, entry.details);
         if (!logged) continue;
-        if (logged->call_done && run.doubt)
-            run.steps[run.doubt->step].receipts.resolve(*run.doubt, *logged->call_done);
-        if (!logged->doubt.empty()) {
-            run.doubt = decoded<Doubt>(decoder, logged->doubt);
-            doubted_in = logged->life;
-        }
+        if (!logged->gap.empty() && logged->life < run.award.epoch.life())
+            run.steps[logged->gap].receipts.put({.state = ReceiptState::refused});
         if (logged->receipts.empty()) continue;
         auto part = decoded<LoggedReceipts>(decoder, logged->receipts);
         if (!part) continue;
@@ -84,11 +82,18 @@ void StepReceipts::read(Run& run, const auction::LogEntries& log) {
             step.receipts.put(std::move(receipt));
         }
     }
-    if (doubted_in != run.award.epoch.life()) run.doubt.reset();
 }
 
-void StepReceipts::load(const TaskId& task) {
-    static_cast<void>(run_of(task));
+bool StepReceipts::is_unwinding(const auction::Award& award, const TaskChoice& choice) const {
+    const bool unwinds = choice.how == ChoiceKind::failed || choice.how == ChoiceKind::gave_up ||
+                         is_about_block(choice);
+    const Doubt* doubt = unwinds ? doubt_of(award) : nullptr;
+    return doubt != nullptr && doubt->is_of_other_code();
+}
+
+void StepReceipts::on_began(const TaskId& task, const std::string& step, const Value& changed) {
+    if (changed != Value("reuse") && changed != Value("repeat")) return;
+    if (Run* run = run_of(task)) run->steps[step].receipts.resolve(changed == Value("reuse"));
 }
 
 const Doubt* StepReceipts::doubt_of(const auction::Award& award) const {
@@ -191,10 +196,11 @@ ReceiptVerdict StepReceipts::recall(CallId call, const StepContext& context, Onc
 
 Error StepReceipts::stop(Run& run, const std::string& key, const Receipt& call,
                          const Receipt& earlier, const Turn& turn) {
-    run.doubt = {key, call.code, call.shape, {}, error_for_doubt(key, call, earlier)};
-    if (!earlier.is_gap()) run.doubt->earlier_shape = earlier.shape;
-    const auction::LoggedChoices logged{.life = run.award.epoch.life(),
-                                        .doubt = encoded(*run.doubt)};
+    run.doubt = {key, error_for_doubt(key, call, earlier)};
+    if (run.doubt->is_of_other_code()) return run.doubt->error;
+    write(run, key, run.steps.at(key),
+          here_.here(turn));  // a requeue withdraws the gap before this entry
+    const auction::LoggedChoices logged{.life = run.award.epoch.life(), .gap = key};
     auctions_.write_log(
         run.award,
         {.position = {}, .entry = logged.entry(wall_ms(turn.now.wall)), .is_progress = false},

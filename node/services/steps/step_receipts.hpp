@@ -7,7 +7,7 @@
 //   I1  A step that succeeds within two seconds writes nothing.
 //   I2  A receipt enters the log before the failure of its step, and leaves this node only after
 //       the write that it stands for is durable.
-//   I3  After a call in doubt, no run of that life makes such a call or completes the task.
+//   I3  After a call in doubt, its run makes no such call and does not complete the task.
 //   I4  Receipts take at most bytes_max of a log. A step that needs more records a gap.
 //
 // Errors: call_changed, offered_elsewhere, steps_full. Not thread safe.
@@ -40,8 +40,10 @@ public:
 
     // I3. Null unless the run has stopped.
     [[nodiscard]] const Doubt* doubt_of(const auction::Award& award) const;
-    // Reads the log of a run now, so that doubt_of() knows what an earlier run has met.
-    void load(const TaskId& task);
+    // Whether the choice only says how a run unwinds that other code's call has stopped.
+    [[nodiscard]] bool is_unwinding(const auction::Award& award, const TaskChoice& choice) const;
+    // Takes the `changed` from the mark of a step that begins.
+    void on_began(const TaskId& task, const std::string& step, const Value& changed);
 
     [[nodiscard]] bool has_run_of(const TaskId& task) const { return runs_.contains(task); }
 

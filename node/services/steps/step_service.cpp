@@ -61,7 +61,7 @@ Result<RunSteps*> StepService::run_for(const auction::Award& award, const Turn& 
     RunSteps& run = runs_.emplace(award.task, std::move(fresh)).first->second;
     for (const auto& [name, wait] : std::map(run.releasing)) release({award, name}, turn);
     blocks_.catch_up(run, turn);
-    if (run.history.is_in_doubt()) receipts_.load(award.task);
+    run.is_first = level_.current() >= level_15 && run.history.take_second_rules();
     return &run;
 }
 
@@ -124,11 +124,14 @@ void StepService::end_run(const TaskId& task, const Turn& turn) {
 
 std::optional<Error> StepService::take_choices(RunSteps& run, const std::optional<RunChoices>& sent,
                                                const Turn& turn) {
-    if (sent && sent->replayed) run.makes_progress = true;
+    if (sent && sent->replayed) run.makes_progress = run.may_strike = true;
     if (!sent || level_.current() < level_14) return std::nullopt;
     const std::uint64_t urgent = run.urgent;
     for (const TaskChoice& choice : sent->choices) {
         if (choice.number < run.history.next_choice()) continue;
+        if (receipts_.is_unwinding(run.award, choice)) continue;
+        if (const Value& changed = choice.value["changed"]; !changed.is_null())
+            receipts_.on_began(run.award.task, run.key_of(choice.name), changed);
         const bool discards = run.history.discards(choice);
         if (auto fault = fault_in_block_choice(run, choice)) {
             run.history.skip(choice);
@@ -185,7 +188,7 @@ RunSteps* StepService::end_blocks(const Award& award, const std::optional<RunCho
     const auto given = award_of(award);
     RunSteps* run = given && choices ? find(*given) : nullptr;
     if (given && choices && std::ranges::any_of(choices->choices, is_about_block)) {
-        run = run_for(*given, turn).value_or(nullptr);
+        run = run_of(*given, turn);
         if (run != nullptr) static_cast<void>(take_choices(*run, choices, turn));
     }
     return run != nullptr && !run->history.blocks().all().empty() ? run : nullptr;
@@ -241,15 +244,15 @@ void StepService::answer_begin(CallId call, const auction::Award& award,
 
 // The run ends in any case, so a choice that is refused only loses itself and the later ones.
 void StepService::prepare_end(const Award& award, const std::optional<RunChoices>& choices,
-                              std::optional<FailureTrace> failure, const Turn& turn) {
+                              std::optional<FailureTrace> failure, const Turn& turn,
+                              bool declines) {
     if (!choices && is_same_field(failure.value_or(FailureTrace{}), {})) return;
     const auto given = award_of(award);
-    RunSteps* run =
-        given && level_.current() >= level_14 ? run_for(*given, turn).value_or(nullptr) : nullptr;
+    RunSteps* run = given && level_.current() >= level_14 ? run_of(*given, turn) : nullptr;
     if (run == nullptr) return;
     static_cast<void>(take_choices(*run, choices, turn));
     if (run->has_unwritten()) write(*run, {}, turn);
-    if (!failure) return;
+    if (!failure || (declines && !run->may_strike && run->history.rules() != first_rules)) return;
     if (!run->has_room(2 * limits::traceback_bytes)) failure->traceback.clear();
     for (auction::LoggedChoices& part : report_of_failure(run->history, *failure)) {
         run->unwritten = std::move(part);
@@ -286,7 +289,7 @@ void StepService::on(CallId call, const StepRecordAsk& ask, const Turn& turn) {
         step.result = entry;
         step.change = write(*run, {{}, entry}, turn);
         if (const TaskId& task = run->award.task; receipts_.has_run_of(task))
-            receipts_.on_recorded(task, run->history.key_of(task, run->first_life, ask.step).key);
+            receipts_.on_recorded(task, run->key_of(ask.step));
     }
     const auto answer = [call](bool counts, const Turn& later) {
         later.out.answer(call, Ok{TaskReport{counts}}, Gate::open);  // the voters have stored it

@@ -56,7 +56,13 @@ public:
     // Writes the last choices of a run, and its failure if it has one. The worker service then ends
     // the run, and the auctions report that once these are stored.
     void prepare_end(const Award& award, const std::optional<RunChoices>& choices,
-                     std::optional<FailureTrace> failure, const Turn& turn);
+                     std::optional<FailureTrace> failure, const Turn& turn, bool declines = false);
+
+    // Null if the run is over, or cannot have steps.
+    [[nodiscard]] RunSteps* run_of(const auction::Award& award, const Turn& turn) {
+        return run_for(award, turn).value_or(nullptr);
+    }
+
     // The log of a task that ends is not read again, so its settlements must be applied first.
     // Returns the run, which has taken the choices, if its report has to wait for when_ready().
     [[nodiscard]] RunSteps* end_blocks(const Award& award, const std::optional<RunChoices>& choices,

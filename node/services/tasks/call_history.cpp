@@ -1,6 +1,7 @@
 #include "node/services/tasks/call_history.hpp"
 
 #include "base/value_codec.hpp"
+#include "node/kit/reserved.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -27,6 +28,13 @@ std::string failed_try_in_words(const TaskChoice& choice) {
 
 std::string restart_suffix(std::uint32_t life) {
     return life == 0 ? std::string() : "/restart-" + std::to_string(life);
+}
+
+std::string owned_name_of(const CallRecord& call) {
+    if (call.kind != TaskStepKind::owned || call.opening == nullptr) return {};
+    Decoder decoder;
+    const auto wait = decoded<auction::Wait>(decoder, call.opening->value);
+    return wait ? std::string(name_of(wait->owned)) : std::string();
 }
 
 }  // namespace
@@ -56,8 +64,7 @@ CallHistory::CallHistory(std::span<const auction::LogEntry> entries, std::uint32
             auto logged = decoded<auction::LoggedChoices>(decoder, entry.details);
             if (logged) read(std::move(*logged), entry);
         } else if (entry.kind == TaskStepKind::check && entry.value != value_bytes(Value(true))) {
-            last_failure_ = {};
-            fail_attempt({});
+            reject_result();
         }
     }
     begin_life(life);
@@ -72,12 +79,14 @@ void CallHistory::read(const auction::LogEntry& entry) {
     if (entry.kind == TaskStepKind::owned) blocks_.acquire(entry.name, call.first);
     if (!entry.is_opening) return;
     call.opening = &entry;
+    if (!call.next_mark.value.is_null()) call.mark = std::exchange(call.next_mark, {});  // I3
     call.was_given_up = ends_with(call, ChoiceKind::gave_up);
     call.needs_release = call.was_given_up && has_release(call.kind);
 }
 
 void CallHistory::read(auction::LoggedChoices logged, const auction::LogEntry& entry) {
     begin_life(logged.life);
+    rules_ = std::max(rules_, logged.rules);
     for (const std::string& name : logged.freed) call_named(name).needs_release = false;
     for (TaskChoice& choice : logged.choices) {
         if (choice.how == ChoiceKind::failed || choice.how == ChoiceKind::gave_up) {
@@ -92,7 +101,13 @@ void CallHistory::read(auction::LoggedChoices logged, const auction::LogEntry& e
         fail_attempt(last_failure_.escaped);
     }
     if (!logged.restart.empty()) restart_from(logged.restart);
-    if (!logged.doubt.empty()) doubted_in_ = life_;
+    if (!logged.diverged.empty()) divergence_ = std::move(logged.diverged);
+}
+
+bool CallHistory::take_second_rules() {
+    const bool is_new = calls_.empty() && next_choice_ == 0;
+    if (is_new) rules_ = second_rules;
+    return is_new;
 }
 
 CallRecord& CallHistory::call_named(const std::string& name) {
@@ -126,6 +141,7 @@ void CallHistory::add(TaskChoice choice) {
         discarded_.push_back(std::exchange(call.result, nullptr));
         call.opening = nullptr;
     }
+    if (choice.how == ChoiceKind::began) take_mark(call, choice);
     // An interrupted block takes its lock or reservation again, but keeps its place in the order.
     const bool is_resumed = call.kind == TaskStepKind::owned && ends_with(call, ChoiceKind::got);
     if (is_resumed && choice.how <= ChoiceKind::got) return;
@@ -151,6 +167,21 @@ void CallHistory::add(TaskChoice choice) {
     update_failed(name);
 }
 
+// A mark names its build only if that differs from the one before.
+void CallHistory::take_mark(CallRecord& call, const TaskChoice& began) {
+    CallMark mark;
+    if (const auto* given = began.value.as<Value::Map>()) {
+        if (const auto* build = began.value["build"].as<std::string>())
+            build_ = auction::cut_text(*build);
+        Value::Map members = *given;
+        members.erase("build");
+        mark = {std::move(members), build_};
+    }
+    const bool is_fixed = call.opening != nullptr || call.result != nullptr;  // I3
+    call.next_mark = {};
+    (is_fixed ? call.next_mark : call.mark) = std::move(mark);
+}
+
 // The call has failed or was given up.
 void CallHistory::add_setback(CallRecord& call, TaskChoice& choice) {
     last_setback_ = ++place_;
@@ -158,7 +189,7 @@ void CallHistory::add_setback(CallRecord& call, TaskChoice& choice) {
         choice.failures = ++call.failures;
         call.error = failed_try_in_words(choice);
         call.failed_after = choice.open;
-        return strike_nested(choice.name);
+        return strike_nested(choice);
     }
     if (call.kind == TaskStepKind::event || call.kind == TaskStepKind::owned) call.result = nullptr;
     call.was_given_up = true;
@@ -167,6 +198,7 @@ void CallHistory::add_setback(CallRecord& call, TaskChoice& choice) {
 }
 
 bool CallHistory::note_save() {
+    saved_at_ = next_choice_;
     return std::exchange(last_save_, ++place_) < std::max(last_began_, last_setback_);
 }
 
@@ -202,17 +234,36 @@ void CallHistory::strike_gave_up(const std::string& name) {
 }
 
 // A wait after which nothing began was cancelled together with the step, and not by its function.
-void CallHistory::strike_nested(const std::string& name) {
-    std::set<std::string> seen{name};
-    for (std::vector<std::string> left{name}; !left.empty();) {
+void CallHistory::strike_nested(const TaskChoice& cause) {
+    const auto note = [&](ChoiceKind how, const std::string& name) {
+        struck_.emplace(cause.number, TaskChoice{cause.number, how, name});
+    };
+    if (calls_.at(cause.name).nested.empty()) return;
+    const auto* escaped = cause.value["escaped"].as<Value::List>();
+    // A client without marks does not name the failures that escape from a step.
+    const bool names_them = escaped != nullptr || !calls_.at(cause.name).mark.value.is_null();
+    const std::size_t built = rules_ != first_rules && names_them ? built_until() : 0;
+    const auto is_spared = [&](const std::string& name) {
+        const auto failure = failed_.find(name);
+        if (failure == failed_.end() || failure->second > built) return false;
+        return escaped == nullptr || std::ranges::count(*escaped, Value(name)) == 0;
+    };
+    std::set<std::string> seen{cause.name};
+    for (std::vector<std::string> left{cause.name}; !left.empty();) {
         const CallRecord& outer = calls_.at(left.back());
         left.pop_back();
         for (const std::string& inner : outer.nested) {
             const CallRecord* call = find(inner);
             if (call == nullptr || !seen.insert(inner).second) continue;
             left.push_back(inner);
-            if (is_retried_by_attempt(inner)) strike(inner);
-            if (is_given_up(inner) && call->choices.back() > last_began_) strike_gave_up(inner);
+            if (is_spared(inner)) continue;
+            if (is_retried_by_attempt(inner)) {
+                strike(inner);
+                note(ChoiceKind::failed, inner);
+            } else if (is_given_up(inner) && call->choices.back() > last_began_) {
+                strike_gave_up(inner);
+                note(ChoiceKind::gave_up, inner);
+            }
         }
     }
 }
@@ -223,25 +274,42 @@ std::size_t CallHistory::built_until() const {
         const TaskChoice& choice = each->second;
         const bool builds = choice.how == ChoiceKind::began && !failed_.contains(choice.name) &&
                             calls_.at(choice.name).kind != TaskStepKind::sleep;
-        if (builds) return each->first;
+        if (builds) return std::max(each->first, completed_until_);
     }
-    return 0;
+    return completed_until_;
+}
+
+std::size_t CallHistory::spared_until(const std::vector<std::string>& escaped) const {
+    return escaped.empty() && rules_ == first_rules ? 0 : built_until();
+}
+
+std::vector<std::string> CallHistory::retried_after(const std::vector<std::string>& escaped) const {
+    const std::size_t spared = spared_until(escaped);
+    std::vector<std::string> retried = escaped;
+    for (const auto& [name, place] : failed_) {
+        if (place > spared) retried.push_back(name);
+    }
+    std::erase_if(retried, [&](const std::string& name) { return !is_retried_by_attempt(name); });
+    return retried;
 }
 
 void CallHistory::fail_attempt(const std::vector<std::string>& escaped) {
-    const std::size_t built = escaped.empty() ? 0 : built_until();
     if (escaped.empty()) {
-        for (const std::size_t end : blocks_.reopen_raised()) choices_.erase(end);
+        for (const std::size_t end : blocks_.reopen_raised(spared_until(escaped)))
+            choices_.erase(end);
     }
-    std::vector<std::string> retried = escaped;
-    for (const auto& [name, place] : failed_) {
-        if (place > built) retried.push_back(name);
-    }
-    for (const std::string& name : retried) {
-        if (!is_retried_by_attempt(name)) continue;
+    for (const std::string& name : retried_after(escaped)) {
         strike(name);
         calls_.at(name).retried_in = life_;
     }
+}
+
+// The next draft must not resume a completed block, whose settlement it would replace.
+void CallHistory::reject_result() {
+    last_failure_ = {};
+    last_rejection_ = ++place_;
+    if (rules_ >= second_rules) completed_until_ = blocks_.last_completed();
+    fail_attempt({});
 }
 
 void CallHistory::begin_life(std::uint32_t life) {
@@ -280,6 +348,7 @@ void CallHistory::restart_from(const std::string& name) {
         restarted_[each] = life_;  // I1
     }
     blocks_.restart_from(first);
+    completed_until_ = std::min(completed_until_, first);
     std::erase_if(choices_, [&](const auto& each) {
         return each.first >= first && is_about_block(each.second);
     });
@@ -324,6 +393,17 @@ bool CallHistory::is_retried_by_attempt(const std::string& name) const {
            std::ranges::none_of(call->choices, retries);
 }
 
+std::vector<TaskChoice> CallHistory::struck_by(std::span<const TaskChoice> sent) const {
+    std::vector<TaskChoice> struck;
+    std::set<std::uint32_t> seen;
+    for (const TaskChoice& choice : sent) {
+        auto [each, end] = struck_.equal_range(choice.number);
+        if (each == end || !seen.insert(choice.number).second) continue;
+        for (; each != end; ++each) struck.push_back(each->second);
+    }
+    return struck;
+}
+
 bool CallHistory::has_releases() const {
     if (!blocks_.all().empty()) return true;
     return std::ranges::any_of(calls_, [](const auto& call) { return call.second.needs_release; });
@@ -338,10 +418,59 @@ StepKey CallHistory::key_of(const TaskId& task, std::uint32_t first_life,
             call == nullptr ? 0 : call->failures};
 }
 
+// A client may name any step as the outer one, so the walk must survive a cycle.
+bool CallHistory::is_inside_ended_step(const CallRecord& call) const {
+    constexpr std::size_t depth_max = 64;
+    const CallRecord* inner = &call;
+    for (std::size_t depth = 0; depth < depth_max && !inner->inside.empty(); ++depth) {
+        const CallRecord* outer = find(inner->inside);
+        if (outer == nullptr) break;
+        if (outer->result != nullptr || failed_.contains(inner->inside)) return true;
+        inner = outer;
+    }
+    return false;
+}
+
+std::vector<RecordedCall> CallHistory::path() const {
+    const std::size_t built = built_until();
+    std::map<std::size_t, RecordedCall> ordered;
+    for (const auto& [name, call] : calls_) {
+        const bool has_result = result_of(call) != nullptr;
+        const bool is_known = has_result || call.opening != nullptr || !call.choices.empty();
+        if (!is_known || name.starts_with(reserved_prefix) || is_inside_ended_step(call)) continue;
+        const auto failure = failed_.find(name);
+        const bool has_failed = failure != failed_.end();
+        // A log without choices does not show where its saves were.
+        ordered[call.first] = {.name = name,
+                               .kind = call.kind,
+                               .owned = owned_name_of(call),
+                               .inside = call.inside,
+                               .mark = call.mark.value,
+                               .build = call.mark.build,
+                               .left = call.first > last_rejection_,
+                               .before_save = call.first < last_save_ || predates_choices_,
+                               .has_result = has_result,
+                               .failed = has_failed,
+                               .built_on = has_failed && failure->second < built};
+    }
+    std::vector<RecordedCall> calls;
+    calls.reserve(ordered.size());
+    for (auto& [place, call] : ordered) calls.push_back(std::move(call));
+    const auto newest = std::find_if(calls.rbegin(), calls.rend(), [](const RecordedCall& call) {
+        return call.left && call.inside.empty();
+    });
+    if (newest != calls.rend()) newest->newest = true;
+    return calls;
+}
+
 TaskReplay CallHistory::replay(const TaskId& task, std::uint32_t first_life) const {
     TaskReplay replay{.next_choice = next_choice_,
                       .key_suffix = restart_suffix(first_life),
-                      .predates_choices = predates_choices_};
+                      .predates_choices = predates_choices_,
+                      .rules = rules_,
+                      .saved_at = saved_at_,
+                      .build = build_,
+                      .path = path()};
     for (const auto& [place, choice] : choices_) {
         const bool is_skipped =
             choice.how == ChoiceKind::failed || choice.how == ChoiceKind::gave_up;

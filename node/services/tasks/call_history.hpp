@@ -2,17 +2,21 @@
 //
 // The log only records what happened. Each reader derives the strikes from it by these rules:
 //
-//   a step fails or is given up   the calls nested in it lose their failures
-//   an attempt fails              a failure stays if it was built on and another failure escaped
+//   a step fails or is given up   the calls nested in it lose their failures; under the second
+//                                 rules, one stays if it was built on and has not escaped
+//   an attempt fails              a failure stays if it was built on and has not escaped; under the
+//                                 first rules, none stays if no failure has escaped
 //   the task is requeued          a failure stays if it was built on
 //   it is requeued from a call    that call, those around it and all later ones are forgotten
 //
 // The first two rules spare a step that has its own attempts. A failure is built on if a call began
-// after it that is no sleep and did not fail. Stored logs depend on these rules.
+// after it that is no sleep and did not fail. Under the second rules, a rejected result also builds
+// on the blocks that its run has completed. Stored logs depend on these rules.
 //
 // Invariants:
 //   I1  Only a restart removes the result of a step, and it changes the step's key.
 //   I2  A call that began again without an outcome keeps its first `began`.
+//   I3  The mark of a call is that of the `began` before its result or its opening.
 //
 // Pure. A history points into the entries from which it was made. Not thread safe.
 #pragma once
@@ -30,6 +34,15 @@
 
 namespace starling::node {
 
+// TaskReplay::rules.
+inline constexpr std::uint32_t first_rules = 1;
+inline constexpr std::uint32_t second_rules = 2;
+
+struct CallMark {
+    Value value{};
+    std::string build{};
+};
+
 // A place is a number that rises with each entry and choice.
 struct CallRecord {
     TaskStepKind kind{};
@@ -43,6 +56,8 @@ struct CallRecord {
     std::optional<std::uint32_t> retried_in{};  // the last life in which an attempt struck it
     bool was_given_up = false;                  // since its opening
     bool needs_release = false;                 // its question or subtask may still be open
+    CallMark mark{};                            // I3
+    CallMark next_mark{};  // of a wait that has begun again, until it is opened anew
 
     // Of its last try if that failed, even if the choice is struck.
     const auction::LogEntry* failed_in = nullptr;
@@ -59,6 +74,9 @@ public:
     void add(TaskChoice choice);
     void strike(const std::string& name);
 
+    // A task that has made no call yet takes the second rules. Returns whether this one did.
+    bool take_second_rules();
+
     // Uses up the number of a refused choice, which its client sends again with later requests.
     void skip(const TaskChoice& choice) { next_choice_ = choice.number + 1; }
 
@@ -74,6 +92,11 @@ public:
     [[nodiscard]] bool is_given_up(const std::string& name) const;
     // Whether the call loses its choices when its failure escapes.
     [[nodiscard]] bool is_retried_by_attempt(const std::string& name) const;
+    // The calls that lose their choices if the attempt fails with these.
+    [[nodiscard]] std::vector<std::string> retried_after(
+        const std::vector<std::string>& escaped) const;
+    // See BeginReport::struck.
+    [[nodiscard]] std::vector<TaskChoice> struck_by(std::span<const TaskChoice> sent) const;
     [[nodiscard]] bool has_releases() const;
 
     [[nodiscard]] StepKey key_of(const TaskId& task, std::uint32_t first_life,
@@ -91,8 +114,10 @@ public:
 
     [[nodiscard]] const FailureTrace& last_failure() const { return last_failure_; }
 
-    // Whether the task has stopped in this life, at a call that it may have made before.
-    [[nodiscard]] bool is_in_doubt() const { return doubted_in_ == life_; }
+    // The last one that a run has reported, encoded.
+    [[nodiscard]] const Bytes& divergence() const { return divergence_; }
+
+    [[nodiscard]] std::uint32_t rules() const { return rules_; }
 
     [[nodiscard]] std::uint32_t next_choice() const { return next_choice_; }
 
@@ -102,9 +127,11 @@ private:
     void read(const auction::LogEntry& entry);
     void read(auction::LoggedChoices logged, const auction::LogEntry& entry);
     CallRecord& call_named(const std::string& name);
+    void take_mark(CallRecord& call, const TaskChoice& began);
     void add_setback(CallRecord& call, TaskChoice& choice);
     void strike_gave_up(const std::string& name);
-    void strike_nested(const std::string& name);
+    void strike_nested(const TaskChoice& cause);
+    void reject_result();
     void fail_attempt(const std::vector<std::string>& escaped);
     void begin_life(std::uint32_t life);
     void restart_from(const std::string& name);
@@ -113,6 +140,9 @@ private:
     [[nodiscard]] bool ends_with(const CallRecord& call, ChoiceKind how) const;
     [[nodiscard]] std::size_t last_outcome(const CallRecord& call) const;
     [[nodiscard]] std::size_t built_until() const;
+    [[nodiscard]] std::size_t spared_until(const std::vector<std::string>& escaped) const;
+    [[nodiscard]] bool is_inside_ended_step(const CallRecord& call) const;
+    [[nodiscard]] std::vector<RecordedCall> path() const;
 
     std::map<std::string, CallRecord> calls_;
     std::map<std::size_t, TaskChoice> choices_;       // by place
@@ -122,12 +152,18 @@ private:
     std::vector<const auction::LogEntry*> discarded_;
     OwnedBlocks blocks_;
     FailureTrace last_failure_;
+    std::multimap<std::uint32_t, TaskChoice> struck_;  // by the number of the step's choice
+    std::string build_;
+    Bytes divergence_;
     std::size_t place_ = 0;
     std::size_t last_began_ = 0;
     std::size_t last_setback_ = 0;
     std::size_t last_save_ = 0;
+    std::size_t last_rejection_ = 0;
+    std::size_t completed_until_ = 0;  // the last block that a rejected result has built on
     std::uint32_t life_ = 0;
-    std::optional<std::uint32_t> doubted_in_;
+    std::uint32_t rules_ = first_rules;
+    std::uint32_t saved_at_ = 0;
     std::uint32_t next_choice_ = 0;
     bool predates_choices_ = false;
 };

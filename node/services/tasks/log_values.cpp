@@ -3,6 +3,8 @@
 #include "base/value_codec.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/services/tasks/divergence.hpp"
+#include "node/services/tasks/task_values.hpp"
 
 #include <algorithm>
 #include <map>
@@ -127,6 +129,49 @@ CallHistory history_of(const std::shared_ptr<const auction::LogEntries>& log,
     return {log == nullptr ? Entries() : Entries(*log), epoch.life()};
 }
 
+Assignment plain_assignment(const auction::Assignment& awarded) {
+    const auction::TaskSpec& spec = awarded.record.spec;
+    return {award_text(awarded.record.id, awarded.epoch),
+            spec.skill,
+            detail::unpacked(spec.payload),
+            spec.key,
+            plain_trace(spec.trace),
+            awarded.attempt,
+            spec.deadline,
+            spec.run_limit,
+            spec.agent,
+            awarded.deadline_left};
+}
+
+Assignment next_assignment(const auction::Shown& shown, auction::LogEntries entries) {
+    const auction::TaskView& view = *shown.view;
+    const auction::Record& task = *shown.record;
+    auction::Assignment awarded{.worker = {},
+                                .record = task,
+                                .epoch = view.epoch,
+                                .deadline_left = view.deadline_left,
+                                .head = shown.head};
+    if (shown.head != nullptr && shown.head->epoch.life() < task.restart.life) {
+        entries.push_back(
+            auction::LoggedChoices{.life = task.restart.life, .restart = task.restart.step}.entry(
+                0));
+    }
+    const bool is_dead = view.state == TaskState::dead;
+    if (!is_dead && !view.attempts.empty()) {
+        const std::uint32_t runs = view.attempts.back().run;
+        awarded.attempt +=
+            runs - std::min(runs, shown.head == nullptr ? 0 : shown.head->suspensions);
+    }
+    awarded.log = std::make_shared<const auction::LogEntries>(std::move(entries));
+    CallHistory history(*awarded.log, is_dead ? view.epoch.next_life() : view.epoch.life());
+    history.take_second_rules();
+    Assignment next = plain_assignment(awarded);
+    next.award.epoch.clear();
+    add_log(next, awarded, history);
+    if (!task.spec.key.empty()) next.replay = history.replay(task.id, task.first_life);
+    return next;
+}
+
 void add_log(Assignment& assignment, const auction::Assignment& awarded,
              const CallHistory& history) {
     if (awarded.head != nullptr) assignment.saved = logged_value(awarded.head->saved);
@@ -185,6 +230,8 @@ void show_log(TaskInfo& info, const auction::LogEntries& entries) {
         info.steps.push_back(is_call ? shown_call(history, name) : shown_step(*entry));
     }
     if (info.state == TaskState::done) return;
+    if (info.state == TaskState::waiting && info.why == name_of(auction::WaitReason::diverged))
+        info.diverged = shown_stop(history.divergence());
     info.failed_step = history.last_failure().step;
     info.traceback = history.last_failure().traceback;
 }

@@ -25,6 +25,13 @@ namespace starling::node {
 [[nodiscard]] CallHistory history_of(const std::shared_ptr<const auction::LogEntries>& log,
                                      const auction::Epoch& epoch);
 
+// The part of an assignment that comes from the offer and the award.
+[[nodiscard]] Assignment plain_assignment(const auction::Assignment& awarded);
+
+// The assignment of the next run, without an epoch. `entries` is the log of `shown.head`.
+// REQUIRES: `shown` has a view and a record.
+[[nodiscard]] Assignment next_assignment(const auction::Shown& shown, auction::LogEntries entries);
+
 // Fills in the steps, the saved value, the inputs and the feedback. `history` is that of the award.
 void add_log(Assignment& assignment, const auction::Assignment& awarded,
              const CallHistory& history);

@@ -55,8 +55,18 @@ std::vector<std::size_t> OwnedBlocks::reopen_around(const std::string& call, std
     });
 }
 
-std::vector<std::size_t> OwnedBlocks::reopen_raised() {
-    return reopen(0, [](const Block&, const Value& said) { return said["raised"] == Value(true); });
+std::vector<std::size_t> OwnedBlocks::reopen_raised(std::size_t after) {
+    return reopen(after + 1,
+                  [](const Block&, const Value& said) { return said["raised"] == Value(true); });
+}
+
+std::size_t OwnedBlocks::last_completed() const {
+    for (auto end = ends_.rbegin(); end != ends_.rend(); ++end) {
+        const std::optional<TaskChoice>& last = blocks_.at(end->second).last;
+        if (!last || last->value["raised"] != Value(true)) return end->first;
+        if (spent_in(*last).value_or(LimitAmount{}) != LimitAmount{}) return end->first;
+    }
+    return 0;
 }
 
 void OwnedBlocks::restart_from(std::size_t place) {

@@ -41,8 +41,11 @@ public:
     // The call at this place runs again. Returns the places of the releases that no longer count.
     [[nodiscard]] std::vector<std::size_t> reopen_around(const std::string& call,
                                                          std::size_t place);
-    // The same for the blocks whose `released` says `raised`, after a failure of the handler.
-    [[nodiscard]] std::vector<std::size_t> reopen_raised();
+    // The same for the blocks whose `released` says `raised`, after a failure of the handler. It
+    // spares those that ended up to this place.
+    [[nodiscard]] std::vector<std::size_t> reopen_raised(std::size_t after);
+    // The last place at which a block ended without an exception, or with a settlement; or zero.
+    [[nodiscard]] std::size_t last_completed() const;
     // The task forgets everything from this place on.
     void restart_from(std::size_t place);
 

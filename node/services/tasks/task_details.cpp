@@ -35,17 +35,43 @@ bool precedes_last_save(std::span<const auction::LogEntry> entries, const std::s
 void TaskService::read_details(Details details, const Turn& turn) {
     const auction::LogTip tip = details.shown.view->log;
     if (tip.segments == 0) return tell_details(details, {}, turn);
-    const bool needs_all = !details.step.empty() || details.call_done.has_value();
+    const bool needs_all = !details.step.empty() || details.wanted == Wanted::replay;
     const std::uint64_t read = auctions_.read_last_steps(details.shown.task, tip,
                                                          needs_all ? tip.segments : segments_shown);
     details_.emplace(read, std::move(details));
 }
 
+void TaskService::on(CallId call, const TaskReplayAsk& ask, const Turn& turn) {
+    if (auto refusal = level_.refusal(level_15, gossip_))
+        return turn.out.answer(call, Failed{std::move(*refusal)});
+    show(call, ask.task, Wanted::replay, turn);
+}
+
+void TaskService::read_replay(auction::Shown shown, const Turn& turn) {
+    const auto refuse = [&](const Failed& failure) { turn.out.answer(shown.call, failure); };
+    if (!shown.view) return refuse(task_not_shown(shown.task.hex(), shown.partial, gossip_));
+    if (shown.view->state == TaskState::done || shown.view->state == TaskState::cancelled) {
+        return refuse(
+            task_failure(ErrorCode::not_found, "task_not_found",
+                         "task " + shown.task.hex() + " has ended, and will not run again",
+                         "see its outcome with starling task show"));
+    }
+    if (!shown.record || (shown.partial && !shown.by_majority)) {
+        return refuse(task_failure(ErrorCode::no_quorum, "no_quorum",
+                                   "too few replicas of task " + shown.task.hex() + " responded",
+                                   "check starling members, and retry later"));
+    }
+    if (shown.head != nullptr && shown.head->epoch.life() < shown.record->first_life)
+        shown.head.reset();
+    shown.view->log = shown.head == nullptr ? auction::LogTip() : shown.head->tip();
+    read_details({std::move(shown), Wanted::replay}, turn);
+}
+
 void TaskService::tell_details(const Details& details, const auction::LogEntries& entries,
                                const Turn& turn) {
-    const auto& [shown, wanted, name, call_done] = details;
+    const auto& [shown, wanted, name] = details;
     const bool is_unread = entries.empty() && shown.view->log.segments > 0;
-    if (wanted != Wanted::step && wanted != Wanted::requeue) {
+    if (wanted == Wanted::task || wanted == Wanted::dead_letter) {
         TaskInfo info = shown_info(shown);
         show_log(info, entries);
         ordered_.describe(info, turn);
@@ -58,15 +84,14 @@ void TaskService::tell_details(const Details& details, const auction::LogEntries
                                      "no voter has sent the steps of task " + shown.task.hex(),
                                      "check starling members, and retry later"));
     }
+    if (wanted == Wanted::replay) {
+        Assignment next = next_assignment(shown, entries);
+        if (next.replay) next.replay->mesh = mesh_;
+        return turn.out.answer(shown.call, Ok{std::move(next)});
+    }
     if (wanted == Wanted::step) {
         if (auto step = step_named(entries, name))
             return turn.out.answer(shown.call, Ok{std::move(*step)});
-    } else if (call_done && !CallHistory(entries, shown.view->epoch.life()).is_in_doubt()) {
-        return turn.out.answer(
-            shown.call, task_failure(ErrorCode::invalid, "invalid",
-                                     "task " + shown.task.hex() +
-                                         " has not stopped at a call that it may have made before",
-                                     "requeue it without saying whether a call is done"));
     } else if (precedes_last_save(entries, name)) {
         return turn.out.answer(
             shown.call,
@@ -74,11 +99,10 @@ void TaskService::tell_details(const Details& details, const auction::LogEntries
                          "cannot requeue from '" + printable(name) +
                              "': the task has saved a value since, and would resume from that",
                          "name a step after the last save, or offer the task again to start over"));
-    } else if (name.empty() ? call_done.has_value()
-                            : CallHistory(entries, 0).find(name) != nullptr) {
+    } else if (CallHistory(entries, 0).find(name) != nullptr) {
         auction::DeadLetter letter{*shown.record, shown.view->epoch, shown.view->attempts,
                                    shown.view->text};
-        letter.record.restart = {name, letter.epoch.next_life(), call_done};
+        letter.record.restart = {name, letter.epoch.next_life()};
         return requeue(shown.call, letter, turn);
     }
     turn.out.answer(shown.call, step_not_found(shown.task, name));

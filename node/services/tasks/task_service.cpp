@@ -192,12 +192,11 @@ void TaskService::on(CallId call, const DeadLetterShowAsk& ask, const Turn& turn
 }
 
 void TaskService::on(CallId call, const DeadLetterRequeueAsk& ask, const Turn& turn) {
-    if (show(call, ask.task, Wanted::requeue, turn))
-        named_steps_[call] = {.step = ask.from_step, .call_done = ask.call_done};
+    if (show(call, ask.task, Wanted::requeue, turn)) named_steps_[call] = ask.from_step;
 }
 
 void TaskService::on(CallId call, const TaskStepAsk& ask, const Turn& turn) {
-    if (show(call, ask.task, Wanted::step, turn)) named_steps_[call] = {ask.step};
+    if (show(call, ask.task, Wanted::step, turn)) named_steps_[call] = ask.step;
 }
 
 void TaskService::on(CallId call, const DeadLetterDropAsk& ask, const Turn& turn) {
@@ -248,11 +247,14 @@ bool TaskService::show(CallId call, const std::string& word, Wanted wanted, cons
 }
 
 bool TaskService::ask_custodians(CallId call, const TaskId& task, Wanted wanted, const Turn& turn) {
+    using Purpose = auction::Ledger::Purpose;
+    Purpose purpose = wanted == Wanted::handlers ? Purpose::handlers : Purpose::show;
+    if (wanted == Wanted::replay) purpose = Purpose::head;
     const auto verdict =
         wanted == Wanted::cancel
             ? auctions_.cancel({call, lookups_.at(call).reason, lookups_.at(call).shelves}, task,
                                turn.now, turn.out)
-            : auctions_.show(call, task, turn.now, turn.out, wanted == Wanted::handlers);
+            : auctions_.show(call, task, turn.now, turn.out, purpose);
     if (verdict == auction::AskVerdict::overloaded) {
         turn.out.answer(call, too_many_calls());
         on_call_ended(call);
@@ -416,7 +418,7 @@ void TaskService::tell_shown(const Turn& turn) {
         if (!shown.view && continues_lookup(shown.call, wanted, shown.partial, turn)) continue;
         lookups_.erase(shown.call);
         const auto named = named_steps_.extract(shown.call);
-        const auction::Restart asked = named ? named.mapped() : auction::Restart();
+        const std::string step = named ? named.mapped() : std::string();
         if (wanted == Wanted::watch || wanted == Wanted::output) {
             wanted == Wanted::watch ? tell_watched(shown, turn) : tell_output_place(shown, turn);
             continue;
@@ -432,8 +434,8 @@ void TaskService::tell_shown(const Turn& turn) {
             tell_peeked(shown, turn);
             continue;
         }
-        if (wanted == Wanted::reason) {
-            tell_reason(shown, turn);
+        if (wanted == Wanted::reason || wanted == Wanted::replay) {
+            wanted == Wanted::reason ? tell_reason(shown, turn) : read_replay(shown, turn);
             continue;
         }
         const bool right = shown.view && (wanted == Wanted::task || wanted == Wanted::step ||
@@ -446,14 +448,14 @@ void TaskService::tell_shown(const Turn& turn) {
                                      : task_not_shown(shown.task.hex(), shown.partial, gossip_));
             continue;
         }
-        if (acts && asked == auction::Restart()) {
+        if (acts && step.empty()) {
             const auction::DeadLetter letter{*shown.record, shown.view->epoch, shown.view->attempts,
                                              shown.view->text};
             if (wanted == Wanted::requeue) requeue(shown.call, letter, turn);
             if (wanted == Wanted::drop) auctions_.drop(letter, shown.call, turn.now, turn.out);
             continue;
         }
-        read_details({shown, wanted, asked.step, asked.call_done}, turn);
+        read_details({shown, wanted, step}, turn);
     }
 }
 

@@ -55,6 +55,7 @@ public:
           permits_(cores.permits),
           level_(cores.level),
           gossip_(cores.gossip),
+          mesh_(cores.setup.genesis.mesh_id().hex()),
           here_(cores.store),
           deadlocks_(cores.auctions, cores.calls),
           ordered_(cores, std::bind_front(&TaskService::tell_acknowledged, this)) {}
@@ -72,6 +73,7 @@ public:
     void on(CallId call, const TaskPeekAsk& ask, const Turn& turn);
     void on(CallId call, const OutputPlaceAsk& ask, const Turn& turn);
     void on(CallId call, const TaskStepAsk& ask, const Turn& turn);
+    void on(CallId call, const TaskReplayAsk& ask, const Turn& turn);
     void on(CallId call, const SubtaskResumeAsk& ask, const Turn& turn);
     void on_call_ended(CallId call) override;
 
@@ -96,6 +98,7 @@ private:
         dead_letter,
         requeue,
         step,
+        replay,
         drop,
         reason,
         watch,
@@ -150,7 +153,6 @@ private:
         auction::Shown shown;
         Wanted wanted{};
         std::string step{};
-        std::optional<bool> call_done{};
     };
 
     struct Listing {
@@ -192,6 +194,7 @@ private:
 
     // task_details.cpp
     void read_details(Details details, const Turn& turn);
+    void read_replay(auction::Shown shown, const Turn& turn);
     void tell_details(const Details& details, const auction::LogEntries& entries, const Turn& turn);
     static void tell_output_place(const auction::Shown& shown, const Turn& turn);
     void tell_peeked(const auction::Shown& shown, const Turn& turn);
@@ -222,6 +225,7 @@ private:
     Permits& permits_;
     const MeshLevel& level_;
     const gossip::Gossip& gossip_;
+    std::string mesh_;  // its id
     Position here_;
     DeadlockSearch deadlocks_;
     OrderedOffers ordered_;
@@ -243,7 +247,7 @@ private:
     std::vector<std::uint64_t> awards_ = std::vector<std::uint64_t>(16);
     std::vector<std::uint64_t> queue_times_ = awards_;
     std::vector<std::uint64_t> auction_times_ = awards_;
-    std::map<CallId, auction::Restart> named_steps_;  // of calls that have not found their task
+    std::map<CallId, std::string> named_steps_;  // of calls that have not found their task
 };
 
 }  // namespace starling::node

@@ -90,6 +90,8 @@ std::string reason_text(const auction::TaskView& view, const std::vector<std::st
             return "it waits for a node that has the rest of a limit; see starling limit show";
         case auction::WaitReason::order:
             return "it waits for the earlier tasks with its order key";
+        case auction::WaitReason::diverged:
+            return "new code has stopped it; starling task show gives the reason";
         case auction::WaitReason::vote:
             return "it waits for a vote";
         case auction::WaitReason::backoff:

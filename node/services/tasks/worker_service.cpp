@@ -10,6 +10,7 @@
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service_type.hpp"
+#include "node/services/tasks/divergence.hpp"
 #include "node/services/tasks/log_values.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "node/services/tasks/worker_bids.hpp"
@@ -98,7 +99,11 @@ std::string_view stop_in_words(auction::StopReason reason) {
 void WorkerService::on(CallId call, const TaskServeAsk& ask, const Turn& turn) {
     auto profile = worker_profile(ask.options, node_name_);
     if (!profile) return turn.out.answer(call, Failed{profile.error()});
+    const std::uint64_t build = profile->build =
+        build_of_worker(profile->labels, node_name_ + '/' + std::to_string(call.value) + '/' +
+                                             std::to_string(wall_ms(turn.now.wall)));
     if (slots_.add_server(call, ask.options, std::move(*profile), turn)) {
+        builds_[call] = build;
         return blobs_.answers.use_lanes(call, lane_of_news);
     }
     turn.out.answer(call, task_failure(ErrorCode::invalid, "worker_refused",
@@ -228,6 +233,7 @@ void WorkerService::report(CallId call, auction::ReportVerdict verdict, const Tu
 void WorkerService::on_call_ended(CallId call) {
     slots_.remove_server(call);
     slots_.end_loan(call);
+    builds_.erase(call);
     rejoining_.erase(call);
     std::erase_if(finishes_, [&](const Finish& each) { return each.call == call; });
 }
@@ -328,17 +334,8 @@ void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const T
     auctions_.expect_progress({task.id, assignment.epoch},
                               rules_.policy().stuck_after(task.spec.skill), turn.now.boot_time);
     AssignmentNews told;
-    told.assignment = {award_text(task.id, assignment.epoch),
-                       task.spec.skill,
-                       detail::unpacked(task.spec.payload),
-                       task.spec.key,
-                       plain_trace(task.spec.trace),
-                       assignment.attempt,
-                       task.spec.deadline,
-                       task.spec.run_limit,
-                       task.spec.agent,
-                       assignment.deadline_left,
-                       behind};
+    told.assignment = plain_assignment(assignment);
+    told.assignment.behind = behind;
     told.assignment.traceparent = traceparent_of(attempt.own);
     if (assignment.price) told.assignment.bid = auction::public_bid(*assignment.price);
     add_history(told.assignment, assignment, turn.now);
@@ -348,9 +345,10 @@ void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const T
 
 void WorkerService::add_history(Assignment& told, const auction::Assignment& awarded, Moment now) {
     const auction::Record& task = awarded.record;
-    const CallHistory history = history_of(awarded.log, awarded.epoch);
+    CallHistory history = history_of(awarded.log, awarded.epoch);
     add_log(told, awarded, history);
     if (task.spec.key.empty() || level_.current() < level_14) return;
+    if (level_.current() >= level_15) history.take_second_rules();
     told.replay = history.replay(task.id, task.first_life);
     told.replay->mesh = mesh_;
     if (history.has_releases()) {

@@ -31,6 +31,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -72,9 +73,12 @@ public:
 
     // These end the run and answer the call (worker_waits.cpp). REQUIRES: `waits` is not empty.
     void suspend(CallId call, const auction::Award& award, std::vector<auction::Wait> waits,
-                 const Turn& turn);
+                 const Turn& turn, bool stops = false);
     void refuse_run(CallId call, const auction::Award& award, Error error, const Turn& turn);
     void end_attempt_late(CallId call, const auction::Award& award, const Turn& turn);
+
+    // Publishes the event of a stop or a report, unless this node has just done so.
+    void publish_diverged(const auction::Award& award, const Divergence& divergence);
 
     // The report that ends this run has to wait for the voters.
     void await_report(const Award& award, BootTime now);
@@ -186,6 +190,8 @@ private:
     WorkerSlots slots_;
     std::vector<Finish> finishes_;  // by `until`
     std::vector<Review> reviews_;
+    std::map<CallId, std::uint64_t> builds_;  // by serve call
+    std::set<std::uint64_t> diverged_;        // hashes of recent events
     std::map<PermitId, Permitted> permitted_;
     std::map<CallId, auction::Award> rejoining_;  // PermitYieldAsks that wait for room
 };

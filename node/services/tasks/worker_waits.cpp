@@ -1,10 +1,11 @@
 // Runs that end in a suspension: on the handler's waits, or on the acceptance check of its result.
-// And handlers that are stuck.
+// And the events about handlers that are stuck or have diverged.
 #include "base/hash.hpp"
 #include "base/value_codec.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/services/tasks/divergence.hpp"
 #include "node/services/tasks/log_values.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "node/services/tasks/worker_service.hpp"
@@ -17,6 +18,14 @@ namespace {
 
 constexpr Duration suspension_settles_within = std::chrono::seconds{30};
 constexpr Duration review_retried_after = std::chrono::seconds{1};
+constexpr std::size_t diverged_remembered = 100'000;
+
+WriteAsk event_about_run(std::string_view prefix, const std::string& skill, const TaskId& task,
+                         const Value& data) {
+    std::string type = auction::cut_text(std::string(prefix) + skill);
+    std::ranges::replace(type, '*', '_');
+    return {{WriteStep::publish({type, data, task.hex()})}, {.agent = std::string(mesh_agent)}};
+}
 
 // A condition that every agent but this one meets.
 std::string any_agent_but(std::string_view agent) {
@@ -37,12 +46,13 @@ std::string any_agent_but(std::string_view agent) {
 }  // namespace
 
 void WorkerService::suspend(CallId call, const auction::Award& award,
-                            std::vector<auction::Wait> waits, const Turn& turn) {
+                            std::vector<auction::Wait> waits, const Turn& turn, bool stops) {
     const bool is_review = waits.front().kind == TaskStepKind::check;
     const auto server = slots_.server_of(award);
+    auction::LogChange change{.position = here_.here(turn), .waits = std::move(waits)};
+    if (stops && server && builds_.contains(*server)) change.stopped_by = builds_.at(*server);
     const auto verdict =
-        auctions_.suspend(award, {.position = here_.here(turn), .waits = std::move(waits)},
-                          slots_.release(award), turn.now, turn.out);
+        auctions_.suspend(award, std::move(change), slots_.release(award), turn.now, turn.out);
     if (verdict != auction::ReportVerdict::taken) return report(call, verdict, turn);
     await_settlement(
         {call, award, turn.now.boot_time + suspension_settles_within, {}, true, is_review});
@@ -163,20 +173,35 @@ void WorkerService::end_attempt_late(CallId call, const auction::Award& award, c
     turn.out.answer(call, Ok{TaskReport{false}});
 }
 
-// --------------------------------------------------------------------------------- stuck handlers
+// ------------------------------------------------------------------------------------------ events
 
 void WorkerService::publish_stuck() {
     for (const auction::StuckRun& run : auctions_.take_stuck()) {
-        std::string type = auction::cut_text(std::string(stuck_types) + run.skill);
-        std::ranges::replace(type, '*', '_');
         const Value data = Value::Map{{"task", run.award.task.hex()},
                                       {"key", run.key},
                                       {"skill", run.skill},
                                       {"worker", run.worker},
                                       {"stuck_after_ms", count_ms(run.after)}};
-        calls_.ask(WriteAsk{{WriteStep::publish({type, data, run.award.task.hex()})},
-                            {.agent = std::string(mesh_agent)}});
+        calls_.ask(event_about_run(stuck_types, run.skill, run.award.task, data));
     }
+}
+
+// Below level 15 the log does not remember a divergence, and each decline would repeat the event.
+void WorkerService::publish_diverged(const auction::Award& award, const Divergence& divergence) {
+    const auto run = auctions_.follow_run(award);
+    const AttemptStep* attempt = slots_.attempt_of(award);
+    if (!run || attempt == nullptr) return;
+    if (level_.current() < level_15) {
+        if (diverged_.size() == diverged_remembered) diverged_.clear();
+        Hasher hasher("starling/v1/diverged");
+        if (!diverged_
+                 .insert(
+                     hasher.add(award.task.view()).add(stored_divergence(divergence)).finish64())
+                 .second)
+            return;
+    }
+    calls_.ask(event_about_run(diverged_types, run->record->spec.skill, award.task,
+                               diverged_event_data(*run->record, attempt->agent, divergence)));
 }
 
 }  // namespace starling::node

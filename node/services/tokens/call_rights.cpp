@@ -320,7 +320,7 @@ void token_rule(CallCheck& check, Ask& ask) {
 void token_rule(CallCheck& check, EventsAsk& ask) {
     const std::string& type = ask.query.type;
     if (!type.starts_with(reserved_prefix) || type.starts_with(gap_types) ||
-        type.starts_with(stuck_types)) {
+        type.starts_with(stuck_types) || type.starts_with(diverged_types)) {
         return check.needs(scope::read | scope::events);
     }
     const bool is_received =
@@ -436,7 +436,7 @@ std::vector<RightsRow> all_rights_rows() {
                FeatureValuesAsk>(rows, scope::read);
     add_scoped<AgentsAsk, TaskShowAsk, TaskWatchAsk, ClaimListAsk, DecideShowAsk, FeatureListAsk,
                LimitShowAsk, LimitListAsk>(rows, scope::read | scope::work);
-    add_scoped<TaskSearchAsk, TaskStepAsk, FindAsk>(rows, scope::read);
+    add_scoped<TaskSearchAsk, TaskStepAsk, TaskReplayAsk, FindAsk>(rows, scope::read);
     add_ruled<PrefixesAsk, KeyRuleAsk, SearchAsk, GetManyAsk, EmitAsk>(rows);
     add_ruled<MarkAddAsk, MarkListAsk, TaskLocksAsk>(rows);
     add_scoped<CauseMapAsk, AuditAsk>(rows, scope::read);

@@ -24,8 +24,9 @@ inline void check_wait(CallCheck& check, TaskWait& wait) {
     if (wait.reservation) check.acts_as(wait.reservation->agent);
     if (wait.motion) check.acts_as(wait.motion->agent);
     for (const std::string& type : wait.types) {
-        const bool is_reserved =
-            type.starts_with(reserved_prefix) && !type.starts_with(stuck_types);
+        const bool is_reserved = type.starts_with(reserved_prefix) &&
+                                 !type.starts_with(stuck_types) &&
+                                 !type.starts_with(diverged_types);
         check.needs(is_reserved ? scope::admin : scope::read | scope::events, "reading this event");
     }
 }

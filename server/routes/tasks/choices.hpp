@@ -17,8 +17,15 @@ inline constexpr Field choices_field{
     Field::maps};
 inline constexpr Field replayed_field{
     "replayed", "with choices: the run has replayed a call or read `saved`", Field::flag};
+inline constexpr Field diverged_field{
+    "diverged",
+    "how the run has left the recorded path: `build`, and the names `call`, `recorded`, `unused` "
+    "and `changed`; a decline with it stops the task",
+    Field::object};
 
 // Nothing if the request has no `choices`.
 [[nodiscard]] std::optional<RunChoices> choices_in(Fields& in);
+// The same for a request that ends a run, and may have `diverged`.
+[[nodiscard]] std::optional<RunChoices> last_choices_in(Fields& in);
 
 }  // namespace starling::cli

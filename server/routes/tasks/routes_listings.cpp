@@ -24,7 +24,8 @@ void list_tasks(Node& node, const HttpRequest& request, const Exchange& exchange
                           .trace = in.text("trace"),
                           .text = in.text("q"),
                           .stuck = in.flag("stuck"),
-                          .follows = in.text("follows")};
+                          .follows = in.text("follows"),
+                          .diverged = in.flag("diverged")};
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.tasks(query), exchange, shown_document);
 }
@@ -60,6 +61,7 @@ const std::vector<Route> listing_route_table{
       {"agent", "only tasks that this agent offered, runs or finished"},
       {"node", "only tasks that were offered, run or were finished at this node: a name or an id"},
       {"trace", "only tasks of this trace"},
+      {"diverged", "only tasks that new code has stopped", Field::flag},
       {"stuck", "only tasks that hang, or wait for a lock, longer than `stuck_after`", Field::flag},
       {"follows", "only the subtasks and dependents of the task with this id or key"},
       {"q",

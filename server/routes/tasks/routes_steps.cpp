@@ -71,6 +71,14 @@ TaskChoice task_choice_in(Fields& in) {
     return choice;
 }
 
+Divergence divergence_in(Fields& in) {
+    return {.build = in.text("build"),
+            .call = in.text("call"),
+            .recorded = in.texts("recorded"),
+            .unused = in.texts("unused"),
+            .changed = in.texts("changed")};
+}
+
 // Takes the last fields of a request, so that an unknown field is reported before a wrong kind.
 TaskWait task_wait_in(Fields& in) {
     TaskWait wait{.name = in.required("name"),
@@ -124,6 +132,12 @@ void get_task_step(Node& node, const HttpRequest& request, const Exchange& excha
                 exchange, shown_document);
 }
 
+void get_task_replay(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    if (const auto error = Fields::of_query(request).error()) return exchange.fail(*error);
+    answer_with(node.ask(calls::task_replay(path_rest(request, "/v1/tasks/", "/replay"))), exchange,
+                shown_document);
+}
+
 void post_task_step(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     const Award award = award_in(in, request, "/step");
@@ -172,7 +186,7 @@ void post_task_await(Node& node, const HttpRequest& request, const Exchange& exc
 void post_task_suspension(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     const Award award = award_in(in, request, "/suspend");
-    const auto choices = choices_in(in);
+    const auto choices = last_choices_in(in);
     const std::vector<std::string> names = in.texts("names");
     const auto wait = nested_object_in(in, "wait", task_wait_in);
     const bool hands_over = choices && names.empty() && !wait;
@@ -187,10 +201,9 @@ void post_task_suspension(Node& node, const HttpRequest& request, const Exchange
 void post_graph_requeue(Node& node, const HttpRequest& request, const Exchange& exchange) {
     const std::string id = path_rest(request, "/v1/dead-letters/", "/requeue-graph");
     Fields in = Fields::of_body(request);
-    calls::RequeueOptions options{in.text("from_step")};
-    if (in.has("call_done")) options.call_done = in.flag("call_done");
+    const std::string from_step = in.text("from_step");
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.ask(calls::requeue_graph(id, options)), exchange, shown_document);
+    answer_with(node.ask(calls::requeue_with_dependents(id, from_step)), exchange, shown_document);
 }
 
 void post_task_wake(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -234,6 +247,13 @@ const std::vector<Route> step_route_table{
      "returns one step of a task with its whole value",
      get_task_step,
      {{"name", "the name of the step or wait", Field::text, Field::required}}},
+    {"GET",
+     "/v1/tasks/{task}/replay",
+     needs(scope::read),
+     "Assignment Its `epoch` is empty.",
+     "returns what the next run of an unfinished or dead-lettered task would get",
+     get_task_replay,
+     {}},
     {"POST",
      "/v1/tasks/{task}/step",
      needs(scope::work),
@@ -303,6 +323,7 @@ const std::vector<Route> step_route_table{
      {epoch_field,
       choices_field,
       replayed_field,
+      diverged_field,
       {"names", "the open waits; with choices and no wait at all, the task runs again at once",
        Field::texts},
       {"wait", "instead of names: a wait to open, with the fields of `/wait` except `epoch`",
@@ -313,9 +334,7 @@ const std::vector<Route> step_route_table{
      "RequeuedTasks",
      "retries a dead-lettered task, and those that were dead-lettered because they depend on it",
      post_graph_requeue,
-     {{"from_step", "the first task forgets this step or wait, and all that began later"},
-      {"call_done", "after call_changed: whether the earlier call stands for the new one",
-       Field::flag}},
+     {{"from_step", "the first task forgets this step or wait, and all that began later"}},
      Answer::late},
     {"POST",
      "/v1/tasks/{task}/wake",
@@ -348,6 +367,14 @@ const std::vector<Route> step_route_table{
 std::optional<RunChoices> choices_in(Fields& in) {
     const RunChoices sent{nested_objects_in(in, "choices", task_choice_in), in.flag("replayed")};
     return in.has("choices") ? std::optional(sent) : std::nullopt;
+}
+
+std::optional<RunChoices> last_choices_in(Fields& in) {
+    auto sent = choices_in(in);
+    auto diverged = nested_object_in(in, "diverged", divergence_in);
+    if (diverged && !sent) sent.emplace();
+    if (diverged) sent->diverged = std::move(diverged);
+    return sent;
 }
 
 std::span<const Route> step_routes() {

@@ -91,7 +91,7 @@ RunFailure run_failure_in(Fields& in) {
 
 calls::Request<TaskReport> task_report_in(Fields& in, const Award& award, std::string_view action) {
     if (action == "progress") return calls::progress(award, in.text("note"));
-    const auto choices = choices_in(in);
+    const auto choices = action == "fail" ? choices_in(in) : last_choices_in(in);
     if (action == "fail") return calls::fail_run(award, run_failure_in(in), choices);
     if (action == "decline") return calls::decline_run(award, in.text("reason"), choices);
     return calls::finish_run(award, in.value("result"), choices);
@@ -183,11 +183,10 @@ void dead_letter(Node& node, const HttpRequest& request, const Exchange& exchang
 void requeue_letter(Node& node, const HttpRequest& request, const Exchange& exchange) {
     const std::string rest = path_rest(request, dead_letter_path);
     Fields in = Fields::of_body(request);
-    calls::RequeueOptions options{in.text("from_step")};
-    if (in.has("call_done")) options.call_done = in.flag("call_done");
+    const std::string from_step = in.text("from_step");
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.ask(calls::requeue(rest.substr(0, rest.rfind('/')), options)), exchange,
-                shown_document);
+    answer_with(node.ask(calls::requeue_from_step(rest.substr(0, rest.rfind('/')), from_step)),
+                exchange, shown_document);
 }
 
 void drop_letter(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -276,7 +275,11 @@ const std::vector<Route> task_route_table{
      "Report If `counts` is false, the task was reassigned.",
      "completes a task with a result",
      report_task,
-     {epoch_field, {"result", "any JSON", Field::value}, choices_field, replayed_field}},
+     {epoch_field,
+      {"result", "any JSON", Field::value},
+      choices_field,
+      replayed_field,
+      diverged_field}},
     {"POST",
      "/v1/tasks/{task}/fail",
      needs(scope::work),
@@ -309,7 +312,8 @@ const std::vector<Route> task_route_table{
      {epoch_field,
       {"reason", "why this worker does not want the task"},
       choices_field,
-      replayed_field}},
+      replayed_field,
+      diverged_field}},
     {"POST",
      "/v1/tasks/{task}/progress",
      needs(scope::work),
@@ -358,9 +362,7 @@ const std::vector<Route> task_route_table{
      "Task",
      "retries a dead-lettered task",
      requeue_letter,
-     {{"from_step", "the task forgets this step or wait, and all that began later"},
-      {"call_done", "after call_changed: whether the earlier call stands for the new one",
-       Field::flag}}},
+     {{"from_step", "the task forgets this step or wait, and all that began later"}}},
 };
 
 }  // namespace

@@ -11,8 +11,7 @@ void use_step_calls(starling::Node& node, const starling::Award& award) {
     use(node.ask(calls::decline_run(award, "busy", {})));
     use(node.ask(calls::task_step(award.task, "quote")));
     use(node.ask(calls::requeue_from_step(award.task, "quote")));
-    use(node.ask(calls::requeue(award.task, {.call_done = true})));
-    use(node.ask(calls::requeue_graph(award.task, {.from_step = "quote"})));
+    use(node.ask(calls::task_replay(award.task)));
     use(node.ask(calls::record_step(award, "quote", 7)));
     use(node.ask(calls::emit_output(award, "token")));
     use(node.ask(calls::emit_outputs({starling::Emission{award}})));
