@@ -28,13 +28,12 @@ from .runs import Outcome, reason_of
 from .session import Session
 from .shapes import Definitions, Shape
 from .task import Task
-from .values import to_json
+from .values import from_json, to_json
 from .wire import path_of
 
-LABELS_MAX = 16  # as in a node
-LABELS_BYTES = 1024
 LISTING_LASTS = 1.0  # seconds for which a burst of declines shares one listing of the workers
 
+_PREFIX = "undecodable in build "
 _REFUSALS = ("unmatched", "declined")  # outcomes of a bid
 
 
@@ -51,25 +50,20 @@ class Rollout:
         self._session = session
         self._skill = skill
         self._own = {BUILD_LABEL: build, PAYLOAD_LABEL: _digest_of(payload_shapes_of(handler))}
-        self._is_published = False
+        self.is_published = True  # a node of release 0.2 may have no room for the labels
         self._others: list[_Other] = []
         self._listed_at = -math.inf
 
     def published_in(self, query: Mapping[str, Any]) -> dict[str, Any]:
-        """Adds the labels to the query of /v1/serve, unless the user's labels leave no room."""
-        labels = json.loads(query.get("labels", "{}"))
+        """Adds the labels to the query of /v1/serve."""
+        labels = from_json(query.get("labels", "{}").encode())
         for name in sorted(labels.keys() & self._own.keys()):
             raise Invalid(f"the label name {name!r} is reserved", "rename the label")
-        labels |= self._own
-        text = to_json(labels)
-        # A node stores a number in up to nine bytes, and JSON in as few as two.
-        numbers = json.dumps(labels).count(",") * 8
-        self._is_published = len(labels) <= LABELS_MAX and len(text) + numbers <= LABELS_BYTES
-        return {**query, "labels": text.decode()} if self._is_published else dict(query)
+        return {**query, "labels": to_json(labels | self._own).decode()}
 
     async def reason_to_decline(self, task: Task[Any], outcome: Outcome) -> str:
         """Returns "" if the run has not failed to decode, or if no other code could succeed."""
-        if not (self._is_published and _is_undecodable(task, outcome)):  # I2
+        if not (self.is_published and _is_undecodable(task, outcome)):  # I2
             return ""
         try:
             if not await self._has_untried_code(task.id):
@@ -122,9 +116,6 @@ def _may_decode(other: _Other, task: Document) -> bool:
     refused = [x for x in bids if x["outcome"] in _REFUSALS]
     is_by_code = any(each["reason"].startswith(_PREFIX) for each in refused)
     return is_by_code or not bids or len(refused) < len(bids)
-
-
-_PREFIX = "undecodable in build "
 
 
 def _prefix_of(code: str) -> str:

@@ -14,6 +14,7 @@ from langchain_core.runnables import RunnableConfig
 from langgraph.pregel import Pregel
 from langgraph.types import StateSnapshot
 
+from ..handover import hand_over, may_hand_over
 from ..task import Task
 
 LOOK = 0.05  # seconds between two checks whether the other nodes have ended
@@ -25,7 +26,7 @@ class Handover:
     """It belongs to one run of a task."""
 
     def __init__(self, task: Task[Any], graph: _Graph, thread_id: str) -> None:
-        self._link = task._log.link
+        self._steps = task._log
         self._graph = graph
         self._thread: RunnableConfig = {"configurable": {"thread_id": thread_id}}
         self._waiting: set[str] = set()  # the namespaces of the graphs that wait at a checkpoint
@@ -33,18 +34,18 @@ class Handover:
     async def at_checkpoint(self, config: RunnableConfig, metadata: Mapping[str, Any]) -> None:
         """LangGraph waits for a checkpoint before the next nodes, but not for that of the input."""
         namespace = _namespace_of(config)
-        if not self._link.hands_over() or metadata.get("source") != "loop":
+        if not may_hand_over(self._steps) or metadata.get("source") != "loop":
             return
         if not _is_made_of_nodes(self._graph, namespace):
             return
         self._waiting.add(namespace)
         try:
-            while self._link.hands_over():
+            while may_hand_over(self._steps):
                 state = await self._graph.aget_state(self._thread, subgraphs=True)
                 if not _has_next_node(state, namespace):
                     return
                 if self._rests(state):
-                    await self._link.hand_over()
+                    await hand_over(self._steps)
                 await asyncio.sleep(LOOK)
         finally:
             self._waiting.discard(namespace)

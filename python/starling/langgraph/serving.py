@@ -25,7 +25,8 @@ from ..mesh import Mesh
 from ..questions import DAY
 from ..signatures import SkillOptions
 from ..task import Task
-from .fencing import fenced, served_task
+from .draining import Handover
+from .fencing import fenced, handover, served_task
 from .interrupts import Asked, ask_all, mark_failed
 from .resuming import check_no_breakpoint, check_nodes, check_unbegun, mark_begun
 from .saver import Saver
@@ -87,12 +88,15 @@ def serve(
         if not done or done["thread"] != thread_id:
             position.set(_position)
             served_task.set(task)
+            handover.set(Handover(task, durable, thread_id))
             graph = durable.with_config(callbacks=[Streamer(task)]) if stream else durable
             result = await _run(graph, saver, thread_id, task, in_seconds(answer_within), context)
             if keep_threads:
                 return result
             done = {"thread": thread_id, "result": result}
-            await task.save(done)  # a crash after the deletion must not start the graph again
+            # A crash after the deletion must not start the graph again. Unlike task.save, this
+            # does not hand the task over.
+            await task._log.save(done)
         await saver.adelete_thread(thread_id)
         return done["result"]
 
