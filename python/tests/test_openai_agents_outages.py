@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import subprocess
 import sys
-import threading
 from collections.abc import Iterator
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
 import openai
 import pytest
 from agents import Agent, OpenAIChatCompletionsModel, Runner, function_tool
+from model_endpoint import CUT, Endpoint, client_of, serving, text_of
 
 import starling
 from starling.openai_agents import durable
@@ -43,49 +41,6 @@ agent.run(node=sys.argv[1])
 """
 
 
-class Endpoint(ThreadingHTTPServer):
-    """Its model calls `pay` so often, and then says "done"."""
-
-    def __init__(self) -> None:
-        super().__init__(("127.0.0.1", 0), Completions)
-        self.url = f"http://127.0.0.1:{self.server_port}"
-        self.calls, self.requests = 1, 0
-        self.failures: list[int] = []  # the statuses of the requests after the last call
-
-
-class Completions(BaseHTTPRequestHandler):
-    server: Endpoint
-
-    def do_POST(self) -> None:
-        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        self.server.requests += 1
-        number = 1 + sum(each["role"] == "tool" for each in request["messages"])
-        message: dict[str, Any] = {"role": "assistant", "content": "done"}
-        if number <= self.server.calls:
-            function = {"name": "pay", "arguments": json.dumps({"number": number})}
-            made = {"index": 0, "id": f"c{number}", "type": "function", "function": function}
-            message = {"role": "assistant", "tool_calls": [made]}
-        elif self.server.failures:
-            self.respond(self.server.failures.pop(0), '{"error": {"message": "no"}}')
-            return
-        reason = "tool_calls" if "tool_calls" in message else "stop"
-        choice = {"index": 0, "message": message, "delta": message, "finish_reason": reason}
-        usage = {"prompt_tokens": 7, "completion_tokens": 2, "total_tokens": 9}
-        fields = {"id": "r", "object": "chat.completion", "created": 1, "model": "m"}
-        body = json.dumps(fields | {"choices": [choice], "usage": usage})
-        self.respond(200, f"data: {body}\n\ndata: [DONE]\n\n" if request.get("stream") else body)
-
-    def respond(self, status: int, body: str) -> None:
-        self.send_response(status)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Retry-After", "0.02")
-        self.end_headers()
-        self.wfile.write(body.encode())
-
-    def log_message(self, *_: Any) -> None:
-        pass
-
-
 @pytest.fixture(scope="module")
 def node() -> Iterator[PrivateMesh]:
     with PrivateMesh(nodes=1) as node:
@@ -94,12 +49,8 @@ def node() -> Iterator[PrivateMesh]:
 
 @pytest.fixture
 def endpoint() -> Iterator[Endpoint]:
-    with Endpoint() as server:
-        thread = threading.Thread(target=server.serve_forever, args=(0.01,))
-        thread.start()
+    with serving() as server:
         yield server
-        server.shutdown()
-        thread.join()
 
 
 def replier(client: openai.AsyncOpenAI, paid: list[int], stream: bool = False) -> Any:
@@ -114,10 +65,6 @@ def replier(client: openai.AsyncOpenAI, paid: list[int], stream: bool = False) -
         return [result.final_output, result.context_wrapper.usage.total_tokens]
 
     return reply
-
-
-def client_of(endpoint: Endpoint) -> openai.AsyncOpenAI:
-    return openai.AsyncOpenAI(base_url=endpoint.url, api_key="none", max_retries=0)
 
 
 @pytest.mark.parametrize(("status", "delay"), [(429, 0.02), (503, 0.02), (400, None)])
@@ -145,6 +92,16 @@ async def test_outage_uses_no_attempt_until_retry_for_has_passed(
         mesh.skill("brief", retry_for=0.2)(replier(client, paid))
         with pytest.raises(starling.DeadLettered, match="RateLimitError"):
             await mesh.offer("brief", "go")
+
+
+async def test_stream_that_is_cut_uses_no_attempt_and_its_text_is_taken_back(
+    node: PrivateMesh, endpoint: Endpoint
+) -> None:
+    endpoint.failures, paid = [CUT], []
+    async with client_of(endpoint) as client, node.connect() as mesh:
+        mesh.skill("stream")(replier(client, paid, stream=True))
+        assert await mesh.offer("stream", "go", id="cut", attempts=1) == ["done", 18]
+        assert (await text_of(mesh, "cut"), paid, endpoint.requests) == ("done", [1], 3)
 
 
 @pytest.mark.nightly
