@@ -29,7 +29,7 @@ Kind: TypeAlias = Literal["task", "event", "message", "vote"]
 _Step: TypeAlias = Callable[[Shape, Any], Any]  # makes one argument of the handler
 
 DEFAULTS_STEP = "starling/defaults-{}"  # numbered, because a deploy may add fields
-_SHAPES = "_starling_shapes"
+_STEPS = "_starling_decoders"
 
 
 class Undecodable(Reject):
@@ -59,13 +59,18 @@ def decoding(handler: Callable[..., Any], kind: Kind, validate: bool = False) ->
         return handler(*values)
 
     wrapper = functools.wraps(handler, updated=())(call_async if is_async(handler) else call)
-    vars(wrapper)[_SHAPES] = [step[1] for step in steps if step]
+    vars(wrapper)[_STEPS] = steps
     return wrapper
 
 
 def payload_shapes_of(function: Callable[..., Any]) -> list[Shape]:
     """The shapes into which a result of decoding() decodes. An untyped handler has none."""
-    return list(getattr(function, _SHAPES, ()))
+    return [step[1] for step in getattr(function, _STEPS, ()) if step]
+
+
+def check_input(function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
+    """Raises as a result of decoding() would, but does not call its handler."""
+    _prepared(getattr(function, _STEPS, []), arguments)
 
 
 def _prepared(

@@ -50,7 +50,7 @@ class Rollout:
         self._session = session
         self._skill = skill
         self._own = {BUILD_LABEL: build, PAYLOAD_LABEL: _digest_of(payload_shapes_of(handler))}
-        self.is_published = True  # a node of release 0.2 may have no room for the labels
+        self._is_published = True
         self._others: list[_Other] = []
         self._listed_at = -math.inf
 
@@ -61,9 +61,17 @@ class Rollout:
             raise Invalid(f"the label name {name!r} is reserved", "rename the label")
         return {**query, "labels": to_json(labels | self._own).decode()}
 
-    async def reason_to_decline(self, task: Task[Any], outcome: Outcome) -> str:
-        """Returns "" if the run has not failed to decode, or if no other code could succeed."""
-        if not (self.is_published and _is_undecodable(task, outcome)):  # I2
+    def gives_way(self, refusal: Invalid) -> bool:
+        """Whether to serve without the labels, because the user's own leave no room for them."""
+        if not (self._is_published and " labels of " in refusal.message):
+            return False
+        self._is_published = False
+        log.warning("the labels of %s leave no room for those of a rolling deploy", self._skill)
+        return True
+
+    async def decline(self, task: Task[Any], outcome: Outcome) -> str:
+        """Returns the reason, or "" unless the run has failed to decode and other code may not."""
+        if not (self._is_published and _is_undecodable(task, outcome)):  # I2
             return ""
         try:
             if not await self._has_untried_code(task.id):

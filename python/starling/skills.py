@@ -33,7 +33,7 @@ from .limit_records import ReservationUnreachable
 from .local_node import log
 from .misled import report_if_misled
 from .named_errors import FinishUnknown
-from .records import Document, seconds
+from .records import Document
 from .rolling import Rollout
 from .runs import AFTER_MAX, CLOSED, Outcome, Run, is_ctrl_c, keys, reason_of
 from .serving import PASSING, Serving
@@ -160,12 +160,17 @@ class Skill(Serving):
 
     async def _read(self) -> None:
         try:
-            try:
-                await self._read_events(f"{self._path}&grace_ms={self._grace_ms}")
-            except Invalid as error:
-                if "grace_ms" not in error.message:
-                    raise
-                await self._read_events(self._path)  # an older node does not know that field
+            grace = f"&grace_ms={self._grace_ms}"
+            while True:
+                try:
+                    return await self._read_events(self._path + grace)
+                except Invalid as error:
+                    if grace and "grace_ms" in error.message:
+                        grace = ""  # an older node does not know that field
+                    elif self._rollout.gives_way(error):
+                        self._path = f"/v1/serve{self._terms}"
+                    else:
+                        raise
         finally:
             self._bidding.cancel()
 
@@ -205,19 +210,8 @@ class Skill(Serving):
         attempt = Attempt(self._node, document, run, self._lending, self._stop)
         self._attempts[run], run.await_lock = attempt, attempt.await_lock
         attempt.suspend_after = self._suspend_after
-        said = document.get
-        run.item = Task(
-            id,
-            said("skill") or self._skill,
-            said("payload"),
-            said("key") or "",
-            said("agent") or "",
-            said("attempt") or 1,
-            seconds(said("run_limit_ms") or None),
-            bool(said("behind")),
-            document,
-            StepLog(document, attempt, self._agent, self.build),
-        )
+        steps = StepLog(document, attempt, self._agent, self.build)
+        run.item = Task._of(document, self._skill, steps)
         if run.item.run_limit:
             attempt.limit(run.item.run_limit)
         self._begin(run, self._do(run, run.item, attempt))
@@ -244,7 +238,7 @@ class Skill(Serving):
                     return  # the node hands the task back when the stream ends
                 if run in self._closings:
                     await self._closings[run].finish()
-                report = self._report_on(run, outcome)
+                report = await self._unless_undecodable(run, outcome, self._report_on(run, outcome))
             is_overtaken = await self._report(run, *report)
         except Error as error:
             log.error("%s: %s was not submitted: %s", self.name, run.id, error)
@@ -323,6 +317,12 @@ class Skill(Serving):
         if outcome.end != "retry":
             fields |= {"traceback": _traceback_of(outcome.raised), **step}
         return action, fields | {"escaped": names[:ESCAPED_MAX]}
+
+    async def _unless_undecodable(self, run: Run, outcome: Outcome, report: Report) -> Report:
+        if report[0] == "fail" and (why := await self._rollout.decline(run.item, outcome)):
+            run.stop("declined")  # so no choice says that the recorded result is unfit
+            return "decline", {"reason": why}
+        return report
 
     def _warn_of_fallbacks(self, run: Run) -> None:
         failed = failed_steps(self._attempts[run].choices.all)

@@ -270,6 +270,9 @@ class StepLog:
             await self.link.store("begin", {})
         await self.link.resume()
 
+    async def end_if_dry(self) -> None:
+        """`python -m starling replay` ends here: the next code has effects outside steps."""
+
     def outliving(self) -> AbstractContextManager[None]:
         """A cancellation does not give up the waits that begin in the block."""
         return setting(_outlives, True)

@@ -23,7 +23,7 @@ from .handover import hand_over
 from .limits import Amount
 from .offers import TASK_DURATIONS, SubtaskOptions, result_of, subtask_fields
 from .questions import DAY, question_fields
-from .records import Decision, Document, Record, TaskInfo, Vote, time_of
+from .records import Decision, Document, Record, TaskInfo, Vote, seconds, time_of
 from .runs import current_run
 from .sections import in_section
 from .shapes import Shape
@@ -95,6 +95,22 @@ class Task(Generic[T]):
     _log: StepLog = field(repr=False)
     stopped: str = ""  # why it must stop: cancelled, lost, run_limit, leaving, closed or suspended
     _locks: dict[str, object] = field(default_factory=dict, repr=False)  # branches, by key
+
+    @staticmethod
+    def _of(assignment: Document, skill: str, log: StepLog) -> Task[Any]:
+        said = assignment.get
+        return Task(
+            assignment["id"],
+            said("skill") or skill,
+            said("payload"),
+            said("key") or "",
+            said("agent") or "",
+            said("attempt") or 1,
+            seconds(said("run_limit_ms") or None),
+            bool(said("behind")),
+            assignment,
+            log,
+        )
 
     @property
     def bid(self) -> Bid | None:

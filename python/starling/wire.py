@@ -12,6 +12,7 @@ import asyncio
 import functools
 import math
 import re
+import sys
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
@@ -29,6 +30,7 @@ Event: TypeAlias = tuple[str, Any]  # its name and its document
 
 READ_BYTES = 64 * 1024
 EVENTS_MAX = 256  # that wait for whoever takes them; then the node waits
+REQUEST_EVENT = "starling.request"  # for audit hooks, such as that of replay/guard.py
 HOST_HEADER = b"Host: localhost\r\n"  # a remote session puts its own headers in its place
 
 _NOUNS = {
@@ -111,6 +113,7 @@ def request_bytes(
     method: str, path: str, fields: dict[str, Any] | None = None, headers: str = ""
 ) -> bytes:
     """A request; without fields it has no body. Each line of `headers` ends with CRLF."""
+    sys.audit(REQUEST_EVENT, method, path)
     if fields is None:
         return f"{method} {path} HTTP/1.1\r\nHost: localhost\r\n{headers}\r\n".encode()
     body = to_json(fields)

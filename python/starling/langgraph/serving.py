@@ -97,6 +97,7 @@ def serve(
             # A crash after the deletion must not start the graph again. Unlike task.save, this
             # does not hand the task over.
             await task._log.save(done)
+        await task._log.end_if_dry()
         await saver.adelete_thread(thread_id)
         return done["result"]
 
@@ -131,6 +132,7 @@ async def _run(
         fields = list(graph.builder.schemas[graph.builder.input_schema])
         if fields != ["__root__"]:
             raise Reject(f"the input of the graph must be an object, with fields of {fields}")
+    await task._log.end_if_dry()
     if callable(context):
         context = context(task)
         context = await context if inspect.isawaitable(context) else context
