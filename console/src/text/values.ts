@@ -1,6 +1,6 @@
 // Users' values as short text, and the differences between values.
 
-import { isMap, member, printJson } from "../api/json";
+import { isMap, member, parseJson, printJson } from "../api/json";
 import { shorten } from "./format";
 
 /** A value on one line. A string has no quotes, unless it looks like another type. */
@@ -8,6 +8,16 @@ export function brief(value: unknown, length = 60): string {
   const plain =
     typeof value === "string" && /^(?!true$|false$|null$|[-+.\de]+$)[^\s"[{]/.test(value);
   return shorten(plain ? value : printJson(value), length);
+}
+
+/** The value that a string of JSON stands for, if that is a map or a list. Else the value itself. */
+export function unwrapped(value: unknown): unknown {
+  if (typeof value !== "string" || !/^\s*[{[]/.test(value)) return value;
+  try {
+    return parseJson(value, true);
+  } catch {
+    return value;
+  }
 }
 
 export function same(left: unknown, right: unknown): boolean {

@@ -1,30 +1,48 @@
-// A user's value as indented JSON.
+// A user's value or text, of which only the start is drawn at first.
 
-import { Fragment, useState } from "react";
+import { Fragment, type ReactNode, useMemo, useState } from "react";
 import { isMap, printJson } from "../api/json";
 import { count } from "../text/format";
+import { download } from "./download";
 
 const SHOWN_LINES = 40;
 const SHOWN_CHARACTERS = 4000;
+/** A browser needs seconds to lay out megabytes, so a longer text is offered as a file. */
+const DRAWN_MAX = 100_000;
 
-/** `marked` names top-level fields to highlight. */
-export function Value({ value, marked = [] }: { value: unknown; marked?: string[] }) {
+function startOf(text: string, length: number): string {
+  const start = text.slice(0, length).split("\n", SHOWN_LINES).join("\n");
+  return start.length < text.length ? start.replace(/[\ud800-\udbff]$/, "") : text;
+}
+
+type ExcerptProps = { text: string; look: string; length?: number; children?: ReactNode };
+
+/** `children` can replace the whole text with a richer form. */
+export function Excerpt({ text, look, length = SHOWN_CHARACTERS, children }: ExcerptProps) {
   const [whole, setWhole] = useState(false);
-  const text = printJson(value, "");
-  const start = text.slice(0, SHOWN_CHARACTERS).split("\n", SHOWN_LINES).join("\n");
-  if (start.length < text.length && !whole) {
-    return (
-      <>
-        <pre className="code">{start}…</pre>
-        <button className="button" type="button" onClick={() => setWhole(true)}>
-          Show all {count(text.length)} characters
-        </button>
-      </>
-    );
-  }
-  if (!isMap(value) || marked.length === 0) return <pre className="code">{text}</pre>;
+  const fits = text.length <= DRAWN_MAX;
+  const start = whole && fits ? text : startOf(text, length);
+  if (start.length === text.length) return <pre className={look}>{children ?? text}</pre>;
   return (
-    <pre className="code">
+    <>
+      <pre className={look}>{start}…</pre>
+      <button
+        className="link start"
+        type="button"
+        onClick={() => (fits ? setWhole(true) : download("value.txt", text))}
+      >
+        {fits ? "Show" : "Download"} all {count(text.length)} characters
+      </button>
+    </>
+  );
+}
+
+/** Indented JSON. `marked` names top-level fields to highlight. */
+export function Value({ value, marked = [] }: { value: unknown; marked?: string[] }) {
+  const text = useMemo(() => printJson(value, ""), [value]);
+  if (!isMap(value) || marked.length === 0) return <Excerpt look="code" text={text} />;
+  return (
+    <Excerpt look="code" text={text}>
       {"{"}
       {Object.entries(value).map(([name, item], index) => (
         <Fragment key={name}>
@@ -33,6 +51,12 @@ export function Value({ value, marked = [] }: { value: unknown; marked?: string[
         </Fragment>
       ))}
       {"\n}"}
-    </pre>
+    </Excerpt>
   );
+}
+
+/** As Value, but a string of several words, such as a prompt, has no quotes and escapes. */
+export function TextOrValue({ value }: { value: unknown }) {
+  const isText = typeof value === "string" && /^[^"[{\s]\S*\s+\S/.test(value);
+  return isText ? <Excerpt look="code prose" text={value} /> : <Value value={value} />;
 }

@@ -36,7 +36,8 @@ function destination({ kind, thing }: Item): [label: string, href: string, icon?
     case "agent":
       return ["Open agent", link("agents", { name: thing })];
     case "tasks":
-      if (thing === "stuck") return ["Open tasks", link("tasks", { state: thing })];
+      if (thing === "stuck" || thing === "diverged")
+        return ["Open tasks", link("tasks", { state: thing })];
       return [
         "Open tasks",
         link("tasks", { state: thing.startsWith("dead") ? "dead" : "waiting" }),

@@ -9,12 +9,14 @@ import { clock, dotted, duration, plural, shorten, shortId, words } from "../../
 import { Card } from "../../ui/Card";
 import { ROWS_MAX } from "../../ui/Steady";
 import { Scroll } from "../../ui/Table";
+import { isInternal, isOfModel, labelOf, type Messages, summaryOf } from "./agent/steps";
 import { attemptsIn } from "./looks";
 
 type Step = Api.TaskStepInfo;
 type Span = { key: string; start: number; ms: number };
 type Run = Span & { name: string; attempt: Api.Attempt };
-type Row = Run | (Span & { step: Step });
+type Call = Span & { step: Step; text: string };
+type Row = Run | Call;
 
 const [WIDTH, LEFT, RIGHT, TOP, ROW, STEP_ROW, CHARACTER] = [790, 216, 760, 30, 44, 24, 6.5];
 const [SHOWN, STEPS_SHOWN] = [20, 12];
@@ -86,32 +88,40 @@ function Bar({ run: { name, attempt, ms }, from, to }: { run: Run; from: number;
   );
 }
 
-/** Marks when a step ended. */
-function Dot({ step, at }: { step: Step; at: number }) {
-  const late = at > (LEFT + RIGHT) / 2;
-  const shape = step.kind === "step" ? "fill-mark" : "fill-hollow";
-  const room = Math.floor((late ? at - LEFT : RIGHT - at) / CHARACTER);
+function stepFill(step: Step): string {
+  if (step.error) return "fill-bad";
+  if (step.kind !== "step") return "fill-hollow";
+  return isOfModel(step) ? "fill-model" : "fill-mark";
+}
+
+/** The last try of a step, or the whole of a wait. Its text is on the side that has more room. */
+function StepBar({ call: { step, ms, text }, from, to }: { call: Call; from: number; to: number }) {
+  const end = Math.max(to, from + 3);
+  const late = from - LEFT > WIDTH - end;
+  const room = Math.floor(((late ? from - LEFT : WIDTH - end) - 12) / CHARACTER);
+  const label = dotted(ms > 0 && duration(ms), text);
   return (
     <>
-      <title>{dotted(step.name, clock(step.recorded_at, true), stepText(step))}</title>
+      <title>{dotted(step.name, clock(step.recorded_at, true), label)}</title>
       <text className="plain" x="28" y="12">
-        {shorten(shortId(step.name), 26)}
+        {shorten(shortId(labelOf(step)), 28)}
       </text>
-      <circle className={step.error ? "fill-bad" : shape} cx={at} cy="8" r="4" />
-      <text x={late ? at - 10 : at + 10} y="12" textAnchor={late ? "end" : "start"}>
-        {shorten(stepText(step), room)}
+      <rect className={stepFill(step)} x={from} y="4" width={end - from} height="8" rx="2" />
+      <text x={late ? from - 8 : end + 8} y="12" textAnchor={late ? "end" : "start"}>
+        {room > 3 && shorten(label, room)}
       </text>
     </>
   );
 }
 
-function stepText({ kind, summary, error }: Step): string {
-  if (error) return error;
-  return kind === "step" ? summary : dotted(ENDINGS[kind] ?? kind, summary);
+function stepText(step: Step, messages: Messages): string {
+  if (step.error) return step.error;
+  const summary = summaryOf(step, messages);
+  return step.kind === "step" ? summary : dotted(ENDINGS[step.kind] ?? step.kind, summary);
 }
 
 /** The runs and the steps in the order of time. `start` and `ms` count from the offer. */
-function rowsOf(task: Api.Task, steps: Step[], present: number): Row[] {
+function rowsOf(task: Api.Task, steps: Step[], messages: Messages, present: number): Row[] {
   const offered = Date.parse(task.offered_at ?? "");
   const since = (time: string | null) => Math.max(Date.parse(time ?? "") - offered || 0, 0);
   const runs = task.attempts.map((attempt, index): Row => {
@@ -121,20 +131,22 @@ function rowsOf(task: Api.Task, steps: Step[], present: number): Row[] {
     const name = resumed ? RESUMED : `Attempt ${attemptsIn(task.attempts.slice(0, index + 1))}`;
     return { key: `run ${index}`, name, attempt, start, ms: Math.max(attempt.took_ms, elapsed) };
   });
-  const dots = steps.map((step, index): Row => {
-    return { key: `step ${index}`, step, start: since(step.recorded_at), ms: 0 };
+  const calls = steps.map((step, index): Row => {
+    const end = since(step.recorded_at);
+    const ms = Math.min(step.took_ms, end);
+    return { key: `step ${index}`, step, text: stepText(step, messages), start: end - ms, ms };
   });
   // The clocks of nodes differ. Runs keep their order, and so do steps.
   const rows: Row[] = [];
   for (const run of runs.slice(-SHOWN)) {
-    const later = dots.findIndex((dot) => dot.start > run.start);
-    rows.push(...dots.splice(0, later < 0 ? dots.length : later), run);
+    const later = calls.findIndex(({ start, ms }) => start + ms > run.start);
+    rows.push(...calls.splice(0, later < 0 ? calls.length : later), run);
   }
-  return [...rows, ...dots];
+  return [...rows, ...calls];
 }
 
 function spoken(row: Row): string {
-  if ("step" in row) return `Step ${row.step.name}: ${stepText(row.step)}.`;
+  if ("step" in row) return `Step ${labelOf(row.step)}: ${row.text}.`;
   return `${row.name}: ${words(row.attempt.outcome)}, ${duration(row.ms)}. ${row.attempt.reason}`;
 }
 
@@ -163,7 +175,7 @@ function Timeline({ rows }: { rows: Row[] }) {
         {rows.map((row, index) => (
           <g key={row.key} transform={`translate(0 ${top(index)})`}>
             {"step" in row ? (
-              <Dot step={row.step} at={x(row.start)} />
+              <StepBar call={row} from={x(row.start)} to={x(row.start + row.ms)} />
             ) : (
               <Bar run={row} from={x(row.start)} to={x(row.start + row.ms)} />
             )}
@@ -174,9 +186,9 @@ function Timeline({ rows }: { rows: Row[] }) {
   );
 }
 
-export function Attempts({ task }: { task: Api.Task }) {
+export function Attempts({ task, messages }: { task: Api.Task; messages: Messages }) {
   const [all, setAll] = useState(false);
-  const listed = task.steps.slice(SHOWN - ROWS_MAX);
+  const listed = task.steps.filter((step) => !isInternal(step)).slice(SHOWN - ROWS_MAX);
   const steps = all ? listed : listed.slice(-STEPS_SHOWN);
   const toggle = listed.length > STEPS_SHOWN && (
     <button className="button quiet" type="button" onClick={() => setAll(!all)}>
@@ -188,9 +200,10 @@ export function Attempts({ task }: { task: Api.Task }) {
     task.step_count > 0 && plural(task.step_count, "step"),
     task.stale_refused > 0 && `${plural(task.stale_refused, "late result")} refused`,
   ];
+  const internal = task.steps.filter(isInternal).length;
   const drawn = [
     task.attempts.length > SHOWN && `${SHOWN} runs`,
-    steps.length > 0 && task.step_count > steps.length && plural(steps.length, "step"),
+    steps.length > 0 && task.step_count > steps.length + internal && plural(steps.length, "step"),
   ].filter(Boolean);
   return (
     <Card
@@ -199,7 +212,7 @@ export function Attempts({ task }: { task: Api.Task }) {
       actions={toggle}
       note={drawn.length > 0 && `Only the last ${drawn.join(" and ")} are drawn.`}
     >
-      <Timeline rows={rowsOf(task, steps, useStore(now))} />
+      <Timeline rows={rowsOf(task, steps, messages, useStore(now))} />
     </Card>
   );
 }

@@ -6,6 +6,8 @@ import { printJson } from "../../api/json";
 import { lost, paused } from "../../api/live";
 import type * as Api from "../../openapi";
 import { Part } from "../../ui/Card";
+import { Scroll } from "../../ui/Table";
+import { isOfModel } from "./agent/steps";
 
 const REST_MS = 250;
 const SHOWN_CHARACTERS = 20_000;
@@ -16,7 +18,7 @@ function textOf(data: unknown): string {
 
 // It polls, because a stream would keep one of the browser's few connections to the node.
 function follow(id: string, runs: boolean, show: (text: string) => void): () => void {
-  const chunks: string[] = [];
+  const chunks: { step: string; text: string }[] = [];
   let after = "";
   let isOver = false;
   async function load(): Promise<boolean> {
@@ -24,10 +26,14 @@ function follow(id: string, runs: boolean, show: (text: string) => void): () => 
     const page = await request<Api.OutputPage>("GET", path);
     for (const chunk of page.items) {
       chunks.length = chunk.index;
-      if (!chunk.void) chunks.push(textOf(chunk.data));
+      if (chunk.void) continue;
+      const { step } = chunk;
+      const isNext = chunk.index > 0 && step !== chunks.at(-1)?.step;
+      const gap = isNext && isOfModel({ kind: "step", name: step }) ? "\n\n" : "";
+      chunks.push({ step, text: gap + textOf(chunk.data) });
     }
     after = page.last;
-    if (!isOver) show(chunks.join(""));
+    if (!isOver) show(chunks.map((chunk) => chunk?.text).join(""));
     return page.items.length > 0 && !page.ended;
   }
   async function poll(): Promise<void> {
@@ -50,7 +56,11 @@ export function Output({ id, runs }: { id: string; runs: boolean }) {
   return (
     <Part title="Output">
       {text.length > SHOWN_CHARACTERS && <p className="faint">Only its end is shown.</p>}
-      <pre className="code">{text.slice(-SHOWN_CHARACTERS)}</pre>
+      <div className="output">
+        <Scroll label="Output">
+          <pre className="code">{text.slice(-SHOWN_CHARACTERS)}</pre>
+        </Scroll>
+      </div>
     </Part>
   );
 }

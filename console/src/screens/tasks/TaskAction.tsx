@@ -1,4 +1,4 @@
-// The change that fits a task's state: cancel, requeue or offer again.
+// The change that fits a task's state: wake, cancel, requeue or offer again.
 
 import { request, route, withQuery } from "../../api/client";
 import type * as Api from "../../openapi";
@@ -27,6 +27,33 @@ function Cancel({ task }: { task: Api.Task }) {
       }}
     />
   );
+}
+
+function Wake({ task }: { task: Api.Task }) {
+  return (
+    <ActionButton
+      label="Wake"
+      title={`Wake ${task.skill}?`}
+      effect={
+        "Its handler runs now with the deployed code, and skips its recorded steps. " +
+        "If it reaches the same wait, the task waits on."
+      }
+      confirm="Wake the task"
+      send={async () => {
+        const { items } = await request<Api.WokenTasks>(
+          "POST",
+          route`/v1/tasks/${task.id}/wake`,
+          {},
+        );
+        return items.length > 0 ? "The task was woken." : "The task was not suspended any more.";
+      }}
+    />
+  );
+}
+
+/** A task that has not started, or that awaits its check, has no handler to run again. */
+function isSuspended({ state, executions, waits: [first] }: Api.Task): boolean {
+  return state === "waiting" && executions > 0 && first !== undefined && first.kind !== "check";
 }
 
 function Requeue({ task }: { task: Api.Task }) {
@@ -116,7 +143,14 @@ function OfferAgain({ offer }: { offer: Api.Offer }) {
 
 /** `blocks` says that other dead letters may depend on the task. */
 export function TaskAction({ task, blocks }: { task: Api.Task; blocks: boolean }) {
-  if (!hasEnded(task)) return <Cancel task={task} />;
+  if (!hasEnded(task)) {
+    return (
+      <>
+        {isSuspended(task) && <Wake task={task} />}
+        <Cancel task={task} />
+      </>
+    );
+  }
   if (task.state === "dead") {
     return (
       <>

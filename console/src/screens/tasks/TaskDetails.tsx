@@ -1,4 +1,5 @@
-import { route } from "../../api/client";
+import { useState } from "react";
+import { request, route } from "../../api/client";
 import { useResource } from "../../api/resource";
 import type * as Api from "../../openapi";
 import { useAddress } from "../../shell/address";
@@ -14,15 +15,19 @@ import { Loaded } from "../../ui/Loaded";
 import { Title } from "../../ui/Panes";
 import { Copy, Shell } from "../../ui/Shell";
 import { Tag } from "../../ui/Tag";
-import { Value } from "../../ui/Value";
+import { TextOrValue } from "../../ui/Value";
 import { Attempts } from "./Attempts";
 import { Auction } from "./Auction";
+import { useMessages } from "./agent/steps";
+import { Transcript } from "./agent/Transcript";
 import { dependentsOf, followersPath } from "./family";
 import { Graph } from "./Graph";
+import { LastFailure } from "./LastFailure";
 import {
   attemptsIn,
   deadReason,
   hasEnded,
+  isStopped,
   isWaiting,
   lookOf,
   taskName,
@@ -30,7 +35,8 @@ import {
   waitReason,
 } from "./looks";
 import { Output } from "./Output";
-import { LastFailure, Steps } from "./Steps";
+import { Steps } from "./Steps";
+import { Stopped } from "./Stopped";
 import { Subtasks } from "./Subtasks";
 import { TaskAction } from "./TaskAction";
 import { TaskLabel } from "./TaskLabel";
@@ -42,6 +48,7 @@ const CONDITIONS: Record<string, string> = {
 };
 
 function Standing({ task }: { task: Api.Task }) {
+  if (isStopped(task)) return <Stopped stop={task.diverged} />;
   if (isWaiting(task))
     return (
       <Banner icon="wait">
@@ -96,6 +103,7 @@ function Terms({ task }: { task: Api.Task }) {
         ["Scheduled for", task.scheduled_at !== null && clock(task.scheduled_at)],
         ["Not before", offer?.at_ms ? clock(offer.at_ms) : null],
         ["Runs", CONDITIONS[offer?.when ?? ""]],
+        ["Order key", offer?.order_key && <code key="order">{offer.order_key}</code>],
         ["Checked by", offer?.check],
         ["Took", took !== null && duration(took) + deadline],
         ["Deadline", task.deadline_left_ms > 0 && `in ${duration(task.deadline_left_ms)}`],
@@ -111,6 +119,7 @@ function Details({ task }: { task: Api.Task }) {
   const key = taskName(task);
   useWhere(`${task.skill} ${key}`);
   const { offer } = task;
+  const messages = useMessages(task);
   const look = lookOf(task);
   // Only a task with a key can have subtasks or dependents.
   const path = task.key ? followersPath(task.id) : null;
@@ -135,24 +144,27 @@ function Details({ task }: { task: Api.Task }) {
       <Standing task={task} />
       <LastFailure task={task} />
       {task.partial && <Partly>A replica of the task may know a newer state.</Partly>}
-      {task.key && <Output key={task.id} id={task.id} runs={!hasEnded(task)} />}
       {task.waits.length > 0 && <Waits waits={task.waits} />}
+      <Transcript task={task} messages={messages} />
+      {task.key && <Output key={task.id} id={task.id} runs={!hasEnded(task)} />}
       {task.after.length + dependents.length > 0 && <Graph id={task.id} />}
-      {task.steps.length > 0 && <Steps task={task} />}
-      {task.attempts.length > 0 && <Attempts task={task} />}
+      {task.attempts.length > 0 && <Attempts task={task} messages={messages} />}
+      {task.steps.length > 0 && <Steps task={task} messages={messages} />}
       {followers && <Subtasks id={task.id} followers={followers} />}
       {(task.bids.length > 0 || task.attempts.length > 0) && <Auction task={task} />}
       <div className="two">
         <Part title="Payload">
           {offer && !task.payload_gone ? (
-            <Value value={offer.payload} />
+            <TextOrValue value={offer.payload} />
           ) : (
-            <p className="faint">The payload was discarded when the task ended.</p>
+            <p className="faint">
+              The payload was discarded. A done task keeps up to 16 KiB while there is room.
+            </p>
           )}
         </Part>
         <Part title="Result">
           {task.state === "done" ? (
-            <Value value={task.result} />
+            <TextOrValue value={task.result} />
           ) : (
             <p className="faint">{hasEnded(task) ? "The task has no result." : "No result yet."}</p>
           )}
@@ -163,7 +175,17 @@ function Details({ task }: { task: Api.Task }) {
   );
 }
 
+/** A done task is final, and its result can have megabytes, so it is not loaded again. */
+function untilDone(): (path: string) => Promise<Api.Task> {
+  let task: Api.Task | undefined;
+  return async (path) => {
+    if (task?.state !== "done" || task.partial) task = await request<Api.Task>("GET", path);
+    return task;
+  };
+}
+
 export function TaskDetails({ id }: { id: string }) {
-  const task = useResource<Api.Task>(route`/v1/tasks/${id}`, "tasks", { restMs: 2000 });
+  const [get] = useState(untilDone);
+  const task = useResource<Api.Task>(route`/v1/tasks/${id}`, "tasks", { get, restMs: 2000 });
   return <Loaded from={task}>{(data) => <Details task={data} />}</Loaded>;
 }

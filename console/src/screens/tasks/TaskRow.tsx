@@ -4,7 +4,7 @@ import { Icon } from "../../ui/Icon";
 import { Row } from "../../ui/List";
 import { Tag } from "../../ui/Tag";
 import { Age } from "../../ui/Time";
-import { lookOf, standing, taskName } from "./looks";
+import { isStopped, lookOf, standing, taskName } from "./looks";
 
 export function TaskRow({
   task,
@@ -32,6 +32,7 @@ export function TaskRow({
     >
       <b className="cut">{task.skill}</b>
       <code className="soft cut">{taskName(task)}</code>
+      {isStopped(task) && <Tag tone="warn">stopped</Tag>}
       {task.stuck && <Tag tone="warn">stuck</Tag>}
       {task.executions > 1 && runs}
     </Row>

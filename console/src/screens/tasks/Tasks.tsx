@@ -1,9 +1,11 @@
 // Why does a task wait? Who won it, and why?
 
+import { useContext } from "react";
 import { withQuery } from "../../api/client";
 import { useResource } from "../../api/resource";
 import type * as Api from "../../openapi";
 import { link, useAddress } from "../../shell/address";
+import { Summary } from "../../shell/summary";
 import { Empty, NoMatch } from "../../ui/Empty";
 import { FilterField, Pager, Tabs } from "../../ui/Filters";
 import { List } from "../../ui/List";
@@ -25,7 +27,8 @@ function TaskList({ page, selected }: { page: Api.TaskPage; selected?: string })
   const address = useAddress();
   const [state, q] = [address.get("state"), address.get("q")];
   if (page.items.length === 0 && (state || q || address.get("after"))) {
-    const title = q ? `No ${state} task matches “${q}”` : `There is no ${state} task`;
+    const which = state === "diverged" ? "stopped" : state;
+    const title = q ? `No ${which} task matches “${q}”` : `There is no ${which} task`;
     return <NoMatch title={title} clear={link("tasks")} />;
   }
   if (page.items.length === 0) {
@@ -58,22 +61,28 @@ function TaskList({ page, selected }: { page: Api.TaskPage; selected?: string })
 export function Tasks() {
   const address = useAddress();
   const state = address.get("state");
-  const stuck = state === "stuck";
+  const [stuck, diverged] = [state === "stuck", state === "diverged"];
+  const isFlag = stuck || diverged;
   const query = { newest: true, counts: true, max: PAGE, q: address.get("q") };
-  const filter = stuck ? { stuck } : { state: STATES.get(state) ?? state };
+  const filter = isFlag ? { [state]: true } : { state: STATES.get(state) ?? state };
   const path = withQuery("/v1/tasks", { ...query, ...filter, after: address.get("after") });
   // A task gets stuck when nothing changes.
   const tasks = useResource<Api.TaskPage>(path, stuck ? "tasks beat" : "tasks", { restMs: 2000 });
-  // A listing of stuck tasks counts only those.
-  const others = stuck ? withQuery("/v1/tasks", { ...query, max: 1 }) : null;
+  // A listing of stuck or stopped tasks counts only those.
+  const others = isFlag ? withQuery("/v1/tasks", { ...query, max: 1 }) : null;
   const unfiltered = useResource<Api.TaskPage>(others, "tasks", { restMs: 4000 });
   const id = useSelection(address.get("id"), tasks.data?.items[0]?.id);
-  const counts = (stuck ? unfiltered : tasks).data?.counts;
+  const counts = (isFlag ? unfiltered : tasks).data?.counts;
+  const flagged = tasks.data?.counts?.total;
+  const stops = useContext(Summary).data?.attention.some(({ name }) => name === "tasks_diverged");
   const tabs = [
     { value: "", label: "All", count: counts?.total },
     { value: "waiting", label: "Waiting", count: counts && counts.waiting + counts.open },
     { value: "running", label: "Running", count: counts && counts.awarded + counts.running },
-    { value: "stuck", label: "Stuck", count: stuck ? tasks.data?.counts?.total : null },
+    { value: "stuck", label: "Stuck", count: stuck ? flagged : null },
+    ...(diverged || stops
+      ? [{ value: "diverged", label: "Stopped", count: diverged ? flagged : null }]
+      : []),
     { value: "dead", label: "Dead", count: counts?.dead },
     // The overview links to this tab, for which the row has no room.
     ...(state === "done" ? [{ value: "done", label: "Done", count: counts?.done }] : []),

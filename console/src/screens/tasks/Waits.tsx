@@ -7,6 +7,7 @@ import { Card } from "../../ui/Card";
 import { Icon, type IconName } from "../../ui/Icon";
 import { List, Row } from "../../ui/List";
 import { Age } from "../../ui/Time";
+import { labelOf } from "./agent/steps";
 import { TaskLabel } from "./TaskLabel";
 
 type Wait = Api.TaskWaitInfo;
@@ -30,10 +31,18 @@ const OWNED_KINDS: Record<string, string> = {
 function describe({ kind, subject, until_at }: Wait): [IconName, string] {
   if (kind === "sleep") return ["clock", `Until ${clock(until_at)}`];
   if (kind === "human") return ["ask", "The answer to a question"];
+  if (kind === "order")
+    return ["wait", `The end of the earlier tasks with the order key ${quoted(subject)}`];
   if (kind in OWNED_KINDS) return ["wait", `${OWNED_KINDS[kind]} ${quoted(subject)}`];
   if (kind !== "event") return ["tasks", TASK_KINDS[kind] ?? kind];
   const about = subject ? ` about ${quoted(subject)}` : "";
   return ["events", `An event${about}${until_at ? `, until ${clock(until_at)}` : ""}`];
+}
+
+function Awaited({ wait: { kind, name, task } }: { wait: Wait }) {
+  if (kind === "order" && !task) return "Earlier tasks";
+  if (name && kind !== "order") return labelOf({ name, kind });
+  return task ? <TaskLabel id={task} /> : kind;
 }
 
 function WaitRow({ wait }: { wait: Wait }) {
@@ -49,7 +58,7 @@ function WaitRow({ wait }: { wait: Wait }) {
   return (
     <Row href={href} icon={<Icon name={icon} tone="faint" />} aside={left} sub={text}>
       <b className={href ? "cut link" : "cut"}>
-        {wait.name || (wait.task ? <TaskLabel id={wait.task} /> : wait.kind)}
+        <Awaited wait={wait} />
       </b>
     </Row>
   );

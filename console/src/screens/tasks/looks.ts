@@ -17,7 +17,15 @@ const TASK_LOOKS: Record<Api.Task["state"], Look> = {
 
 const STUCK: Look = { name: "alert", tone: "warn", label: "Stuck" };
 
+const STOPPED: Look = { name: "pause", tone: "warn", label: "Stopped" };
+
+/** New code has stopped the task, because its run would have left the recorded path. */
+export function isStopped(task: Api.Task): boolean {
+  return isWaiting(task) && task.why === "diverged";
+}
+
 export function lookOf(task: Api.Task): Look {
+  if (isStopped(task)) return STOPPED;
   return task.stuck ? STUCK : TASK_LOOKS[task.state];
 }
 
@@ -44,6 +52,7 @@ const WAIT_REASONS: Record<string, string> = {
   no_majority: "too few of its replicas are reachable",
   no_match: "no worker meets its condition",
   no_worker: "all workers with the skill are busy",
+  order: "an earlier task with its order key has not ended",
   paused: "its skill is paused",
   rate: "it waits for a permit: the policy limits how often tasks of its skill start",
   recording: "it is being replicated",
@@ -92,6 +101,7 @@ export function tookMs(task: Api.Task): number | null {
 
 /** One line on where the task stands. */
 export function standing(task: Api.Task, names: Names): string {
+  if (isStopped(task)) return "Stopped by new code, which could repeat recorded work";
   if (isWaiting(task)) return `Waits: ${waitReason(task)}`;
   if (task.state === "dead") return capital(deadReason(task));
   if (task.state === "cancelled") return task.why ? `Cancelled: ${task.why}` : "Cancelled";

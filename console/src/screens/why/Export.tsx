@@ -1,5 +1,6 @@
 import { failureOf, request } from "../../api/client";
 import { printJson } from "../../api/json";
+import { download } from "../../ui/download";
 import { notify } from "../../ui/Notice";
 import { whyPath } from "./steps";
 
@@ -7,11 +8,7 @@ import { whyPath } from "./steps";
 export function Export({ thing, version }: { thing: string; version: string }) {
   async function save(): Promise<void> {
     const spans = await request("GET", whyPath(thing, version, "otlp"));
-    const anchor = document.createElement("a");
-    anchor.href = URL.createObjectURL(new Blob([printJson(spans)], { type: "application/json" }));
-    anchor.download = "trace.otlp.json";
-    anchor.click();
-    URL.revokeObjectURL(anchor.href);
+    download("trace.otlp.json", printJson(spans));
   }
   const failed = (error: unknown) => notify(`The export failed: ${failureOf(error).message}`);
   return (

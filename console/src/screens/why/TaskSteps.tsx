@@ -3,9 +3,15 @@
 import { route } from "../../api/client";
 import { useResource } from "../../api/resource";
 import type * as Api from "../../openapi";
+import { useMessages } from "../tasks/agent/steps";
 import { taskName } from "../tasks/looks";
 import { Steps } from "../tasks/Steps";
 import type { Step } from "./steps";
+
+function StepsOf({ task }: { task: Api.Task }) {
+  const title = `Steps of ${task.skill} ${taskName(task)}`;
+  return <Steps task={task} messages={useMessages(task)} title={title} />;
+}
 
 export function TaskSteps({ steps, selected }: { steps: Step[]; selected?: Step }) {
   const runs = steps.filter((step) => step.kind === "attempt").reverse();
@@ -15,5 +21,5 @@ export function TaskSteps({ steps, selected }: { steps: Step[]; selected?: Step 
   // A story outlives its tasks, so a missing task is no error.
   const task = useResource<Api.Task>(path, "tasks", { restMs: 4000 }).data;
   if (!task?.steps.length) return null;
-  return <Steps key={task.id} task={task} title={`Steps of ${task.skill} ${taskName(task)}`} />;
+  return <StepsOf key={task.id} task={task} />;
 }

@@ -1,0 +1,41 @@
+import { useState } from "react";
+import type * as Api from "../../openapi";
+import { plural } from "../../text/format";
+import { Part } from "../../ui/Card";
+import { labelOf } from "./agent/steps";
+import { folded, type Passage } from "./traceback";
+
+function lookOf({ own, folded }: Passage): string | undefined {
+  return own ? "own" : folded ? "faint" : undefined;
+}
+
+function Traceback({ text }: { text: string }) {
+  const [whole, setWhole] = useState(false);
+  const passages = folded(text);
+  const hidden = passages.reduce((sum, each) => sum + (each.folded ?? 0), 0);
+  const shown = whole
+    ? [{ text: text.trimEnd() }]
+    : passages.filter((each) => each.text || !each.folded);
+  return (
+    <>
+      <pre className="code">
+        {shown.map((passage, index) => (
+          <span key={index} className={lookOf(passage)}>
+            {`${passage.text}\n`}
+          </span>
+        ))}
+      </pre>
+      {hidden > 0 && (
+        <button className="link start" type="button" onClick={() => setWhole(!whole)}>
+          {whole ? "Hide" : "Show"} {plural(hidden, "frame")} of libraries
+        </button>
+      )}
+    </>
+  );
+}
+
+export function LastFailure({ task: { failed_step, traceback } }: { task: Api.Task }) {
+  if (!failed_step && !traceback) return null;
+  const step = failed_step && `, in the step “${labelOf({ name: failed_step, kind: "step" })}”`;
+  return <Part title={`Last failure${step}`}>{traceback && <Traceback text={traceback} />}</Part>;
+}
