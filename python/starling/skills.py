@@ -14,7 +14,6 @@ import asyncio
 import functools
 import inspect
 import math
-import traceback
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing, suppress
@@ -41,13 +40,13 @@ from .slots import SLOT_LOOK, Slots
 from .step_log import StepLog
 from .supervisor import Supervisor
 from .task import Task
+from .tracebacks import traceback_of
 from .tracing import handle
 from .wire import query_of
 
 DESCRIPTION_MAX = 1024  # bytes; nodes refuse a longer one
 REMEMBERED_MAX = 256  # results that came too late, in case their tasks come again
 RESULT_MAX = 16 * 1024 * 1024  # bytes; nodes refuse a longer one, too
-TRACEBACK_BYTES = 16 * 1024  # a node keeps no more
 NO_RUN_LIMIT = 30 * 86400.0  # seconds; the node sends this for a task without one
 START_WITHIN = 1.0  # seconds of its run limit, and at most 5%, that a task may wait for a slot
 HUNG_AFTER_MS = 2000  # until a task comes again whose earlier run hangs here
@@ -301,7 +300,7 @@ class Skill(Serving):
         if action != "fail" or outcome.raised is None:
             return action, fields
         if misled := report_if_misled(run.item._log, outcome.raised):
-            return action, misled | {"traceback": _traceback_of(outcome.raised)}
+            return action, misled | {"traceback": traceback_of(outcome.raised)}
         escaped = run.item._log.failures.behind(outcome.raised)
         names = list(dict.fromkeys(name for each in escaped for name in each.names))
         step = {"step": names[0]} if names else {}
@@ -315,7 +314,7 @@ class Skill(Serving):
         if not names and fields["retry"] and not attempt.choices.spares_fallbacks:
             self._warn_of_fallbacks(run)
         if outcome.end != "retry":
-            fields |= {"traceback": _traceback_of(outcome.raised), **step}
+            fields |= {"traceback": traceback_of(outcome.raised), **step}
         return action, fields | {"escaped": names[:ESCAPED_MAX]}
 
     async def _unless_undecodable(self, run: Run, outcome: Outcome, report: Report) -> Report:
@@ -403,11 +402,6 @@ def description_of(handler: Callable[..., Any]) -> str:
     docstring = handler.__doc__ if isinstance(handler.__doc__, str) else ""
     text = inspect.cleandoc(docstring).encode(errors="replace")
     return text[:DESCRIPTION_MAX].decode(errors="ignore")
-
-
-def _traceback_of(error: BaseException) -> str:
-    text = "".join(traceback.format_exception(error))
-    return text.encode(errors="backslashreplace")[-TRACEBACK_BYTES:].decode(errors="ignore")
 
 
 def _has_run_limit(task: Task) -> bool:
