@@ -65,6 +65,7 @@ from .features import FeatureInfo as FeatureInfo
 from .features import FeatureValue as FeatureValue
 from .groups import DeadEvent as DeadEvent
 from .groups import GroupInfo as GroupInfo
+from .human_answers import HumanAnswer as HumanAnswer
 from .leases import Lease as Lease
 from .limit_records import AmountInvalid as AmountInvalid
 from .limit_records import LimitDiffers as LimitDiffers
@@ -113,7 +114,6 @@ from .schedules import ScheduleInfo as ScheduleInfo
 from .search import Hit as Hit
 from .sql import Row as Row
 from .sql import Rows as Rows
-from .task import HumanAnswer as HumanAnswer
 from .step_pools import bound as bound
 from .task import Task as Task
 from .task import current_task as current_task

@@ -35,6 +35,7 @@ from .signatures import (
     SkillHandler,
     SkillOptions,
 )
+from .skill_names import note_skill
 from .spellings import released
 from .supervisor import stop_signals
 from .votes import Elector, check_elector
@@ -146,6 +147,7 @@ class Agent(metaclass=AlsoNamesRecords):
             arguments_of(handler)
             skill: str = name or skill_name_of(handler)
             self._add(skill, lambda mesh: mesh.skill(skill, **options)(handler))
+            note_skill(handler, skill)
             return handler
 
         return declare

@@ -15,9 +15,10 @@ import atexit
 import functools
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from types import TracebackType
-from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, Unpack, cast, overload
+from typing import Any, Concatenate, ParamSpec, TypeVar, Unpack, cast, overload
 
 from . import forks
+from .blocking_offers import SyncOffers
 from .blocking_parts import SyncAct, SyncClaim, SyncLease, SyncMessage
 from .conflicts import ConflictHandler
 from .connection_string import selected_node
@@ -30,8 +31,7 @@ from .handlers import Handler
 from .limits import SyncHold
 from .loop_thread import LoopThread
 from .mesh import Mesh
-from .offers import OfferOptions
-from .records import Decision, Record, Register, TaskInfo
+from .records import Decision, Record, Register
 from .session import GRACE
 from .signatures import (
     BatchHandler,
@@ -107,7 +107,7 @@ async def _next(items: AsyncGenerator[R, None]) -> R:
 _watch: Callable[..., Iterator[Record]] = _iterating(Mesh.watch)
 
 
-class SyncMesh:
+class SyncMesh(SyncOffers):
     """The blocking client. See Mesh for the behaviour and guarantees of each method."""
 
     def __init__(self, mesh: Mesh) -> None:
@@ -359,30 +359,6 @@ class SyncMesh:
 
     def register_get(self, *args: Any, **options: Any) -> Any:
         return self._loop.run(self._mesh.register_get(*args, **options))
-
-    @overload
-    def offer(
-        self,
-        skill: str,
-        data: Any = None,
-        *,
-        returns: TypeOf[T] | None = UNTYPED,
-        wait: Literal[True] = True,
-        **options: Unpack[OfferOptions],
-    ) -> T: ...
-
-    @overload
-    def offer(
-        self, skill: str, data: Any = None, *, wait: Literal[False], **options: Unpack[OfferOptions]
-    ) -> TaskInfo: ...
-
-    @overload
-    def offer(
-        self, skill: str, data: Any = None, *, wait: bool, **options: Unpack[OfferOptions]
-    ) -> Any: ...
-
-    def offer(self, *args: Any, **options: Any) -> Any:
-        return self._loop.run(self._mesh.offer(*args, **options))
 
     @overload
     def vote(self, name: str, option: str, *, reason: str | None = None) -> Decision: ...

@@ -8,12 +8,23 @@ import functools
 import threading
 from collections.abc import Callable, Coroutine
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Generic, ParamSpec, TypeVar, Unpack
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    ClassVar,
+    Concatenate,
+    Generic,
+    ParamSpec,
+    TypeAlias,
+    Unpack,
+    overload,
+)
 
 from .bids import Bid
 from .durations import Duration
 from .failures import raise_unchanged
 from .generics import UNTYPED, R, T, TypeOf
+from .handler_types import D, DataFirst, NoData, Payload, Returned, Unsolved, V
 from .limits import Amount
 from .offers import SubtaskOptions
 from .records import Document
@@ -21,11 +32,10 @@ from .runs import Run
 from .sections import in_section
 from .step_retries import check_function, run_step
 from .step_threads import StepThread
-from .task import Task
+from .task import AsyncTaskFirst, Task
 from .task_blocks import HeldLock, LockBlock, SyncBlock, TaskHold
 
 P = ParamSpec("P")
-V = TypeVar("V")
 
 
 def _blocking(
@@ -123,6 +133,7 @@ class BlockingTask(Generic[T]):
         """Reserves for a `with` block, once for all runs. See Task.reserve."""
         return SyncBlock(TaskHold(self._task, name, limit, amount, unit), self._call)
 
+    @overload
     def offer(
         self,
         skill: str,
@@ -131,9 +142,53 @@ class BlockingTask(Generic[T]):
         name: str | None = None,
         returns: TypeOf[R] | None = UNTYPED,
         **options: Unpack[SubtaskOptions],
+    ) -> R: ...
+
+    @overload
+    def offer(
+        self,
+        skill: AnyTaskFirst[D, R],
+        data: Payload[D, Unsolved],
+        *,
+        name: str | None = None,
+        returns: TypeOf[R] | None = UNTYPED,
+        **options: Unpack[SubtaskOptions],
+    ) -> R: ...
+
+    @overload
+    def offer(
+        self,
+        skill: DataFirst[D, R],
+        data: Payload[D, Unsolved],
+        *,
+        name: str | None = None,
+        returns: TypeOf[R] | None = UNTYPED,
+        **options: Unpack[SubtaskOptions],
+    ) -> R: ...
+
+    @overload
+    def offer(
+        self,
+        skill: NoData[R] | AnyTaskFirst[None, R],
+        data: None = None,
+        *,
+        name: str | None = None,
+        returns: TypeOf[R] | None = UNTYPED,
+        **options: Unpack[SubtaskOptions],
+    ) -> R: ...
+
+    def offer(
+        self,
+        skill: str | Callable[..., Any],
+        data: Any = None,
+        *,
+        name: str | None = None,
+        returns: TypeOf[R] | None = UNTYPED,
+        **options: Unpack[SubtaskOptions],
     ) -> R:
         """Offers a subtask and returns its result. See Task.offer."""
-        result: R = self._call(self._task.offer(skill, data, name=name, returns=returns, **options))
+        offer: Callable[..., Any] = self._task.offer
+        result: R = self._call(offer(skill, data, name=name, returns=returns, **options))
         return result
 
     def _call(self, call: Coroutine[Any, Any, Any], step: StepThread | None = None) -> Any:
@@ -163,6 +218,12 @@ class BlockingTask(Generic[T]):
 
     def __repr__(self) -> str:
         return repr(self._task)
+
+
+_BlockingTaskFirst: TypeAlias = (
+    "Callable[[BlockingTask[D]], Returned[V]] | Callable[[BlockingTask[Any], D], Returned[V]]"
+)
+AnyTaskFirst: TypeAlias = "AsyncTaskFirst[D, V] | _BlockingTaskFirst[D, V]"
 
 
 async def _outcome_of(call: Coroutine[Any, Any, Any]) -> tuple[Any, Exception | None]:

@@ -53,11 +53,17 @@ def skill_name_of(handler: Callable[..., Any]) -> str:
     return name
 
 
+def signature_of(handler: Callable[..., Any]) -> inspect.Signature | None:
+    """None for a function written in C that has no signature."""
+    try:
+        return inspect.signature(handler, **_LAZILY)
+    except ValueError:
+        return None
+
+
 def parameters_of(handler: Callable[..., Any]) -> list[inspect.Parameter] | None:
     """The positional parameters, or None for a function written in C that does not list them."""
-    try:
-        signature = inspect.signature(handler, **_LAZILY)
-    except ValueError:
+    if (signature := signature_of(handler)) is None:
         return None
     return [each for each in signature.parameters.values() if each.kind in _AT_PLACE]
 

@@ -47,6 +47,7 @@ from .schedules import Schedules
 from .search import Search
 from .session import GRACE
 from .signatures import SkillHandler, SkillOptions
+from .skill_names import note_skill
 from .skills import Skill, description_of
 from .spellings import released
 from .sql import Sql
@@ -279,6 +280,7 @@ class Mesh(
                 return Skill(self, skill, slots, function, bidding, suspend_after, build)
 
             self._begin(Registration(("skill", skill), handler, make), replace=True)
+            note_skill(handler, skill)
             return handler
 
         return serve if bare is None else serve(bare)

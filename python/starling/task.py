@@ -2,70 +2,39 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any, ClassVar, Generic, Literal, TypedDict, Unpack
+from typing import Any, ClassVar, Generic, TypeAlias, Unpack, overload
 
 from .asked import asked_question, warn_if_unmarked
-from .awaited_events import event_of, from_ms
+from .awaited_events import event_of
 from .bids import Bid
-from .decoding import decoded
 from .durations import Duration
 from .emitting import CHUNK_BYTES, chunk_size
 from .enclosing import enclosing_step
-from .encoding import sorting_sets
 from .errors import Invalid
 from .events import Event, moment
-from .fences import refuse_fence
 from .generics import UNTYPED, R, T, TypeOf
+from .handler_types import D, DataFirst, NoData, Payload, Returned, Unsolved, V
 from .handover import hand_over
+from .human_answers import HumanAnswer, QuestionOptions, answer_of
 from .limits import Amount
-from .offers import TASK_DURATIONS, SubtaskOptions, result_of, subtask_fields
+from .offers import TASK_DURATIONS, SubtaskOptions
 from .questions import DAY, question_fields
-from .records import Decision, Document, Record, TaskInfo, Vote, seconds, time_of
+from .records import Decision, Document, seconds, time_of
 from .runs import current_run
 from .sections import in_section
-from .shapes import Shape
+from .skill_names import result_type_of, skill_of
 from .spellings import released
 from .step_ids import mesh_of
 from .step_log import StepLog
 from .step_retries import check_function, run_step
 from .step_values import as_replayed
+from .subtasks import run_subtask
 from .task_blocks import Block, HeldLock, LockBlock, TaskHold
-from .tracing import current_trace
 from .votes import VoteOptions, motion_fields
-from .wire import given, milliseconds, not_a_string
-
-
-class QuestionOptions(TypedDict, total=False):
-    """The keywords that Task.ask_human shares with Mesh.ask_human."""
-
-    default: Any
-    within: Duration
-    to: str | None
-    keys: Iterable[str | Record[Any]]
-    votes: Iterable[Vote | Mapping[str, Any]]
-    details: Any
-
-
-@dataclass(slots=True)
-class HumanAnswer(Generic[T]):
-    """How a question of Task.ask_human has ended."""
-
-    id: str  # of the question
-    state: Literal["answered", "expired", "withdrawn"]
-    answer: T | None  # the person's answer, or the default if the question expired
-    by: str  # "human:NAME", "expired" or "withdrawn", as in a Decision
-    reason: str
-    at: datetime | None  # when it ended
-    question: str = ""  # the text that was asked, which an earlier run may have chosen
-    options: list[str] = field(default_factory=list)  # those that were offered
-
-    @property
-    def outcome(self) -> T | None:
-        """The answer, under the name that it has in a Decision."""
-        return self.answer
+from .wire import given, milliseconds
 
 
 @dataclass(slots=True, eq=False)
@@ -357,7 +326,7 @@ class Task(Generic[T]):
         fields |= given(within_ms=within_ms, to=more.get("to"), details=more.get("details"))
         asked = {"question": fields | {"agent": self._log.agent}}
         answer: HumanAnswer[R]
-        answer = await self._log.wait(name, "human", asked, lambda x: _answer_of(x, shape), shape)
+        answer = await self._log.wait(name, "human", asked, lambda x: answer_of(x, shape), shape)
         answer.question, answer.options = await asked_question(self._log, name, fields, answer.id)
         return answer
 
@@ -427,10 +396,54 @@ class Task(Generic[T]):
         warn_if_unmarked(self._log, name, "vote", {"vote": vote}, decision)
         return Decision.of(decision)
 
-    @released(**TASK_DURATIONS)
+    @overload
     async def offer(
         self,
         skill: str,
+        data: Any = None,
+        *,
+        name: str | None = None,
+        returns: TypeOf[R] | None = UNTYPED,
+        **options: Unpack[SubtaskOptions],
+    ) -> R: ...
+
+    @overload
+    async def offer(
+        self,
+        skill: AsyncTaskFirst[D, R],
+        data: Payload[D, Unsolved],
+        *,
+        name: str | None = None,
+        returns: TypeOf[R] | None = UNTYPED,
+        **options: Unpack[SubtaskOptions],
+    ) -> R: ...
+
+    @overload
+    async def offer(
+        self,
+        skill: DataFirst[D, R],
+        data: Payload[D, Unsolved],
+        *,
+        name: str | None = None,
+        returns: TypeOf[R] | None = UNTYPED,
+        **options: Unpack[SubtaskOptions],
+    ) -> R: ...
+
+    @overload
+    async def offer(
+        self,
+        skill: NoData[R] | AsyncTaskFirst[None, R],
+        data: None = None,
+        *,
+        name: str | None = None,
+        returns: TypeOf[R] | None = UNTYPED,
+        **options: Unpack[SubtaskOptions],
+    ) -> R: ...
+
+    @released(**TASK_DURATIONS)
+    async def offer(
+        self,
+        skill: str | Callable[..., Any],
         data: Any = None,
         *,
         name: str | None = None,
@@ -444,7 +457,7 @@ class Task(Generic[T]):
         to `estimate`, without `id`, `timeout`, `if_dead` and `quorum`.
 
         Args:
-            skill: The skill that a worker needs.
+            skill: The skill that a worker needs, or its handler, as for Mesh.offer.
             data: The payload.
             name: The name of the wait, as for step(). The default is made of the skill, a hash of
                 the payload and the enclosing step, and the number of equal calls in this run. Pass
@@ -458,22 +471,18 @@ class Task(Generic[T]):
             ValueMismatch: The result does not fit `returns`.
         """
         if not isinstance(skill, str):
-            raise not_a_string("skill", skill)
-        refuse_fence("task.offer()", None if name else data)
-        with sorting_sets(self._log.has_exact_names):
-            payload, trace = as_replayed("payload", data), current_trace()
-        fields = {"skill": skill, "payload": payload, **subtask_fields(options)}
-        fields |= given(agent=self._log.agent or None, trace=trace and trace.id)
-        log = self._log
-        name = log.name_of_call(skill, payload) if name is None else in_section(log, name)
-        shape = self._log.shape_of(name, returns)
-
-        def read(step: Document) -> Any:
-            ended = TaskInfo.of({**step["details"], "skill": skill, "result": step.get("value")})
-            return result_of(ended, shape)
-
-        result: R = await self._log.wait(name, "subtask", {"task": fields}, read, shape)
+            handler, skill = skill, self._skill_of(skill)
+            returns = result_type_of(handler) if returns is None else returns
+        result: R = await run_subtask(self._log, skill, data, name, returns, options)
         return result
+
+    def _skill_of(self, handler: Callable[..., Any]) -> str:
+        return skill_of(handler)
+
+
+AsyncTaskFirst: TypeAlias = (
+    "Callable[[Task[D]], Returned[V]] | Callable[[Task[Any], D], Returned[V]]"
+)
 
 
 def current_task() -> Task[Any] | None:
@@ -484,12 +493,3 @@ def current_task() -> Task[Any] | None:
     """
     run = current_run.get()
     return run.item if run is not None and isinstance(run.item, Task) else None
-
-
-def _answer_of(step: Document, shape: Shape | None) -> HumanAnswer[Any]:
-    answer, said = step.get("value"), step["details"].get
-    if shape is not None and answer is not None:
-        answer = decoded(shape, answer, "answer", f"question {said('id')}", "yes")
-    state, reason = said("state"), said("reason") or ""
-    by = f"human:{said('by')}" if state == "answered" else state
-    return HumanAnswer(said("id"), state, answer, by, reason, from_ms(said("ended_ms")))

@@ -1,22 +1,24 @@
-"""Work: tasks that are offered to whoever has the skill, and what became of them."""
+"""Work: tasks that are offered to whoever has the skill."""
 
 from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import AsyncGenerator
-from contextlib import aclosing, suppress
+from collections.abc import Callable
+from contextlib import suppress
 from datetime import datetime
 from typing import Any, Literal, Unpack, overload
 
 from . import step_ids
 from .backoff import Backoff
 from .bids import BidEntry
+from .blocking_task import AnyTaskFirst
 from .decoding import shape_of
 from .durations import Duration, in_seconds
-from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown, error_of
+from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown
 from .fences import refuse_fence
 from .generics import UNTYPED, T, TypeOf
+from .handler_types import D, DataFirst, NoData, Payload, Unsolved
 from .local_node import log
 from .named_errors import TimedOut, TooManyConnections
 from .offer_sources import source_in_handler
@@ -35,11 +37,12 @@ from .offers import (
 )
 from .records import TaskInfo
 from .runs import current_run
-from .session import Session
 from .shapes import Shape
+from .skill_names import result_type_of, skill_of
 from .spellings import released
+from .task_calls import ENDED, TaskCalls
 from .tracing import fresh_id, parent_task
-from .wire import given, milliseconds, not_a_string, path_of, query_of
+from .wire import given, milliseconds, not_a_string
 
 WAITING_MAX = 64  # offers that have a connection each until they end; further ones ask now and then
 LOOK_FIRST = 0.05  # seconds between two looks for the end of a task; doubles up to LOOK_LAST
@@ -47,7 +50,6 @@ LOOK_LAST = 1.0
 REASON_WITHIN = 1.0  # seconds for the node to say why a task has not ended
 HINT_AFTER = 3.0  # seconds without a result
 SOURCES_TRIED_AFTER = 1.0  # seconds after a node of an earlier release has refused one
-ENDED = ("done", "dead", "cancelled")
 INTENDED_WAITS = (
     *("sleep", "event", "human", "subtask", "dependency", "check"),
     *("lock", "vote", "order"),
@@ -55,7 +57,7 @@ INTENDED_WAITS = (
 FIRST_OFFER_COUNTS = "an id that was offered before retains its first require= and within="
 
 
-class Work(Session):
+class Work(TaskCalls):
     """Offers of tasks. A task survives its worker, and its result is accepted once."""
 
     def __init__(self, agent: str) -> None:
@@ -85,10 +87,73 @@ class Work(Session):
         self, skill: str, data: Any = None, *, wait: bool, **options: Unpack[OfferOptions]
     ) -> Any: ...
 
+    @overload
+    async def offer(
+        self,
+        skill: AnyTaskFirst[D, T],
+        data: Payload[D, Unsolved],
+        *,
+        returns: TypeOf[T] | None = UNTYPED,
+        wait: Literal[True] = True,
+        **options: Unpack[OfferOptions],
+    ) -> T: ...
+
+    @overload
+    async def offer(
+        self,
+        skill: DataFirst[D, T],
+        data: Payload[D, Unsolved],
+        *,
+        returns: TypeOf[T] | None = UNTYPED,
+        wait: Literal[True] = True,
+        **options: Unpack[OfferOptions],
+    ) -> T: ...
+
+    @overload
+    async def offer(
+        self,
+        skill: NoData[T] | AnyTaskFirst[None, T],
+        data: None = None,
+        *,
+        returns: TypeOf[T] | None = UNTYPED,
+        wait: Literal[True] = True,
+        **options: Unpack[OfferOptions],
+    ) -> T: ...
+
+    @overload
+    async def offer(
+        self,
+        skill: AnyTaskFirst[D, Any],
+        data: Payload[D, Unsolved],
+        *,
+        wait: Literal[False],
+        **options: Unpack[OfferOptions],
+    ) -> TaskInfo: ...
+
+    @overload
+    async def offer(
+        self,
+        skill: DataFirst[D, Any],
+        data: Payload[D, Unsolved],
+        *,
+        wait: Literal[False],
+        **options: Unpack[OfferOptions],
+    ) -> TaskInfo: ...
+
+    @overload
+    async def offer(
+        self,
+        skill: NoData[Any] | AnyTaskFirst[None, Any],
+        data: None = None,
+        *,
+        wait: Literal[False],
+        **options: Unpack[OfferOptions],
+    ) -> TaskInfo: ...
+
     @released(HTTP_NAMES, **TASK_DURATIONS, timeout_ms="timeout")
     async def offer(
         self,
-        skill: str,
+        skill: str | Callable[..., Any],
         data: Any = None,
         *,
         returns: Any = None,
@@ -130,7 +195,8 @@ class Work(Session):
         """Submits a task and returns its result.
 
         Args:
-            skill: The skill that a worker needs.
+            skill: The skill that a worker needs, or its handler. With a handler, type checkers
+                check `data`, and its return annotation is the default of `returns`.
             data: The payload: a JSON value, bytes, or a typed value such as a dataclass.
             returns: A class such as a dataclass, into which the result is decoded.
             wait: If False, return as soon as the task is stored.
@@ -178,11 +244,13 @@ class Work(Session):
                 TimeoutError.
             TaskCancelled: The task was cancelled.
             ValueMismatch: The task is done, but its result does not fit `returns`.
+            Invalid: `skill` is a function that is not the handler of exactly one skill.
             TaskNotFound: A task in `after` does not exist.
             OfferedElsewhere: Without a quorum, an earlier try of the step used another node.
             Deadlock: The handler that waits here is part of a cycle of waiting tasks.
             TimedOut: The task has not ended after `within` plus the timeout of connect().
         """
+        skill, returns = _skill_and_result_type(skill, returns, wait)
         if reason or key is not None or payload is not None:
             _check_offer(skill, reason, data is not None and payload is not None)
             id, data = id or key, payload if data is None else data
@@ -354,90 +422,6 @@ class Work(Session):
             log.warning("the bids for %r omit %d workers that rank last", skill, table["omitted"])
         return [BidEntry.of(each) for each in table["items"]]
 
-    async def task(self, id: str) -> TaskInfo:
-        """Reads a task.
-
-        Args:
-            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
-
-        Returns:
-            The task with its worker, bids and result.
-
-        Raises:
-            NotFound: The mesh has no such task.
-        """
-        return TaskInfo.of(await self._node.call("GET", path_of("tasks", id)))
-
-    @released(within="timeout")
-    async def result(
-        self,
-        id: str,
-        *,
-        timeout: Duration | None = None,
-        returns: TypeOf[T] | None = UNTYPED,
-        within: Duration | None = None,
-    ) -> T:
-        """Waits for a task to end.
-
-        Args:
-            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
-            timeout: How many seconds to wait. The default is no limit.
-            returns: A class such as a dataclass, into which the result is decoded.
-
-        Returns:
-            The result.
-
-        Raises:
-            DeadLettered: The task failed permanently. If its deadline passed, the error is also a
-                TimeoutError.
-            TaskCancelled: The task was cancelled.
-            ValueMismatch: The task is done, but its result does not fit `returns`.
-            TimedOut: `timeout` has passed. The task continues.
-        """
-        shape = None if returns is None else shape_of(returns)
-        timeout_ms = None if timeout is None else max(1, milliseconds("timeout", timeout))
-        path = path_of("tasks", id, "result") + query_of({"timeout_ms": timeout_ms})
-        waits = math.inf if timeout is None else in_seconds(timeout) + self._node.timeout
-        task = TaskInfo.of(await self._node.call("GET", path, waits=waits))
-        result: T = result_of(task, shape)
-        return result
-
-    async def watch_task(self, id: str) -> AsyncGenerator[TaskInfo, None]:
-        """Yields a task, and then again whenever its state, worker or progress note changes.
-
-        It ends after the task is done, dead or cancelled. Changes in quick succession are merged.
-
-        Args:
-            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
-
-        Raises:
-            NotFound: The mesh has no such task.
-        """
-        async with aclosing(self._node.events(path_of("tasks", id, "watch"))) as events:
-            async for name, document in events:
-                if name == "error":
-                    raise error_of(400, document)
-                if name == "task":
-                    yield TaskInfo.of(document)
-                    if document["state"] in ENDED:
-                        return
-
-    async def cancel(self, id: str, reason: str = "") -> TaskInfo:
-        """Cancels a task.
-
-        Args:
-            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
-            reason: Why it is cancelled.
-
-        Returns:
-            The task as it actually ended, which may be done.
-
-        Raises:
-            NotFound: No node that responded has the task. The message names offline members.
-        """
-        path = path_of("tasks", id) + query_of({"reason": reason, "agent": self.agent})
-        return TaskInfo.of(await self._node.call("DELETE", path, safe=True))
-
 
 def _without_timeout(fields: dict[str, Any]) -> dict[str, Any]:
     """The node refuses a timeout in an offer that does not wait."""
@@ -452,6 +436,14 @@ def _check_offer(skill: str, reason: object, has_two_payloads: bool) -> None:
         )
     if has_two_payloads:
         raise Invalid(f"offer({skill!r}): payload= is the same as data", "pass only data")
+
+
+def _skill_and_result_type(
+    skill: str | Callable[..., Any], returns: Any, wait: bool
+) -> tuple[str, Any]:
+    if not callable(skill):
+        return skill, returns
+    return skill_of(skill), result_type_of(skill) if wait and returns is None else returns
 
 
 def _result_shape(skill: str, returns: Any, wait: bool) -> Shape:

@@ -44,7 +44,7 @@ ROUTES = [
     ("register_cas", "post /v1/registers/{register}", ""),
     ("propose", "post /v1/decisions/{decision}", ""),
     ("lease", "get /v1/holds/{lease}", "wait_ms session fence"),
-    ("offer", "post /v1/tasks", "source"),
+    ("offer", "post /v1/tasks", "source retry_for_ms"),
 ]
 
 

@@ -29,8 +29,8 @@ from ..questions import HumanQuestion
 from ..records import TaskInfo, time_of
 from ..step_values import as_replayed
 from ..stored import is_identical
+from ..task_calls import ENDED
 from ..wire import given
-from ..work import ENDED
 from . import context_id
 from .failures import REUSED, TRANSIENT, as_a2a_errors, public_reason
 from .output import OutputArtifact

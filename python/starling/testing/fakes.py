@@ -26,9 +26,9 @@ from ..misled import end_if_misled
 from ..named_errors import NoSuchOption
 from ..records import Document
 from ..runs import Run, current_run
+from ..sections import given_name
 from ..step_values import as_replayed
 from ..stored import as_stored
-from ..sections import given_name
 from ..task import Task
 from ..values import to_json
 from .fake_link import FakeLink
@@ -116,6 +116,11 @@ class FakeTask(Task[T]):
     def spent(self) -> dict[str, Decimal]:
         """What the reservations count, by limit. An unsettled one counts in full."""
         return self._owned.spent(self._mesh)
+
+    def _skill_of(self, handler: Callable[..., Any]) -> str:
+        """A program may register its handlers only when it connects, which this test does not."""
+        names = [name for name, each in self._mesh._skills.items() if each == handler]
+        return names[0] if len(names) == 1 else super()._skill_of(handler)
 
 
 class _FakeMesh(FakeLink):

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any, Literal, Optional, assert_type
+from typing import Any, Literal, Optional, TypedDict, assert_type
 
 import starling
 from starling import Event, Message, Record, Task
@@ -210,3 +210,131 @@ def with_an_agent() -> None:
     agent.skill("price", slots=2)(price)
     agent.skill("price", slot=2)  # wrong
     agent.on("order.*")(bare)  # wrong
+
+
+class Parcel(TypedDict):
+    sku: Literal["tea", "rice"]
+    grams: list[float]
+
+
+async def cheapest(order: Order) -> Quote | None:
+    return None
+
+
+async def from_task(task: Task[Order]) -> list[Quote]:
+    return []
+
+
+def from_blocking_task(task: starling.BlockingTask[Order]) -> Quote:
+    return Quote(1)
+
+
+async def task_first(task: Task, order: Order) -> Quote:
+    return Quote(1)
+
+
+def weigh(parcel: Parcel) -> float:
+    return sum(parcel["grams"])
+
+
+@starling.Agent("store").skill("count", slots=2)
+async def stock() -> int:
+    return 1
+
+
+async def handlers_in_offers(mesh: starling.Mesh, order: Order) -> None:
+    assert_type(await mesh.offer(price, order, wait=False), starling.TaskInfo)
+    assert_type(await mesh.offer(from_task, order, wait=False), starling.TaskInfo)
+    assert_type(await mesh.offer(stock, wait=False), starling.TaskInfo)
+    await mesh.offer(price, Quote(1), wait=False)  # wrong
+    assert_type(await mesh.offer(from_blocking_task, order), Quote)
+    await mesh.offer(from_blocking_task, Quote(1))  # wrong
+    assert_type(await mesh.offer(price, order), Quote)
+    assert_type(await mesh.offer(price_in_thread, order, attempts=2), Quote)
+    assert_type(await mesh.offer(cheapest, order), Quote | None)
+    assert_type(await mesh.offer(from_task, order), list[Quote])
+    assert_type(await mesh.offer(task_first, order), Quote)
+    assert_type(await mesh.offer(weigh, {"sku": "tea", "grams": [1, 2]}), float)
+    assert_type(await mesh.offer(stock), int)
+    await mesh.offer(price, Quote(1))  # wrong
+    await mesh.offer(price_in_thread, {"sku": "tea"})  # wrong
+    await mesh.offer(from_task, Quote(1))  # wrong
+    await mesh.offer(task_first, Quote(1))  # wrong
+    await mesh.offer(weigh, {"sku": "tea"})  # wrong
+    await mesh.offer(price)  # wrong
+    await mesh.offer(stock, order)  # wrong
+    await mesh.offer(price, order, priorty=9)  # wrong
+    print((await mesh.offer(price, order)).euros)  # wrong
+    print((await mesh.offer(cheapest, order)).cents)  # wrong
+    order = await mesh.offer(price_in_thread, order)  # wrong
+
+
+def handlers_in_blocking_offers(mesh: starling.SyncMesh, order: Order) -> None:
+    assert_type(mesh.offer(price, order, wait=False), starling.TaskInfo)
+    assert_type(mesh.offer(from_task, order, wait=False), starling.TaskInfo)
+    assert_type(mesh.offer(stock, wait=False), starling.TaskInfo)
+    mesh.offer(price, Quote(1), wait=False)  # wrong
+    assert_type(mesh.offer(from_blocking_task, order), Quote)
+    mesh.offer(from_blocking_task, Quote(1))  # wrong
+    assert_type(mesh.offer(price, order), Quote)
+    assert_type(mesh.offer(price_in_thread, order, attempts=2), Quote)
+    assert_type(mesh.offer(cheapest, order), Quote | None)
+    assert_type(mesh.offer(from_task, order), list[Quote])
+    assert_type(mesh.offer(task_first, order), Quote)
+    assert_type(mesh.offer(weigh, {"sku": "tea", "grams": [1, 2]}), float)
+    assert_type(mesh.offer(stock), int)
+    mesh.offer(price, Quote(1))  # wrong
+    mesh.offer(price_in_thread, {"sku": "tea"})  # wrong
+    mesh.offer(from_task, Quote(1))  # wrong
+    mesh.offer(task_first, Quote(1))  # wrong
+    mesh.offer(weigh, {"sku": "tea"})  # wrong
+    mesh.offer(price)  # wrong
+    mesh.offer(stock, order)  # wrong
+    mesh.offer(price, order, priorty=9)  # wrong
+    print(mesh.offer(price, order).euros)  # wrong
+    print(mesh.offer(cheapest, order).cents)  # wrong
+    order = mesh.offer(price_in_thread, order)  # wrong
+
+
+async def handlers_in_subtasks(task: Task, order: Order) -> None:
+    assert_type(await task.offer(price, order), Quote)
+    assert_type(await task.offer(price_in_thread, order, attempts=2), Quote)
+    assert_type(await task.offer(cheapest, order), Quote | None)
+    assert_type(await task.offer(from_task, order), list[Quote])
+    assert_type(await task.offer(task_first, order), Quote)
+    assert_type(await task.offer(weigh, {"sku": "tea", "grams": [1, 2]}), float)
+    assert_type(await task.offer(stock), int)
+    await task.offer(price, Quote(1))  # wrong
+    await task.offer(price_in_thread, {"sku": "tea"})  # wrong
+    await task.offer(from_task, Quote(1))  # wrong
+    await task.offer(task_first, Quote(1))  # wrong
+    await task.offer(weigh, {"sku": "tea"})  # wrong
+    await task.offer(price)  # wrong
+    await task.offer(stock, order)  # wrong
+    await task.offer(price, order, priorty=9)  # wrong
+    print((await task.offer(price, order)).euros)  # wrong
+    print((await task.offer(cheapest, order)).cents)  # wrong
+    order = await task.offer(price_in_thread, order)  # wrong
+
+
+def handlers_in_blocking_subtasks(task: starling.BlockingTask, order: Order) -> None:
+    assert_type(task.offer(from_blocking_task, order), Quote)
+    task.offer(from_blocking_task, Quote(1))  # wrong
+    assert_type(task.offer(price, order), Quote)
+    assert_type(task.offer(price_in_thread, order, attempts=2), Quote)
+    assert_type(task.offer(cheapest, order), Quote | None)
+    assert_type(task.offer(from_task, order), list[Quote])
+    assert_type(task.offer(task_first, order), Quote)
+    assert_type(task.offer(weigh, {"sku": "tea", "grams": [1, 2]}), float)
+    assert_type(task.offer(stock), int)
+    task.offer(price, Quote(1))  # wrong
+    task.offer(price_in_thread, {"sku": "tea"})  # wrong
+    task.offer(from_task, Quote(1))  # wrong
+    task.offer(task_first, Quote(1))  # wrong
+    task.offer(weigh, {"sku": "tea"})  # wrong
+    task.offer(price)  # wrong
+    task.offer(stock, order)  # wrong
+    task.offer(price, order, priorty=9)  # wrong
+    print(task.offer(price, order).euros)  # wrong
+    print(task.offer(cheapest, order).cents)  # wrong
+    order = task.offer(price_in_thread, order)  # wrong
