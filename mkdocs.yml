@@ -71,6 +71,7 @@ nav:
   - Models and frameworks:
       - guides/mcp.md
       - guides/frameworks.md
+      - guides/web.md
       - guides/langgraph.md
       - guides/a2a.md
   - Operations:

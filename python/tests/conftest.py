@@ -47,7 +47,8 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     if item.get_closest_marker("nightly") and not NIGHTLY:
         pytest.skip("it runs with STARLING_NIGHTLY=1")
     for name in MISSING:
-        if any(f"docs/guides/{each}.md" in item.name for each in (name, "frameworks", "testing")):
+        guides = name, "frameworks", "testing", "web"
+        if any(f"docs/guides/{each}.md" in item.name for each in guides):
             pytest.skip(f"{FRAMEWORKS[name]} is not installed")
 
 
