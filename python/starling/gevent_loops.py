@@ -1,7 +1,8 @@
 """Lets the event loop of a blocking client live in a greenlet, after gevent's monkey patching.
 
 asyncio stores the running loop for each thread of the system, which all greenlets share. They would
-see this loop as theirs: Django would refuse its queries, and no second loop could start.
+see this loop as theirs: Django would refuse its queries, and no second loop could start. The same
+holds for its hooks of async generators, through which a loop would close those of another.
 """
 
 from __future__ import annotations
@@ -43,12 +44,14 @@ def hidden_loop() -> Iterator[None]:
     greenlet = importlib.import_module("greenlet")
     own = greenlet.getcurrent()
     other: asyncio.AbstractEventLoop | None = None
+    other_hooks: Any = None, None
 
     def swap() -> None:
-        nonlocal other
-        running = asyncio._get_running_loop()
+        nonlocal other, other_hooks
+        running, hooks = asyncio._get_running_loop(), sys.get_asyncgen_hooks()
         asyncio._set_running_loop(other)
-        other = running
+        sys.set_asyncgen_hooks(*other_hooks)
+        other, other_hooks = running, hooks
 
     def on_switch(event: str, greenlets: tuple[object, object]) -> None:
         if own in greenlets and greenlets[0] is not greenlets[1]:

@@ -108,3 +108,18 @@ def test_a_child_that_was_forked_without_hooks_opens_its_own_connections(dev: Pr
 
 def test_blocking_clients_work_under_gevent(dev: PrivateMesh) -> None:
     assert output_of(GEVENT) == ["[0, 1, 2]", "None", "child", "parent"]
+
+
+def test_closing_a_client_under_gevent_leaves_the_streams_of_others_open(dev: PrivateMesh) -> None:
+    program = """
+from gevent import monkey; monkey.patch_all()
+import starling
+first, second = starling.connect_sync("first"), starling.connect_sync("second")
+first.set("greenlets/1", 1)
+records = first.watch("greenlets/")
+print(next(records).value)
+second.close()
+first.set("greenlets/2", 2)
+print(next(records).value)
+"""
+    assert output_of(program) == ["1", "2"]
