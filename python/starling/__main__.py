@@ -1,4 +1,4 @@
-"""Creates and runs Python agents, and serves skills over A2A."""
+"""Creates, runs and checks Python agents, and serves skills over A2A."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from .errors import Error
 from .extras import MissingExtra
 from .launcher import folders_of, load_agent, split_target
 from .reloader import CHANNEL_OPTION, Reloader
+from .replay import command as replay
 from .watched_imports import ImportReporter
 
 AGENT = Path(__file__).with_name("new_agent.txt")  # `starling new` has the same text
@@ -125,6 +126,9 @@ def _parser() -> argparse.ArgumentParser:
     )
     run.add_argument(CHANNEL_OPTION, dest="channel", type=int, help=argparse.SUPPRESS)
     run.allow_abbrev = False
+    replay.add_options(
+        commands.add_parser("replay", help="check how new code would continue unfinished tasks")
+    )
     a2a = commands.add_parser("a2a", help="serve skills to clients of the A2A protocol")
     a2a.add_argument("--skill", action="append", required=True, help="a skill to serve; repeatable")
     a2a.add_argument(
@@ -157,6 +161,8 @@ def main(words: list[str] | None = None) -> int:
     try:
         if given.command == "a2a":
             return _a2a(given)
+        if given.command == "replay":
+            return replay.run(given)
         if given.reload:
             return _reload(given.target, given.node)
         return _run(given.target, given.node, given.channel)

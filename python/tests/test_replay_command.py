@@ -1,0 +1,221 @@
+"""`python -m starling replay` gives each unfinished task a verdict, and changes nothing."""
+
+import asyncio
+import json
+import shutil
+import socket
+import subprocess
+import sys
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+from conftest import PATIENCE
+
+from starling import TaskInfo
+from starling.testing import PrivateMesh
+
+ORDERS = {
+    "same": ("same", ""),
+    "prints": ("same", ""),
+    "reads": ("same", ""),
+    "adds": ("adds", "'fraud'"),
+    "adds a lock": ("adds", "'stock', 'fee', 'count'"),
+    "adds a vote": ("adds", "'poll', 'again'"),
+    "decodes": ("unknown", "after an invented result of 'text'"),
+    "drops": ("drops", "'pay'"),
+    "edits": ("keeps", "'pay'"),
+    "rewords": ("stops", "'review'"),
+    "declines": ("stops", "too old"),
+    "replaces": ("replaces", "'pay' with 'fraud'"),
+    "renames": ("replaces", "'pay' with 'charge'"),  # the old name is still in the source
+    "raises": ("fails", "ZeroDivisionError"),
+    "retypes": ("fails", "ValueMismatch"),
+    "exits": ("fails", "SystemExit"),
+    "dies": ("fails", "exits with code 7"),
+    "sets": ("unknown", "writes to the mesh"),
+    "writes": ("unknown", "writes the file ledger"),
+    "thread": ("unknown", "writes the file ledger"),
+    "swallows": ("unknown", "writes the file ledger"),
+    "connects": ("unknown", "connects to listener"),
+    "spawns": ("unknown", "starts touch"),
+}
+EXPECTED = {
+    **{f"order:{change}": end for change, end in ORDERS.items()},
+    "blocking:same": ("same", ""),
+    "blocking:adds": ("adds", "'fraud'"),
+    "blocking:repeats": ("stops", "ship"),
+    "branches:same": ("same", ""),
+    "remedied:same": ("same", ""),
+    "pages:same": ("same", ""),
+}
+LAST_WAITS = {"order": "human", "blocking": "subtask"}  # the others sleep
+
+
+def has_come_to_rest(task: TaskInfo) -> bool:
+    waits = {each["kind"] for each in task.document["waits"]}
+    is_last = task.skill != "branches" or "event" in waits
+    return task.state == "waiting" and LAST_WAITS.get(task.skill, "sleep") in waits and is_last
+
+
+@dataclass
+class Shop:
+    mesh: PrivateMesh
+    folder: Path
+
+    def start(self, *words: str, code: str = "new", **more: Any) -> subprocess.Popen[str]:
+        variables = {**self.mesh.environment, "SHOP": code}
+        command = [sys.executable, "-m", "starling", *words]
+        return subprocess.Popen(command, cwd=self.folder, env=variables, text=True, **more)
+
+    def replay(self, *words: str, code: str = "new") -> tuple[int, str, str]:
+        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+        with self.start("replay", *words, code=code, **pipes) as process:
+            try:
+                out, err = process.communicate(timeout=2 * PATIENCE)
+            finally:
+                process.kill()
+        return process.returncode, out, err
+
+    def leave_waiting(self, keys: list[str], target: str = "dry_shop") -> None:
+        """A key is SKILL:PAYLOAD."""
+
+        async def offer() -> None:
+            async with self.mesh.connect(timeout=PATIENCE) as mesh, asyncio.timeout(PATIENCE):
+                await mesh.set_limit("fees", 100)
+                for key in keys:
+                    await mesh.offer(*key.split(":"), id=key, wait=False)
+                for key in keys:
+                    while not has_come_to_rest(await mesh.task(key)):
+                        await asyncio.sleep(0.02)
+
+        with self.start("run", target, code="old") as worker:
+            try:
+                asyncio.run(offer())
+            finally:
+                worker.terminate()
+
+    def books(self, keys: list[str]) -> Any:
+        """Everything that a check could change."""
+        with self.mesh.connect_sync(timeout=PATIENCE) as mesh:
+            tasks = [mesh.request("GET", f"/v1/tasks/{mesh.task(x).id}/replay") for x in keys]
+            for each in tasks:
+                each["replay"].pop("sent_ms", None)
+            state = mesh.request("GET", "/v1/state")["items"]
+            attempts = [len(mesh.task(key).document["attempts"]) for key in keys]
+            files = {x.name: x.is_file() and x.read_bytes() for x in self.folder.iterdir()}
+            files.pop("__pycache__", None)
+            return tasks, state, attempts, mesh.limit("fees").free, files
+
+
+def shop_in(folder: Path) -> Iterator[Shop]:
+    shutil.copy(Path(__file__).with_name("dry_shop.py"), folder)
+    with PrivateMesh(1) as mesh:
+        yield Shop(mesh, folder)
+
+
+@pytest.fixture(scope="module")
+def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
+    for shop in shop_in(tmp_path_factory.mktemp("shop")):
+        shop.leave_waiting(list(EXPECTED))
+        yield shop
+
+
+@pytest.fixture
+def empty_shop(tmp_path: Path) -> Iterator[Shop]:
+    yield from shop_in(tmp_path)
+
+
+def verdicts_in(out: str) -> dict[str, tuple[str, str]]:
+    tasks = (task for skill in json.loads(out)["skills"] for task in skill["tasks"])
+    return {task["key"]: (task["verdict"], task["detail"]) for task in tasks}
+
+
+def mismatches(out: str, expected: dict[str, tuple[str, str]]) -> dict[str, tuple[str, str]]:
+    found = {key: verdicts_in(out).get(key, ("same", "")) for key in expected}
+    assert json.loads(out)["checked"] == len(expected)
+    return {k: v for k, v in found.items() if v[0] != expected[k][0] or expected[k][1] not in v[1]}
+
+
+def test_each_change_gets_its_verdict_and_nothing_changes(shop: Shop) -> None:
+    with socket.socket(socket.AF_UNIX) as listener:
+        listener.bind(str(shop.folder / "listener"))
+        listener.listen()
+        listener.setblocking(False)
+        before = shop.books(list(EXPECTED))
+        code, out, err = shop.replay("dry_shop:agent", "--json")
+        with pytest.raises(BlockingIOError):
+            listener.accept()
+    assert mismatches(out, EXPECTED) == {}
+    assert (code, json.loads(out)["safe"]) == (1, False)
+    assert f"checked {len(EXPECTED)} of {len(EXPECTED)} tasks" in err
+    assert shop.books(list(EXPECTED)) == before
+    unneeded = {each["skill"]: each["unneeded_changed"] for each in json.loads(out)["skills"]}
+    assert unneeded["remedied"] == ["old"]
+
+
+def test_the_old_code_is_safe_and_hooks_run_only_on_request(shop: Shop) -> None:
+    ledger = (shop.folder / "ledger").read_text()
+    code, out, _ = shop.replay("dry_shop", "--hooks", code="old")
+    assert (code, out.split("\n")[:2]) == (0, ["blocking: 3 unfinished tasks", "  3  same"])
+    assert f"{len(ORDERS)}  same" in out
+    assert (shop.folder / "ledger").read_text() == ledger + "startup\nshutdown\n"
+
+
+def test_a_saved_file_is_checked_without_a_node(shop: Shop, tmp_path: Path) -> None:
+    file = tmp_path / "tasks"
+    assert shop.replay("--save", str(file), "--skill", "blocking")[:2] == (
+        0,
+        f"saved 3 unfinished tasks to {file}\n",
+    )
+    assert file.stat().st_mode & 0o077 == 0
+    code, out, _ = shop.replay("dry_shop", "--from", str(file), "--skill", "blocking")
+    assert code == 1
+    assert all(x in out for x in ("1  adds", "(blocking:repeats)", "try: @agent.skill(changed="))
+
+    file.write_bytes(b"".join(file.read_bytes().splitlines(keepends=True)[:-1]))
+    code, _, err = shop.replay("dry_shop", "--from", str(file))
+    assert (code, "is not a complete file" in err) == (2, True)
+
+
+@pytest.mark.parametrize(
+    ("words", "text"),
+    [
+        (["missing"], "there is no module missing"),
+        (["dry_shop", "--skill", "ordr"], "its skills are blocking, branches, order, pages"),
+        (["dry_shop", "--node", "unix:./no-node"], "no-node"),
+        ([], "the code to check is missing"),
+    ],
+)
+def test_a_check_that_cannot_be_made_exits_with_2(shop: Shop, words: list[str], text: str) -> None:
+    code, out, err = shop.replay(*words, "--json")
+    assert (code, json.loads(out)["safe"]) == (2, False)
+    assert text in err
+
+
+def test_a_renamed_skill_is_found(shop: Shop, tmp_path: Path) -> None:
+    source = (shop.folder / "dry_shop.py").read_text()
+    (tmp_path / "renamed.py").write_text(source.replace("def branches", "def forks"))
+    code, out, _ = shop.replay(str(tmp_path / "renamed.py"), "--json", code="old")
+    verdict, detail = verdicts_in(out)["branches:same"]
+    assert (code, verdict, "does not have this skill" in detail) == (1, "unknown", True)
+
+
+def test_a_task_that_has_not_begun_is_only_decoded(empty_shop: Shop) -> None:
+    with empty_shop.mesh.connect_sync(timeout=PATIENCE) as mesh:
+        mesh.offer("plain", {"number": "7"}, id="fits", wait=False)
+        mesh.offer("plain", {"number": "8"}, quorum=False, wait=False)
+        mesh.offer("plain", {"count": 7}, id="unfit", wait=False)
+        mesh.offer("of-another-agent", wait=False)
+    code, out, _ = empty_shop.replay("dry_shop", "--json")
+    assert (code, json.loads(out)["checked"], [*verdicts_in(out)]) == (1, 3, ["unfit"])
+    assert verdicts_in(out)["unfit"][0] == "fails"
+
+
+def test_a_handler_that_hangs_costs_only_its_own_task(empty_shop: Shop) -> None:
+    hanging = ["order:hangs", "blocking:hangs", "order:blocks"]
+    empty_shop.leave_waiting(hanging)
+    code, out, _ = empty_shop.replay("dry_shop", "--json", "--timeout", "0.5")
+    assert (code, mismatches(out, dict.fromkeys(hanging, ("unknown", " 0.5 s")))) == (1, {})
