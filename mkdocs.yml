@@ -29,6 +29,7 @@ nav:
       - guides/tasks.md
       - guides/events.md
       - guides/durable-work.md
+      - guides/deploys.md
       - guides/deciding.md
       - guides/testing.md
   - Durable tasks in depth:

@@ -109,11 +109,14 @@ def _of_request(has_mesh: bool, method: str, target: str) -> str:
 def _of_call(event: str, arguments: tuple[Any, ...]) -> str:
     subject = arguments[event.startswith("socket.")] if arguments else ""
     if event == "open":
-        if not arguments[2] & _WRITING or isinstance(subject, int) or subject == os.devnull:
-            return ""
-    elif (event == "sqlite3.connect" and subject == ":memory:") or (event == "os.mkdir" and os.path.isdir(subject)) or (event.startswith("socket.") and (subject is None or _is_in_client(sys._getframe()))):
-        return ""
-    return f"{_EFFECTS[event]} {subject!s:.80}".rstrip()
+        is_harmless = not arguments[2] & _WRITING or type(subject) is int or subject == os.devnull
+    elif event.startswith("socket."):
+        is_harmless = subject is None or _is_in_client(sys._getframe())
+    elif event == "os.mkdir":
+        is_harmless = os.path.isdir(subject)
+    else:
+        is_harmless = event == "sqlite3.connect" and subject == ":memory:"
+    return "" if is_harmless else f"{_EFFECTS[event]} {subject!s:.80}".rstrip()
 
 
 def _is_in_client(frame: FrameType | None) -> bool:
