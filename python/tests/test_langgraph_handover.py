@@ -40,7 +40,9 @@ async def test_each_node_runs_once(dev: PrivateMesh, form: str) -> None:
         return work
 
     def chain(**nodes: Any) -> Any:
-        return StateGraph(Notes).add_sequence(list(nodes.items())).add_edge(START, next(iter(nodes)))
+        return (
+            StateGraph(Notes).add_sequence(list(nodes.items())).add_edge(START, next(iter(nodes)))
+        )
 
     inner = chain(first=node("first"), second=node("second")).compile()
 
