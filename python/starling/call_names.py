@@ -78,15 +78,6 @@ class Numbering:
         return f"{stem}-{count + 1}"
 
 
-def numbered_name(is_exact: bool, call: list[Any], counts: dict[str, int]) -> str:
-    """Names a call, which begins with its skill, and counts it among the equal ones."""
-    if is_exact:
-        call += position.get()()
-    digest = hashlib.sha256(to_json(call)).hexdigest()[:16]
-    count = counts[digest] = counts.get(digest, 0) + 1
-    return f"{call[0][:SKILL_IN_NAME]}-{digest}-{count}"
-
-
 def digest_of_change(change: Callable[[Any], Any]) -> str:
     """Tells the functions of a step's updates apart, by their code and the values they capture."""
     function, _ = _unwrapped(change)

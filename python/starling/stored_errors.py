@@ -133,7 +133,7 @@ def _fitting(attributes: dict[str, Any], levels: int, room: int, masks: bool = F
 
 
 def _packed_private(value: Any, levels: int, room: int) -> Any:
-    """An object may keep its fields in a dict, so the items that fit are stored without the rest."""
+    """An object may keep its fields in a dict, so those that fit are stored without the rest."""
     if type(value) is not dict:
         return _packed(value, levels, room, masks=True)
     items = []
@@ -174,6 +174,11 @@ def _packed(value: Any, levels: int, room: int, masks: bool = False) -> Any:
         return [kind.__name__, [_packed(each, levels, room * 3 // 4, masks) for each in kept]]
     if isinstance(value, Mapping) and not isinstance(value, BaseException):
         return _packed_mapping(value, levels, room)
+    return _packed_object(value, levels, room, masks)
+
+
+def _packed_object(value: Any, levels: int, room: int, masks: bool) -> Any:
+    kind = type(value)
     if masks and is_typed(value) and not isinstance(value, Enum) and _has_secret_field(value):
         raise ValueError("a credential")
     if is_typed(value) and not isinstance(value, BaseException):

@@ -2,10 +2,12 @@
 
 import email
 import enum
+import gc
 import json
 import subprocess
 import threading
 import urllib.error
+from collections import UserDict
 from dataclasses import dataclass
 from decimal import Decimal
 from types import SimpleNamespace
@@ -28,6 +30,10 @@ class ApiError(ConnectionError):
 
     def __str__(self):
         return f"locked: {self.lock.locked()}"
+
+
+class ClientError(Exception):
+    pass
 
 
 @dataclass(frozen=True)
@@ -162,3 +168,40 @@ def test_an_attached_object_keeps_its_truth_value():
     error.response = Response()
     response = replayed_error(stored_error(error)).response
     assert (response.status, bool(response)) == (500, False)
+
+
+def test_an_attached_object_keeps_the_fields_of_its_private_dict_without_credentials():
+    class Details:
+        def __init__(self, **fields):
+            self._fields = fields
+
+        def __getattr__(self, name):
+            if name.startswith("_") or name not in self._fields:
+                raise AttributeError(name)
+            return self._fields[name]
+
+    details = Details(
+        code="no_funds", api_key="hidden", url="https://ann:hidden@bank", page="x" * 20_000
+    )
+    error = ApiError(response=details)
+    assert "hidden" not in str(stored_error(error))
+    copy = replayed(error).response
+    assert (copy.code, hasattr(copy, "page"), hasattr(copy, "api_key")) == (
+        "no_funds",
+        False,
+        False,
+    )
+
+
+def test_an_attached_mapping_keeps_its_items():
+    error = ApiError(response=UserDict(Error={"Code": "NoSuchKey"}, token="hidden"))
+    copy = replayed(error).response
+    assert dict(copy) == {"Error": {"Code": "NoSuchKey"}}
+
+
+def test_a_copy_matches_a_class_that_a_library_makes_after_it_was_raised():
+    stored = stored_error(type("NoSuchKey", (ClientError,), {})("gone"))
+    gc.collect()  # the new process has not made the class yet
+    copy = replayed_error(stored)
+    assert isinstance(copy, type("NoSuchKey", (ClientError,), {}))
+    assert not isinstance(copy, type("NoSuchBucket", (ClientError,), {}))

@@ -34,7 +34,8 @@ class FakeHistory:
             for name, began in self._began.items()
             if any(each["name"] == name for each in self.choices)
         ]
-        return {"choices": self.choices, "mesh": "fake", "rules": 2, "path": path}
+        keys = [{"name": x, "key": "", "failures": n} for x, n in self._failures.items() if n]
+        return {"choices": self.choices, "keys": keys, "mesh": "fake", "rules": 2, "path": path}
 
     def add(self, choice: Document) -> list[Document]:
         """Returns the nested calls that the choice has struck."""
@@ -46,7 +47,9 @@ class FakeHistory:
         if not is_failure(choice):
             return []
         nested = self._nested_in(name)
-        failed = self._strike(nested, (choice.get("value") or {}).get("escaped", ()))
+        # Those that have succeeded since keep only their results.
+        escaped = {*(choice.get("value") or {}).get("escaped", ()), *nested - self._failed().keys()}
+        failed = self._strike(nested, escaped)
         struck = [("failed", each) for each in failed]
         struck += [("gave_up", each) for each in nested if self._strike_last_gave_up(each)]
         return [{"number": choice["number"], "how": how, "name": each} for how, each in struck]
