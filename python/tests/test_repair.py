@@ -3,7 +3,7 @@
 import asyncio
 import random
 import time
-from contextlib import suppress
+from contextlib import AsyncExitStack, suppress
 
 import pytest
 
@@ -19,7 +19,7 @@ def charge(order):
 
 @agent.skill(suspend_after=0, slots=4)
 async def deliver(order, task):
-    await task.step("charge", lambda: agent.mesh.add("charged", 1))
+    await task.step("charge", lambda: agent.mesh.update("charged", lambda count: (count or 0) + 1))
     return (await task.wait_event("shipped", "order.shipped", subject=order)).data
 
 
@@ -78,7 +78,8 @@ async def test_a_woken_task_keeps_its_sleep_its_question_and_its_attempts(sim):
         assert await mesh.result("slow") == [pytest.approx(100, abs=3), "yes"]
 
 
-@simulate(seeds=6)
+# A slow link can give a task to a second worker, so only a strict key counts a step's write once.
+@simulate(seeds=6, policy={"records": {"charged": {"strict": True}}})
 async def test_a_wake_that_races_with_the_event_loses_nothing(sim):
     for node in 2, 3:
         sim.start(f"{__name__}:agent", node=node)
@@ -94,6 +95,33 @@ async def test_a_wake_that_races_with_the_event_loses_nothing(sim):
             assert await mesh.result(order) == order
         await sim.settle()
         assert (await mesh.get("charged")).value == 3
+
+
+@simulate(seeds=0, faults=())
+async def test_a_wake_that_races_with_the_event_repeats_no_step(sim):
+    calls = []
+
+    async def order(id, task):
+        await task.step("charge", lambda: calls.append(("charge", id)))
+        await task.wait_event("shipped", "order.shipped", subject=id)
+        await task.step("mail", lambda: calls.append(("mail", id)))
+
+    ids = [str(number) for number in range(20)]
+    async with AsyncExitStack() as stack:
+        boss, *shops = [
+            await stack.enter_async_context(starling.connect(node=sim.address(node)))
+            for node in (1, 2, 3)
+        ]
+        for shop in shops:
+            shop.skill(order, suspend_after=0)
+        for id in ids:
+            await boss.offer("order", id, id=id, wait=False)
+            await until_suspended(boss, id)
+            waking = asyncio.create_task(boss.wake(id))
+            await asyncio.sleep(int(id) / 2000)
+            await boss.publish("order.shipped", subject=id)
+            await asyncio.gather(waking, boss.result(id))
+    assert calls == [(step, id) for id in ids for step in ("charge", "mail")]
 
 
 def blocking(mesh, began):

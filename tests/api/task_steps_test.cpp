@@ -7,6 +7,7 @@
 #include <catch2/catch.hpp>
 
 #include <deque>
+#include <optional>
 #include <stdexcept>
 #include <thread>
 
@@ -120,6 +121,32 @@ TEST_CASE("a C++ step does not begin in a draining or stopped run, and fails if 
     while (second.stopped() == TaskStop::none) shop.node.poll(10ms);
     CHECK(outcome_of(second.step("card", shop.pays)) == "task_ended");
     CHECK(shop.keys.empty());
+}
+
+TEST_CASE("a compensation sees the C++ step that a cancellation met", "[api][steps]") {
+    const bool succeeds = GENERATE(true, false);
+    Shop shop;
+    std::optional<Task> undo;
+    const auto undoer =
+        shop.node.serve({.skills = {"undo"}}, [&](Task&& task) { undo.emplace(std::move(task)); });
+    REQUIRE(
+        shop.node.offer({.skill = "undo", .key = "u-1", .after = {"o-1"}, .when = TaskWhen::failed})
+            .wait(1min));
+    Task run = shop.next_run();
+    const auto is_cancelled = [&](const StepTry& attempt) -> Result<Value> {
+        REQUIRE(shop.node.cancel("o-1", "withdrawn").wait(1min));
+        while (run.stopped() == TaskStop::none) shop.node.poll(10ms);
+        CHECK_FALSE(undo);
+        return succeeds ? shop.pays(attempt) : shop.declines(attempt);
+    };
+    CHECK(outcome_of(run.step("charge", is_cancelled)) == "task_ended");
+    static_cast<void>(run.fail("stopped"));
+    while (!undo) shop.node.poll(10ms);
+
+    const auto steps = shop.node.task("o-1").wait(1min).value().steps;
+    REQUIRE(steps.size() == 1);
+    CHECK(steps[0].name == "charge");
+    CHECK(steps[0].error == (succeeds ? "" : "interrupted"));
 }
 
 TEST_CASE("the output of a C++ handler lacks the steps of a rejected result", "[api][steps]") {

@@ -203,6 +203,20 @@ def cancelled_parent_shows_its_subtask(place: Place) -> None:
     assert [each["id"] for each in place.json("task", "show", task)["subtasks"]] == [child["id"]]
 
 
+def compensation_sees_the_step_that_a_cancellation_met(place: Place) -> None:
+    script = """
+        $S task step reserve -- true
+        $S task step charge -- sh -c 'touch began; sleep 600'"""
+    with serving(place, "buy", script) as folder, serving(place, "undo", "$S task show buy --json"):
+        task = offer(place, "buy", "buy")
+        undo = offer(place, "undo", "undo-buy", "--after", task, "--when", "failed")
+        until("the step has begun", (folder / "began").exists)
+        place.json("task", "cancel", task)
+        steps = reaches(place, undo, "done")["result"]["steps"]
+    seen = [(each["name"], each["error"]) for each in steps]
+    assert seen == [("reserve", ""), ("charge", "interrupted")], steps
+
+
 def graph_gets_its_inputs_and_is_requeued_together(place: Place) -> None:
     script = """
         case $(cat) in
@@ -312,6 +326,7 @@ PARTS = (recorded_step_prints_the_same_bytes_without_running,
          waiting_program_is_suspended_before_its_timeout, empty_subject_is_refused,
          answer_and_timeout_are_the_same_in_later_runs,
          subtasks_run_once_in_the_slot_of_their_parent, cancelled_parent_shows_its_subtask,
+         compensation_sees_the_step_that_a_cancellation_met,
          graph_gets_its_inputs_and_is_requeued_together, task_starts_no_earlier_than_its_time,
          rejected_result_comes_back_with_feedback, task_without_progress_is_listed_as_stuck,
          deadlock_names_its_cycle, step_and_wait_outlast_a_restart_of_the_node,
