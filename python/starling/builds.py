@@ -31,6 +31,8 @@ _STANDARD = Path(sysconfig.get_path("stdlib"))
 # A name stands as a first argument, as the value of a keyword, or in an assignment.
 _LITERAL = re.compile(r"""[(=]\s*(?:#.*\s+)*(?=(?:"([^"\n]{1,256})"|'([^'\n]{1,256})'))""")
 _IMPORT = re.compile(r"^[ \t]*(?:from[ \t]+(\w+)|import[ \t]+([\w., \t]+))", re.MULTILINE)
+# The name of a handler in an offer counts as a literal, because it is usually that of its skill.
+_OFFERED = re.compile(r"\.offer\(\s*(?:#.*\s+)*(?:skill\s*=\s*)?(?:\w+\.)*(\w+)\s*[,)]")
 
 
 class _Source(NamedTuple):
@@ -173,7 +175,7 @@ def _scanned(text: str) -> _Source:
     modules = (x for match in _IMPORT.findall(text) for x in (match[0] or match[1]).split(","))
     return _Source(
         hashlib.sha256(text.encode(errors="replace")).hexdigest(),
-        frozenset(double or single for double, single in _LITERAL.findall(text)),
+        frozenset([*map("".join, _LITERAL.findall(text)), *_OFFERED.findall(text)]),
         frozenset(x.split()[0].partition(".")[0] for x in modules if x.strip()) - {""},
     )
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import gc
+import runpy
 import weakref
 from dataclasses import dataclass
 
@@ -156,3 +157,45 @@ def test_a_declaration_does_not_keep_a_handler_alive():
     reference = declare()
     gc.collect()
     assert reference() is None
+
+
+ORDERS = """
+import starling
+agent = starling.Agent("orders")
+
+@agent.skill
+async def {child}(_):
+    await agent.mesh.add("paid", 1)
+
+@agent.skill(suspend_after=0)
+async def order(_, task):
+    {first}
+    await task.offer({offered}, {cents})
+    await task.step("book", lambda: 1)
+    await task.wait_event("shipped", "shipped")
+"""
+FIRST = {"child": "pay", "first": "", "offered": "pay", "cents": 1}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "why"),
+    [
+        ({}, {"child": "charge", "offered": "charge", "cents": 2}, "diverged"),
+        ({"offered": repr(FIRST["child"])}, {"first": 'await task.step("log", list)'}, ""),
+    ],
+)
+@simulate(seeds=0, faults=())
+async def test_a_deploy_check_reads_a_handler_in_an_offer_as_its_skill(
+    sim, tmp_path, old, new, why
+):
+    def deploy(name, changes):
+        (file := tmp_path / f"{name}.py").write_text(ORDERS.format(**FIRST | changes))
+        return runpy.run_path(str(file))["agent"].running()
+
+    async with deploy("old", old) as mesh:
+        await mesh.offer("order", id="o", wait=False)
+        await asyncio.sleep(5)
+    async with deploy("new", new) as mesh:
+        await mesh.publish("shipped")
+        await asyncio.sleep(5)
+        assert ((await mesh.task("o")).why, (await mesh.get("paid")).value) == (why, 1)
