@@ -2,8 +2,8 @@
 
     work_test.py [--real-date] [RELEASE...]
 
-Every node reads all data before and after `upgrade finish`. Then a worker completes the tasks and
-events that the release left unfinished.
+Every node reads all data before and after `upgrade finish`. Then `replay` checks the tasks that
+the release left unfinished, and a worker completes them and its events.
 
 --real-date is for a static program, which cannot load the library of fixed_date.py. The test then
 leaves out the data whose retention has ended.
@@ -11,7 +11,9 @@ leaves out the data whose retention has ended.
 import argparse
 import asyncio
 import contextlib
+import json
 import os
+import subprocess
 import sys
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -84,19 +86,41 @@ async def read_results(mesh, release):
         expect("output", [chunk.data async for chunk in mesh.output("spell-1")], list("owl"))
 
 
+agent = starling.Agent("reviewer")  # the target of `python -m starling replay`
+
+
+@agent.skill("refund")
+async def refund(order, task):
+    quote, letter = await task.step("quote", lambda: 0), await task.step("letter", lambda: "")
+    review = await task.ask_human("review", "Refund?", ["yes", "no"], default="no",
+                                  within=ALMOST_A_YEAR)
+    return [quote, len(letter), review.answer]
+
+
+@agent.skill("hold")
+async def hold(order, task):
+    async with task.lock("customer", "customer/acme"):
+        await task.emit("held")
+        event = await task.wait_event("go", "order.released", subject="acme",
+                                      timeout=ALMOST_A_YEAR)
+        return event.data
+
+
+def replay(node):
+    """Returns the exit code and the report."""
+    command = [sys.executable, "-m", "starling", "replay", __file__, "--json"]
+    done = subprocess.run([*command, f"--node=unix:{node.socket}"], stdout=subprocess.PIPE,
+                          env=os.environ | {"PYTHONPATH": os.path.join(ROOT, "python")},
+                          timeout=120, check=False)
+    return done.returncode, json.loads(done.stdout)
+
+
 async def complete_work(mesh):
     seen = []
 
     @mesh.on("order.paid", group="billing")
     async def bill(event):
         seen.append(event.data)
-
-    @mesh.skill("refund")
-    async def refund(order, task):
-        quote, letter = await task.step("quote", lambda: 0), await task.step("letter", lambda: "")
-        review = await task.ask_human("review", "Refund?", ["yes", "no"], default="no",
-                                      within=ALMOST_A_YEAR)
-        return [quote, len(letter), review.answer]
 
     @mesh.skill("notify")
     async def notify(order, task):
@@ -106,6 +130,7 @@ async def complete_work(mesh):
     async def measure(text):
         return len(text)
 
+    mesh.skill(refund)
     await mesh.ready()
     await mesh.answer_question((await mesh.questions())[0].id, "yes")
     expect("successor of a suspended task", await mesh.result("notify-1"), [42, 300_000, "yes"])
@@ -116,18 +141,11 @@ async def complete_work(mesh):
 
 
 async def complete_work_of_level_14(mesh):
-    @mesh.skill("hold")
-    async def hold(order, task):
-        async with task.lock("customer", "customer/acme"):
-            await task.emit("held")
-            event = await task.wait_event("go", "order.released", subject="acme",
-                                          timeout=ALMOST_A_YEAR)
-            return event.data
-
     @mesh.skill("bulk", slots=16)
     async def bulk(n):
         return -n
 
+    mesh.skill(hold)
     mesh.skill("mow")(str.upper)
     await mesh.ready()
     await mesh.publish("order.released", "go", subject="acme")
@@ -161,10 +179,14 @@ async def check(name, real_date):
     now = datetime.now(UTC) if real_date else release.date
     with opened(name, date=None if real_date else release.date) as nodes:
         await read_everywhere(nodes, release, now, release.level)
+        expect("replay before the upgrade", replay(nodes[0])[0], 2)
         nodes[0].told("upgrade", "finish")
         highest = max(each["max_level"] for each in nodes[0].told("upgrade")["items"])
         await read_everywhere(nodes, release, now, highest)
         if now < RETAINED_UNTIL:
+            code, report = replay(nodes[1])
+            same = {each["skill"]: each["counts"]["same"] for each in report["skills"]}
+            expect("replay", (code, same), (0, {"refund": 1, "hold": int(release.level >= 14)}))
             async with client_of(nodes[release.worker_node]) as mesh:
                 if release.level >= 14:
                     await complete_work_of_level_14(mesh)
