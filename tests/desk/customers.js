@@ -18,13 +18,15 @@ async function chat(page, customer) {
       sent.push(text);
     }
     if (customer % 4 === 0) await page.reload().catch(() => reopen(page));
+    if (customer % 4 === 1) await pause(20_000); // the task is suspended while it waits
     while (await page.locator('[aria-busy="true"]').count()) {
       approved.push(...(await page.evaluate(approve, `order ${order}?`)));
       await pause(1000);
     }
     await pause(Math.random() * 10_000);
   }
-  return { sent, approved, replies: await page.locator(".reply").allTextContents() };
+  const markers = await page.evaluate(() => Number(sessionStorage.markers ?? 0));
+  return { sent, approved, markers, replies: await page.locator(".reply").allTextContents() };
 }
 
 // Other tabs add and remove cards all the time, so a click at a position could hit another one.
@@ -33,6 +35,17 @@ function approve(ending) {
   const own = cards.filter((card) => card.querySelector("p").textContent.endsWith(ending));
   for (const card of own) card.querySelector("button").click();
   return own.map((card) => card.id);
+}
+
+function countMarkers() {
+  window.EventSource = class extends EventSource {
+    constructor(url) {
+      super(url);
+      this.addEventListener("message", ({ data }) => {
+        if (JSON.parse(data).void) sessionStorage.markers = Number(sessionStorage.markers ?? 0) + 1;
+      });
+    }
+  };
 }
 
 async function reopen(page) {
@@ -48,6 +61,7 @@ async function main() {
     const page = await browser.newPage();
     page.setDefaultTimeout(120_000);
     page.on("pageerror", (error) => errors.push(String(error)));
+    await page.addInitScript(countMarkers);
     await reopen(page);
     pages.push(page);
   }

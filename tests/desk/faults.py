@@ -78,8 +78,8 @@ class Desk:
         return self.log.read_text().split()
 
     def before(self, fault):
-        """Returns when the model has begun ten more responses, and is in the middle of the last."""
-        enough, end = self.requests().count("200") + 10, time.monotonic() + PATIENCE
+        """Returns when the model has begun 25 more responses, and is in the middle of the last."""
+        enough, end = self.requests().count("200") + 25, time.monotonic() + PATIENCE
         while self.requests().count("200") < enough:
             assert time.monotonic() < end, f"the desk has stopped before {fault}"
             time.sleep(0.05)
@@ -131,9 +131,11 @@ def check(chats, client):
     while (spent := BUDGET - client.limit("refunds").free) != sum(refunds.values()):
         assert time.monotonic() < end, f"{spent} EUR of the budget for {sum(refunds.values())} EUR"
         time.sleep(1)
+    markers = sum(chat["markers"] for chat in chats)
+    assert markers, "no fault has interrupted a reply that a browser was showing"
     replies = sum(len(chat["replies"]) for chat in chats)
     print(f"{len(chats)} conversations: {replies} replies are whole and in order, "
-          f"and {len(refunds)} refunds were paid once")
+          f"after {markers} void markers, and {len(refunds)} refunds were paid once")
 
 
 def main():
