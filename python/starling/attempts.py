@@ -86,7 +86,7 @@ class Attempt:
         self.is_saving = False  # then it is not known which chunks a new award would need
         self.locks = RunLocks(node, run, stop)
         self._quorum = QuorumWaits(self, node)
-        self._awaits = AwaitCalls(self.delivery, self._call)
+        self._awaits = AwaitCalls(self.delivery)
         self._node = node
         self._assignment = assignment
         self._run = run
@@ -284,9 +284,7 @@ class Attempt:
                 await self.output.flush()
                 self.is_saving |= action == "save"
             epoch, sent_at = self.epoch, since_boot()
-            choices, mark, has_more = (
-                self.choices.batch(has_result=action == "step") if has_choices else ({}, 0, False)
-            )
+            choices, mark, has_more = self.choices.batch() if has_choices else ({}, 0, False)
             path = f"{self.path}/{'begin' if has_more else action}"
             sent = choices if has_more else fields | choices
             sent["epoch"] = epoch
@@ -305,8 +303,7 @@ class Attempt:
                 self._confirmed = -math.inf
                 await self._await_award()
                 continue
-            if mark:
-                self.choices.acknowledge(mark)
+            self.choices.acknowledge(mark)
             if has_more or action == "begin":
                 self.choices.take_strikes(sent, report)
             self.is_draining |= bool(report.get("suspend"))
@@ -404,4 +401,4 @@ class Attempt:
             log.warning("task %s %s", self.task, text)
 
     def _listen(self) -> None:
-        self._awaits.update(is_idle=self._run.is_lent and self._resumer is None)
+        self._awaits.update(self._call, is_idle=self._run.is_lent and self._resumer is None)

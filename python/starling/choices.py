@@ -6,9 +6,7 @@ Invariants:
   I1  A request carries the oldest choices that no response has acknowledged, in their order.
   I2  A replayed choice is not sent again.
   I3  A node without /begin gets no choices.
-  I4  The results of a first sequence of successful steps imply its choices, so these can wait.
-      Until something reads them, only their names are kept.
-  I5  Requests repeat the failure of a step until /begin has said which nested calls it has struck.
+  I4  Requests repeat the failure of a step until /begin has said which nested calls it has struck.
 """
 
 from __future__ import annotations
@@ -22,7 +20,7 @@ from .values import to_json
 BATCH_MAX = 1000  # choices in one request
 BATCH_BYTES = 256 * 1024
 REPEATED_MAX = 32  # failures that a request repeats
-IMPLIED_MAX = 64  # names that a new call searches
+FEW = 8  # so many choices fit into a request, whatever their values
 
 _NO_NAMES = frozenset[str]()
 _IN_SEQUENCE = ("began", "got")
@@ -42,7 +40,7 @@ class Choices:
         self.spares_fallbacks: bool = said("rules", 1) >= 2  # the task began at level 15
         self.has_replayed = False
         self.has_read_saved = False
-        self._all: list[Document] = []  # of all runs, oldest first
+        self.all: list[Document] = []  # of all runs, oldest first
         self.defaults: dict[str, list[Document]] = {}  # their parts, by call (stable_values.py)
         self._task: str = assignment.get("id", "")
         self._suffix: str = said("key_suffix", "")
@@ -55,11 +53,9 @@ class Choices:
         self._path: list[Document] | None = said("path")  # a node of 0.2.0 has none
         self._called: set[str] = set()  # the earlier calls that this run has made too
         self._doubtful: dict[str, set[str]] = {}  # nested calls that may be struck, by failed step
-        self._unanswered: dict[int, tuple[Document, int]] = {}  # I5: with their indexes in `all`
+        self._unanswered: dict[int, tuple[Document, int]] = {}  # I4: with their indexes in `all`
         self._first = self._next = said("next_choice", 0)
-        self._is_sequence = self._first == 0
         self._own: list[Document] = []
-        self._implied: list[str] = []  # I4: `began` and `got` alternate
         self._droppable: set[int] = set()  # by number
         self._sent = self._acknowledged = self._urgent = 0  # lengths of prefixes of `_own`
         for each in said("keys", ()):
@@ -67,14 +63,9 @@ class Choices:
             self._failures[each["name"]] = each.get("failures", 0)
         for choice in said("choices", ()):
             self._add(choice)
-        self._first_own = len(self._all)
-        calls = (*self._all, *assignment.get("steps", ()))
+        self._first_own = len(self.all)
+        calls = (*self.all, *assignment.get("steps", ()))
         self.earlier: Set[str] = {each["name"] for each in calls} if calls else _NO_NAMES
-
-    @property
-    def all(self) -> list[Document]:
-        self._expand()
-        return self._all
 
     def key_of(self, name: str) -> str:
         return self._keys.get(name) or f"{self._task}/{name}{self._suffix}"
@@ -85,20 +76,17 @@ class Choices:
 
     def latest(self, how: str, name: str) -> Document | None:
         """`how` is any kind but "got"."""
-        self._expand()
         return self._latest.get((how, name))
 
     # ---- replaying
 
     def next_try(self, name: str) -> int | None:
         """The index of the choice that the next call of this name replays."""
-        if name in self._implied:
-            self._expand()
         if name in self.earlier:
             self._called.add(name)
         tries = self._tries.get(name)
         while tries and (passed := self._passed.get(name, 0)) < len(tries):
-            choice = self._all[tries[passed]]
+            choice = self.all[tries[passed]]
             # A loop that resumes from the saved value has already gone past that failure.
             if not (self.has_read_saved and choice.get("before_save")):
                 return tries[passed]
@@ -107,10 +95,9 @@ class Choices:
 
     def will_fail(self, name: str) -> bool:
         index = self.next_try(name)
-        return index is not None and self._all[index]["how"] != "got"
+        return index is not None and self.all[index]["how"] != "got"
 
     def was_tried(self, name: str) -> bool:
-        self._expand()
         return name in self._passed
 
     def pass_try(self, name: str) -> None:
@@ -120,7 +107,7 @@ class Choices:
         """Strikes the `gave_up` that the handler has not repeated, and later ones of that name."""
         tries, passed = self._tries[name], self._passed.get(name, 0)
         for index in tries[passed:]:
-            if self._all[index]["how"] == "gave_up":
+            if self.all[index]["how"] == "gave_up":
                 tries.remove(index)
                 self.note("struck", name)
 
@@ -132,11 +119,11 @@ class Choices:
         tries = self._tries.get(name, ())
         if not tries or self._passed.get(name, 0) < len(tries) or tries[-1] >= self._first_own:
             return None
-        failure = self._all[tries[-1]]
+        failure = self.all[tries[-1]]
         if not is_failure(failure) or (self.has_read_saved and failure.get("before_save")):
             return None
         inside = self._latest.get(("began", name), {}).get("inside") or ""
-        later = self._all[tries[-1] + 1 : self._first_own]
+        later = self.all[tries[-1] + 1 : self._first_own]
         exempt = {each["name"] for each in later if is_failure(each)} | self._called
         exempt |= {each["name"] for each in self._path or () if not each.get("left", True)}
         began = (x for x in later if x["how"] == "began" and (x.get("inside") or "") == inside)
@@ -147,7 +134,6 @@ class Choices:
 
     def rewind(self, step: str) -> set[str]:
         """Returns the calls inside a step that has failed, which its next try makes again."""
-        self._expand()
         names, left = set(), [step]
         while left:
             nested = self._nested.pop(left.pop(), set())
@@ -155,7 +141,7 @@ class Choices:
             left += nested
         for name in names:
             self._passed.pop(name, None)
-        ends = ((name, self._all[n]) for name in names for n in self._tries.get(name, ()))
+        ends = ((name, self.all[n]) for name in names for n in self._tries.get(name, ()))
         doubtful = {name for name, choice in ends if choice["how"] != "got"}
         if self._path is None:
             self._strike_as_released(doubtful)
@@ -181,7 +167,7 @@ class Choices:
 
     def _strike(self, how: str, name: str, before: int) -> None:
         tries = self._tries.get(name, [])
-        struck = [n for n in tries if n < before and how in ("failed", self._all[n]["how"])]
+        struck = [n for n in tries if n < before and how in ("failed", self.all[n]["how"])]
         for index in struck if how == "failed" else struck[-1:]:
             tries.remove(index)
 
@@ -189,33 +175,17 @@ class Choices:
         """A node of 0.2.0 does not say what it strikes."""
         for name in names:
             tries = self._tries[name]
-            ends = [self._all[index] for index in tries]
+            ends = [self.all[index] for index in tries]
             if any(map(is_failure, ends)) and not any(each.get("retries") for each in ends):
                 tries.clear()
-            elif all(each["how"] != "began" for each in self._all[tries[-1] :]):
-                self._strike("gave_up", name, len(self._all))
+            elif all(each["how"] != "began" for each in self.all[tries[-1] :]):
+                self._strike("gave_up", name, len(self.all))
 
     # ---- recording
 
     def note(self, how: str, name: str, *, keep: bool = False, **fields: Any) -> None:
         """With `keep`, the choice is also sent if the run fails."""
-        implied = self._implied
-        if fields or how != _IN_SEQUENCE[(self._next + len(implied)) % 2]:
-            self._is_sequence = False
-        if self._is_sequence and self._acknowledged and len(implied) < IMPLIED_MAX:
-            implied.append(name)
-        else:
-            self._expand()
-            self._note({"number": self._next, "how": how, "name": name, **fields}, keep)
-
-    def _expand(self) -> None:
-        if names := self._implied:
-            self._implied = []
-            for number, name in enumerate(names, self._next):
-                self._note({"number": number, "how": _IN_SEQUENCE[number % 2], "name": name}, False)
-
-    def _note(self, choice: Document, keep: bool) -> None:
-        how, name = choice["how"], choice["name"]
+        choice = {"number": self._next, "how": how, "name": name, **fields}
         if how in ("failed", "gave_up") and is_failure(choice):
             self._failures[name] = self.failures_of(name) + 1
         if not self.are_stored:
@@ -225,7 +195,7 @@ class Choices:
         self._next += 1
         self._own.append(choice)
         if name in self._doubtful and is_failure(choice):
-            self._unanswered[choice["number"]] = choice, len(self._all)
+            self._unanswered[choice["number"]] = choice, len(self.all)
         if how not in _IN_SEQUENCE or "concurrent" in choice:
             self._urgent = len(self._own)
         self._add({**choice, "failures": self._failures[name]} if how == "failed" else choice)
@@ -239,10 +209,10 @@ class Choices:
         if how == "got" and "value" in choice and _has_defaults(part := choice["value"]):
             self.defaults.setdefault(name, []).append(part)  # it follows the call's own `got`
         elif how in _ENDS:
-            self._tries.setdefault(name, []).append(len(self._all))
+            self._tries.setdefault(name, []).append(len(self.all))
         elif how == "began" and choice.get("inside"):
             self.nest(name, choice["inside"])
-        self._all.append(choice)
+        self.all.append(choice)
 
     # ---- sending
 
@@ -261,40 +231,37 @@ class Choices:
         self._own[self._sent :] = [each for each in tail if each["number"] not in self._droppable]
         self._urgent = min(self._urgent, len(self._own))
 
-    def batch(self, *, has_result: bool = False) -> tuple[Document, int, bool]:
+    def batch(self) -> tuple[Document, int, bool]:
         """The fields for a request, the mark for acknowledge(), and whether choices are left."""
         if not self.are_stored:
             return {}, 0, False
-        # I4. The first choice tells the node that this task has choices.
-        if has_result and self._is_sequence and self._acknowledged and not self.earlier:
-            return {"choices": [], **({"replayed": True} if self.has_read_saved else {})}, 0, False
-        self._expand()
         repeated = self._repeated() if self._unanswered else []
         end = self._acknowledged + BATCH_MAX - len(repeated)
         choices, size = self._own[self._acknowledged : end], 0
-        for count, choice in enumerate(choices):
+        for count, choice in enumerate(choices) if len(choices) > FEW else ():
             size += len(to_json(choice)) if "value" in choice else len(choice["name"])
             if size > BATCH_BYTES:
                 del choices[count + 1 :]
                 break
         mark = self._acknowledged + len(choices)
-        self._sent = max(self._sent, mark)
+        if mark > self._sent:
+            self._sent = mark
         fields: Document = {"choices": repeated + choices if repeated else choices}
         if self.has_replayed or self.has_read_saved:
             fields["replayed"] = True
         return fields, mark, mark < len(self._own)
 
     def _repeated(self) -> list[Document]:
-        """I5"""
+        """I4"""
         last = self._own[self._acknowledged - 1]["number"] if self._acknowledged else -1
         return [choice for n, (choice, _) in self._unanswered.items() if n <= last][:REPEATED_MAX]
 
     def acknowledge(self, mark: int) -> None:
-        self._acknowledged = max(self._acknowledged, mark)
+        if mark > self._acknowledged:
+            self._acknowledged = mark
 
     def continue_as(self, assignment: Document) -> bool:
         """Whether another award has only this run's new choices. If so, the rest are sent again."""
-        self._expand()
         replay = assignment.get("replay")
         if not self.are_stored:
             return not (replay and replay.get("choices"))

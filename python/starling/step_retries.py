@@ -54,12 +54,14 @@ def run_step(
     in_thread: bool = False,
 ) -> Coroutine[Any, Any, Any]:
     """Checks the options of Task.step, and returns the coroutine of the step."""
-    backoff, run_limit = in_seconds(backoff), in_seconds(run_limit)
-    shape = log.shape_of(name, returns)
+    shape = None if returns is None else log.shape_of(name, returns)
     source = function._function if isinstance(function, StepThread) else function
     work = work_of_step(source) if isinstance(name, str) and not label_of(name) else ""
     run = log.link.delivery.run
     function = functools.partial(run_marked, run and run.handler, source, function)
+    if attempts is None and backoff is None and run_limit is None:
+        return log.step(name, function, shape, in_thread=in_thread, work=work)
+    backoff, run_limit = in_seconds(backoff), in_seconds(run_limit)
     if run_limit is not None:
         _check_seconds("run_limit", run_limit, 0.001)
     if attempts is not None:

@@ -7,7 +7,7 @@ import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from contextvars import Context
-from typing import cast
+from typing import TypeAlias, cast
 
 from .delivery import Call, Delivery
 from .named_errors import WaitUnknown
@@ -18,15 +18,14 @@ from .values import to_json
 NAMES_MAX = 1000  # of one request
 BEGIN_BYTES = 256 * 1024  # of the waits that share a request
 
+Send: TypeAlias = Callable[[str, Document, float], Awaitable[Document]]
+
 
 class AwaitCalls:
     """The requests that await the open waits of a run. `call` sends one."""
 
-    def __init__(
-        self, delivery: Delivery, call: Callable[[str, Document, float], Awaitable[Document]]
-    ) -> None:
+    def __init__(self, delivery: Delivery) -> None:
         self._delivery = delivery
-        self._call = call
         self._awaits: dict[asyncio.Task[None], tuple[set[str], bool]] = {}  # names and `idle`
 
     def forget(self, call: Call) -> None:
@@ -34,8 +33,11 @@ class AwaitCalls:
             del self._awaits[job]
             job.cancel()
 
-    def update(self, *, is_idle: bool) -> None:
-        """Makes the await calls agree with the open waits. It keeps the calls that are right."""
+    def update(self, send: Send, *, is_idle: bool) -> None:
+        """Makes the await calls agree with the open waits. It keeps the calls that are right.
+
+        Storing `send` would make a cycle, and leave each run to the garbage collector.
+        """
         missing = dict.fromkeys(self._delivery.listening)
         kept = [call for call, (_, was_idle) in self._awaits.items() if was_idle == is_idle]
         if sum(len(self._awaits[call][0]) for call in kept) < len(missing):
@@ -50,13 +52,14 @@ class AwaitCalls:
         names = list(missing)
         for start in range(0, len(names), NAMES_MAX):
             chunk = names[start : start + NAMES_MAX]
-            self._awaits[self._delivery.spawn(self._await(chunk, is_idle))] = set(chunk), is_idle
+            job = self._delivery.spawn(self._await(send, chunk, is_idle))
+            self._awaits[job] = set(chunk), is_idle
 
-    async def _await(self, names: list[str], is_idle: bool) -> None:
+    async def _await(self, send: Send, names: list[str], is_idle: bool) -> None:
         job, delivery = cast(asyncio.Task[None], asyncio.current_task()), self._delivery
         try:
             try:
-                report = await self._call("await", {"names": names, "idle": is_idle}, math.inf)
+                report = await send("await", {"names": names, "idle": is_idle}, math.inf)
             finally:
                 self._awaits.pop(job, None)
         except Exception as error:

@@ -82,13 +82,14 @@ def asked_in(kind: str, fields: Document) -> Document | None:
     return {name: fields[member].get(name) for name in names[:2]}
 
 
-def work_of_step(function: object) -> str:
+def work_of_step(function: Any) -> str:
     """The digest of a function's code, and of the values that it has captured."""
     try:
-        text = ascii(_outline(function, VALUE_BYTES))
+        outline = _outline_of_function if type(function) is FunctionType else _outline
+        text = ascii(outline(function, VALUE_BYTES))
     except RuntimeError:  # another thread has changed a collection meanwhile
         return ""
-    return _PYTHON + hashlib.sha256(text.encode()).hexdigest()[:16]
+    return _PYTHON + hashlib.blake2b(text.encode(), digest_size=8).hexdigest()
 
 
 @functools.lru_cache(maxsize=4096)
@@ -140,8 +141,11 @@ def _outlines(values: Any, room: int) -> list[Any]:
 
 def _outline_of_function(function: FunctionType, room: int) -> Any:
     digest, reads = _plan_of(function.__code__)
-    values = [x for x in (function.__defaults__, function.__kwdefaults__) if x]
-    for cell, names in zip(function.__closure__ or (), reads, strict=True):
+    values = list(function.__defaults__ or ())
+    if function.__kwdefaults__:
+        values.append(function.__kwdefaults__)
+    for index, cell in enumerate(function.__closure__ or ()):
+        names = reads[index]
         try:
             value = cell.cell_contents
         except ValueError:  # the variable has no value yet

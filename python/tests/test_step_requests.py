@@ -6,11 +6,9 @@ import asyncio
 import gc
 import json
 import math
-import random
 import weakref
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
-from functools import partial
 from typing import Any
 
 import pytest
@@ -18,7 +16,6 @@ from fake_node import HANG, FakeNode, fake_node
 
 import starling
 from starling import Task, attempts
-from starling.choices import Choices
 from starling.skills import Skill
 from starling.timeouts import time_limit
 
@@ -100,18 +97,6 @@ async def test_a_step_needs_begin_unless_the_run_was_just_confirmed(counts, monk
         await worker.sends("finish" if counts else "fail")
         rest = ["step", "begin", "step", "finish"] if counts else ["fail"]
         assert (worker.actions, bool(effects)) == (["begin", *rest], counts)
-
-
-def test_the_choices_of_successful_steps_wait_until_a_step_fails() -> None:
-    choices, sent = Choices({"replay": {}}), []
-    for name, end in zip("abcd", ["got", "got", "failed", "got"], strict=True):
-        choices.note("began", name)
-        if end == "got":
-            fields, mark, _ = choices.batch(has_result=True)
-            choices.acknowledge(mark)
-            sent.append("".join(each["name"] for each in fields["choices"]))
-        choices.note(end, name)
-    assert sent == ["a", "", "abbccd"]
 
 
 async def test_a_run_that_gets_no_slot_back_is_handed_over() -> None:
@@ -321,7 +306,7 @@ async def test_a_time_limit_in_cleanup_differs_from_a_cancellation(is_cancelled_
 
 async def test_a_finished_run_is_freed_without_the_garbage_collector() -> None:
     async def handler(task: Task[Any]) -> None:
-        jobs.add(asyncio.current_task())
+        jobs.update([asyncio.current_task(), task._log, task._log.link])
         await task.step("one", lambda: 1)
 
     jobs: weakref.WeakSet[Any] = weakref.WeakSet()
@@ -333,32 +318,3 @@ async def test_a_finished_run_is_freed_without_the_garbage_collector() -> None:
         assert not jobs
     finally:
         gc.enable()
-
-
-def readings_of_choices(seed: int) -> list[object]:
-    """Makes mostly a sequence of successful steps, and reads its choices at random times."""
-    draw, seen = random.Random(seed), list[object]()
-    choices = Choices({"id": "t", "replay": {}})
-    for number in range(draw.randrange(1, 80)):
-        name, earlier = f"s{number}", f"s{draw.randrange(number + 1)}"
-        choices.note("began", name)
-        fields, mark, _ = choices.batch(has_result=True)
-        choices.acknowledge(mark)
-        choices.note("got" if draw.random() < 0.98 else "failed", name)
-        readers = [
-            partial(choices.latest, "began", earlier),
-            partial(choices.was_tried, earlier),
-            partial(choices.next_try, earlier),
-            lambda: list(choices.all),
-            choices.batch,
-        ]
-        seen += [fields, draw.choice(readers)() if draw.random() < 0.1 else None]
-    return [*seen, choices.batch(), choices.all]
-
-
-def test_choices_that_are_kept_as_names_read_like_the_others(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    as_names = [readings_of_choices(seed) for seed in range(100)]
-    monkeypatch.setattr("starling.choices.IMPLIED_MAX", 0)
-    assert [readings_of_choices(seed) for seed in range(100)] == as_names
