@@ -30,6 +30,7 @@ _OWN = Path(__file__).parent
 _STANDARD = Path(sysconfig.get_path("stdlib"))
 # A name stands as a first argument, as the value of a keyword, or in an assignment.
 _LITERAL = re.compile(r"""[(=]\s*(?:#.*\s+)*(?=(?:"([^"\n]{1,256})"|'([^'\n]{1,256})'))""")
+_STEP = re.compile(r"""\.step\(\s*(?:#.*\s+)*(?:name\s*=\s*)?(?:"([^"\n]+)"|'([^'\n]+)')\s*,""")
 _IMPORT = re.compile(r"^[ \t]*(?:from[ \t]+(\w+)|import[ \t]+([\w., \t]+))", re.MULTILINE)
 # The name of a handler in an offer counts as a literal, because it is usually that of its skill.
 _OFFERED = re.compile(r"\.offer\(\s*(?:#.*\s+)*(?:skill\s*=\s*)?(?:\w+\.)*(\w+)\s*[,)]")
@@ -39,6 +40,7 @@ class _Source(NamedTuple):
     digest: str
     literals: frozenset[str]
     imports: frozenset[str] = frozenset()  # top-level names
+    step_names: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +50,7 @@ class Build:
     digest: str = ""
     literals: frozenset[str] = frozenset()
     changed: Mapping[str, Remedy] = field(default_factory=dict)
+    step_names: frozenset[str] = frozenset()  # the literals that are the argument of `.step(`
 
     @classmethod
     def of(
@@ -56,10 +59,14 @@ class Build:
         version: str | None = None,
         changed: Mapping[str, Remedy] | None = None,
     ) -> Build:
-        """Reads the source files, so call it soon after they were imported."""
+        """Reads the source files, so call it soon after they were imported.
+
+        The handler of an adapter has its caller's globals in the attribute `_starling_scope`.
+        """
         functions = list(_functions_of(handler))
         files = {file for each in functions for file in _files_of(each.__globals__)}
-        if not functions:
+        files |= _files_of(getattr(handler, "_starling_scope", {}))
+        if not (files or functions):
             files = _files_of(getattr(sys.modules.get("__main__"), "__dict__", {}))
         sources = [_read(file) for file in files]
         sources += [_without_file(each) for each in functions if not _file_of(each.__globals__)]
@@ -68,7 +75,9 @@ class Build:
         parts += [digest_of_code(each.__code__) for each in functions[:1]]
         text = ascii([parts, version, list((changed or {}).items())])
         literals = frozenset[str]().union(*(each.literals for each in sources))
-        return cls(hashlib.sha256(text.encode()).hexdigest()[:12], literals, dict(changed or {}))
+        step_names = frozenset[str]().union(*(each.step_names for each in sources))
+        digest = hashlib.sha256(text.encode()).hexdigest()[:12]
+        return cls(digest, literals, dict(changed or {}), step_names)
 
     def key_for(self, *names: str) -> str | None:
         """The entry of `changed` for a call's name or label. An exact one precedes a pattern."""
@@ -98,16 +107,13 @@ def check_version(version: str | None) -> None:
 
 
 def _functions_of(handler: object, depth: int = 3) -> Iterator[FunctionType]:
-    """The application's functions in a handler, which a decorator or an adapter may have wrapped.
-
-    An adapter lists them in the attribute `_starling_parts` of its handler.
-    """
+    """The application's functions in a handler, which a decorator may have wrapped."""
     function = _unwrapped(handler)[0]
     if not isinstance(function, FunctionType):
         return
     if not Path(function.__code__.co_filename).is_relative_to(_OWN):
         yield function
-    parts = list(getattr(function, "_starling_parts", ()))
+    parts = list[FunctionType]()
     for cell in function.__closure__ or ():
         with suppress(ValueError):  # the variable has no value yet
             parts += [cell.cell_contents] if isinstance(cell.cell_contents, FunctionType) else []
@@ -177,6 +183,7 @@ def _scanned(text: str) -> _Source:
         hashlib.sha256(text.encode(errors="replace")).hexdigest(),
         frozenset([*map("".join, _LITERAL.findall(text)), *_OFFERED.findall(text)]),
         frozenset(x.split()[0].partition(".")[0] for x in modules if x.strip()) - {""},
+        frozenset(double or single for double, single in _STEP.findall(text)),
     )
 
 

@@ -40,9 +40,7 @@ class DeadLetters(Session):
         """
         return TaskInfo.of(await self._node.call("GET", path_of("dead-letters", id)))
 
-    async def requeue_dead_letter(
-        self, id: str, *, from_step: str | None = None, call_done: bool | None = None
-    ) -> TaskInfo:
+    async def requeue_dead_letter(self, id: str, *, from_step: str | None = None) -> TaskInfo:
         """Retries a dead-lettered task with all its attempts.
 
         It keeps its id, history and steps.
@@ -51,27 +49,24 @@ class DeadLetters(Session):
             id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
             from_step: The task forgets this step or wait, and all that began after it. They run
                 again under new idempotency keys.
-            call_done: For a task that has stopped with CallChanged. With True, the earlier call
-                stands for the new one. With False, the new call takes effect as well.
 
         Returns:
             The requeued task.
 
         Raises:
             StepNotFound: The task has no step `from_step`.
-            Invalid: `call_done` is given, but the task has not stopped at a call.
             NotFound: The mesh has no such dead letter.
         """
-        return TaskInfo.of(await self._requeue(id, "requeue", from_step, call_done))
+        return TaskInfo.of(await self._requeue(id, "requeue", from_step))
 
     async def requeue_with_dependents(
-        self, id: str, *, from_step: str | None = None, call_done: bool | None = None
+        self, id: str, *, from_step: str | None = None
     ) -> RequeuedTasks:
         """Retries a dead-lettered task, and the tasks that were dead-lettered because of it.
 
         Args:
             id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
-            from_step, call_done: As for requeue_dead_letter(). They apply only to the first task.
+            from_step: As for requeue_dead_letter(). It applies only to the first task.
 
         Returns:
             The requeued tasks, at any depth of `after=`.
@@ -79,15 +74,13 @@ class DeadLetters(Session):
         Raises:
             NotFound: The mesh has no such dead letter.
         """
-        done = await self._requeue(id, "requeue-graph", from_step, call_done)
+        done = await self._requeue(id, "requeue-graph", from_step)
         return RequeuedTasks(done["tasks"], done["count"])
 
-    async def _requeue(
-        self, id: str, action: str, from_step: str | None, call_done: bool | None
-    ) -> Any:
+    async def _requeue(self, id: str, action: str, from_step: str | None) -> Any:
         if from_step is not None:
             check_name(from_step)
-        fields = given(from_step=from_step, call_done=call_done) or None
+        fields = given(from_step=from_step) or None
         return await self._node.call("POST", path_of("dead-letters", id, action), fields)
 
     async def task_step(self, id: str, name: str) -> Any:

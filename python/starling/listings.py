@@ -24,6 +24,7 @@ class TaskFilters(TypedDict, total=False):
     trace: str
     text: str
     stuck: bool
+    diverged: bool
     follows: str
 
 
@@ -111,8 +112,8 @@ class Listings(Session):
         Keywords filter the tasks by their `skill` or `trace`, or by an `agent` or `node` that
         offered, runs or finished them. `text` is a part of their skill, key, agents or node
         names, or the start of their id or trace. `stuck=True` selects the tasks that hang, or wait
-        long for a lock or a reservation. `follows` is the id of a task, and selects its subtasks
-        and dependents.
+        long for a lock or a reservation, and `diverged=True` those that new code has stopped.
+        `follows` is the id of a task, and selects its subtasks and dependents.
 
         Args:
             state: Only tasks in this state, or in one of these: "waiting", "open", "awarded",

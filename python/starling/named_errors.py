@@ -524,7 +524,7 @@ class LockInterrupted(Conflict):
 
 
 class CallChanged(Conflict):
-    """Other code has made a call on the same keys in this step, so the task is dead-lettered."""
+    """Other code has made a call on the same keys in this step, so the task stops."""
 
 
 class OfferedElsewhere(Conflict):

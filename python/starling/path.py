@@ -4,6 +4,7 @@ A recorded call is *left* until this run makes it with the same work. A new call
 left one, and would probably repeat it, if one of these signs holds:
 
   1. Same work. The digests are equal, unless the left call is unreached and its name still literal.
+     A name that was the argument of `.step(` must still be one.
   2. Same label. Both names are automatic, and have one skill, or one agent and operation.
   3. Gone. The left call's name was literal and no longer is, and a later call is still to come.
 
@@ -58,13 +59,19 @@ class Stop:
     reason: str
     call: str
     key: str  # the entry of `changed=` that continues the task
-    may_reuse: bool = True
+    reuse: Literal["fits", "unfit", "answers"] = "fits"  # what "reuse" would do
+
+    @property
+    def may_reuse(self) -> bool:
+        return self.reuse == "fits"
 
     @property
     def hint(self) -> str:
         key = to_json(self.key).decode()
         if self.may_reuse:
             return f'changed={{{key}: "reuse"}}, or "repeat" to do it again'
+        if self.reuse == "answers":
+            return f'changed={{{key}: "repeat"}} to ask again, or "reuse" to apply the old outcome'
         return f'changed={{{key}: "repeat"}}; the recorded result does not fit the new call'
 
 
@@ -98,6 +105,7 @@ class Path:
         self._landmarks: dict[str, list[Recorded]] = {}  # those that can be newest, by position
         if choices.earlier:
             self._read(recorded_calls(assignment, steps, choices, self._saved))
+        self.has_calls = bool(self._calls)  # otherwise each call only needs its mark
 
     def _read(self, calls: dict[str, Recorded]) -> None:
         self._calls = calls
@@ -122,11 +130,6 @@ class Path:
             self._positions.add(call.position)
         return call
 
-    @property
-    def has_calls(self) -> bool:
-        """Whether an earlier run has made any. Otherwise each call only needs its mark."""
-        return bool(self._calls)
-
     def is_new(self, call: Wanted) -> bool:
         is_known = call.name in self._calls or call.name in self._choices.earlier
         return not (is_known or is_internal(call.name, call.kind))
@@ -140,23 +143,21 @@ class Path:
 
     def mark_of(self, call: Wanted) -> Document:
         """The value of the call's `began` choice."""
-        mark = call.mark
+        mark, name, build = call.mark, call.name, self.build
         if call.work:
             mark["work"] = call.work
-        if self._is_literal(call.name, call.label):
-            mark["literal"] = True
-        mark["build"] = self.build.digest  # in each mark, as a node of 0.2 strikes marks
+        if self._is_literal(name, call.label) if call.label else name in build.literals:
+            mark["literal"] = "step" if name in build.step_names else True
+        mark["build"] = build.digest  # in each mark, as a node of 0.2 strikes marks
         if call.position:
             mark["position"] = call.position
         if call.asked and call.work and len(to_json(call.asked)) <= ASKED_BYTES:
             mark["asked"] = call.asked
-        if self.is_known_to_node:
-            if self.build.changed and call.kind == "step":
-                if key := self.build.key_for(call.name, call.label):
-                    mark["changed"] = self.build.changed[key]  # for the receipts of its calls
-        else:
+        if not self.is_known_to_node:
             scope = {"rejections": self._rejections, "saved": self._saved}
             mark |= {name: value for name, value in scope.items() if value}
+        elif build.changed and call.kind == "step" and (key := build.key_for(name, call.label)):
+            mark["changed"] = build.changed[key]  # for the receipts of its calls
         return mark
 
     def note_save(self, value: object) -> None:
@@ -205,7 +206,7 @@ class Path:
             return None
         reason = mismatch_of(name, call.kind, call.asked, record.mark.get("asked"))
         if self._is_deploy(record):
-            return Stop(reason, name, name)
+            return Stop(reason, name, name, "answers")
         self.note_mismatch(name, reason)
         return None
 
@@ -246,13 +247,20 @@ class Path:
             else:
                 new, old = call.label or call.name, twin.label or twin.name
                 reason = f"{new!r} would repeat the recorded {old!r}"
-            return Stop(reason, call.name, twin.key, may_reuse)
+            return Stop(reason, call.name, twin.key, "fits" if may_reuse else "unfit")
         self.applied.add(key)
         self._drop(twin.name)
         self._made.add(twin.name)
         self._aliases[call.name] = twin.name
         call.name = twin.name
         return None
+
+    def stop_inside(self, step: str, reason: str) -> Stop:
+        """The node has refused a call of this step, because of the receipt of other code."""
+        record = self._calls.get(step)
+        if record is not None and not self._is_deploy(record):  # such as an upgraded library
+            reason += "; the build is the same, so a rollback needs another Agent(version=)"
+        return Stop(reason, step, record.key if record else step)
 
     def admit(self, call: Wanted) -> None:
         """A new call goes ahead."""
@@ -352,7 +360,7 @@ class Path:
             elif each.label or not each.mark.get("literal"):
                 is_twin = self._counts(each)
             else:  # no resumed loop or new draft explains a name that has left the source
-                is_twin = self._is_gone(each) and (each.is_left or not each.inside)
+                is_twin = self._is_uncalled(each) and (each.is_left or not each.inside)
             if is_twin:
                 yield each
         if call.label and self._newest(call.position):
@@ -383,6 +391,11 @@ class Path:
 
     def _is_gone(self, call: Recorded) -> bool:
         return bool(call.mark.get("literal")) and not self._is_literal(call.name, call.label)
+
+    def _is_uncalled(self, call: Recorded) -> bool:
+        """The name of a renamed step often remains elsewhere, as in a log line."""
+        was_argument = call.mark.get("literal") == "step"
+        return self._is_gone(call) or (was_argument and call.name not in self.build.step_names)
 
     def _is_deploy(self, call: Recorded) -> bool:
         """I1. A mesh that stores no choices cannot say which build made a call."""

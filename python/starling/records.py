@@ -325,6 +325,12 @@ class TaskInfo:
         return bool(self.document.get("stuck"))
 
     @property
+    def diverged(self) -> str:
+        """Why new code has stopped the task, and how to continue it. Only Mesh.task returns it."""
+        stop = self.document.get("diverged")
+        return f"{stop['reason']}; {stop['next']}" if stop else ""
+
+    @property
     def waits(self) -> list[TaskWaitInfo]:
         """Up to 32 things that the task waits for. It is empty in listings."""
         return [TaskWaitInfo.of(each) for each in self.document.get("waits", ())]

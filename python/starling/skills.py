@@ -32,6 +32,7 @@ from .limit_records import ReservationUnreachable
 from .local_node import log
 from .misled import report_if_misled
 from .named_errors import FinishUnknown
+from .path import Stop
 from .records import Document
 from .rolling import Rollout
 from .runs import AFTER_MAX, CLOSED, Outcome, Run, is_ctrl_c, keys, reason_of
@@ -284,10 +285,7 @@ class Skill(Serving):
         attempt = self._attempts[run]
         steps: StepLog = run.item._log
         if steps.path.stop is not None:
-            self._has_diverged = True
-            if self.build != self._published and not self._is_draining:
-                self._restart(self)
-            return "decline", steps.holding.decline(steps.path.stop)
+            return self._report_on_stop(attempt, steps, steps.path.stop)
         if attempt.locks.report is not None:
             return attempt.locks.report
         if run.stopped == SUSPENDED:
@@ -299,9 +297,24 @@ class Skill(Serving):
             fields |= steps.holding.report(has_ended=True)
         if action != "fail" or outcome.raised is None:
             return action, fields
-        if misled := report_if_misled(run.item._log, outcome.raised):
-            return action, misled | {"traceback": traceback_of(outcome.raised)}
-        escaped = run.item._log.failures.behind(outcome.raised)
+        return action, self._failure_of(run, outcome, outcome.raised, fields)
+
+    def _report_on_stop(self, attempt: Attempt, steps: StepLog, stop: Stop) -> Report:
+        if steps.path.build == self._published:
+            self._has_diverged = True
+            return "decline", steps.holding.decline(stop)
+        # The task would avoid the published build, which may be the one that can continue it.
+        if not self._is_draining:
+            self._restart(self)
+        return _hand_over(attempt, "the worker publishes its new build")
+
+    def _failure_of(
+        self, run: Run, outcome: Outcome, raised: BaseException, fields: Document
+    ) -> Document:
+        attempt = self._attempts[run]
+        if misled := report_if_misled(run.item._log, raised):
+            return misled | {"traceback": traceback_of(raised)}
+        escaped = run.item._log.failures.behind(raised)
         names = list(dict.fromkeys(name for each in escaped for name in each.names))
         step = {"step": names[0]} if names else {}
         if isinstance(outcome.error, ReservationUnreachable):
@@ -310,12 +323,12 @@ class Skill(Serving):
         elif outcome.end == "failed" and any(each.is_final for each in escaped):
             fields["retry"] = False
         if not attempt.choices.are_stored:
-            return action, fields
+            return fields
         if not names and fields["retry"] and not attempt.choices.spares_fallbacks:
             self._warn_of_fallbacks(run)
         if outcome.end != "retry":
-            fields |= {"traceback": traceback_of(outcome.raised), **step}
-        return action, fields | {"escaped": names[:ESCAPED_MAX]}
+            fields |= {"traceback": traceback_of(raised), **step}
+        return fields | {"escaped": names[:ESCAPED_MAX]}
 
     async def _unless_undecodable(self, run: Run, outcome: Outcome, report: Report) -> Report:
         if report[0] == "fail" and (why := await self._rollout.decline(run.item, outcome)):
@@ -370,20 +383,9 @@ class Skill(Serving):
             except PASSING:
                 raise
             except Exception as error:
-                if action == "suspend":
-                    log.error("%s: %s cannot be suspended: %s", self.name, run.id, error)
-                    action, fields = "fail", {"reason": reason_of(error), "retry": True}
-                    continue
-                is_too_old = getattr(error, "name", "") == "upgrade_needed"
-                if "retry_for_ms" in fields and (is_too_old or isinstance(error, Invalid)):
-                    # An older mesh could not end the retries, so this counts as an attempt.
-                    del fields["retry_for_ms"], fields["retry_after_ms"]
-                    continue
-                if action != "finish" or getattr(error, "changed", "no") == "yes":
-                    raise  # with "yes", the node has failed the attempt itself
-                what = "output" if getattr(error, "name", "") == "output_full" else "result"
-                log.error("%s: the %s of %s cannot be stored: %s", self.name, what, run.id, error)
-                action, fields = _unfit(reason_of(error), what)
+                if (instead := self._report_instead(run, action, fields, error)) is None:
+                    raise
+                action, fields = instead
                 continue
             if counts or epoch == attempt.epoch:
                 break
@@ -393,6 +395,24 @@ class Skill(Serving):
             if len(self._late) > REMEMBERED_MAX:
                 self._late.popitem(last=False)
         return action != "finish" and epoch != attempt.epoch
+
+    def _report_instead(
+        self, run: Run, action: str, fields: Document, error: Exception
+    ) -> Report | None:
+        """What to send after the node has refused a report."""
+        if action == "suspend":
+            log.error("%s: %s cannot be suspended: %s", self.name, run.id, error)
+            return "fail", {"reason": reason_of(error), "retry": True}
+        is_too_old = getattr(error, "name", "") == "upgrade_needed"
+        if "retry_for_ms" in fields and (is_too_old or isinstance(error, Invalid)):
+            # An older mesh could not end the retries, so this counts as an attempt.
+            del fields["retry_for_ms"], fields["retry_after_ms"]
+            return action, fields
+        if action != "finish" or getattr(error, "changed", "no") == "yes":
+            return None  # with "yes", the node has failed the attempt itself
+        what = "output" if getattr(error, "name", "") == "output_full" else "result"
+        log.error("%s: the %s of %s cannot be stored: %s", self.name, what, run.id, error)
+        return _unfit(reason_of(error), what)
 
 
 def description_of(handler: Callable[..., Any]) -> str:

@@ -29,7 +29,7 @@ from .errors import Decline, Reject, Retry, ValueMismatch
 from .failures import Failure, Failures, raise_unchanged
 from .holding import Holding
 from .misled import check_next_try, end_if_misled
-from .named_errors import NeedsKey, StepRepeated, TaskEnded, UpgradeNeeded
+from .named_errors import CallChanged, NeedsKey, StepRepeated, TaskEnded, UpgradeNeeded
 from .path import Path
 from .records import Document
 from .stable_values import Defaults, Stable, defaults_in, parts_of
@@ -140,6 +140,9 @@ class StepLog:
                     typed = await self._executor.execute(self, call, function, shape)
                 finally:
                     del self._delivery.running[call]
+                if isinstance(call.outcome, CallChanged):
+                    stop = self.path.stop_inside(name, call.outcome.message)
+                    await self.holding.stop(stop, call.inside)
                 if not self._delivery.take_turn(call):
                     await self._delivery.park(call)
             elif isinstance(call.outcome, dict):

@@ -142,7 +142,10 @@ class Column:
             if not any(message in error.message for message in messages):
                 operation.note_error(error)
         except starling.Error as error:
-            operation.note_error(error)
+            # The node also stops a task for a refusal that its handler has caught.
+            stop = (await self.office.task(f"work-{operation.name}")).diverged
+            if not any(each.error and each.message in stop for each in operation.outcomes):
+                operation.note_error(error)
 
     # ---- the next task
 

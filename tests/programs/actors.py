@@ -16,6 +16,8 @@ URGENT_WITHIN = 5  # seconds
 def serve_tasks(agent, program, process):
     ops = {op.name: op for op in program.all()}
     options = {"slots": program.slots, "suspend_after": program.suspend_after}
+    if process.number == 2:  # an edited call stops at the other worker
+        options["changed"] = {op.name: "reuse" for op in ops.values() if op.has("edit")}
 
     @agent.skill(**options, labels={"worker": process.number})
     async def job(name, task):
@@ -120,8 +122,7 @@ async def requeue_dead_letters(mesh):
                 if (delay := note("requeue_in", letter.skill, letter.why)) is not None:
                     await asyncio.sleep(delay)
                     note("requeues", letter.why)
-                    is_done = "call_changed" in letter.why or None
-                    await mesh.requeue_dead_letter(letter.id, call_done=is_done)
+                    await mesh.requeue_dead_letter(letter.id)
 
 
 async def staff():

@@ -140,12 +140,13 @@ class Books:
         """Returns None for a task that stays dead. The offerer judges those."""
         if skill in ("advise", "stepless") or (skill == "job" and "deadline" in why):
             return None
-        edits = (self.ops[name] for name in self.requeued if self.ops[name].has("edit"))
-        is_edited = any(op.name in why and not op.has("named") for op in edits)
-        is_due = is_edited if "call_changed" in why else "will requeue" in why
-        assert is_due, f"a task is a dead letter: {why}"
+        assert "will requeue" in why, f"a task is a dead letter: {why}"
         self.tries["dead letters"] += 1
         return self.until_requeue()
+
+    def stops(self, why):
+        edits = (self.ops[name] for name in self.requeued if self.ops[name].has("edit"))
+        assert any(f"step '{op.name}'" in why and not op.has("named") for op in edits), why
 
     def requeues(self, why):
         self.requeued.update(re.findall("<(.*)>", why))

@@ -47,6 +47,8 @@ class Alarm(logging.Handler):
 
     def emit(self, record):
         print(record.getMessage())
+        if " is stopped: " in record.getMessage():
+            note("stops", record.getMessage())
         error = record.exc_info[1] if record.exc_info else None
         if isinstance(error, starling.NeedsKey) and "stepless" in record.getMessage():
             return
@@ -57,8 +59,7 @@ class Alarm(logging.Handler):
 def is_expected(error):
     if isinstance(error, ExceptionGroup):
         return all(map(is_expected, error.exceptions))
-    # The books judge the dead letter that follows a CallChanged.
-    return isinstance(error, (*PASSING, ConnectionError, starling.CallChanged))
+    return isinstance(error, (*PASSING, ConnectionError))
 
 
 def load():

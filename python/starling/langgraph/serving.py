@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import sys
 from typing import Any, Unpack
 
 from langchain_core.runnables import RunnableConfig
@@ -101,6 +102,7 @@ def serve(
         await saver.adelete_thread(thread_id)
         return done["result"]
 
+    vars(run_graph)["_starling_scope"] = sys._getframe(1).f_globals  # for the skill's build
     mesh.skill(skill, **options)(run_graph)
 
 
