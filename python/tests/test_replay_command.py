@@ -6,7 +6,7 @@ import shutil
 import socket
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -14,7 +14,8 @@ from typing import Any
 import pytest
 from conftest import PATIENCE
 
-from starling import TaskInfo
+from starling import Invalid, TaskInfo
+from starling.replay.tasks import FileTasks, Listed, save
 from starling.testing import PrivateMesh
 
 ORDERS = {
@@ -175,9 +176,22 @@ def test_a_saved_file_is_checked_without_a_node(shop: Shop, tmp_path: Path) -> N
     assert code == 1
     assert all(x in out for x in ("1  adds", "(blocking:repeats)", "try: @agent.skill(changed="))
 
-    file.write_bytes(b"".join(file.read_bytes().splitlines(keepends=True)[:-1]))
-    code, _, err = shop.replay("dry_shop", "--from", str(file))
-    assert (code, "is not a complete file" in err) == (2, True)
+
+@pytest.mark.parametrize("damage", ["cut", "altered", "appended", "empty"])
+def test_a_damaged_file_is_refused(tmp_path: Path, damage: str) -> None:
+    file, task = tmp_path / "tasks", Listed("1", "o-1", "order", "0", ())
+
+    async def assignments() -> AsyncIterator[tuple[Listed, bytes]]:
+        yield task, json.dumps(task._asdict()).encode() + b"\n"
+
+    asyncio.run(save(file, assignments()))
+    text = file.read_text()
+    file.write_bytes(text.replace("\n", "\r\n").encode())
+    assert asyncio.run(FileTasks(file).listed([])) == [task]
+    cut, altered = "".join(text.splitlines(keepends=True)[:-1]), text.replace("o-1", "o-2")
+    file.write_text({"cut": cut, "altered": altered, "appended": 2 * text, "empty": ""}[damage])
+    with pytest.raises(Invalid, match="is not a complete file"):
+        asyncio.run(FileTasks(file).listed([]))
 
 
 @pytest.mark.parametrize(

@@ -75,11 +75,12 @@ async def serve(agent: Agent, channel: socket.socket, options: Document) -> None
     def send(message: Document) -> None:
         writer.write(to_json(message) + b"\n")
 
-    async def answer(assignment: Document) -> None:
+    async def answer(line: bytes) -> None:
+        assignment = from_json(line)
         skill = mesh.collected[assignment["skill"]]
         try:
-            verdict, is_stuck = await replay(skill, assignment, options["timeout"], node)
-        except Exception as error:  # as when a saved file was edited
+            verdict, is_stuck = await replay(skill, assignment, line, options["timeout"], node)
+        except Exception as error:
             detail = f"its record cannot be read: {type(error).__name__}: {reason_of(error, 80)}"
             verdict, is_stuck = Verdict("unknown", detail), False
         send({"id": assignment["id"], "verdict": dataclasses.asdict(verdict), "is_stuck": is_stuck})
@@ -99,7 +100,7 @@ async def serve(agent: Agent, channel: socket.socket, options: Document) -> None
     async with asyncio.TaskGroup() as jobs:
         beat = jobs.create_task(_beat(send))
         while line := await reader.readline():
-            jobs.create_task(answer(from_json(line)))
+            jobs.create_task(answer(line))
         beat.cancel()
     for hook in reversed(definition.shutdown) if options["hooks"] else ():
         try:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import copy
 from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any
@@ -17,6 +16,7 @@ from ..records import Document
 from ..runs import Outcome, Run, current_run, outcome_of, reason_of
 from ..skills import Skill
 from ..task import Task
+from ..values import from_json
 from .guard import EffectRefused, on_refusal
 from .link import DryLink
 from .placeholder import Guess
@@ -28,18 +28,19 @@ NAMES_SHOWN = 5
 
 
 async def replay(
-    skill: Skill, assignment: Document, timeout: float, node: LocalNode | None
+    skill: Skill, assignment: Document, text: bytes, timeout: float, node: LocalNode | None
 ) -> tuple[Verdict, bool]:
     """Also returns whether some code of the handler is still running.
 
+    `text` is the assignment as JSON, because the handler may change the values that it gets.
     If the handler tests an invented result, a second pass takes the other branch. One of them may
     rightly leave the path, as after a failed fraud check, so the milder verdict counts.
     """
-    first = _Pass(skill, copy.deepcopy(assignment), Guess(True), node)
+    first = _Pass(skill, assignment, Guess(True), node)
     verdict = await first.verdict(timeout)
     if not first.link.guess.tested or first.is_stuck:
         return verdict, first.is_stuck
-    second = _Pass(skill, assignment, Guess(False), node)
+    second = _Pass(skill, from_json(text), Guess(False), node)
     both = verdict, await second.verdict(timeout)
     uses_changed = sorted({key for each in both for key in each.uses_changed})
     order = ("stops", *HARMLESS, *FINDINGS)

@@ -1,12 +1,13 @@
 """The unfinished tasks that `python -m starling replay` checks, from a mesh or from a file.
 
-The file has one JSON document in each line: a header, the assignments, and their number. That last
-line shows that the file is complete.
+The file has one JSON document in each line: a header, the assignments, and their checksum. A task
+that is missing or altered could otherwise make a deploy look safe.
 """
 
 from __future__ import annotations
 
 import asyncio
+import hashlib
 import os
 import tempfile
 from collections import deque
@@ -136,18 +137,23 @@ class FileTasks:
                 yield task, line
 
     def _lines(self) -> Iterator[tuple[Listed, bytes]]:
-        with _using(self._path), self._path.open("rb") as file:
-            try:
-                if from_json(file.readline(100)) == HEADER:
-                    for count, line in enumerate(file):
-                        if (document := from_json(line)) == {"tasks": count}:
+        digest, problem = hashlib.sha256(), "it does not begin with the header"
+        malformed = suppress(ValueError, LookupError, TypeError, RecursionError)
+        with _using(self._path), self._path.open("rb") as file, malformed:
+            if from_json(file.readline(100)) == HEADER:
+                problem = "it has no tasks and no checksum"
+                for number, line in enumerate(file, 2):
+                    problem = f"it was cut off or changed, at or before line {number}"
+                    if (document := from_json(line)) == {"sha256": digest.hexdigest()}:
+                        if not file.read().strip():
                             return
-                        yield Listed.of(document, document["workers"]), line
-            except (ValueError, LookupError, AttributeError, TypeError):
-                pass
+                        problem = f"it goes on after its checksum in line {number}"
+                        break
+                    digest.update(line := line.strip() + b"\n")
+                    yield Listed.of(document, document["workers"]), line
         raise Invalid(
-            f"{self._path} is not a complete file of tasks",
-            "write it with: python -m starling replay --save FILE",
+            f"{self._path} is not a complete file of tasks: {problem}",
+            "write it with python -m starling replay --save FILE, and do not edit it",
         )
 
 
@@ -159,12 +165,13 @@ async def save(path: Path, assignments: AsyncIterator[tuple[Listed, bytes]]) -> 
         descriptor, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
         try:
             with os.fdopen(descriptor, "wb") as file:
-                count = 0
+                count, digest = 0, hashlib.sha256()
                 file.write(to_json(HEADER) + b"\n")
                 async for _, line in assignments:
                     file.write(line)
+                    digest.update(line)
                     count += 1
-                file.write(to_json({"tasks": count}) + b"\n")
+                file.write(to_json({"sha256": digest.hexdigest()}) + b"\n")
             os.replace(name, path)
         finally:
             Path(name).unlink(missing_ok=True)
