@@ -31,6 +31,7 @@ ACTIONS = {
     "POST /v1/resolutions/{key}",
     "PUT /v1/state/{key}",
     "POST /v1/tasks",
+    "POST /v1/tasks/{task}/wake",
     "DELETE /v1/tasks/{task}",
 }
 NARROW = "scope_missing"

@@ -25,6 +25,7 @@ constexpr auto console_action_routes = std::to_array<std::string_view>({
     "POST /v1/resolutions/{key}",
     "PUT /v1/state/{key}",
     "POST /v1/tasks",
+    "POST /v1/tasks/{task}/wake",
     "DELETE /v1/tasks/{task}",
 });
 
