@@ -69,7 +69,7 @@ async def test_a_fallback_stays_after_a_suspension_and_a_later_failure():
 
 
 @pytest.mark.parametrize("error", [RuntimeError, starling.ReservationUnreachable])
-async def test_only_an_own_exception_retries_a_fallback_and_warns(error, caplog, monkeypatch):
+async def test_a_fallback_stays_after_the_handlers_own_exception(error, caplog, monkeypatch):
     async def own(task):
         with suppress(TimeoutError):
             return await task.step("card", effects.of("card", 1))
@@ -81,8 +81,23 @@ async def test_only_an_own_exception_retries_a_fallback_and_warns(error, caplog,
     monkeypatch.setattr("starling.skills.UNREACHABLE_AFTER_MS", 1)
     effects, is_own = Effects(), error is RuntimeError
     async with starling.connect("ann") as mesh:
-        assert await outcome(mesh, own, attempts=1 + is_own) == ("card" if is_own else "bank")
-    assert ("failed step 'card'" in caplog.text) == is_own
+        assert await outcome(mesh, own, attempts=1 + is_own) == "bank"
+    assert effects == {"card": 1, "bank": 1}
+    assert "failed step 'card'" not in caplog.text
+
+
+async def test_a_task_under_the_first_rules_warns_of_its_fallback(caplog, monkeypatch):
+    async def older(task):
+        monkeypatch.setattr(task._log.choices, "spares_fallbacks", False)
+        with suppress(TimeoutError):
+            await task.step("card", Effects().of("card", 1))
+        await task.step("bank", lambda: None)
+        if task.attempt == 1:
+            raise RuntimeError
+
+    async with starling.connect("ann") as mesh:
+        await outcome(mesh, older)
+    assert "failed step 'card'" in caplog.text
 
 
 async def test_the_earlier_event_wins_and_the_loser_stays_available():

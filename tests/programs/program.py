@@ -62,12 +62,8 @@ class Op:
 
     @property
     def block(self):
-        """Both drafts of a task give a block the same name, so the second one reopens it.
-
-        A rejection resumes a block that has caught a step without `attempts`, so that gets two.
-        """
-        is_resumed = any(op.kind == "caught" for op in self.own())
-        return self.name if is_resumed else self.name.rstrip("'")
+        """Both drafts of a task give a block the same name, so the second one reopens it."""
+        return self.name.rstrip("'")
 
     def redone(self):
         bodies = tuple(tuple(op.redone() for op in body) for body in self.bodies)
