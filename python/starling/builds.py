@@ -30,7 +30,10 @@ _OWN = Path(__file__).parent
 _STANDARD = Path(sysconfig.get_path("stdlib"))
 # A name stands as a first argument, as the value of a keyword, or in an assignment.
 _LITERAL = re.compile(r"""[(=]\s*(?:#.*\s+)*(?=(?:"([^"\n]{1,256})"|'([^'\n]{1,256})'))""")
-_STEP = re.compile(r"""\.step\(\s*(?:#.*\s+)*(?:name\s*=\s*)?(?:"([^"\n]+)"|'([^'\n]+)')\s*,""")
+_CALLED = re.compile(
+    r"""(?:\.(?:step|wait_event|ask_human|decide|reserve|lock)\(|\bname=)"""
+    r"""\s*(?:#.*\s+)*(?:"([^"\n]+)"|'([^'\n]+)')\s*[,)]"""
+)
 _IMPORT = re.compile(r"^[ \t]*(?:from[ \t]+(\w+)|import[ \t]+([\w., \t]+))", re.MULTILINE)
 # The name of a handler in an offer counts as a literal, because it is usually that of its skill.
 _OFFERED = re.compile(r"\.offer\(\s*(?:#.*\s+)*(?:skill\s*=\s*)?(?:\w+\.)*(\w+)\s*[,)]")
@@ -40,7 +43,7 @@ class _Source(NamedTuple):
     digest: str
     literals: frozenset[str]
     imports: frozenset[str] = frozenset()  # top-level names
-    step_names: frozenset[str] = frozenset()
+    called: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +53,7 @@ class Build:
     digest: str = ""
     literals: frozenset[str] = frozenset()
     changed: Mapping[str, Remedy] = field(default_factory=dict)
-    step_names: frozenset[str] = frozenset()  # the literals that are the argument of `.step(`
+    called: frozenset[str] = frozenset()  # the literals that stand where a call takes its name
 
     @classmethod
     def of(
@@ -75,9 +78,9 @@ class Build:
         parts += [digest_of_code(each.__code__) for each in functions[:1]]
         text = ascii([parts, version, list((changed or {}).items())])
         literals = frozenset[str]().union(*(each.literals for each in sources))
-        step_names = frozenset[str]().union(*(each.step_names for each in sources))
+        called = frozenset[str]().union(*(each.called for each in sources))
         digest = hashlib.sha256(text.encode()).hexdigest()[:12]
-        return cls(digest, literals, dict(changed or {}), step_names)
+        return cls(digest, literals, dict(changed or {}), called)
 
     def key_for(self, *names: str) -> str | None:
         """The entry of `changed` for a call's name or label. An exact one precedes a pattern."""
@@ -183,7 +186,7 @@ def _scanned(text: str) -> _Source:
         hashlib.sha256(text.encode(errors="replace")).hexdigest(),
         frozenset([*map("".join, _LITERAL.findall(text)), *_OFFERED.findall(text)]),
         frozenset(x.split()[0].partition(".")[0] for x in modules if x.strip()) - {""},
-        frozenset(double or single for double, single in _STEP.findall(text)),
+        frozenset(double or single for double, single in _CALLED.findall(text)),
     )
 
 

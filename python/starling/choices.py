@@ -93,6 +93,11 @@ class Choices:
             self.pass_try(name)
         return None
 
+    def index_of_outcome(self, name: str) -> int:
+        """The place in `all` of the first outcome that the run has not replayed, or the end."""
+        left = self._tries.get(name, [])[self._passed.get(name, 0) :]
+        return left[0] if left else len(self.all)
+
     def will_fail(self, name: str) -> bool:
         index = self.next_try(name)
         return index is not None and self.all[index]["how"] != "got"

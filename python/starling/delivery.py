@@ -104,6 +104,8 @@ class Delivery:
         self.running: dict[Call, asyncio.Task[Any] | None] = {}
         self.left: list[Call] = []  # they were open when the handler ended
         self.handovers = 0  # branches that wait to be handed over (handover.py)
+        # Calls that are held (holding.py), each with the index of the outcome that it may replay.
+        self.held: dict[object, int] = {}
         self.is_over = False
         self.may_be_failing = False  # the last outcome was a failure
         self._link: Link = weakref.proxy(link)  # a cycle would leave each run to the collector
@@ -351,7 +353,7 @@ class Delivery:
 
     def is_quiet(self, looks: int) -> bool:
         """Whether the handler has settled and nothing is replayed, as seen `looks` times."""
-        is_replaying = self._next_queue() is self._replays
+        is_replaying = self._deliverable() is self._replays
         return not is_replaying and (self._has_settled(0) or looks >= SETTLE_MAX)
 
     def _is_alone(self, call: Call) -> bool:
@@ -360,7 +362,7 @@ class Delivery:
         return (
             len(self.open) == 1
             and run is not None
-            and not (self._blocks or run.is_lent or run.stopped)
+            and not (self._blocks or self.held or run.is_lent or run.stopped)
             and call.task is run.job
             and (not run.has_tasks or self._has_settled(0))
         )
@@ -376,7 +378,7 @@ class Delivery:
             return
         if self._blocks or (self.fresh and self._begin_fresh()):
             return
-        if (queue := self._next_queue()) and self._link.has_slot():
+        if (queue := self._deliverable()) and self._link.has_slot():
             call = heapq.heappop(queue)[2]
             self._is_after_wait = call.kind != "step"
             _wake(call)
@@ -446,6 +448,15 @@ class Delivery:
     def _push(self, queue: _Queue, order: float, call: Call) -> None:
         self._count += 1
         heapq.heappush(queue, (order, self._count, call))
+
+    def _deliverable(self) -> _Queue | None:
+        """No outcome overtakes that of a held call, which would change the winner of a race."""
+        queue = self._next_queue()
+        if queue and self.held:
+            return (
+                queue if queue is self._replays and queue[0][0] <= min(self.held.values()) else None
+            )
+        return queue
 
     def _next_queue(self) -> _Queue | None:
         """The queue whose first call is due."""

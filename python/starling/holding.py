@@ -7,6 +7,7 @@ Invariants:
   I1  Held calls are decided in their order, so that "reuse" pairs them with their records.
   I2  A run with a held call is not suspended, because no wait may ever resume it.
   I3  A stopping run begins no new call outside its running steps, and no timeout ends its hold.
+  I4  Other branches get only the outcomes that were recorded before that of a held call's twin.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from .delivery import STEPS_LOOK, Call, Link
 from .errors import Error
 from .local_node import log
 from .path import Path, Stop, Wanted
-from .recorded_calls import is_open
+from .recorded_calls import Recorded, is_open
 from .records import Document
 from .runs import reason_of
 
@@ -51,10 +52,14 @@ class Holding:
             if call.name != name and call.kind != "reservation":
                 self._withdraw(name, call.kind)
             return
-        if path.twin_of(call) is not None or (self._is_stopping and step is None):
+        if self._twin_of(call) is not None or (self._is_stopping and step is None):
             name, since = call.name, asyncio.get_running_loop().time()
-            async with self._holding(step):
-                await self._decide(call, since)
+            try:
+                async with self._holding(step):
+                    await self._decide(call, since)
+            finally:
+                self._delivery.held.pop(call, None)
+                self._delivery.poke()
             if call.name != name:
                 return
         path.admit(call)
@@ -105,10 +110,16 @@ class Holding:
             self._held.remove(step)
             pins.discard(pin)
 
+    def _twin_of(self, call: Wanted) -> Recorded | None:
+        if (twin := self._path.twin_of(call)) is not None:
+            self._delivery.held[call] = self._delivery.choices.index_of_outcome(twin.name)  # I4
+        return twin
+
     async def _decide(self, call: Wanted, since: float) -> None:
         path, looks = self._path, 0
-        while (twin := path.twin_of(call)) is not None:
-            if not self._has_settled(since, looks):
+        while (twin := self._twin_of(call)) is not None:
+            if not (path.is_gone(twin) or self._has_settled(since, looks)):
+                self._delivery.poke()
                 await asyncio.sleep(STEPS_LOOK)
                 await self._check()
                 looks += 1
@@ -133,6 +144,9 @@ class Holding:
         self._is_stopping = True
         try:
             while still_holds() and self._has_working_steps() and loop.time() < until:
+                if any(call.is_nested for call in self._delivery.open.values()):
+                    self._delivery.held.clear()  # a running step needs an outcome
+                    self._delivery.poke()
                 try:
                     await asyncio.sleep(STEPS_LOOK)
                 except asyncio.CancelledError as error:  # I3

@@ -4,11 +4,11 @@ A recorded call is *left* until this run makes it with the same work. A new call
 left one, and would probably repeat it, if one of these signs holds:
 
   1. Same work. The digests are equal, unless the left call is unreached and its name still literal.
-     A name that was the argument of `.step(` must still be one.
+     A name that stood in the call itself must still stand in one.
   2. Same label. Both names are automatic, and have one skill, or one agent and operation.
   3. Gone. The left call's name was literal and no longer is, and a later call is still to come.
 
-Signs 2 and 3 apply only until the run has made the newest recorded call. Nothing here waits;
+Signs 2 and 3 apply only to calls that come before the newest recorded one. Nothing here waits;
 holding.py does.
 
 Invariants:
@@ -39,7 +39,7 @@ Verdict: TypeAlias = Literal["same", "adds", "drops", "keeps", "stops", "replace
 _NOUNS = {"human": "question", "vote": "vote", "reservation": "reservation"}
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class Wanted:
     """A call that the handler is making."""
 
@@ -50,6 +50,7 @@ class Wanted:
     label: str = ""
     position: str = ""
     mark: Document = field(default_factory=dict)  # the members that the path has added
+    ahead: tuple[Recorded | None, Recorded | None] | None = None  # see Path._twins
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,11 +96,14 @@ class Path:
         self._calls: dict[str, Recorded] = {}
         self._left: dict[str, Recorded] = {}
         self._altered: set[str] = set()  # left, but made with other work
+        self._matched: set[str] = set()  # the digests of the calls that have their recorded work
+        self._blurred: set[str] = set()  # altered, but with one of those digests
         self._mismatched: list[str] = []
         self._made: set[str] = set()
         self._replaced: set[str] = set()  # by a call that "repeat" has let pass
         self._aliases: dict[str, str] = {}
         self._suspects: dict[str, str] = {}  # new calls by their twins, where I1 forbids a stop
+        self._rivals: set[str] = set()  # recorded waits for the same events as a new one
         self._positions = {""}  # that this run has come to
         self._alike: dict[tuple[str, str], list[Recorded]] = {}  # by position and sign
         self._landmarks: dict[str, list[Recorded]] = {}  # those that can be newest, by position
@@ -111,7 +115,7 @@ class Path:
         self._calls = calls
         for name, call in calls.items():
             self._replaced.add(str(call.mark.get("replaces", "")))
-            is_gone = self._is_gone(call)
+            is_gone = self.is_gone(call)
             if call.is_left:
                 self._left[name] = call
                 if not (call.inside or call.mark.get("inserted")):
@@ -147,7 +151,7 @@ class Path:
         if call.work:
             mark["work"] = call.work
         if self._is_literal(name, call.label) if call.label else name in build.literals:
-            mark["literal"] = "step" if name in build.step_names else True
+            mark["literal"] = "called" if name in build.called else True
         mark["build"] = build.digest  # in each mark, as a node of 0.2 strikes marks
         if call.position:
             mark["position"] = call.position
@@ -175,11 +179,14 @@ class Path:
         if record.kind == "step" and call.name not in self._steps:
             is_altered = False  # it runs again, or replays its failure
         if not is_altered:
+            self._matched.add(call.work)
             self._drop(call.name)
             return None
         if call.kind in _NOUNS and record.kind == call.kind:
             return self._claim_question(call, record)
         self._altered.add(call.name)
+        if call.work in self._matched:  # skipped steps have not changed what this one captures
+            self._blurred.add(call.name)
         return None
 
     def _claim_question(self, call: Wanted, record: Recorded) -> Stop | None:
@@ -273,6 +280,8 @@ class Path:
                 call.mark["replaces"] = twin.name
                 self._replaced.add(twin.name)
             self.applied.update(filter(None, [own or key]))
+        elif call.kind == "event":  # it would wait forever if its record has taken the event
+            self._rivals.update(x.name for x in self._alike.get((call.position, call.work), ()))
         self._note_new(call)
 
     def _note_new(self, call: Wanted) -> None:
@@ -323,7 +332,8 @@ class Path:
             return {}
         unused = self.missing()
         if not has_ended:  # a name that is still in the source may be reached later
-            unused = [x for x in unused if x in self._suspects or not self._is_literal(x, "")]
+            doubtful = self._rivals | self._suspects.keys()
+            unused = [x for x in unused if x in doubtful or not self._is_literal(x, "")]
         unused, changed = unused[:NAMES_MAX], self.altered()[:NAMES_MAX]
         for name in (*unused, *changed):
             if name in self._suspects:
@@ -356,16 +366,20 @@ class Path:
 
         for each in alike(call.work):
             if each.name in self._made:
-                is_twin = each.name in self._altered and self._counts(each)
+                is_moved = each.name in self._altered and each.name not in self._blurred
+                is_twin = is_moved and self._counts(each)
             elif each.label or not each.mark.get("literal"):
                 is_twin = self._counts(each)
             else:  # no resumed loop or new draft explains a name that has left the source
                 is_twin = self._is_uncalled(each) and (each.is_left or not each.inside)
             if is_twin:
                 yield each
-        if call.label and self._newest(call.position):
+        # Another branch may make the newest call while this one is held.
+        place = call.position
+        call.ahead = call.ahead or (self._newest(place), self._newest(place, of_present=True))
+        is_early, newest = call.ahead
+        if call.label and is_early:
             yield from filter(self._is_unreached, alike(f"label {call.label}"))
-        newest = self._newest(call.position, of_present=True)
         if newest and call.kind not in ("sleep", "lock"):
             gone = [x for x in alike("gone") if self._is_unreached(x) and x.order < newest.order]
             yield from sorted(gone, key=lambda each: each.kind != call.kind)
@@ -373,7 +387,7 @@ class Path:
     def _newest(self, place: str, *, of_present: bool = False) -> Recorded | None:
         """None once the run has made it. With `of_present`, gone calls do not count."""
         for call in reversed(self._landmarks.get(place, ())):
-            if not (of_present and self._is_gone(call)):
+            if not (of_present and self.is_gone(call)):
                 return call if self._is_unreached(call) else None
         return None
 
@@ -389,13 +403,13 @@ class Path:
             label in literals or label.partition(".")[0] in literals if label else name in literals
         )
 
-    def _is_gone(self, call: Recorded) -> bool:
+    def is_gone(self, call: Recorded) -> bool:
         return bool(call.mark.get("literal")) and not self._is_literal(call.name, call.label)
 
     def _is_uncalled(self, call: Recorded) -> bool:
         """The name of a renamed step often remains elsewhere, as in a log line."""
-        was_argument = call.mark.get("literal") == "step"
-        return self._is_gone(call) or (was_argument and call.name not in self.build.step_names)
+        was_argument = call.mark.get("literal") == "called"
+        return self.is_gone(call) or (was_argument and call.name not in self.build.called)
 
     def _is_deploy(self, call: Recorded) -> bool:
         """I1. A mesh that stores no choices cannot say which build made a call."""

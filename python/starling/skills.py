@@ -300,12 +300,12 @@ class Skill(Serving):
         return action, self._failure_of(run, outcome, outcome.raised, fields)
 
     def _report_on_stop(self, attempt: Attempt, steps: StepLog, stop: Stop) -> Report:
+        self._has_diverged = True
+        if self.build != self._published and not self._is_draining:
+            self._restart(self)
         if steps.path.build == self._published:
-            self._has_diverged = True
             return "decline", steps.holding.decline(stop)
         # The task would avoid the published build, which may be the one that can continue it.
-        if not self._is_draining:
-            self._restart(self)
         return _hand_over(attempt, "the worker publishes its new build")
 
     def _failure_of(
