@@ -38,6 +38,10 @@ starling_script_test(combinations LABELS python clockless TIMEOUT 600
   COMMAND ${scripts}/python --file ${CMAKE_CURRENT_SOURCE_DIR}/combinations/test_table.py
     --sim-jobs 1 --sim-hang 3600
   PROPERTIES FIXTURES_REQUIRED python_packages)
+starling_script_test(kinds_of_change LABELS python clockless TIMEOUT 600
+  COMMAND ${scripts}/python --file ${CMAKE_CURRENT_SOURCE_DIR}/replay/test_deploys.py
+    --sim-jobs 1 --sim-hang 3600
+  PROPERTIES FIXTURES_REQUIRED python_packages)
 
 starling_script_test(console_packages LABELS install TIMEOUT 600
   COMMAND ${scripts}/console install PROPERTIES FIXTURES_SETUP console_packages)

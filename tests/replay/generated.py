@@ -13,11 +13,13 @@ program, else it is the release build. PYTHONPATH may name another client.
 
 import argparse
 import asyncio
+import importlib
 import logging
 import os
 import random
 import sys
 from collections import Counter
+from contextlib import suppress
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -64,7 +66,7 @@ async def play_all(mesh, options):
                 await trial.play(mesh, client, f"lane-{lane}", options.patience)
                 if trial.difference:
                     report(trial, counts["differences"] < options.show)
-                counts.update(trials=1, faults=trial.faults, runs=trial.runs,
+                counts.update(trials=1, faults=trial.faults, runs=trial.runs, stops=trial.stops,
                               differences=int(bool(trial.difference)))
 
     await asyncio.gather(*map(play, range(options.lanes)))
@@ -83,6 +85,8 @@ def main():
     parser.add_argument("--show", type=int, default=3, help="failed trials to print in full")
     options = parser.parse_args()
     logging.getLogger("starling").setLevel(logging.CRITICAL)  # handlers fail on purpose
+    with suppress(ImportError):  # a stop waits for running steps, and these wait for their moves
+        importlib.import_module("starling.holding").STEPS_WITHIN = 0.3
     with PrivateMesh() as mesh:
         return 0 if asyncio.run(play_all(mesh, options)) else 1
 

@@ -5,6 +5,7 @@ A trial fails unless all of this holds:
   - A step repeats only while it is in flight, and then under the same idempotency key.
   - A subtask keeps its id. One that the handler gave up ends, and such a question is withdrawn.
   - The task has the result of the reference.
+  - No run stops unless its code was edited, although each worker has a build of its own.
 
 The workers live in this process, because a process for each would cost more than the trial. A kill
 closes all of a worker's connections at once, which is what its node sees of kill -9.
@@ -35,6 +36,7 @@ FAULTS = {
     "kill-during": lambda move: move.call.kind in (*GATED, "instant"),  # the result is lost
     "kill-after": lambda move: True,  # the handler has just received the outcome
     "deploy": lambda move: not move.is_automatic,  # the drain suspends runs that only wait
+    "edit": lambda move: not move.is_automatic,  # a deploy renames the steps that have ended
     "retry": is_retriable,  # the step fails the attempt
     "requeue": is_retriable,  # the step dead-letters its task and all tasks above it
 }
@@ -52,7 +54,8 @@ class DifferenceError(Exception):
 class TaskPort:
     """The calls of one run."""
 
-    def __init__(self, trial, worker, task):
+    def __init__(self, trial, worker, task, renamed):
+        self.renamed, self.latest = renamed, {}
         self.trial, self.worker, self.task, self.path = trial, worker, task, task.data["path"]
         self.tries = Counter()
         self.expected = iter(trial.script.deliveries[self.path])
@@ -73,21 +76,28 @@ class TaskPort:
         await self.receive(call, outcome)
         return outcome
 
+    def name_of(self, call):
+        return f"{call.name}-edited" if (self.path, call.name) in self.renamed else call.name
+
     async def make(self, call, what):
-        task, name, id = self.task, call.name, self.trial.id
+        task, name, id = self.task, self.name_of(call), self.trial.id
+        self.latest[call.name] = call, what
+
+        def work(key=call.name):  # all tries of a step have the same digest
+            return self.work(*self.latest[key])
+
         match call.kind:
             case "step" | "instant":
-                return await task.step(name, lambda: self.work(call, what))
+                return await task.step(name, work)
             case "attempts":
                 try:
-                    return await task.step(
-                        name, lambda: self.work(call, what), attempts=2, backoff=TICK)
+                    return await task.step(name, work, attempts=2, backoff=TICK)
                 except starling.StepFailed as error:
                     raise RefusedError(name) from error
             case "timeout":
                 with suppress(TimeoutError):
                     async with asyncio.timeout(LOOK):
-                        await task.step(name, lambda: self.work(call, what))
+                        await task.step(name, work)
                 return "late"
             case "sleep" | "day":
                 await task.sleep(name, TICK if call.kind == "sleep" else 86400)
@@ -106,7 +116,7 @@ class TaskPort:
         is_past = is_recorded or call.ended <= trial.reached[self.path]
         await self.require(not is_past, f"{call} runs again after the handler went past it")
         if hasattr(self.task, "step_key"):  # the test also runs with released clients
-            key = self.task.step_key(call.name)
+            key = self.task.step_key(self.name_of(call))
             await self.require(key == f"{self.task.id}/{call.name}", f"{call} has the key {key}")
         trial.reached[self.path] = max(trial.reached[self.path], call.made)
         trial.note(trial.begun, call, "begins")
@@ -162,6 +172,8 @@ class Trial:
         self.tasks = {}  # ids by path
         self.history, self.difference, self.runs, self.faults = [], None, 0, 0
         self.worker, self.workers, self.changed = None, [], asyncio.Event()
+        self.renamed, self.remedy = frozenset(), None  # of the deployed code
+        self.builds, self.stops, self.needs_repair = 0, 0, False
 
     # ---- for the handler
 
@@ -190,10 +202,10 @@ class Trial:
         worker, self.worker = self.worker, None
         await worker._node.close()
 
-    async def serve(self, worker, task):
+    async def serve(self, worker, task, renamed):
         if task.data["trial"] != self.id:
             raise starling.Reject("its trial is over")
-        port = TaskPort(self, worker, task)
+        port = TaskPort(self, worker, task, renamed)
         await port.require(self.tasks.setdefault(port.path, task.id) == task.id,
                            f"subtask {port.path} has a second id")
         self.runs += 1
@@ -207,7 +219,15 @@ class Trial:
             raise
         finally:
             self.faults += self.fault == SUSPEND and task.stopped == "suspended"
+            if task.stopped == "diverged":
+                self.note_stop(renamed)
             self.tell(f"a run of {port.path or '/'} ends {task.stopped}")
+
+    def note_stop(self, renamed):
+        self.stops += 1
+        self.needs_repair = self.needs_repair or renamed is self.renamed
+        if not renamed or (renamed is self.renamed and self.remedy):
+            self.differ("a run stops without a reason")
 
     # ---- the moves
 
@@ -245,8 +265,11 @@ class Trial:
         if move is self.script.moves[-1]:
             await self.beside(self.await_clean_up())
         await asyncio.sleep(TICK)
-        if move not in self.published and self.takes_fault(call, "kill-before", "deploy"):
-            await (self.drain(call) if self.fault == "deploy" else self.kill())
+        if move not in self.published and self.takes_fault(call, "kill-before", "deploy", "edit"):
+            await (self.kill() if self.fault == "kill-before" else self.drain(call))
+            if self.fault == "edit" and not self.remedy:
+                steps = (x for x in self.delivered if x.kind in (*GATED, "instant", "timeout"))
+                self.renamed = frozenset((each.path, each.name) for each in steps)
             await self.publish_from(n)
         await self.publish(move)
         if not call:
@@ -330,11 +353,27 @@ class Trial:
             worker = await self.mesh.connect(self.skill, node=node, timeout=60).__aenter__()
             self.workers.append(worker)
             self.worker = worker
+            self.register(worker)
+        if self.needs_repair:  # with a rollback, or by going forward
+            if (self.script.seed + self.faults) % 2:
+                self.renamed = frozenset()
+            else:
+                self.renamed, self.remedy = frozenset([*self.renamed]), {"*-edited": "reuse"}
+            self.needs_repair = False
+            self.tell(f"== repair with {self.remedy or 'a rollback'}")
+            self.register(self.worker)
 
-            async def handler(data, task, worker=worker):
-                return await self.serve(worker, task)
+    def register(self, worker):
+        renamed = self.renamed
 
-            worker.skill(self.skill, slots=16, suspend_after=10 * (self.fault != SUSPEND))(handler)
+        async def handler(data, task):
+            return await self.serve(worker, task, renamed)
+
+        self.builds += 1
+        worker._version = str(self.builds)  # a released client has no such option
+        options = {"slots": 16, "suspend_after": 10 * (self.fault != SUSPEND)}
+        options |= {"changed": self.remedy} if self.remedy else {}
+        worker.skill(self.skill, **options)(handler)
 
     async def drain(self, call):
         """Does what SIGTERM does to a worker, with a short grace period in which a step ends."""
