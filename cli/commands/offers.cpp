@@ -288,17 +288,23 @@ Result<Value> await_task_result(const Invocation& call, const HttpClient& client
                                 const std::string& target, Terminal& terminal) {
     using Clock = HttpChannel::Clock;
     const auto began = Clock::now();
-    const std::string path = target + "/result";
+    std::string within = environment_value("STARLING_TASK_ID").value_or("");
     std::optional<Clock::time_point> returns_by;
     for (Pauses pauses;; std::this_thread::sleep_for(pauses.next())) {
         const auto sent = Clock::now();
         const auto left =
             std::max(call.timeout - std::chrono::floor<std::chrono::milliseconds>(sent - began),
                      std::chrono::milliseconds{1});
-        auto task =
-            call.timeout_given
-                ? client.get(fmt::format("{}?timeout_ms={}", path, left.count()))
-                : await_task_end(client, http_request_text("GET", path, {}), target, terminal);
+        const std::string limit = call.timeout_given ? std::to_string(left.count()) : "";
+        const std::string path =
+            target + "/result" + query_of({{"timeout_ms", limit}, {"within", within}});
+        auto task = call.timeout_given ? client.get(path)
+                                       : await_task_end(client, http_request_text("GET", path, {}),
+                                                        target, terminal);
+        if (!task && task.error().code == ErrorCode::invalid && !within.empty()) {
+            within.clear();  // an earlier node does not know that field
+            continue;
+        }
         if (task || !passes(task.error())) return task;
         const auto now = Clock::now();
         const std::string& name = task.error().name;

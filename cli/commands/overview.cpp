@@ -72,6 +72,19 @@ std::string overview_agents_text(const Value& overview) {
     return rows.size() == 1 ? "" : "\n" + table_text(rows);
 }
 
+std::string overview_skills_text(const Value& overview) {
+    std::vector<std::vector<std::string>> rows{{"SKILL", "DONE", "FAILED", "P50", "P95", "MAX"}};
+    for (const Value& skill : list_at(overview, "skills")) {
+        rows.push_back({printable(text_at(skill, "skill")),
+                        std::to_string(number_at(skill, "done")),
+                        std::to_string(number_at(skill, "failed")),
+                        overview_figure(at(skill, "duration_p50_ms"), "ms"),
+                        overview_figure(at(skill, "duration_p95_ms"), "ms"),
+                        overview_figure(at(skill, "duration_max_ms"), "ms")});
+    }
+    return rows.size() == 1 ? "" : "\n" + table_text(rows);
+}
+
 std::string overview_attention_text(const Value& overview) {
     const Value::List& items = list_at(overview, "attention");
     if (items.empty()) return "nothing needs attention\n";
@@ -102,8 +115,8 @@ std::string overview_text(const Value& overview) {
         text += missing.empty() ? "partial: the lag of the groups is still being measured\n"
                                 : "partial: no figures from " + missing + "\n";
     }
-    return text + "\n" + overview_gauges_text(overview) + overview_agents_text(overview) + "\n" +
-           overview_attention_text(overview);
+    return text + "\n" + overview_gauges_text(overview) + overview_agents_text(overview) +
+           overview_skills_text(overview) + "\n" + overview_attention_text(overview);
 }
 
 Result<Exit> run_overview(const Invocation& call, Terminal& terminal) {
@@ -143,7 +156,7 @@ Result<Exit> run_feed(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> overview_table{
     {.name = "overview",
      .group = "look",
-     .summary = "show the gauges and agents of the whole mesh, and what needs attention",
+     .summary = "show the gauges, agents and skills of the mesh, and what needs attention",
      .options = {{"window", "TIME", "the time that the figures cover, from 1m to 24h", "30m"},
                  {"check", "", "exit with 1 if an item that needs attention is a problem"}},
      .examples = {"starling overview", "starling overview --window 24h --check",

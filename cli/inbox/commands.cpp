@@ -18,6 +18,7 @@
 #include <cstdlib>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -25,6 +26,7 @@ namespace starling::cli {
 namespace {
 
 constexpr std::size_t shortest_question_prefix = 4;
+constexpr std::string_view task_question_word = "task-";
 constexpr Option answerer_option{"as", "NAME", "the person who answers (default: $USER)"};
 
 Result<std::string> answerer_of(const Invocation& call) {
@@ -36,12 +38,16 @@ Result<std::string> answerer_of(const Invocation& call) {
 }
 
 // A chosen id cannot be abbreviated, because order-217 is not short for order-2170.
-bool is_generated_question_id(const std::string& id) {
+bool abbreviates(const std::string& prefix, const Value& question) {
+    const std::string id = text_at(question, "id");
+    if (!question["task"].is_null() && id.starts_with(task_question_word))
+        return prefix.size() >= task_question_word.size() + shortest_question_prefix;
     constexpr std::size_t digits = 12;
     return id.size() == digits && id.find_first_not_of("0123456789abcdef") == std::string::npos;
 }
 
-// The question with this id, or else the only one whose generated id begins with it.
+// The question with this id, or else the only one whose generated id begins with it. The
+// word may omit the "task-" in front of the digits.
 Result<Value> question_named(const HttpClient& client, const std::string& word) {
     if (word.empty()) {
         return failure(ErrorCode::invalid, "question_malformed", "the question id is empty",
@@ -50,15 +56,22 @@ Result<Value> question_named(const HttpClient& client, const std::string& word) 
     auto exact = client.get(question_route(word));
     if (exact || word.size() < shortest_question_prefix) return exact;
     if (exact.error().name != "question_missing" && exact.error().name != "no_quorum") return exact;
-    const auto page =
-        client.get("/v1/questions" + query_of({{"prefix", word}, {"all", "true"}, {"max", "2"}}));
-    if (!page || list_at(*page, "items").empty()) return exact;
-    const Value& first = list_at(*page, "items").front();
-    if (!is_generated_question_id(text_at(first, "id"))) return exact;
-    if (list_at(*page, "items").size() == 1) return first;
+    Value::List found;
+    std::string abbreviation;
+    for (const std::string& prefix : {word, std::string(task_question_word) + word}) {
+        const auto page = client.get("/v1/questions" +
+                                     query_of({{"prefix", prefix}, {"all", "true"}, {"max", "2"}}));
+        if (!page) return exact;
+        for (const Value& question : list_at(*page, "items")) {
+            if (abbreviates(prefix, question)) abbreviation = prefix;
+            found.push_back(question);
+        }
+    }
+    if (abbreviation.empty()) return exact;
+    if (found.size() == 1) return found.front();
     return failure(ErrorCode::not_found, "question_missing",
                    "the ids of several questions begin with " + printable(word),
-                   "starling inbox ls --all " + printable(shell_word(word)));
+                   "starling inbox ls --all " + printable(shell_word(abbreviation)));
 }
 
 std::string full_question_text(const Value& question) {
@@ -239,7 +252,8 @@ const std::vector<Command> inbox_table{
      .usage = "ID",
      .options = {{"wait", "", "wait until the question has ended"}},
      .examples = {"starling inbox show 7f3a"},
-     .notes = "The first four or more characters of a generated id are enough if they are unique.",
+     .notes = "The first four or more digits of a generated id are enough if they are unique, "
+              "with or without the task- in front of them.",
      .run = inbox_show},
     {.name = "inbox answer",
      .group = "agreement",

@@ -146,6 +146,7 @@ std::string question_card(const Value& question, std::uint64_t now_ms, EvidenceD
     };
     add("id", printable(text_at(question, "id")));
     add("from", printable(text_at(question, "agent")));
+    add("task", printable(text_at(question, "task")));
     add("for", printable(text_at(question, "to")));
     if (detail == EvidenceDetail::full) add("options", option_list(question));
     const Value& fallback = question["default"];

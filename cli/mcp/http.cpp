@@ -23,8 +23,6 @@
 namespace starling::cli {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr std::string_view mcp_path = "/mcp";
 constexpr std::size_t sessions_max = 1024;
 constexpr unsigned no_content = 204;
@@ -175,7 +173,7 @@ public:
         std::vector<Pollable*> polled;
         calls_.add_to(polled);
         locks_.add_to(polled);
-        server.turn(std::min<std::chrono::milliseconds>(calls_.until_due(), 1s), polled);
+        server.turn(std::min(calls_.until_due(), locks_.until_due()), polled);
         calls_.turn();
         locks_.turn();
         std::erase_if(under_way_, [this](const UnderWay& each) {
@@ -214,11 +212,14 @@ private:
         const bool locks = tool == "act_begin" || tool == "claim_acquire";
         locks_.on_request(sender);
         // A write is an act's own if it has the act's session.
-        const std::string at_node = locks                        ? locks_.attach(sender, agent)
-                                    : tool.starts_with("state_") ? locks_.session_of(sender)
-                                                                 : "";
+        const bool uses_locks = tool.starts_with("state_") || is_unlocking_tool(tool);
+        const std::string at_node = locks        ? locks_.attach(sender, agent)
+                                    : uses_locks ? locks_.session_of(sender)
+                                                 : "";
         const std::uint64_t call = server_.take(
-            message, {agent, at_node, allow_policy_, traceparent},
+            message,
+            {agent, at_node, allow_policy_, traceparent,
+             at_node.empty() ? nullptr : locks_.locks_of(sender)},
             [exchange, session, stateless](const Value::Map& response) {
                 const auto code = error_code_of(response);
                 const bool unknown = code == static_cast<std::int64_t>(RpcCode::method_unknown);

@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -37,6 +38,12 @@ public:
         return found == all_.end() ? std::string() : found->second.presence.session();
     }
 
+    // Null unless the client is attached.
+    [[nodiscard]] std::shared_ptr<LockTickets> locks_of(const std::string& client) const {
+        const auto found = all_.find(client);
+        return found == all_.end() ? nullptr : found->second.presence.locks();
+    }
+
     void on_request(const std::string& client) {
         const auto found = all_.find(client);
         if (found != all_.end()) found->second.heard = Presence::Clock::now();
@@ -50,6 +57,12 @@ public:
 
     void add_to(std::vector<Pollable*>& polled) const {
         for (const auto& [client, each] : all_) each.presence.add_to(polled);
+    }
+
+    [[nodiscard]] std::chrono::milliseconds until_due() const {
+        std::chrono::milliseconds due = std::chrono::seconds{1};
+        for (const auto& [client, each] : all_) due = std::min(due, each.presence.until_due());
+        return due;
     }
 
     // Over the limit, the clients that have been silent longest are detached.

@@ -9,6 +9,10 @@ namespace starling::cli {
 namespace {
 
 constexpr int attempts_max = 10;  // in about 13 s
+// A lock expires 5 s after its last renewal, so its holder cannot afford longer pauses.
+constexpr int quick_attempts_max = 50;
+constexpr std::chrono::milliseconds quick_pause{100};
+constexpr std::size_t tickets_in_query_bytes = 12 * 1024;
 constexpr std::chrono::milliseconds longest_rest = std::chrono::minutes(1);
 
 }  // namespace
@@ -33,7 +37,7 @@ std::chrono::milliseconds Presence::until_due() const {
 }
 
 void Presence::turn() {
-    if (stream_ && stream_->has_begun()) attempts_ = 0;
+    if (stream_ && stream_->has_begun()) attempts_ = quick_attempts_ = 0;
     if (Clock::now() >= due_) open();
 }
 
@@ -42,13 +46,20 @@ void Presence::open() {
     const auto socket = find_();
     if (!socket) return rest(socket.error());
     stream_ = std::make_unique<EventStream>(
-        *socket, "/v1/session" + query_of({{"agent", agent_}, {"session", session_}}),
+        *socket,
+        "/v1/session" + query_of({{"agent", agent_},
+                                  {"session", session_},
+                                  {"locks", locks_->joined(tickets_in_query_bytes)}}),
         [](std::string_view, const Value&) {}, [this](const Error& why) { rest(why); });
     stream_->open();
 }
 
 // A node of an earlier version has no such stream: then the agent is not listed.
 void Presence::rest(const Error& why) {
+    if (passes(why) && !locks_->empty() && ++quick_attempts_ <= quick_attempts_max) {
+        due_ = Clock::now() + quick_pause;
+        return;
+    }
     if (attempts_ == 0) pauses_.reset();
     if (!passes(why) || ++attempts_ >= attempts_max) return;
     due_ = Clock::now() + pauses_.next();

@@ -1,4 +1,5 @@
-// Keeps an agent attached to the running node, so that `starling agents` lists it.
+// Keeps an agent attached to the running node, so that `starling agents` lists it, and it keeps its
+// locks.
 //
 //   as ──> attached ──node gone──> away ──pause──> attached ..
 //                                    └── nobody comes for a while: the next as() tries again
@@ -6,6 +7,7 @@
 // Not thread safe: one loop owns it.
 #pragma once
 
+#include "cli/mcp/lock_tickets.hpp"
 #include "cli/mcp/node_calls.hpp"
 #include "server/common/random_name.hpp"
 #include "server/http/channel.hpp"
@@ -27,6 +29,8 @@ public:
     // Tells agents of one name apart.
     [[nodiscard]] const std::string& session() const { return session_; }
 
+    [[nodiscard]] const std::shared_ptr<LockTickets>& locks() const { return locks_; }
+
     // Attaches it under this name, unless it is attached so.
     void as(const std::string& agent);
 
@@ -42,9 +46,11 @@ private:
     NodeCalls::Find find_;
     std::string agent_;
     std::string session_;
+    std::shared_ptr<LockTickets> locks_ = std::make_shared<LockTickets>();
     std::unique_ptr<EventStream> stream_{};
     Pauses pauses_;
     int attempts_ = 0;  // since it was attached
+    int quick_attempts_ = 0;
     Clock::time_point due_ = Clock::time_point::max();
 };
 

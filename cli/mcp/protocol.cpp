@@ -285,8 +285,12 @@ std::uint64_t McpServer::call_tool(const McpMessage& request, const McpAgent& ag
     if (!cause.empty()) body["trace"] = cause;
     if (agent.allow_policy) body["allow_policy"] = true;  // earlier nodes reject the field
     for (const auto& [field, text] : choice_fields(tools_)) body[field] = text;
+    if (agent.locks && !agent.locks->empty()) body["locks"] = agent.locks->joined();
     return node_->post(
-        "/v1/tools/" + percent_encoded(name), body, [request, reply](const Result<Value>& answer) {
+        "/v1/tools/" + percent_encoded(name), body,
+        [request, reply, name, locks = agent.locks](const Result<Value>& answer) {
+            const std::string handle = text_at(at(request.params, "arguments"), "handle");
+            if (answer && locks) locks->on_response(name, handle, *answer);
             reply(response_to(request,
                               tool_result(answer ? *answer : Value(no_answer(answer.error())))));
         });

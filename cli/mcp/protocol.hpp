@@ -14,6 +14,7 @@
 // Not thread safe.
 #pragma once
 
+#include "cli/mcp/lock_tickets.hpp"
 #include "cli/mcp/node_calls.hpp"
 #include "server/tools/tools.hpp"
 #include <starling/value.hpp>
@@ -21,6 +22,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -81,6 +83,7 @@ struct McpAgent {
     std::string session{};      // empty: it is not attached
     bool allow_policy = false;  // it may write the policy and contracts
     std::string traceparent{};  // the header of its request, for a call whose _meta has none
+    std::shared_ptr<LockTickets> locks{};  // of its session
 };
 
 class McpServer {

@@ -137,7 +137,8 @@ private:
         presence_.as(agent);
         const std::string id = json_text(message.id);
         const std::uint64_t call = server_.take(
-            message, {agent, presence_.session(), allow_policy_}, [this, id](auto response) {
+            message, {agent, presence_.session(), allow_policy_, {}, presence_.locks()},
+            [this, id](auto response) {
                 under_way_.erase(id);
                 say(response);
             });

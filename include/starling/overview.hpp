@@ -105,6 +105,17 @@ struct OverviewAgent {
     std::uint64_t failed = 0;            // attempts and deliveries that its handlers failed
 };
 
+// The runs of a skill's handlers that ended within the window. A run that was suspended, cancelled
+// or lost with its worker is not included. The percentiles are exact to 13%.
+struct OverviewSkill {
+    std::string skill{};
+    std::uint64_t done = 0;
+    std::uint64_t failed = 0;  // also by a timeout or a contract, and whether retried or not
+    std::optional<std::chrono::nanoseconds> duration_p50{};
+    std::optional<std::chrono::nanoseconds> duration_p95{};
+    std::optional<std::chrono::nanoseconds> duration_max{};
+};
+
 struct AttentionItem {
     std::string name{};  // a stable name such as node_dead
     Severity severity{};
@@ -135,6 +146,7 @@ struct Overview {
     std::vector<OverviewAgent> agents{};     // up to 100, by name
     std::vector<AttentionItem> attention{};  // up to 20, the worst first
     std::uint64_t attention_total = 0;
+    std::vector<OverviewSkill> skills{};  // up to 100, by name; empty below protocol level 15
 };
 
 struct FeedItem {

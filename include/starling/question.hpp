@@ -104,6 +104,9 @@ struct STARLING_EXPORT HumanQuestion {
     // Of an open question: an answer that was given at this node while it had no quorum.
     std::optional<QuestionReply> draft{};
     bool behind = false;  // this node lacks state that the asker had seen
+
+    // The id of the task that has asked it, or has begun its vote; empty if there is none.
+    [[nodiscard]] std::string task() const;
 };
 
 struct QuestionQuery {

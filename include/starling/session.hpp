@@ -29,6 +29,7 @@ struct WorkerInfo {
     // The contracts that the policy sets for payloads and results, such as "order/4"; empty: none.
     std::string contract{};
     std::string result_contract{};
+    Value schema{};  // ServeOptions::schema; only calls::agents_of_skill returns it
 };
 
 struct AttachedAgent {

@@ -240,6 +240,9 @@ struct ServeOptions {
     // How long the dependents of a task wait for a handler that was told to stop; zero: 30 s.
     std::chrono::nanoseconds grace{};
     TaskRetries retries{};  // for tasks of these skills. Errors: worker_refused, upgrade_needed.
+    // The JSON Schema of the payloads, a map of at most 32 KiB. From protocol level 15 it describes
+    // the tool of a skill that has no contract. The node checks no payload against it.
+    Value schema{};
 };
 
 // One award of a task, as text that can be handed to another thread or process.
@@ -418,6 +421,12 @@ namespace calls {
 // zero has no limit. Errors: task_not_found, result_gone, timed_out.
 [[nodiscard]] STARLING_EXPORT Request<TaskInfo> task_result(const std::string& id,
                                                             std::chrono::nanoseconds wait = {});
+
+// The same for the handler of the task `within`. Further error: deadlock, if the awaited task can
+// run only after that one, because of their order key.
+[[nodiscard]] STARLING_EXPORT Request<TaskInfo> task_result(const std::string& id,
+                                                            std::chrono::nanoseconds wait,
+                                                            const std::string& within);
 
 // Gives the task as it is, and again whenever its state, reason, worker, note or attempts have
 // changed. Changes within 250 ms may be merged. The last item is done, dead or cancelled.

@@ -47,8 +47,10 @@ STARLING_DESCRIBE(MemberPage, members, more, last)
 STARLING_DESCRIBE(MemberEvent, phase, member, before, cause)
 
 STARLING_DESCRIBE(Bid, cost, seconds, confidence, reason, declined)
-STARLING_DESCRIBE(WorkerInfo, skill, description, labels, bid, has_bidder, slots, running,
-                  reliability, breaker, contract, result_contract)
+STARLING_DESCRIBE_LATER(WorkerInfo,
+                        (skill, description, labels, bid, has_bidder, slots, running, reliability,
+                         breaker, contract, result_contract),
+                        schema)
 STARLING_DESCRIBE(AttachedAgent, agent, node, skills, session, workers)
 STARLING_DESCRIBE(AgentPage, agents, last, more, partial)
 
@@ -216,8 +218,9 @@ struct AgentsAsk {
     using Answer = AgentPage;
 
     std::string after;
+    std::string skill{};  // empty: all agents, without schemas
 
-    STARLING_FIELDS(after)
+    STARLING_FIELDS_LATER((after), skill)
 };
 
 // Every call of this file: what a node serves.

@@ -171,7 +171,8 @@ struct WorkerOptions {
           bid(options.bid),
           bidders((options.bidder ? 1U : 0U) + (options.on_bid_request ? 1U : 0U)),
           grace(options.grace),
-          retries(options.retries) {}
+          retries(options.retries),
+          schema(options.schema) {}
 
     WorkerOptions(std::vector<std::string> served, std::uint32_t count, std::string name = {},
                   std::string of_session = {})
@@ -190,9 +191,10 @@ struct WorkerOptions {
     std::uint32_t bidders = 0;  // bid functions
     Duration grace{};
     TaskRetries retries{};
+    Value schema{};
 
     STARLING_FIELDS_LATER((skills, slots, agent, session, description, labels, bid, bidders), grace,
-                          retries)
+                          retries, schema)
 };
 
 // Makes this program a worker: up to `slots` assignments at a time come as a stream of
@@ -395,9 +397,10 @@ struct TaskWatchAsk {
 
     std::string task;
     bool changes = false;
-    Duration wait_for{};  // zero: no limit
+    Duration wait_for{};   // zero: no limit
+    std::string within{};  // the task whose handler waits
 
-    STARLING_FIELDS(task, changes, wait_for)
+    STARLING_FIELDS_LATER((task, changes, wait_for), within)
 };
 
 // Between services: until this call ends, the running task with this id lends its slot. It is

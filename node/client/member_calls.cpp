@@ -34,6 +34,10 @@ Request<AgentPage> agents(const std::string& after) {
     return detail::request_of(node::AgentsAsk{after});
 }
 
+Request<AgentPage> agents_of_skill(const std::string& skill, const std::string& after) {
+    return detail::request_of(node::AgentsAsk{after, skill});
+}
+
 Request<Unit> drain() {
     return detail::request_of(node::DrainAsk{}, detail::unit);
 }

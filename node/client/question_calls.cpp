@@ -1,8 +1,15 @@
 // The requests of include/starling/question.hpp.
 #include "node/calls/questions.hpp"
 #include "node/client/questions.hpp"
+#include "node/kit/reserved.hpp"
 
 namespace starling {
+
+std::string HumanQuestion::task() const {
+    const auto* vote = evidence.details["decision"].as<std::string>();
+    const bool is_of_vote = vote != nullptr && evidence.source == EvidenceSource::mesh;
+    return std::string(node::task_of_question(is_of_vote ? *vote : id));
+}
 
 std::string_view name_of(EvidenceSource source) {
     switch (source) {

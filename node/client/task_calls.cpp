@@ -54,6 +54,11 @@ Request<TaskInfo> task_result(const std::string& id, std::chrono::nanoseconds wa
     return detail::request_of(node::TaskWatchAsk{id, false, wait});
 }
 
+Request<TaskInfo> task_result(const std::string& id, std::chrono::nanoseconds wait,
+                              const std::string& within) {
+    return detail::request_of(node::TaskWatchAsk{id, false, wait, within});
+}
+
 Stream<TaskInfo> watch_task(const std::string& id) {
     return detail::as_stream(detail::request_of(node::TaskWatchAsk{id, true}));
 }

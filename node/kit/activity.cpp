@@ -3,6 +3,7 @@
 #include "base/limits.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <numeric>
 
 namespace starling::node {
@@ -20,15 +21,38 @@ std::uint64_t whole_microseconds(Duration duration) {
                                       std::chrono::microseconds{1});
 }
 
-AgentTally& tally_named(AgentTallies& agents, std::string_view name) {
-    if (const auto found = agents.find(name); found != agents.end()) return found->second;
-    const std::size_t named = agents.size() - agents.count(Activity::other_agents);
+template <class Tallies>
+Tallies::mapped_type& tally_named(Tallies& all, std::string_view name) {
+    if (const auto found = all.find(name); found != all.end()) return found->second;
+    const std::size_t named = all.size() - all.count(Activity::other_agents);
     const bool fits = named < Activity::agents_max && name.size() <= limits::name_bytes;
-    return agents[std::string(fits ? name : Activity::other_agents)];
+    return all[std::string(fits ? name : Activity::other_agents)];
 }
 
-void add_agent_tallies(AgentTallies& sum, const AgentTallies& more) {
+template <class Tallies>
+void add_named_tallies(Tallies& sum, const Tallies& more) {
     for (const auto& [name, tally] : more) tally_named(sum, name).add(tally);
+}
+
+// The bound keeps the figure of a faulty peer within the range of a Duration.
+constexpr std::uint64_t longest_counted_us = 366ULL * 86'400 * 1'000'000;
+
+// Nodes exchange these numbers, so they are part of the protocol.
+std::uint8_t run_bucket_of(std::uint64_t us) {
+    const auto shift = static_cast<unsigned>(std::bit_width(us >> 3U));
+    return static_cast<std::uint8_t>(4ULL * shift + (us >> shift));
+}
+
+std::uint64_t middle_of_run_bucket(std::uint8_t number) {
+    const unsigned shift = std::max(number / 4U, 1U) - 1;
+    return ((2ULL * (number - 4 * shift) + 1) << shift) / 2;
+}
+
+void add_runs(std::vector<SkillTally::Bucket>& buckets, const SkillTally::Bucket& more) {
+    auto place = std::ranges::lower_bound(buckets, more.number, {}, &SkillTally::Bucket::number);
+    if (place == buckets.end() || place->number != more.number)
+        place = buckets.insert(place, {more.number});
+    place->runs += more.runs;
 }
 
 }  // namespace
@@ -45,9 +69,7 @@ void LatencySpread::add(const LatencySpread& other) {
     const std::size_t buckets = std::min(other.counts.size(), spread_bounds.size() + 1);
     if (counts.size() < buckets) counts.resize(buckets);
     for (std::size_t i = 0; i < buckets; ++i) counts[i] += other.counts[i];
-    // The bound keeps the figure of a faulty peer within the range of a Duration.
-    const std::uint64_t year_us = whole_microseconds(std::chrono::hours{366 * 24});
-    longest_us = std::max(longest_us, std::min(other.longest_us, year_us));
+    longest_us = std::max(longest_us, std::min(other.longest_us, longest_counted_us));
 }
 
 std::uint64_t LatencySpread::samples() const {
@@ -88,6 +110,36 @@ void AgentTally::add(const AgentTally& other) {
     has_served = has_served || other.has_served;
 }
 
+void SkillTally::count(Duration took, bool has_failed) {
+    const std::uint64_t us = std::min(whole_microseconds(took), longest_counted_us);
+    ++(has_failed ? failed : done);
+    add_runs(durations, {run_bucket_of(us), 1});
+    longest_us = std::max(longest_us, us);
+}
+
+void SkillTally::add(const SkillTally& other) {
+    done += other.done;
+    failed += other.failed;
+    for (const Bucket& each : other.durations)
+        add_runs(durations, {std::min(each.number, run_bucket_of(longest_counted_us)), each.runs});
+    longest_us = std::max(longest_us, std::min(other.longest_us, longest_counted_us));
+}
+
+std::optional<Duration> SkillTally::percentile(std::uint64_t percent) const {
+    const std::uint64_t runs = done + failed;
+    if (runs == 0) return std::nullopt;
+    const std::uint64_t rank = (runs * percent + 99) / 100;
+    std::uint64_t us = longest_us;
+    std::uint64_t passed = 0;
+    for (const Bucket& each : durations) {
+        passed += each.runs;
+        if (passed < rank) continue;
+        if (rank < runs) us = std::min(us, middle_of_run_bucket(each.number));
+        break;
+    }
+    return std::chrono::microseconds(static_cast<std::int64_t>(us));
+}
+
 void Activity::start(Moment now) {
     began_ = now.boot_time;
     began_since_1970_ = std::max<Duration>(now.wall.time_since_epoch(), Duration{0});
@@ -107,7 +159,8 @@ void Activity::advance(BootTime now) {
         const std::uint64_t number = step_number(ring, opened_);
         if (slots.empty() || slots.back().number != number) slots.push_back({number});
         slots.back().tally.add(open_->tally);
-        add_agent_tallies(slots.back().agents, open_->agents);
+        add_named_tallies(slots.back().agents, open_->agents);
+        add_named_tallies(slots.back().skills, open_->skills);
         while (slots.front().number + points_max <= number) slots.pop_front();
     }
     open_.reset();
@@ -127,6 +180,10 @@ AgentTally& Activity::agent(std::string_view name) {
     return tally_named(open_slot().agents, name);
 }
 
+SkillTally& Activity::skill(std::string_view name) {
+    return tally_named(open_slot().skills, name);
+}
+
 ActivityWindow Activity::window_of(Duration length, BootTime now) const {
     const auto points_in = [&](std::size_t ring) {
         return static_cast<std::uint64_t>((length + steps.at(ring) - Duration{1}) / steps.at(ring));
@@ -144,7 +201,8 @@ Activity::Recent Activity::recent(ActivityWindow window, BootTime now) const {
         const std::uint64_t age = window.last - std::min(number, window.last);
         if (age >= window.points) return;
         recent.history[window.points - 1 - age].add(slot.tally);
-        add_agent_tallies(recent.agents, slot.agents);
+        add_named_tallies(recent.agents, slot.agents);
+        add_named_tallies(recent.skills, slot.skills);
     };
     if (!rings_.empty()) {
         for (const Slot& slot : rings_[window.ring]) include(slot, slot.number);

@@ -3,7 +3,8 @@
 //   current() ──every 10 s──> the rings with steps of 10 s, 1 min, 5 min and 30 min
 //
 // Invariants:
-//   I1  A ring has at most `points_max` steps, and a step at most `agents_max` named agents.
+//   I1  A ring has at most `points_max` steps, and a step at most `agents_max` named agents,
+//       and as many named skills.
 //   I2  A step without activity takes no memory. Nothing is stored on disk, and no timer runs.
 //   I3  Steps follow the boot-time clock, so a jump of the time of day loses nothing.
 //
@@ -70,6 +71,31 @@ struct AgentTally {
 
 using AgentTallies = std::map<std::string, AgentTally, std::less<>>;
 
+// The runs of a skill's handlers that ended with a result or a failure.
+struct SkillTally {
+    // Four buckets cover each doubling of the microseconds.
+    struct Bucket {
+        std::uint8_t number = 0;
+        std::uint64_t runs = 0;
+
+        STARLING_FIELDS(number, runs)
+    };
+
+    std::uint64_t done = 0;
+    std::uint64_t failed = 0;
+    std::vector<Bucket> durations{};  // those that are not empty, in ascending order
+    std::uint64_t longest_us = 0;
+
+    void count(Duration took, bool has_failed);
+    void add(const SkillTally& other);
+    // The middle of its bucket, so within 13%; nothing without runs.
+    [[nodiscard]] std::optional<Duration> percentile(std::uint64_t percent) const;
+
+    STARLING_FIELDS(done, failed, durations, longest_us)
+};
+
+using SkillTallies = std::map<std::string, SkillTally, std::less<>>;
+
 // Consecutive steps of one ring.
 struct ActivityWindow {
     std::uint64_t ring = 0;
@@ -110,6 +136,7 @@ public:
     struct Recent {
         std::vector<StepTally> history{};
         AgentTallies agents{};
+        SkillTallies skills{};
         Duration covered{};  // the part of the window in which this node was running
     };
 
@@ -128,6 +155,7 @@ public:
 
     [[nodiscard]] StepTally& current();
     [[nodiscard]] AgentTally& agent(std::string_view name);
+    [[nodiscard]] SkillTally& skill(std::string_view name);
 
     // The finest steps that cover this duration, up to the running one. REQUIRES: at most 30 h.
     [[nodiscard]] ActivityWindow window_of(Duration length, BootTime now) const;
@@ -148,6 +176,7 @@ private:
         std::uint64_t number = 0;
         StepTally tally{};
         AgentTallies agents{};
+        SkillTallies skills{};
     };
 
     [[nodiscard]] std::uint64_t step_number(std::size_t ring, BootTime now) const;

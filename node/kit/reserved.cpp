@@ -43,4 +43,8 @@ bool is_question_of_wait(std::string_view id) {
            id.find_first_not_of("0123456789abcdef-", 5) == std::string_view::npos;
 }
 
+std::string_view task_of_question(std::string_view id) {
+    return is_question_of_wait(id) ? id.substr(5, 2 * TaskId::size) : std::string_view();
+}
+
 }  // namespace starling::node

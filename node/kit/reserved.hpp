@@ -44,4 +44,7 @@ inline constexpr std::size_t wait_suffix_digits = 16;
 // A client that took such an id first could answer in the place of the person.
 [[nodiscard]] bool is_question_of_wait(std::string_view id);
 
+// The id of the task within such an id; empty for any other.
+[[nodiscard]] std::string_view task_of_question(std::string_view id);
+
 }  // namespace starling::node

@@ -27,7 +27,6 @@ constexpr unsigned http_1_1 = 11;
 
 template <bool IsRequest, class Content>
 std::string serialized(http::message<IsRequest, Content>& message) {
-    message.prepare_payload();
     http::serializer<IsRequest, Content> serializer(message);
     std::string text;
     while (!serializer.is_done()) {
@@ -284,11 +283,13 @@ std::string ResponseReader::take_body() {
 std::string http_text(const HttpResponse& response, Connection connection, Body body) {
     http::response<http::span_body<const char>> message(static_cast<http::status>(response.status),
                                                         http_1_1);
-    message.set(http::field::content_type, response.type);
+    const bool has_content = message.result() != http::status::no_content;
+    if (has_content) message.set(http::field::content_type, response.type);
     message.set(http::field::cache_control, "no-store");
     for (const auto& [name, value] : response.headers) message.set(name, value);
     message.keep_alive(connection == Connection::keep);
     message.body() = {response.body.data(), response.body.size()};
+    if (has_content) message.prepare_payload();  // RFC 9110 forbids a length in a 204
     std::string text = serialized(message);
     if (body == Body::none) text.resize(text.size() - response.body.size());
     return text;
@@ -326,6 +327,7 @@ std::string http_request_text(std::string_view method, std::string_view target,
     if (!process_acts().empty()) message.set("Starling-Act", process_acts());
     if (!body.empty()) message.set(http::field::content_type, "application/json");
     message.body() = std::string(body);
+    message.prepare_payload();
     return serialized(message);
 }
 

@@ -33,8 +33,10 @@ void use_tool(const Served& served, const HttpRequest& request, const Exchange& 
                             in.text("session"),
                             in.flag("allow_policy"),
                             tool_choice_in(in)};
+    const std::vector<std::string> locks = in.texts("locks");
     if (const auto error = in.error()) return exchange.fail(*error);
     if (const auto error = asked.choice.fault()) return exchange.fail(*error);
+    resume_model_locks(served, asked.agent, asked.session, locks);
     call_tool(served, asked, exchange);
 }
 
@@ -63,6 +65,7 @@ const std::vector<Route> tool_route_table{
       {"agent", "the agent name to act as"},
       {"trace", "W3C trace id or traceparent"},
       {"session", "the session from /v1/session, if the client has one"},
+      {"locks", "as in /v1/session, for a call that precedes its reopening", Field::texts},
       {"allow_policy", "let the call write the policy and contracts (default false)", Field::flag},
       tool_groups_field,
       tool_skills_field,

@@ -76,7 +76,8 @@ Value::Map skill_tool_document(const SkillTool& skill) {
             {"read_only", false},
             {"group", "skills"},
             {"skill", skill.skill},
-            {"wraps", skill.wraps()}};
+            {"wraps", skill.wraps()},
+            {"guessed", skill.source == SkillTool::Source::unknown}};
 }
 
 }  // namespace

@@ -204,7 +204,7 @@ void run_skill_tool(const Served& served, const SkillTool& skill, ToolRequest re
                     const std::string& cause, const Exchange& exchange) {
     const Value given = request.arguments.is_null() ? Value(Value::Map{}) : request.arguments;
     const auto* map = given.as<Value::Map>();
-    if (map == nullptr || (skill.wraps() && map->size() > map->count("data"))) {
+    if (map == nullptr || (skill.is_wrapped(*map) && map->size() > map->count("data"))) {
         return exchange.reply(Value(refusal_document(
             {ErrorCode::invalid, "query_malformed",
              skill.wraps() ? "the arguments must be a JSON object whose only field is data"
@@ -228,7 +228,9 @@ void ToolAnswer::give(Value::Map document) const {
     const bool has_failed = expects_result_ && (document["state"] == Value("dead") ||
                                                 document["state"] == Value("cancelled"));
     if (has_failed) document["next"] = "the skill gave no result; task_show lists its attempts";
-    exchange_.reply(Value(text_document(std::move(document), has_failed)));
+    Value::Map response = text_document(std::move(document), has_failed);
+    put_text(response, "lock", lock_);
+    exchange_.reply(Value(std::move(response)));
 }
 
 void ToolAnswer::refuse(const Error& error, Value::Map now) const {

@@ -85,6 +85,9 @@ public:
     // Adds a `note` to a successful result.
     void set_note(std::string note) { note_ = std::move(note); }
 
+    // Adds `lock` to the response, for the host of the model (held_acts.hpp).
+    void set_lock(std::string ticket) { lock_ = std::move(ticket); }
+
     // Marks the result as an error if it shows a task that has ended without a result.
     void expect_result() { expects_result_ = true; }
 
@@ -125,6 +128,7 @@ private:
     Exchange exchange_;
     std::shared_ptr<CutResults> cut_;
     std::string note_;
+    std::string lock_;
     bool expects_result_ = false;
 };
 
@@ -213,6 +217,10 @@ struct SkillTool {
     std::string description{};
     Value contract{};  // the JSON Schema of its payloads; null if there is none
 
+    // Where that schema is from. Without a contract and a worker, it is unknown.
+    enum class Source : std::uint8_t { unknown, worker, policy };
+    Source source{};
+
     // A name that model providers accept, and that no built-in tool has.
     [[nodiscard]] std::string name() const;
 
@@ -220,18 +228,22 @@ struct SkillTool {
     [[nodiscard]] bool wraps() const;
     [[nodiscard]] Value::Map input_schema() const;
 
+    // Whether the payload of this call is its `data`. Workers come and go, so the model may have
+    // seen another schema than wraps() stands for.
+    [[nodiscard]] bool is_wrapped(const Value::Map& arguments) const;
+
     // Drops the optional arguments that are null but may not be, and decodes the arrays and objects
     // that arrived as strings.
     [[nodiscard]] Value payload(Value::Map arguments) const;
 };
 
-// Contracts come from the policy, and descriptions from the connected workers. Without `describe`,
-// other nodes are asked only if the caller may not read the policy.
+// Contracts come from the policy, and descriptions and other schemas from the connected workers.
+// Without `describe`, other nodes are asked only about skills whose contract is not known.
 void find_skill_tools(Node& node, const std::vector<std::string>& skills, bool describe,
                       std::function<void(const Result<std::vector<SkillTool>>&)> then);
 
 // {items: each {name, description, input_schema, output_schema, read_only, group}}. The item of a
-// skill also has {skill, wraps}. A chosen skill that `known` lacks takes any data.
+// skill also has {skill, wraps, guessed}. A chosen skill that `known` lacks takes any data.
 [[nodiscard]] Value::Map tools_document(const ToolChoice& choice = {},
                                         std::span<const SkillTool> known = {});
 
@@ -251,6 +263,11 @@ struct ToolRequest {
     bool allow_policy = false;  // set by the host of the model, never by the model
     ToolChoice choice{};        // likewise; a call of any other tool is refused
 };
+
+// Takes up the locks that a session has held before a restart of the node (tools_acts.cpp). It skips
+// those that the server knows, and tickets that are not valid.
+void resume_model_locks(const Served& served, const std::string& agent, const std::string& session,
+                        const std::vector<std::string>& tickets);
 
 // Calls the tool.  A name that there is not, and arguments that do not fit, are answers that a
 // model can act on.

@@ -67,6 +67,7 @@ Value::Map shown_model_question(const HumanQuestion& question) {
                      {"question", question.text},
                      {"state", text_value(name_of(question.state))}};
     if (!question.answer.is_null()) shown["answer"] = question.answer;
+    put_text(shown, "task", question.task());
     put_text(shown, "by", question.by);
     put_text(shown, "reason", question.reason);
     if (question.state == QuestionState::open) {
@@ -116,7 +117,7 @@ void withdraw_model_question(ToolCall& call) {
 }
 
 constexpr const char* model_question_members =
-    "id question state answer?:any by? reason? expires_at? next?";
+    "id question state answer?:any task? by? reason? expires_at? next?";
 const ToolField asked_skill_argument{"skill", "from agent_list", Field::text, Field::required};
 const ToolField asked_data_argument{"data", "any JSON: the agent's input", Field::value};
 const ToolField asked_require_argument{"require",

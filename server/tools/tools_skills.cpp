@@ -1,4 +1,5 @@
-// Skills as tools: a worker's description describes the tool, and the contract is its schema.
+// Skills as tools: a worker's description describes the tool. Its schema is the contract, or else
+// the one that a worker has published.
 #include "server/common/json.hpp"
 #include "server/tools/tools.hpp"
 #include <starling/contract.hpp>
@@ -6,6 +7,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -14,12 +16,14 @@ namespace {
 
 constexpr std::size_t tool_name_bytes = 64;
 
-// One call of find_skill_tools(): the policy, then the pages of agents, then each contract.
+// One call of find_skill_tools(): the policy, then each skill's workers, then each contract.
 struct SkillLookup {
     Node& node;
     std::function<void(const Result<std::vector<SkillTool>>&)> then;
     std::vector<SkillTool> found{};
     std::map<std::string, std::string> contracts{};  // such as "order/4", by skill
+    std::size_t surveys = 1;  // that have not ended, and the loop that begins them
+    std::optional<Error> error{};
 };
 
 // pydantic writes a recursive model as a reference to one of its definitions.
@@ -42,26 +46,40 @@ void read_skill_contracts(const std::shared_ptr<SkillLookup>& lookup, std::size_
         .then([lookup, index](const Result<ContractVersion>& contract) {
             if (!contract) return lookup->then(tl::unexpected(contract.error()));
             lookup->found[index].contract = with_root_resolved(contract->schema);
+            lookup->found[index].source = SkillTool::Source::policy;
             read_skill_contracts(lookup, index + 1);
         });
 }
 
-void learn_from_worker(SkillLookup& lookup, const WorkerInfo& worker) {
-    const auto tool = std::ranges::find(lookup.found, worker.skill, &SkillTool::skill);
-    if (tool == lookup.found.end()) return;
-    if (tool->description.empty()) tool->description = worker.description;
+void learn_from_worker(SkillLookup& lookup, SkillTool& tool, const WorkerInfo& worker) {
+    if (worker.skill != tool.skill) return;
+    if (tool.description.empty()) tool.description = worker.description;
+    if (tool.contract.is_null()) tool.contract = with_root_resolved(worker.schema);
+    tool.source = SkillTool::Source::worker;
     lookup.contracts.try_emplace(worker.skill, worker.contract);
 }
 
-void read_skill_workers(const std::shared_ptr<SkillLookup>& lookup, const std::string& after) {
-    lookup->node.agents(after).then([lookup](const Result<AgentPage>& page) {
-        if (!page) return lookup->then(tl::unexpected(page.error()));
-        for (const AttachedAgent& agent : page->agents) {
-            for (const WorkerInfo& worker : agent.workers) learn_from_worker(*lookup, worker);
-        }
-        if (page->more) return read_skill_workers(lookup, page->last);
-        read_skill_contracts(lookup, 0);
-    });
+void end_skill_survey(const std::shared_ptr<SkillLookup>& lookup) {
+    if (--lookup->surveys > 0) return;
+    if (lookup->error) return lookup->then(tl::unexpected(*lookup->error));
+    read_skill_contracts(lookup, 0);
+}
+
+void read_skill_workers(const std::shared_ptr<SkillLookup>& lookup, std::size_t index,
+                        const std::string& after) {
+    lookup->node.ask(calls::agents_of_skill(lookup->found[index].skill, after))
+        .then([lookup, index](const Result<AgentPage>& page) {
+            if (!page) {
+                lookup->error = page.error();
+                return end_skill_survey(lookup);
+            }
+            for (const AttachedAgent& agent : page->agents) {
+                for (const WorkerInfo& worker : agent.workers)
+                    learn_from_worker(*lookup, lookup->found[index], worker);
+            }
+            if (page->more) return read_skill_workers(lookup, index, page->last);
+            end_skill_survey(lookup);
+        });
 }
 
 bool is_definitions_keyword(std::string_view keyword) {
@@ -130,7 +148,17 @@ bool SkillTool::wraps() const {
     for (const char* keyword : {"anyOf", "oneOf", "allOf", "not", "enum", "$ref"}) {
         if (!at(contract, keyword).is_null()) return true;
     }
+    // A model would take an object without properties for a tool without arguments.
+    if (source != Source::policy && at(contract, "properties").as<Value::Map>() == nullptr)
+        return true;
     return text_at(contract, "type") != "object";
+}
+
+bool SkillTool::is_wrapped(const Value::Map& arguments) const {
+    const bool has_data = arguments.contains("data");
+    if (source == Source::unknown) return has_data || arguments.empty();
+    return wraps() || (source == Source::worker && has_data && arguments.size() == 1 &&
+                       contract["properties"]["data"].is_null());
 }
 
 Value::Map SkillTool::input_schema() const {
@@ -156,6 +184,8 @@ Value::Map SkillTool::input_schema() const {
 }
 
 Value SkillTool::payload(Value::Map arguments) const {
+    if (is_wrapped(arguments) != wraps())
+        return wraps() ? Value(std::move(arguments)) : std::move(arguments["data"]);
     const Value schema = input_schema();
     const Value::List& required = list_at(schema, "required");
     const auto* properties = schema["properties"].as<Value::Map>();
@@ -190,8 +220,14 @@ void find_skill_tools(Node& node, const std::vector<std::string>& skills, bool d
                     text_at(at(at(policy, "skills"), tool.skill), "contract");
             }
         }
-        if (describe || !page) return read_skill_workers(lookup, {});
-        read_skill_contracts(lookup, 0);
+        for (std::size_t i = 0; i < lookup->found.size(); ++i) {
+            const auto contract = lookup->contracts.find(lookup->found[i].skill);
+            if (!describe && contract != lookup->contracts.end() && !contract->second.empty())
+                continue;
+            ++lookup->surveys;
+            read_skill_workers(lookup, i, {});
+        }
+        end_skill_survey(lookup);
     });
 }
 

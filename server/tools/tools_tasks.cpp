@@ -87,6 +87,10 @@ Value::Map shown_attempts(const TaskInfo& task) {
     if (!attempts.empty()) shown["attempts"] = std::move(attempts);
     if (!task.bids.empty()) shown["bids"] = shown_bids(task.bids);
     if (task.bids_omitted > 0) shown["bids_omitted"] = task.bids_omitted;
+    if (task.offer && !task.payload_gone) shown["data"] = task.offer->payload;
+    if (task.offer) put_text(shown, "order_key", task.offer->order_key);
+    put_text(shown, "failed_step", task.failed_step);
+    put_text(shown, "traceback", task.traceback);
     add_steps_and_waits(shown, task);
     return shown;
 }
@@ -400,12 +404,13 @@ const std::vector<Tool> task_tool_table{
       prefer_argument,
       bid_seconds_argument}},
     {"task_show",
-     "Returns a task's state, result, steps, waits and bids, and the error of each attempt.",
+     "Returns a task's state, data, result, steps, waits, bids, errors and last traceback.",
      Tool::reads,
      show_work,
      task_members + " bids?:" + bid_list +
          " bids_omitted?:int attempts?:[(outcome worker? reason?)] after?:[string] "
-         "waits?:[object] steps?:[object] steps_omitted?:int",
+         "waits?:[object] steps?:[object] steps_omitted?:int data?:any order_key? "
+         "failed_step? traceback?",
      {task_field, wait_argument("wait for its end", 0)}},
     {"task_list",
      "Lists the tasks of the mesh with their states.",

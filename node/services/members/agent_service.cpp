@@ -3,10 +3,12 @@
 #include "auction/auctions.hpp"
 #include "auction/bidding/bid_values.hpp"
 #include "base/limits.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 namespace starling::node {
@@ -19,6 +21,10 @@ std::size_t listed_agent_bytes(const AttachedAgent& agent) {
     Writer out(workers);
     write_field(out, agent.workers);
     return size + workers.size();
+}
+
+bool lacks_skill(const std::vector<std::string>& skills, const std::string& wanted) {
+    return !wanted.empty() && std::ranges::find(skills, wanted) == skills.end();
 }
 
 Failed too_long() {
@@ -57,7 +63,7 @@ bool AgentsTold::decode(Reader& in, AgentsTold& told) {
 }
 
 AgentService::AgentService(const Cores& cores)
-    : gossip_(cores.gossip), auctions_(cores.auctions), rules_(cores.rules) {
+    : gossip_(cores.gossip), auctions_(cores.auctions), rules_(cores.rules), level_(cores.level) {
     cores.decisions.activity().list_presence_with([this](auto& all) { list_presence(all); });
 }
 
@@ -84,7 +90,8 @@ void AgentService::on(CallId call, const AgentAttachAsk& ask, const Turn& turn) 
 }
 
 void AgentService::on_serving(CallId call, const WorkerOptions& options) {
-    attached_[call] = {options.agent, options.session, options.skills, options.description};
+    attached_[call] = {options.agent,       options.session, options.skills,
+                       options.description, false,           options.schema};
 }
 
 void AgentService::on_call_ended(CallId call) {
@@ -120,8 +127,19 @@ bool AgentService::has_other_entry(CallId call, const Attached& handler) const {
     });
 }
 
+// One schema for each node keeps a response within its limit.
+std::optional<CallId> AgentService::source_of_schema(const std::string& skill) const {
+    std::optional<CallId> newest;
+    if (skill.empty() || level_.current() < level_15) return newest;
+    for (const auto& [call, attached] : attached_) {
+        if (!attached.schema.is_null() && !lacks_skill(attached.skills, skill)) newest = call;
+    }
+    return newest;
+}
+
 // The calls of one session are one agent.
-AgentsTold AgentService::told_here(BootTime now) const {
+AgentsTold AgentService::told_here(const std::string& skill, BootTime now) const {
+    const std::optional<CallId> with_schema = source_of_schema(skill);
     std::vector<std::pair<std::string, AttachedAgent>> agents;
     for (const auto& entry : attached_) {
         const Attached& attached = entry.second;
@@ -136,8 +154,15 @@ AgentsTold AgentService::told_here(BootTime now) const {
         }
         std::vector<std::string>& skills = known->second.skills;
         skills.insert(skills.end(), attached.skills.begin(), attached.skills.end());
+        std::vector<WorkerInfo>& workers = known->second.workers;
+        const std::size_t earlier_workers = workers.size();
         add_workers(known->second, entry.first, attached, now);
+        if (entry.first != with_schema) continue;
+        for (WorkerInfo& worker : std::span(workers).subspan(earlier_workers)) {
+            if (worker.skill == skill) worker.schema = attached.schema;
+        }
     }
+    std::erase_if(agents, [&](const auto& each) { return lacks_skill(each.second.skills, skill); });
     AgentsTold told;
     std::size_t size = 0;
     for (auto& [session, agent] : agents) {
@@ -165,8 +190,10 @@ void AgentService::on(CallId call, const AgentsAsk& ask, const Turn& turn) {
                                            "pass the `last` of the previous page", Changed::no}});
         return;
     }
+    if (ask.skill.size() > limits::name_bytes) return turn.out.answer(call, Ok{AgentPage{}});
     Survey survey;
     survey.call = call;
+    survey.skill = ask.skill;
     std::set<NodeId> others;
     for (const gossip::MemberView& member : gossip_.members()) {
         if (member.id <= *after || !gossip_.is_present(member.id)) continue;
@@ -174,7 +201,7 @@ void AgentService::on(CallId call, const AgentsAsk& ask, const Turn& turn) {
         if (survey.more) break;
         survey.last = member.id;
         if (member.id == gossip_.id()) {
-            survey.told[member.id] = told_here(turn.now.boot_time);
+            survey.told[member.id] = told_here(ask.skill, turn.now.boot_time);
         } else {
             others.insert(member.id);
         }
@@ -185,7 +212,7 @@ void AgentService::on(CallId call, const AgentsAsk& ask, const Turn& turn) {
 }
 
 void AgentService::on(const NodeId& from, const AgentsAsked& asked, const Turn& turn) const {
-    AgentsTold told = told_here(turn.now.boot_time);
+    AgentsTold told = told_here(asked.skill, turn.now.boot_time);
     told.survey = asked.survey;
     turn.out.send(from, told);
 }
@@ -194,6 +221,9 @@ void AgentService::on(const NodeId& from, const AgentsTold& told, const Turn& /*
     const auto survey = surveys_.find(told.survey);
     if (survey == surveys_.end() || !survey->second.members.accepts(from)) return;
     AgentsTold& kept = survey->second.told[from] = told;
+    std::erase_if(kept.agents, [&](const AttachedAgent& agent) {
+        return lacks_skill(agent.skills, survey->second.skill);
+    });
     for (AttachedAgent& agent : kept.agents) agent.node = from.hex();
 }
 
@@ -226,7 +256,9 @@ void AgentService::on_tick(const Turn& turn) {
         if (ends) turn.out.answer(survey.call, Ok{page_of(survey)});
         return ends;
     });
-    for (auto& [number, survey] : surveys_) survey.members.send_due(AgentsAsked{number}, turn);
+    const bool names_skill = level_.current() >= level_15;
+    for (auto& [number, survey] : surveys_)
+        survey.members.send_due(AgentsAsked{number, names_skill ? survey.skill : ""}, turn);
 }
 
 std::optional<BootTime> AgentService::next_deadline() const {

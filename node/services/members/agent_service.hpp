@@ -38,8 +38,9 @@ struct AgentsAsked {
     static constexpr std::size_t body_bytes = 4096;
 
     std::uint64_t survey = 0;
+    std::string skill{};  // as in AgentsAsk; from level 15
 
-    STARLING_FIELDS(survey)
+    STARLING_FIELDS_LATER((survey), skill)
 };
 
 struct AgentsTold {
@@ -91,6 +92,7 @@ private:
         std::vector<std::string> skills;
         std::string description{};
         bool is_handler = false;  // of votes or conflicts, without a session
+        Value schema{};
     };
 
     struct Survey {
@@ -99,10 +101,12 @@ private:
         std::map<NodeId, AgentsTold> told;
         NodeId last;  // whom it asked last
         bool more = false;
+        std::string skill{};
     };
 
     [[nodiscard]] bool has_other_entry(CallId call, const Attached& handler) const;
-    [[nodiscard]] AgentsTold told_here(BootTime now) const;
+    [[nodiscard]] AgentsTold told_here(const std::string& skill, BootTime now) const;
+    [[nodiscard]] std::optional<CallId> source_of_schema(const std::string& skill) const;
     void add_workers(AttachedAgent& agent, CallId call, const Attached& attached,
                      BootTime now) const;
     void list_presence(std::vector<AgentPresence>& all) const;
@@ -111,6 +115,7 @@ private:
     const gossip::Gossip& gossip_;
     const auction::Auctions& auctions_;
     const StandingRules& rules_;
+    const MeshLevel& level_;
     std::map<CallId, Attached> attached_;
     std::map<std::uint64_t, Survey> surveys_;
     std::uint64_t last_survey_ = 0;

@@ -49,6 +49,13 @@ struct AgentActivity {
     STARLING_FIELDS(agent, tally, programs, slots, busy)
 };
 
+struct SkillActivity {
+    std::string skill{};
+    SkillTally tally{};
+
+    STARLING_FIELDS(skill, tally)
+};
+
 struct ActivityReport {
     static constexpr Kind kind = Kind::activity_report;
     static constexpr std::string_view name = "activity_report";
@@ -64,9 +71,11 @@ struct ActivityReport {
     bool is_disk_full = false;
     std::vector<NodeId> links{};  // empty in a large mesh
     std::vector<GroupProgress> groups{};
+    std::vector<SkillActivity> skills{};  // from level 15
 
-    STARLING_FIELDS(round, uptime_ms, covered_ms, history, agents, tasks_waiting, tasks_running,
-                    is_disk_full, links, groups)
+    STARLING_FIELDS_LATER((round, uptime_ms, covered_ms, history, agents, tasks_waiting,
+                           tasks_running, is_disk_full, links, groups),
+                          skills)
 };
 
 // The changes that only the sender knows of. The figures are totals, so a later pulse makes up for

@@ -5,6 +5,7 @@
 #include "node/services/overview/attention.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <tuple>
 #include <utility>
 
@@ -20,6 +21,7 @@ constexpr std::uint64_t conflict_target_per_million = 10'000;
 // I2
 constexpr std::size_t summary_nodes_max = 200;
 constexpr std::size_t summary_agents_max = 100;
+constexpr std::size_t summary_skills_max = 100;
 constexpr std::size_t summary_missing_max = 20;
 constexpr std::size_t summary_links_max = 12;
 constexpr std::size_t nodes_of_agent_max = 8;
@@ -233,6 +235,28 @@ void keep_notable_agents(std::vector<OverviewAgent>& agents) {
     std::ranges::sort(agents, {}, &OverviewAgent::agent);
 }
 
+// The skills with the fewest failures, and then runs, are the first to be left out.
+std::vector<OverviewSkill> summed_skills(const MeshSurvey& survey) {
+    SkillTallies sums;
+    for (const auto& [id, received] : survey.reports) {
+        for (const SkillActivity& each : received.report.skills)
+            sums[shortened(each.skill, limits::name_bytes)].add(each.tally);
+    }
+    std::vector<OverviewSkill> skills;
+    skills.reserve(sums.size());
+    for (const auto& [name, sum] : sums) {
+        skills.push_back({name, sum.done, sum.failed, sum.percentile(50), sum.percentile(95),
+                          sum.percentile(100)});
+    }
+    if (skills.size() <= summary_skills_max) return skills;
+    std::ranges::stable_sort(skills, std::greater{}, [](const OverviewSkill& each) {
+        return std::pair(each.failed, each.done);
+    });
+    skills.resize(summary_skills_max);
+    std::ranges::sort(skills, {}, &OverviewSkill::skill);
+    return skills;
+}
+
 }  // namespace
 
 Overview summary_of(const MeshSurvey& survey, const Policy& policy) {
@@ -262,6 +286,7 @@ Overview summary_of(const MeshSurvey& survey, const Policy& policy) {
     }
     add_nodes(overview, survey);
     add_agents_and_tasks(overview, survey);
+    overview.skills = summed_skills(survey);
     add_attention(overview, survey, total.dead_tasks);
     if (overview.nodes.size() > summary_nodes_max) overview.nodes.resize(summary_nodes_max);
     keep_notable_agents(overview.agents);

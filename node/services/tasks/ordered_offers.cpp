@@ -1,8 +1,10 @@
 #include "node/services/tasks/ordered_offers.hpp"
 
 #include "auction/task/subtasks.hpp"
+#include "base/characters.hpp"
 #include "node/kit/public_values.hpp"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -24,6 +26,22 @@ std::optional<Error> OrderedOffers::refusal(const auction::TaskSpec& spec, bool 
         waiters.push_back(*parent);
     }
     return queues_.refusal(spec.order_key, auction::keyed_id(spec.key), waiters, turn);
+}
+
+std::optional<Error> OrderedOffers::refusal_of_wait(const TaskInfo& task, const TaskId& waiter,
+                                                    const Turn& turn) const {
+    if (!task.offer || task.offer->order_key.empty()) return std::nullopt;
+    const auto first = queues_.first(task.offer->order_key, turn);
+    if (!first || first->hex() == task.id) return std::nullopt;
+    const std::vector<TaskId> ancestors = auctions_.ancestors_under(waiter);
+    if (*first != waiter && std::ranges::find(ancestors, *first) == ancestors.end())
+        return std::nullopt;
+    Error error{ErrorCode::conflict, "deadlock",
+                "the task " + task.id + " has the order key '" + printable(task.offer->order_key) +
+                    "', so it runs only after the task " + first->hex() + ", which waits for it",
+                "end this task without that result, or make the work a subtask", Changed::no};
+    error.cycle = {first->hex(), task.id};
+    return error;
 }
 
 void OrderedOffers::expect(CallId call, const std::string& key) {

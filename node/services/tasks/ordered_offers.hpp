@@ -37,6 +37,10 @@ public:
     [[nodiscard]] std::optional<Error> refusal(const auction::TaskSpec& spec, bool is_awaited,
                                                const Turn& turn) const;
 
+    // The error `deadlock` if the unfinished task can run only after `waiter`, a running task.
+    [[nodiscard]] std::optional<Error> refusal_of_wait(const TaskInfo& task, const TaskId& waiter,
+                                                       const Turn& turn) const;
+
     // Does nothing if the key is empty, or the call is expected already.
     void expect(CallId call, const std::string& key);
     // False: the acknowledgement need not wait.

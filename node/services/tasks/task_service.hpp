@@ -146,6 +146,7 @@ private:
         bool awaits_end = false;  // the auctions will report it
         Duration pause{};
         Bytes last_sent{};
+        std::optional<TaskId> waiter{};  // the task whose handler waits in this call
     };
 
     // A call that waits for the step log of its task.

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 namespace starling::node {
 namespace {
@@ -26,6 +27,7 @@ Bytes changing_part(const TaskInfo& info) {
 void TaskService::on(CallId call, const TaskWatchAsk& ask, const Turn& turn) {
     if (!show(call, ask.task, Wanted::watch, turn)) return;
     Watching& watch = watches_[call] = {.streams = ask.changes, .word = ask.task};
+    watch.waiter = TaskId::from_hex(ask.within);
     if (ask.wait_for > Duration{0}) watch.until = turn.now.boot_time + ask.wait_for;
 }
 
@@ -89,6 +91,10 @@ void TaskService::tell_watched(const auction::Shown& shown, const Turn& turn) {
     if (auction::is_final(info.state)) {
         const auto missing = watch.streams ? std::nullopt : missing_result(info, shown.view->text);
         return missing ? answer(*missing) : answer(Ok{info});
+    }
+    if (auto refusal =
+            watch.waiter ? ordered_.refusal_of_wait(info, *watch.waiter, turn) : std::nullopt) {
+        return answer(Failed{std::move(*refusal)});
     }
     if (is_overdue) return answer(not_ended(*shown.view, auctions_.skills()));
     if (!watch.awaits_end) {

@@ -63,6 +63,12 @@ Result<auction::Profile> worker_profile(const WorkerOptions& options,
             "the description has " + std::to_string(options.description.size()) + " bytes",
             "shorten it to 1,024 bytes");
     }
+    constexpr std::size_t schema_bytes = 32 * 1024;
+    if (!options.schema.is_null() && (options.schema.as<Value::Map>() == nullptr ||
+                                      !detail::packed(options.schema, schema_bytes))) {
+        return refused_worker("the schema is not an object of at most 32 KiB",
+                              "shorten it, or register it as a contract");
+    }
     if (const auto fault = auction::fault_in(retries_in(options.retries)))
         return refused_worker(*fault, "correct the retries of the skill");
     auto labels = labels_in(options.labels);

@@ -117,6 +117,7 @@ void WorkerService::on(CallId call, const TaskFailAndPauseAsk& ask, const Turn& 
     if (skill == nullptr || length == Duration{0}) {
         return end_attempt(call, ask.award, {reason, true, length}, turn);
     }
+    count_run(*award, true, turn.now.boot_time);
     const auto then = [this, call, text = ask.award, held = *award, reason, length](
                           const Result<SkillPause>& paused, const Turn& at) {
         if (paused) {

@@ -149,6 +149,7 @@ void WorkerService::on(CallId call, const TaskFinishAsk& ask, const Turn& turn) 
     const auto result = detail::packed(ask.result, TaskFinishAsk::value_max);
     if (!result) return turn.out.answer(call, Failed{result.error()});
     if (refuses_result(call, *award, ask.result, turn)) return;
+    count_run(*award, false, turn.now.boot_time);
     AttemptStep attempt = record_result(*award, ask.result, result->size(), turn);
     if (begins_review(call, *award, ask.result, turn)) return;
     const auto verdict = auctions_.finish(
@@ -188,6 +189,7 @@ void WorkerService::end_attempt(CallId call, const Award& text, const auction::F
                                 const Turn& turn) {
     const auto award = award_of(text);
     if (!award) return turn.out.answer(call, Failed{award.error()});
+    if (fault.kind == auction::FailureReason::failed) count_run(*award, true, turn.now.boot_time);
     record_failure(*award, fault.reason, turn);
     if (fault.kind == auction::FailureReason::stopped) slots_.drain_worker_of(*award, turn.now);
     report(call, auctions_.fail(*award, fault, slots_.release(*award), turn.now, turn.out), turn);
@@ -197,6 +199,13 @@ void WorkerService::on(CallId call, const TaskProgressAsk& ask, const Turn& turn
     const auto award = award_of(ask.award);
     if (!award) return turn.out.answer(call, Failed{award.error()});
     report(call, auctions_.progress(*award, 0, ask.note), turn);
+}
+
+void WorkerService::count_run(const auction::Award& award, bool has_failed, BootTime now) {
+    const auto started = slots_.end_timing(award);
+    if (!started) return;
+    activity_.advance(now);
+    activity_.skill(*slots_.skill_of(award)).count(now - *started, has_failed);
 }
 
 void WorkerService::record_failure(const auction::Award& award, std::string_view reason,
@@ -329,6 +338,7 @@ void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const T
         auction::preferred(rules_.policy().retries_of(task.spec.skill), slots_.retries_of(*server));
     if (retries != auction::Retries{} && level_.current() >= level_15)
         auctions_.set_retries({task.id, assignment.epoch}, retries);
+    slots_.start_timing({task.id, assignment.epoch}, turn.now.boot_time);
     if (refuses_assignment(assignment, turn)) return;
     hint_blobs(blobs_, assignment);
     auctions_.expect_progress({task.id, assignment.epoch},
@@ -381,6 +391,7 @@ bool WorkerService::refuses_assignment(const auction::Assignment& assignment, co
     const auto fault =
         rules_.fault_in(Governed::tasks, task.spec.skill, detail::unpacked(task.spec.payload));
     if (!fault) return false;
+    count_run({task.id, assignment.epoch}, true, turn.now.boot_time);
     record_failure({task.id, assignment.epoch}, fault->message, turn);
     auction::Fault why{fault->message, false, std::nullopt};
     if (fault->name == "contract_missing") why.retry_after = contract_comes_within;
@@ -400,6 +411,7 @@ bool WorkerService::refuses_result(CallId call, const auction::Award& award, con
                                    const Turn& turn) {
     auto fault = fault_in_result(award, result);
     if (!fault) return false;
+    count_run(award, true, turn.now.boot_time);
     record_failure(award, fault->message, turn);
     auctions_.fail(award, {fault->message, true, std::nullopt}, slots_.release(award), turn.now,
                    turn.out);
@@ -416,6 +428,9 @@ void WorkerService::tell_stopped(const Turn& turn) {
             [&](const Arrival& each) { return each.assignment.worker == stopped.worker; });
         for (const Arrival& each : early) tell_assignment(each, true, turn);
         const auction::Award award{stopped.task, stopped.epoch};
+        if (stopped.reason == auction::StopReason::run_limit)
+            count_run(award, true, turn.now.boot_time);
+        slots_.end_timing(award);  // the report of a stopped run is not counted
         record_failure(award, stop_in_words(stopped.reason), turn);
         if (blobs_.answers.withdraw(*server, lane_of_award(award_text(award.task, award.epoch)))) {
             turn_back(award, "it was stopped before its payload arrived", turn);

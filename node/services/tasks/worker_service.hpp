@@ -21,6 +21,8 @@
 #include "auction/auctions.hpp"
 #include "base/blob_ref.hpp"
 #include "node/calls/work.hpp"
+#include "node/kit/activity.hpp"
+#include "node/kit/decision_metrics.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/turn.hpp"
@@ -46,6 +48,7 @@ public:
         : auctions_(cores.auctions),
           rules_(cores.rules),
           causes_(cores.causes),
+          activity_(cores.decisions.activity()),
           blobs_(cores.blobs),
           calls_(cores.calls),
           permits_(cores.permits),
@@ -139,6 +142,7 @@ private:
 
     void end_attempt(CallId call, const Award& text, const auction::Fault& fault, const Turn& turn);
     // These record nothing unless a slot runs the award.
+    void count_run(const auction::Award& award, bool has_failed, BootTime now);
     void record_failure(const auction::Award& award, std::string_view reason, const Turn& turn);
     AttemptStep record_result(const auction::Award& award, const Value& result, std::size_t bytes,
                               const Turn& turn);
@@ -178,6 +182,7 @@ private:
     auction::Auctions& auctions_;
     const StandingRules& rules_;
     CauseLog& causes_;
+    Activity& activity_;
     Blobs& blobs_;
     ServiceCalls& calls_;
     Permits& permits_;

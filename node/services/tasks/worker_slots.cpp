@@ -127,6 +127,16 @@ const std::string* WorkerSlots::skill_of(const auction::Award& award) const {
     return busy == busy_.end() ? nullptr : &busy->second.skill;
 }
 
+void WorkerSlots::start_timing(const auction::Award& award, BootTime now) {
+    busy_.at(slot_of(award)->first).started = now;
+}
+
+std::optional<BootTime> WorkerSlots::end_timing(const auction::Award& award) {
+    const auto busy = slot_of(award);
+    if (busy == busy_.end()) return std::nullopt;
+    return std::exchange(busy_.at(busy->first).started, std::nullopt);
+}
+
 bool WorkerSlots::lend(CallId wait, const TaskId& task, const Turn& turn) {
     const auto parent = std::ranges::find_if(
         busy_, [&](const auto& each) { return each.second.award.task == task; });

@@ -69,6 +69,10 @@ public:
     [[nodiscard]] std::optional<BootTime> deadline_of(const TaskId& task) const;
     // Null if no slot runs this award.
     [[nodiscard]] const std::string* skill_of(const auction::Award& award) const;
+    // The handler of this award has got its task. REQUIRES: server_of(award).
+    void start_timing(const auction::Award& award, BootTime now);
+    // Returns that time, at most once for each run.
+    std::optional<BootTime> end_timing(const auction::Award& award);
     // Call when the handler has ended. The result says whether its slot takes another task.
     [[nodiscard]] auction::Afterwards release(const auction::Award& award);
 
@@ -105,6 +109,7 @@ private:
         std::optional<Slot> lent{};
         std::set<CallId> waits{};  // the SlotLendAsks of this task
         Yield yield = Yield::none;
+        std::optional<BootTime> started{};
 
         [[nodiscard]] bool lends() const { return !waits.empty() || yield == Yield::lent; }
     };

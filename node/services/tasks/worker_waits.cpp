@@ -64,6 +64,7 @@ void WorkerService::refuse_run(CallId call, const auction::Award& award, Error e
                                const Turn& turn) {
     auction::Fault fault{error.message, error.name != "needs_key"};
     if (may_pass(error)) fault.retry_after = review_retried_after;
+    count_run(award, true, turn.now.boot_time);
     record_failure(award, error.message, turn);
     auctions_.fail(award, fault, slots_.release(award), turn.now, turn.out);
     error.changed = Changed::yes;

@@ -28,6 +28,7 @@ constexpr auto console_actions = std::to_array<ConsoleAction>({
     {TaskCancelAsk::call.number, "admin"},  // of any agent's task
     {DeadLetterRequeueAsk::call.number, "admin"},
     {GraphRequeueAsk::call.number, "admin"},
+    {TaskWakeAsk::call.number, "admin"},
     {SettleAsk::call.number, "work"},
     {GroupResetAsk::call.number, "admin"},
     {GroupRequeueAsk::call.number, "admin"},

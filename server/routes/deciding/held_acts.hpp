@@ -4,13 +4,18 @@
 //   waiting ──acquired──> held under a handle ──ended, or its session ends──> gone
 //      └── refused, or the caller left ──> gone    └── lost: kept, so that its end can say so
 //
+// This table is lost with the node. So the model's host gets a ticket for each lock, with which its
+// next request resumes the lock.
+//
 // Not thread safe: everything in the thread that polls the node.
 #pragma once
 
 #include <starling/node.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -45,7 +50,16 @@ public:
         return found == acts_.end() ? nullptr : &found->second;
     }
 
-    void end(const std::string& handle) { acts_.erase(handle); }
+    void end(const std::string& handle) {
+        if (acts_.erase(handle) == 0) return;
+        ended_.push_back(handle);
+        if (ended_.size() > acts_max) ended_.pop_front();
+    }
+
+    // A request that was sent before the end of a lock still has its ticket.
+    [[nodiscard]] bool knows(const std::string& handle) const {
+        return acts_.contains(handle) || std::ranges::find(ended_, handle) != ended_.end();
+    }
 
     void end_session(const std::string& session) {
         std::erase_if(acts_, [&](const auto& each) { return each.second.session == session; });
@@ -53,6 +67,7 @@ public:
 
 private:
     std::map<std::string, Held> acts_;
+    std::deque<std::string> ended_;
 };
 
 }  // namespace starling::cli

@@ -62,6 +62,7 @@ Value::Map human_question_document(const HumanQuestion& question) {
             {"default", question.default_answer},
             {"to", text_or_null(question.to)},
             {"agent", text_or_null(question.agent)},
+            {"task", text_or_null(question.task())},
             {"evidence", evidence_document(question.evidence)},
             {"asked_at", time_value(question.asked_ms)},
             {"until", time_value(question.until_ms)},

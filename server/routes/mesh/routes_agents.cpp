@@ -2,6 +2,7 @@
 #include "server/documents/documents.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/requests/fields.hpp"
+#include "server/tools/tools.hpp"
 #include <starling/calls.hpp>
 
 #include <memory>
@@ -14,8 +15,9 @@ namespace {
 void list_agents(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
     const std::string after = in.text("after");
+    const std::string skill = in.text("skill");
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.agents(after), exchange, shown_document);
+    answer_with(node.ask(calls::agents_of_skill(skill, after)), exchange, shown_document);
 }
 
 // What models began ends with their session.
@@ -23,6 +25,7 @@ void attach_agent(const Served& served, const HttpRequest& request, const Exchan
     Fields in = Fields::of_query(request);
     const std::string agent = in.text("agent");
     const std::string session = in.text("session");
+    const std::vector<std::string> locks = in.texts("locks");
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto kept = std::make_shared<std::optional<Watch>>();
     auto watch =
@@ -31,6 +34,7 @@ void attach_agent(const Served& served, const HttpRequest& request, const Exchan
         });
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
+    resume_model_locks(served, agent, session, locks);
     exchange.begin_stream(
         [kept, acts = served.acts, session] {
             kept->reset();
@@ -54,7 +58,8 @@ const std::vector<Route> agent_route_table{
      "AgentPage",
      "lists connected agents and their skills, paginated",
      list_agents,
-     {{"after", "pagination cursor: the `last` of the previous page"}}},
+     {{"after", "pagination cursor: the `last` of the previous page"},
+      {"skill", "only agents that serve this skill, with its schema"}}},
     {"GET",
      "/v1/session",
      needs(scope::any),
@@ -62,7 +67,10 @@ const std::vector<Route> agent_route_table{
      "registers an agent while the connection is open; sends no events",
      attach_agent,
      {{"agent", "the agent name to display"},
-      {"session", "the same session as in /v1/serve; distinguishes agents with the same name"}},
+      {"session", "the same session as in /v1/serve; distinguishes agents with the same name"},
+      {"locks",
+       "the `lock` of each tool result whose lock is still held, to resume it after a node restart",
+       Field::texts}},
      Answer::events},
     {"POST",
      "/v1/session/drain",

@@ -36,7 +36,7 @@ Value::Map gauge_document(const OverviewGauge& gauge) {
             {"history", std::move(history)}};
 }
 
-// Gauges, nodes and agents have fractions, which shown() does not make.
+// Gauges, nodes, agents and skills have fractions, which shown() does not make.
 template <class Field>
 Value overview_member(std::string_view name, const Field& field) {
     return shown(name, field);
@@ -68,6 +68,18 @@ Value overview_member(std::string_view /*name*/, const std::vector<OverviewAgent
         const std::uint64_t tenths = (agent.actions_per_hour + 3) / 6;
         document["actions_per_minute"] = static_cast<double>(tenths) / 10.0;
         document["decision_p95_ms"] = fractional_ms(agent.decision_p95);
+        items.emplace_back(std::move(document));
+    }
+    return items;
+}
+
+Value overview_member(std::string_view /*name*/, const std::vector<OverviewSkill>& skills) {
+    Value::List items;
+    for (const OverviewSkill& skill : skills) {
+        Value::Map document = document_of(skill);
+        document["duration_p50_ms"] = fractional_ms(skill.duration_p50);
+        document["duration_p95_ms"] = fractional_ms(skill.duration_p95);
+        document["duration_max_ms"] = fractional_ms(skill.duration_max);
         items.emplace_back(std::move(document));
     }
     return items;
@@ -120,7 +132,7 @@ const std::vector<Route> overview_route_table{
      "/v1/overview",
      needs(scope::read),
      "Overview",
-     "returns the gauges, nodes and agents of the whole mesh, and what needs attention",
+     "returns the gauges, nodes, agents and skills of the whole mesh, and what needs attention",
      get_overview,
      {{"window", "the time that the figures cover, from 1m to 24h (default 30m)"}}},
     {"GET",

@@ -135,6 +135,10 @@ Value::Map answer_of(const Route& route, const ResponseSchema& response) {
     Value::Map answer{
         {"description", is_plain ? std::string(route.summary) : response.description}};
     if (response.schema.is_null()) return answer;
+    if (response.status.starts_with('4')) {
+        answer["content"] = error_content();
+        return answer;
+    }
     // A status of its own hides 5XX, although the server can still respond with an error.
     Value::Map content = response.status.starts_with('5') ? error_content() : Value::Map{};
     content[media_type_of(route)] = Value::Map{{"schema", response.schema}};

@@ -129,6 +129,10 @@ void read_worker_fields(Fields& in, ServeOptions& options) {
     options.bid = *bid;
 }
 
+Value worker_schema_in(Fields& in) {
+    return object_field(in, "schema");
+}
+
 std::function<void(const BidRequest&)> bid_request_sender(const Exchange& exchange) {
     return [queue = std::make_shared<BidRequestQueue>(exchange)](const BidRequest& request) {
         queue->send(request);

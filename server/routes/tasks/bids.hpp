@@ -30,6 +30,7 @@ inline constexpr Field bid_within_field{
 // Reads the fields `description`, `labels` and `bid`. The two objects may be strings of JSON, as
 // they have to be in a query.
 void read_worker_fields(Fields& in, ServeOptions& options);
+[[nodiscard]] Value worker_schema_in(Fields& in);
 
 // A function that sends each request as a `bid` event. A stream ends when 1 MiB is queued for its
 // reader, so requests wait until the stream has room, and are dropped when their time is over.

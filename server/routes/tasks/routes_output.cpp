@@ -160,7 +160,8 @@ const std::vector<Route> output_route_table{
     {"GET",
      "/v1/watch/output/{task}",
      needs(scope::read | scope::work),
-     "OutputStream",
+     "OutputStream\n204 none `Last-Event-ID` names the last event, so an EventSource stops.\n"
+     "404 Error The task does not exist.",
      "streams the output of a task until the task ends",
      stream_chunks,
      {chunk_cursor_field},

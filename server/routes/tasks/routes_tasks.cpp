@@ -48,9 +48,10 @@ void get_task(Node& node, const HttpRequest& request, const Exchange& exchange) 
 void await_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
     const auto wait_for = in.duration("timeout_ms", {});
+    const std::string within = in.text("within");
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.ask(calls::task_result(path_rest(request, task_path, "/result"), wait_for)),
-                exchange, shown_document);
+    const std::string task = path_rest(request, task_path, "/result");
+    answer_with(node.ask(calls::task_result(task, wait_for, within)), exchange, shown_document);
 }
 
 void stream_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -136,6 +137,7 @@ void serve_tasks(Node& node, const HttpRequest& request, const Exchange& exchang
                        in.duration("retry_for_ms", {}), in.duration("backoff_min_ms", {}),
                        in.duration("backoff_max_ms", {})};
     read_worker_fields(in, options);
+    options.schema = worker_schema_in(in);
     const auto stream = std::make_shared<WorkerStream>(WorkerStream{exchange});
     const std::weak_ptr<WorkerStream> weak = stream;
     if (in.flag("bidder")) {
@@ -252,7 +254,8 @@ const std::vector<Route> task_route_table{
      "Task",
      "waits for a task to end, and returns it",
      await_task,
-     {{"timeout_ms", "fail with timed_out after this time; the task continues", Field::duration}},
+     {{"timeout_ms", "fail with timed_out after this time; the task continues", Field::duration},
+      {"within", "the task whose handler waits; a later task of its order key is a deadlock"}},
      Answer::late},
     {"GET",
      "/v1/tasks/{task}/watch",
@@ -340,6 +343,7 @@ const std::vector<Route> task_route_table{
       {"backoff_min_ms", "delay after a task's first failure", Field::duration},
       {"backoff_max_ms", "maximum delay after a failure", Field::duration},
       {"description", "what the skills do, for people and models"},
+      {"schema", "the JSON Schema of the payloads, for the tool of a skill without a contract"},
       {"labels", R"(a JSON object for the `require` of tasks, such as {"gpu": 24})"},
       {"bid", R"(a JSON object with the worker's bid for every task, such as {"cost": 2})"},
       {"bidder", "send a `bid` event for each task that the worker may bid for", Field::flag}},

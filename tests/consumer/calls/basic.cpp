@@ -10,6 +10,7 @@ void use_basic_membership_calls(starling::Node& node) {
     static_cast<void>(calls::watch_members());
     static_cast<void>(calls::attach("ann"));
     use(node.ask(calls::agents()));
+    use(node.ask(calls::agents_of_skill("resize")));
     use(node.ask(calls::admit("certificate", {})));
     use(node.ask(calls::drain()));
     use(node.ask(calls::drain_to_stop(std::chrono::seconds(8))));

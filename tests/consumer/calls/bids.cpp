@@ -12,6 +12,7 @@ void use_bid_calls(starling::Node& node, starling::Task& task) {
     use(node.ask(calls::hand_back(task.award())));
     use(node.ask(calls::drain_workers("session")));
     use(node.ask(calls::task_result("key", 1s)));
+    use(node.ask(calls::task_result("key", 1s, "parent")));
     static_cast<void>(
         node.follow(calls::watch_task("key"), [](const starling::Result<starling::TaskInfo>&) {}));
     use(task.decline("no"));
