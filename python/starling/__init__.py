@@ -98,6 +98,7 @@ from .overview import AttentionItem as AttentionItem
 from .overview import FeedItem as FeedItem
 from .overview import Gauge as Gauge
 from .overview import Overview as Overview
+from .overview import SkillFigures as SkillFigures
 from .pauses import Pause as Pause
 from .questions import HumanQuestion as HumanQuestion
 from .records import AgentInfo as AgentInfo

@@ -13,10 +13,11 @@ from __future__ import annotations
 import functools
 import inspect
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import Any, Literal, TypeAlias, get_args, get_origin
 
 from .bids import Bid
-from .decoding import decoded, has_class, is_record, shape_of
+from .decoding import decoded, has_class, is_record, schema_of, shape_of
 from .errors import Invalid, Reject, ValueMismatch
 from .handlers import carrier_of, is_async, name_of, parameters_of, task_places
 from .local_node import log
@@ -71,6 +72,18 @@ def payload_shapes_of(function: Callable[..., Any]) -> list[Shape]:
 def check_input(function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
     """Raises as a result of decoding() would, but does not call its handler."""
     _prepared(getattr(function, _STEPS, []), arguments)
+
+
+def payload_schema_of(handler: Callable[..., Any]) -> dict[str, Any]:
+    """The JSON Schema of the payload that a skill's handler is annotated with; empty if none."""
+    for parameter, is_task in zip(parameters_of(handler) or (), task_places(handler), strict=False):
+        with suppress(Exception):  # decoding() reports the annotations that must be understood
+            annotation = evaluated(parameter.annotation, handler)
+            if is_task:
+                annotation = _carried(annotation, handler, "task")
+            if annotation is not parameter.empty:
+                return dict(schema_of(annotation))
+    return {}
 
 
 def _prepared(

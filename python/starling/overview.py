@@ -52,6 +52,22 @@ class AgentFigures:
 
 
 @dataclass(slots=True)
+class SkillFigures:
+    """The runs of a skill's handlers that ended with a result or a failure within the window."""
+
+    skill: str
+    done: int
+    failed: int  # also by a timeout or a contract, and whether retried or not
+    duration_p50_ms: float | None
+    duration_p95_ms: float | None
+    duration_max_ms: float | None
+
+    @classmethod
+    def of(cls, document: Document) -> SkillFigures:
+        return cls(*(document[name] for name in cls.__dataclass_fields__))
+
+
+@dataclass(slots=True)
 class AttentionItem:
     """Something that a person should look at."""
 
@@ -84,6 +100,7 @@ class Overview:
     partial: bool  # whether some figures are not included
     missing: list[str]  # the names of the members that did not report
     document: Document = field(default_factory=dict, compare=False, repr=False)
+    skills: list[SkillFigures] = field(default_factory=list)  # empty below protocol level 15
 
     @classmethod
     def of(cls, document: Document) -> Overview:
@@ -100,6 +117,7 @@ class Overview:
             document["partial"],
             document["missing"],
             document,
+            [SkillFigures.of(skill) for skill in document.get("skills", ())],
         )
 
 
@@ -117,7 +135,7 @@ class Overviews(Session):
     """The figures of the whole mesh, and what changes in it."""
 
     async def overview(self, window: Duration = 1800.0) -> Overview:
-        """Returns the gauges and agents of the whole mesh, and what needs attention.
+        """Returns the gauges, agents and skills of the whole mesh, and what needs attention.
 
         The node gives the same overview to every caller for 2 seconds.
 

@@ -51,6 +51,7 @@ class HumanQuestion(Generic[T]):
     draft: Document | None  # an answer that was given without a quorum
     behind: bool  # this node is missing writes that the asker had seen
     document: Document = field(default_factory=dict, compare=False)
+    task: str = ""  # the id of the task that asked; "": none did
 
     @classmethod
     def of(cls, document: Document) -> HumanQuestion[Any]:
@@ -70,6 +71,7 @@ class HumanQuestion(Generic[T]):
             draft=document["draft"],
             behind=document["behind"],
             document=document,
+            task=document.get("task") or "",
         )
 
     def __repr__(self) -> str:

@@ -143,6 +143,8 @@ def _payload_of(tool: ToolDefinition, arguments: Any) -> Any:
             raise Invalid(f"the arguments are not valid JSON: {broken}", "correct them") from None
     if not isinstance(arguments, dict):
         raise Invalid("the arguments are not a JSON object", "correct them")
+    if tool.is_wrapped(arguments) != tool.wraps:
+        return tool.payload(arguments)
     for name in tool.input_schema.get("required", ()):
         if name not in arguments:
             raise Invalid(f"the argument {name!r} is missing", "add it")

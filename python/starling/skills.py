@@ -28,6 +28,7 @@ from .choices import failed_steps
 from .closing import Closing
 from .errors import Decline, Error, Invalid, error_of
 from .handlers import arguments_of
+from .inputs import payload_schema_of
 from .limit_records import ReservationUnreachable
 from .local_node import log
 from .misled import report_if_misled
@@ -43,9 +44,11 @@ from .supervisor import Supervisor
 from .task import Task
 from .tracebacks import traceback_of
 from .tracing import handle
+from .values import to_json
 from .wire import query_of
 
 DESCRIPTION_MAX = 1024  # bytes; nodes refuse a longer one
+TARGET_MAX = 15_000  # bytes of a path and its query; a node reads 16 KiB of headers
 REMEMBERED_MAX = 256  # results that came too late, in case their tasks come again
 RESULT_MAX = 16 * 1024 * 1024  # bytes; nodes refuse a longer one, too
 NO_RUN_LIMIT = 30 * 86400.0  # seconds; the node sends this for a task without one
@@ -82,9 +85,11 @@ class Skill(Serving):
         self._session = session._session
         self._arguments = arguments_of(handler)
         query = {"skill": name, "slots": slots, "agent": session.agent, "session": self._session}
-        self._terms = query_of(query | bidding.query)
         self._rollout = Rollout(session, name, handler, build.digest)
         self._path = "/v1/serve" + query_of(self._rollout.published_in(query | bidding.query))
+        self._schema = _schema_in_query(name, handler, TARGET_MAX - len(self._path))
+        self._query = query_of(query | bidding.query)
+        self._terms = self._query, self._schema
         self._published = build  # after adopt(), the node still has this build as a label
         self._has_diverged = False
         self._restart = session._restart
@@ -160,15 +165,15 @@ class Skill(Serving):
 
     async def _read(self) -> None:
         try:
-            grace = f"&grace_ms={self._grace_ms}"
+            newer = {"grace_ms": f"&grace_ms={self._grace_ms}", "schema": self._schema}
             while True:
                 try:
-                    return await self._read_events(self._path + grace)
+                    return await self._read_events(self._path + "".join(newer.values()))
                 except Invalid as error:
-                    if grace and "grace_ms" in error.message:
-                        grace = ""  # an older node does not know that field
+                    if unknown := [name for name in newer if name in error.message]:
+                        del newer[unknown[0]]  # an older node does not know that field
                     elif self._rollout.gives_way(error):
-                        self._path = f"/v1/serve{self._terms}"
+                        self._path = f"/v1/serve{self._query}"
                     else:
                         raise
         finally:
@@ -413,6 +418,19 @@ class Skill(Serving):
         what = "output" if getattr(error, "name", "") == "output_full" else "result"
         log.error("%s: the %s of %s cannot be stored: %s", self.name, what, run.id, error)
         return _unfit(reason_of(error), what)
+
+
+def _schema_in_query(skill: str, handler: Callable[..., Any], room: int) -> str:
+    """The part of the query of /v1/serve that publishes the schema of the handler's payload."""
+    try:
+        schema = payload_schema_of(handler)
+        part = "&" + query_of({"schema": to_json(schema).decode()})[1:] if schema else ""
+    except (TypeError, ValueError, Invalid):  # such as a default value that is not JSON
+        return ""
+    if len(part) <= room:
+        return part
+    log.warning("skill %s: the payload's schema is too long for its tool; use a contract", skill)
+    return ""
 
 
 def description_of(handler: Callable[..., Any]) -> str:

@@ -8,12 +8,13 @@ from contextlib import aclosing
 
 from .decoding import shape_of
 from .durations import Duration, in_seconds
-from .errors import error_of
+from .errors import Invalid, error_of
 from .generics import UNTYPED, T, TypeOf
 from .offers import result_of
 from .records import TaskInfo
 from .session import Session
 from .spellings import released
+from .tracing import parent_task
 from .wire import milliseconds, path_of, query_of
 
 ENDED = ("done", "dead", "cancelled")
@@ -61,13 +62,21 @@ class TaskCalls(Session):
             TaskCancelled: The task was cancelled.
             ValueMismatch: The task is done, but its result does not fit `returns`.
             TimedOut: `timeout` has passed. The task continues.
+            Deadlock: The caller is a handler, and the task is a later one of its `order_key`.
         """
         shape = None if returns is None else shape_of(returns)
         timeout_ms = None if timeout is None else max(1, milliseconds("timeout", timeout))
-        path = path_of("tasks", id, "result") + query_of({"timeout_ms": timeout_ms})
+        path, query = path_of("tasks", id, "result"), {"timeout_ms": timeout_ms}
         waits = math.inf if timeout is None else in_seconds(timeout) + self._node.timeout
-        task = TaskInfo.of(await self._node.call("GET", path, waits=waits))
-        result: T = result_of(task, shape)
+        waiter = {"within": parent_task(self._node.path)}
+        try:
+            ended = await self._node.call("GET", path + query_of(query | waiter), waits=waits)
+        except Invalid as error:
+            if "within" not in error.message:
+                raise
+            # An older node does not know that field, and has no order keys either.
+            ended = await self._node.call("GET", path + query_of(query), waits=waits)
+        result: T = result_of(TaskInfo.of(ended), shape)
         return result
 
     async def watch_task(self, id: str) -> AsyncGenerator[TaskInfo, None]:

@@ -34,10 +34,21 @@ class ToolDefinition:
     group: str = ""
     skill: str = ""  # empty for a built-in tool
     wraps: bool = False  # the skill's data is the argument `data`, and not all arguments
+    guessed: bool = False  # the skill had no contract and no worker, so its schema is not known
+
+    def is_wrapped(self, arguments: Mapping[str, Any]) -> bool:
+        """Whether the data of this call is its argument `data`.
+
+        Workers come and go, so a model may have seen another schema than this one.
+        """
+        if self.guessed:
+            return "data" in arguments or not arguments
+        names = self.input_schema.get("properties") or ("data",)
+        return self.wraps or (arguments.keys() == {"data"} and "data" not in names)
 
     def payload(self, arguments: Mapping[str, Any]) -> Any:
         """The data of the task that a call of a skill's tool stands for."""
-        return arguments.get("data") if self.wraps else dict(arguments)
+        return arguments.get("data") if self.is_wrapped(arguments) else dict(arguments)
 
 
 def definitions(

@@ -47,7 +47,17 @@ async def test_an_event_source_is_told_to_stop_after_the_last_event(dev, last_ev
     lines = (await response(dev, last_event)).splitlines()
     assert [each for each in lines if each.startswith("event:")][-1] == f"event: {last_event}"
     last_id = [each for each in lines if each.startswith("id:")][-1].removeprefix("id: ")
-    assert (await response(dev, last_event, last_id)).startswith("HTTP/1.1 204")
+    head, _, body = (await response(dev, last_event, last_id)).partition("\n\n")
+    assert head.startswith("HTTP/1.1 204")
+    assert (body, "content-" in head.lower()) == ("", False)
+
+
+async def test_openapi_lists_the_statuses_that_stop_an_event_source(dev):
+    async with dev.connect() as mesh:
+        paths = (await mesh.request("GET", "/v1/openapi.json"))["paths"]
+    responses = paths["/v1/watch/output/{task}"]["get"]["responses"]
+    assert "content" not in responses["204"]
+    assert list(responses["404"]["content"]) == ["application/problem+json"]
 
 
 async def test_the_name_of_a_step_does_not_count_towards_the_output(dev):

@@ -1,4 +1,5 @@
 // The tools of a model, for programs that talk to one.
+#include "server/routes/deciding/resumed_locks.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/requests/fields.hpp"
 #include "server/tools/tools.hpp"

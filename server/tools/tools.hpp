@@ -85,7 +85,7 @@ public:
     // Adds a `note` to a successful result.
     void set_note(std::string note) { note_ = std::move(note); }
 
-    // Adds `lock` to the response, for the host of the model (held_acts.hpp).
+    // Adds `lock` to the response, for the host of the model, which can resume it.
     void set_lock(std::string ticket) { lock_ = std::move(ticket); }
 
     // Marks the result as an error if it shows a task that has ended without a result.
@@ -263,11 +263,6 @@ struct ToolRequest {
     bool allow_policy = false;  // set by the host of the model, never by the model
     ToolChoice choice{};        // likewise; a call of any other tool is refused
 };
-
-// Takes up the locks that a session has held before a restart of the node (tools_acts.cpp). It skips
-// those that the server knows, and tickets that are not valid.
-void resume_model_locks(const Served& served, const std::string& agent, const std::string& session,
-                        const std::vector<std::string>& tickets);
 
 // Calls the tool.  A name that there is not, and arguments that do not fit, are answers that a
 // model can act on.

@@ -1,17 +1,13 @@
 // Tools of a model: acts on strict keys, and claims on paths.
-#include "base/bytes.hpp"
 #include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
 #include "server/routes/deciding/held_acts.hpp"
+#include "server/routes/deciding/resumed_locks.hpp"
 #include "server/tools/tools.hpp"
 #include <starling/act.hpp>
 #include <starling/claim.hpp>
-#include <starling/trace.hpp>
 
-#include <fmt/format.h>
-
-#include <charconv>
 #include <chrono>
 #include <memory>
 #include <utility>
@@ -55,38 +51,6 @@ std::string rival_handle(const ActState& /*act*/) {
 
 std::string rival_handle(const ClaimState& state) {
     return state.rival.id;
-}
-
-// HANDLE.FENCE.KIND.SUBJECT, with the key of an act or one pattern of a claim in hexadecimal. The
-// mesh has the rest.
-std::string lock_ticket(const std::string& handle, std::uint64_t fence, std::string_view kind,
-                        const std::string& subject) {
-    return fmt::format("{}.{}.{}.{}", handle, fence, kind,
-                       to_hex(Bytes(subject.begin(), subject.end())));
-}
-
-std::string ticket_for(const ActState& act, const HeldActs::Held& held) {
-    return lock_ticket(act.id, act.fence, "act", held.key);
-}
-
-std::string ticket_for(const ClaimState& state, const HeldActs::Held& /*held*/) {
-    return lock_ticket(state.claim.id, state.fence, "claim", state.claim.patterns.front());
-}
-
-template <class State>
-void resume_for_model(const Served& served, const std::string& handle, HeldActs::Held held,
-                      calls::Stream<State> stream) {
-    held.stage = HeldActs::Stage::held;
-    if (!served.acts->add(handle, std::move(held))) return;
-    const auto lose = [weak = std::weak_ptr(served.acts), handle] {
-        const auto locks = weak.lock();
-        if (auto* lost = locks ? locks->find(handle) : nullptr) lost->stage = HeldActs::Stage::lost;
-    };
-    auto watch = served.node->follow(std::move(stream), [lose](const Result<State>& state) {
-        if (!state) lose();
-    });
-    if (!watch) return lose();
-    served.acts->find(handle)->watch = std::move(*watch);
 }
 
 // The caller left before it got the handle, so nothing was done under the lock.
@@ -292,29 +256,6 @@ const std::vector<Tool> claim_tool_table{
 };
 
 }  // namespace
-
-void resume_model_locks(const Served& served, const std::string& agent, const std::string& session,
-                        const std::vector<std::string>& tickets) {
-    if (session.empty() || tickets.empty()) return;
-    const TraceScope scope({{}, agent, {}, session});
-    for (const std::string& ticket : tickets) {
-        const std::vector<std::string> parts = split(ticket, '.');
-        if (parts.size() != 4 || served.acts->knows(parts[0])) continue;
-        const std::string& handle = parts[0];
-        std::uint64_t fence = 0;
-        std::from_chars(parts[1].data(), parts[1].data() + parts[1].size(), fence);
-        const Bytes bytes = from_hex(parts[3]).value_or(Bytes{});
-        if (fence == 0 || bytes.empty()) continue;
-        const std::string subject(bytes.begin(), bytes.end());
-        if (parts[2] == "act") {
-            resume_for_model(served, handle, {session, subject},
-                             calls::act(subject, {.agent = agent, .id = handle, .fence = fence}));
-        } else if (parts[2] == "claim") {
-            resume_for_model(served, handle, {session},
-                             calls::claim({handle, agent, {subject}}, {.fence = fence}));
-        }
-    }
-}
 
 std::span<const Tool> act_tools() {
     return act_tool_table;

@@ -6,6 +6,7 @@ import json
 import signal
 import socket
 import subprocess
+import time
 import unittest
 
 from place import PATIENCE, PROGRAM, Restartable, await_true
@@ -175,6 +176,48 @@ class Mcp(unittest.TestCase):
             self.place.start()
             got, is_error = client.use("state_get", key="m/kept")
             self.assertEqual((got.get("value"), is_error), (1, False), got)
+
+    def check_that_locks_outlast_restarts(self, use, name):
+        def stop():
+            self.place.node.terminate()
+            self.place.node.wait(PATIENCE)
+
+        def restart_with_locks(end_node, waits):
+            act = use("act_begin", key=f"strict/{name}", action="write")[0]["handle"]
+            claim = use("claim_acquire", patterns=[f"{name}/a", f"{name}/b"])[0]["handle"]
+            lease = self.place.json("lease", "show", f"claim/{claim}")
+            end_node()
+            self.place.start()
+            if waits:  # the server resumes its locks although its model is silent
+                await_true(lambda: "locker" in str(self.place.json("agents")), "the session")
+                time.sleep(6)  # longer than a lock lasts without a renewal
+            now = self.place.json("lease", "show", f"claim/{claim}")
+            ended = use("act_end", handle=act, set={"sent": True})
+            released = use("claim_release", handle=claim)
+            if "lease_lost" in (ended[0].get("error"), released[0].get("error")):
+                return False  # on a slow machine, the locks expire during the restart
+            self.assertEqual((ended[1], released), (False, ({"released": True}, False)), ended)
+            self.assertEqual((now["held"], now["fence"]), (True, lease["fence"]))
+            self.assertEqual(use("claim_list")[0]["items"], [])
+            return True
+
+        self.place.json("apply", given='{"records": {"strict/": {"strict": true}}}')
+        for end_node, waits in (self.place.kill, name == "stdio"), (stop, False):
+            self.assertTrue(any(restart_with_locks(end_node, waits) for _ in range(5)))
+
+    def test_locks_outlast_restarts_of_the_node(self):
+        with Stdio(self.place, "--as", "locker", "--timeout", "30s") as client:
+            self.check_that_locks_outlast_restarts(client.use, "stdio")
+
+    def test_locks_over_http_outlast_restarts_of_the_node(self):
+        with Web(self.place, "--as", "locker", "--timeout", "30s") as client:
+            session = client.ask(message(1, "initialize", HELLO))[1]["Mcp-Session-Id"]
+
+            def use(tool, **arguments):
+                call = message(2, "tools/call", {"name": tool, "arguments": arguments})
+                return told(client.ask(call, Mcp_Session_Id=session)[2]["result"])
+
+            self.check_that_locks_outlast_restarts(use, "web")
 
     def test_without_a_node_it_says_how_to_start_one(self):
         given = json.dumps(message(1, "tools/call", {"name": "mesh_status"}))

@@ -256,8 +256,8 @@ void add_changes(CallTable& table) {
     table.allow(scheduler, ScheduleSetAsk{{"daily"}}, SchedulePauseAsk{"daily"},
                 ScheduleRunAsk{"daily"}, ScheduleRemoveAsk{"daily"});
     table.allow(console, TaskCancelAsk{"running", ""}, DeadLetterRequeueAsk{"dead"},
-                GraphRequeueAsk{"dead"}, GroupResetAsk{"g"}, GroupRequeueAsk{"g"},
-                DeadEventAsk{"g", "1"});
+                GraphRequeueAsk{"dead"}, TaskWakeAsk{"running"}, GroupResetAsk{"g"},
+                GroupRequeueAsk{"g"}, DeadEventAsk{"g", "1"});
 }
 
 bool has_text(const std::vector<Bytes>& responses, const std::string& text) {

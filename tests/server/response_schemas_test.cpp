@@ -2,6 +2,7 @@
 // nested members that a mesh of one node does not produce.
 #include "server/routes/openapi/response_schemas.hpp"
 
+#include "node/calls/overview.hpp"
 #include "node/calls/steps.hpp"
 #include "server/documents/documents.hpp"
 
@@ -31,6 +32,16 @@ Names names_of_page(const Page& page, Names added = {}) {
     add_names(document_of(page), added);
     added.insert("message");
     return added;
+}
+
+void check_members(const char* schema, const Names& names) {
+    static const Value schemas = named_schemas();
+    INFO(schema);
+    const auto* properties = at(at(schemas, schema), "properties").as<Value::Map>();
+    REQUIRE(properties != nullptr);
+    Names listed;
+    add_names(*properties, listed);
+    CHECK(listed == names);
 }
 
 TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]") {
@@ -91,19 +102,12 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
         {"RequeuedTasks", names_of(RequeuedTasks{})},
         {"WokenTasks", names_of(WokenTasks{})},
         {"Worker", names_of(WorkerInfo{})},
+        {"OverviewSkill", names_of(OverviewSkill{})},
         {"Bid", names_of(Bid{})},
         {"BidRequest", names_of(BidRequest{})},
         {"BidEntry", names_of(BidEntry{})},
     };
-    const Value schemas = named_schemas();
-    for (const auto& [schema, names] : documents) {
-        INFO(schema);
-        const auto* properties = at(at(schemas, schema), "properties").as<Value::Map>();
-        REQUIRE(properties != nullptr);
-        Names listed;
-        add_names(*properties, listed);
-        CHECK(listed == names);
-    }
+    for (const auto& [schema, names] : documents) check_members(schema, names);
 }
 
 }  // namespace

@@ -100,6 +100,29 @@ async def test_a_dead_letter_frees_its_turn_and_is_requeued_at_the_end(sim: Simu
 
 
 @simulate(seeds=0, faults=())
+async def test_a_handler_cannot_await_a_later_task_of_its_order_key(sim: Simulation) -> None:
+    async with starling.connect("web") as mesh:
+
+        @mesh.skill(slots=4)
+        async def impatient(what: str, task: starling.Task) -> object:
+            if what == "later":
+                return what
+            if what == "subtask":
+                with pytest.raises(starling.Deadlock) as refused:
+                    await mesh.result("later")
+                return refused.value.name
+            await mesh.offer("impatient", "later", id="later", order_key="chat", wait=False)
+            await mesh.offer("impatient", "later", id="other", order_key="other", wait=False)
+            with pytest.raises(starling.Deadlock, match="order key 'chat'"):
+                await mesh.result("later")
+            return [await mesh.result("other"), await task.offer("impatient", "subtask")]
+
+        first = await mesh.offer("impatient", "first", order_key="chat", attempts=1, within=60)
+        assert first == ["later", "deadlock"]
+        assert await mesh.result("later") == "later"
+
+
+@simulate(seeds=0, faults=())
 async def test_an_offer_whose_node_dies_blocks_no_later_task(sim: Simulation) -> None:
     turns = start(sim)
     async with starling.connect("web") as mesh:

@@ -1,8 +1,8 @@
 // The agents of the mesh, and how a client attaches one.
 #include "server/documents/documents.hpp"
+#include "server/routes/deciding/resumed_locks.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/requests/fields.hpp"
-#include "server/tools/tools.hpp"
 #include <starling/calls.hpp>
 
 #include <memory>
