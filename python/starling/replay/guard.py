@@ -96,8 +96,8 @@ def trusted() -> Iterator[None]:
 
 def _of_request(has_mesh: bool, method: str, target: str) -> str:
     path = target.partition("?")[0]
-    if path == "/v1/traces" and method == "POST":  # the client goes on without the record
-        raise Invalid("a replay records no trace", "")
+    if path in ("/v1/traces", "/v1/session"):  # a client goes on if these are refused
+        raise Invalid("a replay records no trace, and is not listed as an agent", "")
     route = "/".join(path.split("/")[:3])
     if not (
         _READING_POST(path) if method == "POST" else method == "GET" and not _WRITING_GET(path)

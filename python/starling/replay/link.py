@@ -22,7 +22,7 @@ from ..errors import Error
 from ..holding import QUIET, Holding
 from ..local_node import LocalNode
 from ..path import Stop
-from ..recorded_calls import is_internal
+from ..recorded_calls import Recorded, is_internal, label_of
 from ..records import Document
 from ..runs import Run, current_run
 from ..stable_values import Stable
@@ -54,6 +54,7 @@ class DryLink:
         self.invented: set[Call] = set()
         self.first_invented = ""  # the first call whose invented result the handler could use
         self.failure = ""  # with which a worker would end the run
+        self.doubt = ""  # about code that a replay does not run
         self.ended = asyncio.Event()
         self.delivery = Delivery(self, Choices(assignment), run)
         self.log = _DryLog(assignment, self, agent, build)
@@ -99,10 +100,16 @@ class DryLink:
 
     async def begin(self, calls: list[Call]) -> None:
         path = self.log.path
-        for call in calls:
-            if call.kind == "step" and call.name in self.delivery.choices.earlier:
-                path.pass_over(self._nested_in(call.name))
-                path.applied.update(filter(None, [path.build.key_for(call.name)]))
+        for step in (call.name for call in calls if call.kind == "step"):
+            if step in path._calls:
+                path.applied.update(filter(None, [path.build.key_for(step)]))
+            nested = self._nested_in(step)
+            for gone in (each for each in nested if each.has_effect and path._is_gone(each)):
+                self.doubt = (
+                    f"the unfinished step {label_of(step) or step!r} has recorded "
+                    f"{gone.label or gone.name!r}, which is no longer in the source"
+                )
+            path.pass_over(each.name for each in nested)
 
     def forget(self, call: Call) -> None:
         pass
@@ -151,7 +158,8 @@ class DryLink:
         elif len(self.invented) == INVENTED_MAX or self._ahead == LOOK_AHEAD:
             self.end()
         else:
-            self._invent(min(pending, key=self._rank))
+            self._note_if_added(call := min(pending, key=self._rank), pending)
+            self._invent(call)
 
     # ---- as the Locks of the run
 
@@ -175,13 +183,23 @@ class DryLink:
 
     # ---- pending calls
 
-    def _nested_in(self, step: str) -> set[str]:
+    def _nested_in(self, step: str) -> list[Recorded]:
         """The calls of an unfinished step's function, and the reservations of a tool."""
-        names = {step}
-        for began in self.log.notes("began"):
-            if began.get("inside") in names or began["name"].startswith(f"{step}/"):
-                names.add(began["name"])
-        return names - {step}
+        path, names = self.log.path, {step}
+        for each in path._calls.values():
+            is_of_tool = each.kind == "reservation" and each.name.startswith(f"{step}/")
+            if each.inside in names or is_of_tool:
+                names.add(each.name)
+        return [path._calls[name] for name in path.left if name in names and name != step]
+
+    def _note_if_added(self, call: Call, pending: list[Call]) -> None:
+        """The path counts only the calls before its newest one, but others may replace one too."""
+        path, label = self.log.path, label_of(call.name)
+        if call.name in (*path._calls, *path.added) or is_internal(call.name, call.kind):
+            return
+        is_beside_wait = any(x.kind != "step" and x.name in path._calls for x in pending)
+        if is_beside_wait or (label and label in map(label_of, path.missing())):
+            path.added.append(call.name)
 
     def _have_branches_settled(self) -> bool:
         """Sleeps and reads outside steps are invisible, so other branches get some time."""

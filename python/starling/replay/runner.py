@@ -11,6 +11,7 @@ from ..blocking_task import BlockingTask
 from ..errors import Decline
 from ..inputs import check_input
 from ..local_node import LocalNode
+from ..path import Path
 from ..recorded_calls import label_of
 from ..records import Document
 from ..runs import Outcome, Run, current_run, outcome_of, reason_of
@@ -127,9 +128,16 @@ class _Pass:
                 return Verdict("fails", outcome.reason)
             if link.has_calls_left:
                 return Verdict("unknown", f"raises Retry: {outcome.reason}")
-        added, missing, verdict = _listed(path.added), _listed(path.missing()), path.verdict()
-        details = {"adds": added, "drops": missing, "replaces": f"{missing} with {added}"}
-        return Verdict(verdict, details.get(verdict) or _listed(path.altered()))
+        return Verdict("unknown", link.doubt) if link.doubt else _verdict_of(path)
+
+
+def _verdict_of(path: Path) -> Verdict:
+    added, missing, altered = map(_listed, (path.added, path.missing(), path.altered()))
+    verdict = path.verdict()
+    if verdict in ("same", "keeps"):
+        return Verdict(verdict, altered)
+    detail = " with ".join(filter(None, (missing, added)))
+    return Verdict(verdict, f"{detail}, and keeps {altered}" if altered else detail)
 
 
 async def _ends_within(job: asyncio.Task[Any], seconds: float) -> bool:
