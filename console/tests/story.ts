@@ -1,6 +1,7 @@
 // One order's way through a shop, which leaves something to see on every screen.
 import { writeFileSync } from "node:fs";
 import type * as Api from "../src/openapi";
+import { runChat, runStopped } from "./agents";
 import { failAtStep, HANGING, runGraph, runSteps, runStuck } from "./durable";
 import { type Mesh, until } from "./mesh";
 
@@ -110,10 +111,12 @@ export async function runStory(mesh: Mesh, named: Named = (text) => text): Promi
     trace,
   });
   const [done = "", dead = ""] = await runTasks(mesh, named, trace);
-  const [suspended, blocking, stuck] = await Promise.all([
+  const [suspended, blocking, stuck, chat, stopped] = await Promise.all([
     runSteps(mesh, named),
     runGraph(mesh, named),
     runStuck(mesh, named),
+    runChat(mesh, named),
+    runStopped(mesh, named),
   ]);
   await runEvents(mesh, named, trace);
   const limit = `/v1/limits/${encodeURIComponent(named("goodwill"))}`;
@@ -149,6 +152,8 @@ export async function runStory(mesh: Mesh, named: Named = (text) => text): Promi
     view("Tasks", { id: suspended }, "cool-off"),
     view("Tasks", { state: "dead", id: blocking }, "page-finance"),
     view("Tasks", { state: "stuck", id: stuck }, "reading the scale"),
+    view("Tasks", { id: chat }, "I am sorry.\nLet me look."),
+    view("Tasks", { state: "diverged", id: stopped }, "9f2c41d7"),
     view("Schedules", {}, "count-stock"),
     view("Events", { group: named("invoicing") }, "no address"),
     view("Records", { prefix: "promise/", key: promise }, "next-day"),

@@ -1,12 +1,14 @@
 import { route } from "../../api/client";
 import { useResource } from "../../api/resource";
 import type * as Api from "../../openapi";
+import { link } from "../../shell/address";
 import { useWhere } from "../../shell/where";
 import { clock, shorten } from "../../text/format";
 import { Banner } from "../../ui/Banner";
 import { WhyButton } from "../../ui/Links";
 import { Loaded } from "../../ui/Loaded";
 import { Title } from "../../ui/Panes";
+import { TaskLabel } from "../tasks/TaskLabel";
 import { Answer } from "./Answer";
 import { Background } from "./Background";
 import { Evidence } from "./Evidence";
@@ -20,7 +22,16 @@ function Details({ question, next }: { question: Api.HumanQuestion; next?: strin
           <Title actions={<WhyButton thing={question.id} />}>{question.question}</Title>
           <p className="soft">
             Asked by {question.agent || "the mesh"} at {clock(question.asked_at)}
-            {question.to && `, for ${question.to}`}.
+            {question.to && `, for ${question.to}`}
+            {question.task && (
+              <>
+                , in the task{" "}
+                <a className="link" href={link("tasks", { id: question.task })}>
+                  <TaskLabel id={question.task} />
+                </a>
+              </>
+            )}
+            .
           </p>
         </div>
         {question.behind && (

@@ -10,6 +10,7 @@ import { Gauges } from "./Gauges";
 import { Influence } from "./Influence";
 import { Mesh } from "./Mesh";
 import { useCauseMap } from "./map";
+import { SkillTable } from "./SkillTable";
 import { TaskTotals } from "./TaskTotals";
 
 function Panels({ overview }: { overview: Api.Overview }) {
@@ -22,6 +23,7 @@ function Panels({ overview }: { overview: Api.Overview }) {
         <Attention overview={overview} shared={map.data?.shared ?? []} />
         <Mesh overview={overview} />
       </div>
+      <SkillTable skills={overview.skills} />
       <div className="wide-narrow">
         <AgentTable overview={overview} />
         <Influence map={map} />
