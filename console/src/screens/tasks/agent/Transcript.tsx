@@ -33,8 +33,10 @@ function messageOf(step: Step, messages: Messages): Message | undefined {
   const result: ToolResult = { kind: "result", tool, outcome: "", failed: false, value: null };
   const loaded = messages.get(keyOf(step));
   if (loaded) return loaded.kind === "result" ? { ...loaded, tool: loaded.tool || tool } : loaded;
+  const summary = step.summary.replace(/^"(.*)"$/s, "$1");
+  if (step.kind === "subtask") return { ...result, outcome: "ended as a subtask", value: summary };
   if (step.kind === "human") {
-    const answer = step.summary === "null" ? "No answer" : step.summary.replace(/^"(.*)"$/s, "$1");
+    const answer = step.summary === "null" ? "No answer" : summary;
     return { kind: "prompt", role: "answer to a question", text: answer };
   }
   if (isOfAgent(step) && step.error) {

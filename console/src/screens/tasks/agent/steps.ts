@@ -1,7 +1,7 @@
 // Finds the steps of durable agents in a task, and loads their messages.
 
 import { useEffect, useState } from "react";
-import { failureOf, request, route, withQuery } from "../../../api/client";
+import { failureOf, request, route, UNREACHABLE, withQuery } from "../../../api/client";
 import type * as Api from "../../../openapi";
 import { count, dotted } from "../../../text/format";
 import { brief } from "../../../text/values";
@@ -114,17 +114,16 @@ function follow(id: string, steps: Named[], known: Map<string, Message | null>, 
         const { value } = await request<Api.TaskStep>("GET", stepPath(id, step.name));
         known.set(keyOf(step), messageInStep(value) ?? null);
       } catch (error) {
-        if (!failureOf(error).name.endsWith("_not_found")) {
-          setTimeout(load, RETRY_MS);
-          break;
-        }
-        known.set(keyOf(step), null);
+        const { name } = failureOf(error);
+        if (name.endsWith("_not_found")) known.set(keyOf(step), null);
+        if (name === UNREACHABLE || name === "no_quorum") break;
       }
       if (performance.now() - drawnAt < DRAW_MS) continue;
       drawnAt = performance.now();
       draw();
     }
     draw();
+    if (steps.some((step) => !known.has(keyOf(step)))) setTimeout(load, RETRY_MS);
   }
   void load();
   return () => over.abort();
