@@ -9,7 +9,7 @@ import { Meter } from "../../ui/Meter";
 import { Steady } from "../../ui/Steady";
 import { num, Table } from "../../ui/Table";
 
-type Skill = Api.Overview["skills"][number];
+type Skill = Api.OverviewSkill;
 
 const SHOWN = 8;
 /** The name under which a node counts the skills past its limit. */
@@ -67,7 +67,7 @@ export function SkillTable({ skills }: { skills: Skill[] }) {
     </button>
   );
   return (
-    <Card title="Skills" hint="attempts in the window, most failures first" actions={toggle}>
+    <Card title="Skills" hint="runs in the window, most failures first" actions={toggle}>
       <Steady
         key={String(all)}
         items={all ? sorted : sorted.slice(0, SHOWN)}

@@ -80,10 +80,10 @@ export function Tasks() {
     { value: "waiting", label: "Waiting", count: counts && counts.waiting + counts.open },
     { value: "running", label: "Running", count: counts && counts.awarded + counts.running },
     { value: "stuck", label: "Stuck", count: stuck ? flagged : null },
+    { value: "dead", label: "Dead", count: counts?.dead },
     ...(diverged || stops
       ? [{ value: "diverged", label: "Stopped", count: diverged ? flagged : null }]
       : []),
-    { value: "dead", label: "Dead", count: counts?.dead },
     // The overview links to this tab, for which the row has no room.
     ...(state === "done" ? [{ value: "done", label: "Done", count: counts?.done }] : []),
   ];

@@ -101,7 +101,7 @@ export function tookMs(task: Api.Task): number | null {
 
 /** One line on where the task stands. */
 export function standing(task: Api.Task, names: Names): string {
-  if (isStopped(task)) return "Stopped by new code, which could repeat recorded work";
+  if (isStopped(task)) return "Waits: new code could repeat its recorded work";
   if (isWaiting(task)) return `Waits: ${waitReason(task)}`;
   if (task.state === "dead") return capital(deadReason(task));
   if (task.state === "cancelled") return task.why ? `Cancelled: ${task.why}` : "Cancelled";

@@ -80,7 +80,7 @@ function Totals({ items, unlisted }: { items: Item[]; unlisted: Reply[] }) {
           ["Responses", count(replies.length)],
           ["Tool calls", count(sum((reply) => reply.calls.length))],
           ["Input tokens", tokens(sum((reply) => reply.tokens?.input))],
-          ["Of them cached", cached > 0 && count(cached)],
+          ["Cached", cached > 0 && count(cached)],
           ["Output tokens", tokens(sum((reply) => reply.tokens?.output))],
           ["Model time", ms > 0 && duration(ms)],
         ]}
