@@ -1,7 +1,9 @@
 """Long outputs, and the output stream as a browser's EventSource and a web server use it."""
 
 import asyncio
+import json
 import socket
+import subprocess
 import threading
 from contextlib import ExitStack, closing, suppress
 
@@ -52,9 +54,8 @@ async def test_an_event_source_is_told_to_stop_after_the_last_event(dev, last_ev
     assert (body, "content-" in head.lower()) == ("", False)
 
 
-async def test_openapi_lists_the_statuses_that_stop_an_event_source(dev):
-    async with dev.connect() as mesh:
-        paths = (await mesh.request("GET", "/v1/openapi.json"))["paths"]
+def test_openapi_lists_the_statuses_that_stop_an_event_source(dev):
+    paths = json.loads(subprocess.check_output([dev.program, "openapi"]))["paths"]
     responses = paths["/v1/watch/output/{task}"]["get"]["responses"]
     assert "content" not in responses["204"]
     assert list(responses["404"]["content"]) == ["application/problem+json"]
