@@ -132,6 +132,15 @@ async def remedied(_: Any, task: Any) -> None:
 
 
 @agent.skill(slots=8, suspend_after=0)
+async def moves(change: str, task: Any) -> None:
+    new = change if IS_NEW else ""
+    pay, audit = (lambda: book("pay")), (lambda: book("audit"))
+    await task.step("first", audit if new == "work" else pay)
+    await task.wait_event("shipped" if new == "wait" else "gate", "order.shipped")
+    await task.step("second", pay)
+
+
+@agent.skill(slots=8, suspend_after=0)
 async def pages(_: Any, task: Any) -> None:
     for page in range(task.saved or 0, 3):
         await task.step(f"page-{page}", lambda: book("page"))

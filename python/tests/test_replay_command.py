@@ -50,9 +50,11 @@ EXPECTED = {
     "blocking:repeats": ("stops", "ship"),
     "branches:same": ("same", ""),
     "remedied:same": ("same", ""),
+    "moves:work": ("stops", "'second' would repeat the recorded 'first'"),
+    "moves:wait": ("replaces", "'gate' with 'shipped'"),
     "pages:same": ("same", ""),
 }
-LAST_WAITS = {"order": "human", "blocking": "subtask"}  # the others sleep
+LAST_WAITS = {"order": "human", "blocking": "subtask", "moves": "event"}  # the others sleep
 
 
 def has_come_to_rest(task: TaskInfo) -> bool:
@@ -198,7 +200,7 @@ def test_a_damaged_file_is_refused(tmp_path: Path, damage: str) -> None:
     ("words", "text"),
     [
         (["missing"], "there is no module missing"),
-        (["dry_shop", "--skill", "ordr"], "its skills are blocking, branches, order, pages"),
+        (["dry_shop", "--skill", "ordr"], "its skills are blocking, branches, moves, order"),
         (["dry_shop", "--node", "unix:./no-node"], "no-node"),
         ([], "the code to check is missing"),
     ],

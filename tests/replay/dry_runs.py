@@ -17,17 +17,16 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-PACKAGE = HERE.parents[1] / "python"
-sys.path.insert(0, str(PACKAGE))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "python"))
 
 import shop
 import starling
-from deploys import Deploy, read_kinds
+from deploys import HERE, Deploy, read_kinds
 from starling.replay.verdicts import FINDINGS
 from starling.testing import PrivateMesh
 
-FOUND_MIN = 39  # harmful kinds
+PACKAGE = Path(starling.__file__).parents[1]
+FOUND_MIN = 44  # harmful kinds
 UNSTEADY = ("loop-over-outside-state", "handed-names-by-attempt")  # their runs differ
 KINDS = list(read_kinds())
 AGENT = """

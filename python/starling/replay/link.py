@@ -1,7 +1,8 @@
 """A Link (delivery.py) that stores nothing, and begins no call.
 
 A call without a recorded outcome stays pending. When the handler has settled, the replay ends if
-no recorded call is left. Otherwise one pending call gets an invented result.
+it has made all recorded calls with their recorded work. Otherwise one pending call gets an invented
+result.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from ..errors import Error
 from ..holding import QUIET, Holding
 from ..local_node import LocalNode
 from ..path import Stop
-from ..recorded_calls import Recorded, is_internal, label_of
+from ..recorded_calls import Recorded, is_internal, is_open, label_of
 from ..records import Document
 from ..runs import Run, current_run
 from ..stable_values import Stable
@@ -104,7 +105,7 @@ class DryLink:
             if step in path._calls:
                 path.applied.update(filter(None, [path.build.key_for(step)]))
             nested = self._nested_in(step)
-            for gone in (each for each in nested if each.has_effect and path._is_gone(each)):
+            for gone in (each for each in nested if each.has_effect and path.is_gone(each)):
                 self.doubt = (
                     f"the unfinished step {label_of(step) or step!r} has recorded "
                     f"{gone.label or gone.name!r}, which is no longer in the source"
@@ -148,7 +149,7 @@ class DryLink:
         pending = [x for x in delivery.open.values() if x.outcome is None and x.choice is None]
         if not (pending or delivery.dormant) or self.log.holding.is_holding:
             return
-        if not self.has_calls_left:
+        if not (self.has_calls_left or self.log.path.altered()):  # its old work may come later
             self.end()
         elif delivery.dormant:
             _skip_time(self._run)
@@ -195,11 +196,22 @@ class DryLink:
     def _note_if_added(self, call: Call, pending: list[Call]) -> None:
         """The path counts only the calls before its newest one, but others may replace one too."""
         path, label = self.log.path, label_of(call.name)
-        if call.name in (*path._calls, *path.added) or is_internal(call.name, call.kind):
+        if call.name in path._calls or is_internal(call.name, call.kind):
             return
+        if call.kind == "event":
+            self._note_renamed_waits(call)
         is_beside_wait = any(x.kind != "step" and x.name in path._calls for x in pending)
         if is_beside_wait or (label and label in map(label_of, path.missing())):
-            path.added.append(call.name)
+            path.added += [call.name] * (call.name not in path.added)
+
+    def _note_renamed_waits(self, new: Call) -> None:
+        """A suspended task runs again when its old wait has taken the event that this one needs."""
+        path, work = self.log.path, (new.mark or {}).get("work")
+        for old in (x for x in path._calls.values() if x.kind == "event" and x.work == work):
+            if key := path.build.key_for(old.name, new.name):
+                path.applied.add(key)
+            elif is_open(old.name, self.delivery.choices):
+                old.has_effect = True
 
     def _have_branches_settled(self) -> bool:
         """Sleeps and reads outside steps are invisible, so other branches get some time."""
