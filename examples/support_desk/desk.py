@@ -2,8 +2,8 @@
 
 import os
 
+import agents
 import starling
-from agents import Agent, OpenAIChatCompletionsModel, Runner, function_tool, set_tracing_disabled
 from openai import AsyncOpenAI
 from pydantic import PositiveInt
 from starling.openai_agents import durable
@@ -11,7 +11,7 @@ from starling.openai_agents import durable
 desk = starling.Agent("support-desk")
 
 
-@function_tool
+@agents.function_tool
 async def refund(order: str, euros: PositiveInt) -> str:
     """Refunds an order, if a member of staff approves."""
     task, question = starling.current_task(), f"Refund {euros} EUR for order {order}?"
@@ -28,10 +28,15 @@ async def refund(order: str, euros: PositiveInt) -> str:
     return f"I have refunded {euros} EUR for order {order}."
 
 
-set_tracing_disabled(True)  # it would send the conversations to OpenAI
-model = OpenAIChatCompletionsModel(os.environ["DESK_MODEL"], AsyncOpenAI(max_retries=0))
-RULES = "You answer the customers of a tea shop, briefly. For a refund, ask for order and amount."
-support = durable(Agent("support", instructions=RULES, model=model, tools=[refund]), stream=True)
+agents.set_tracing_disabled(True)  # it would send the conversations to OpenAI
+support = agents.Agent(
+    "support",
+    instructions="Answer the customers of a tea shop. For a refund, ask for order and amount.",
+    model=agents.OpenAIChatCompletionsModel(os.environ["DESK_MODEL"], AsyncOpenAI(max_retries=0)),
+    model_settings=agents.ModelSettings(include_usage=True),
+    tools=[refund],
+)
+durable(support, stream=True)
 
 
 @desk.skill(slots=32, backoff_max=5)
@@ -41,7 +46,7 @@ async def reply(message, task):
     async def recall():
         return (await desk.mesh.get(key, latest=True)).value or []
 
-    history = await task.step("recall", recall)
-    result = await Runner.run(support, [*history, {"role": "user", "content": message["text"]}])
+    said = [*await task.step("recall", recall), {"role": "user", "content": message["text"]}]
+    result = await agents.Runner.run(support, said)
     await task.step("remember", lambda: desk.mesh.set(key, result.to_input_list()))
     return result.final_output

@@ -24,4 +24,6 @@ async def complete(request: dict):
     for delta in [*({"content": word} for word in re.findall(r"\S+ ?", text)), *deltas]:
         await asyncio.sleep(0.05)
         yield {"model": "scripted", "choices": [{"index": 0, "delta": delta}]}
-    yield {"choices": [{"index": 0, "delta": {}, "finish_reason": "stop"}]}
+    read, written = len(json.dumps(messages)) // 4, len(text) // 4
+    usage = {"prompt_tokens": read, "completion_tokens": written, "total_tokens": read + written}
+    yield {"choices": [{"index": 0, "delta": {}, "finish_reason": "stop"}], "usage": usage}
