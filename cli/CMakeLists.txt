@@ -184,6 +184,7 @@ target_sources(starling_cli PRIVATE
   task_steps/step_command.cpp
   task_steps/step_input.cpp
   task_steps/step_process.cpp
+  task_steps/step_requests.cpp
   task_steps/texts.cpp
   terminal.cpp
   texts.cpp

@@ -82,12 +82,13 @@ std::optional<Report> report_on_locks(RunLog& log) {
 
 // Says where the program failed. If no failure escaped, the node strikes them all, which must not
 // happen to a program that was killed. Its report therefore has an empty name, which no call has.
+// So does that of a program which has ended before the fallback of a replayed failure.
 void add_failure_trace(Report& report, const ProgramEnd& end, const Value& last_call) {
     const bool has_exited = end.how == ProgramEnd::How::exited;
     const bool has_failed = has_exited && flag_at(last_call, "failed");
     if (has_failed) report.body["step"] = at(last_call, "name");
     if (has_failed) report.body["escaped"] = Value::List{at(last_call, "name")};
-    if (!has_exited) report.body["escaped"] = Value::List{""};
+    if (!has_exited || flag_at(last_call, "has_fallback")) report.body["escaped"] = Value::List{""};
     if (has_failed && at(last_call, "final_code") == Value(end.number)) {
         report.body["retry"] = false;  // every later run would get this exit code again
         report.body.erase("retry_after_ms");

@@ -2,12 +2,10 @@
 
 #include "cli/task_steps/block_guard.hpp"
 #include "cli/task_steps/block_log.hpp"
-#include "cli/task_steps/slot_loan.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/fields.hpp"
-#include "server/http/channel.hpp"
 #include "server/http/lasting.hpp"
 #include "server/http/message.hpp"
 #include "server/http/server.hpp"
@@ -16,37 +14,14 @@
 #include <starling/trace.hpp>
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <atomic>
-#include <csignal>
-#include <thread>
 
 namespace starling::cli {
 namespace {
 
-constexpr std::chrono::milliseconds run_log_interval{100};
-
-// After a restart of the node, the worker usually gets the task again. If another worker gets it,
-// the node sends no stop notice, because it has forgotten this run.
-constexpr std::chrono::seconds next_award_within{15};
-
 // A call that was given up begins after all if it stays open this much longer than it did then.
 constexpr std::chrono::seconds given_up_patience{10};
-
-std::atomic<pid_t> sigterm_sender{-1};
-
-// For end_if_stopped(), which has to know who sent the signal first.
-void defer_sigterm() {
-    struct sigaction action {};
-
-    action.sa_flags = SA_SIGINFO | SA_RESTART;
-    action.sa_sigaction = [](int, siginfo_t* sent, void*) {
-        if (sigterm_sender < 0) sigterm_sender = sent->si_pid;
-    };
-    ::sigaction(SIGTERM, &action, nullptr);
-}
 
 Error step_name_taken(const std::string& name, std::string_view cause) {
     return {ErrorCode::conflict, "step_repeated",
@@ -59,12 +34,6 @@ tl::unexpected<Error> program_is_stopping() {
     return failure(ErrorCode::failed, "task_ended",
                    "the worker is stopping this program, so the command has no effect",
                    "the task's next run continues with its steps, locks and reservations");
-}
-
-// The try of the step inside which this command runs. Both fields are empty outside steps.
-Value enclosing_try() {
-    return Value::Map{{"step", environment_value(step_name_variable).value_or("")},
-                      {"context", environment_value("STARLING_STEP_CONTEXT").value_or("")}};
 }
 
 }  // namespace
@@ -102,6 +71,7 @@ Result<void> StepClient::claim(std::string_view kind, const std::string& name) {
     log_.append(kind, name);
     open_ = name;
     has_begun_ = false;
+    context_.clear();
     since_ = Clock::now();
     return {};
 }
@@ -131,6 +101,7 @@ void StepClient::note_ended(const std::string& name) {
 void StepClient::note_last(const std::string& name, const Value& failure) {
     if (failure.is_null()) choices().note_once("got", name);
     Value::Map outcome{{"name", name}, {"failed", !failure.is_null()}};
+    if (!failure.is_null() && choices().has_fallback(name)) outcome["has_fallback"] = true;
     if (flag_at(failure, "retries")) outcome["final_code"] = at(at(failure, "value"), "exit_code");
     log_.append("outcome", std::move(outcome));
     log_.release(RunLog::Mark::step);
@@ -138,19 +109,21 @@ void StepClient::note_last(const std::string& name, const Value& failure) {
 }
 
 Value StepClient::note_failed(const std::string& name, Value error, bool retries) {
-    Value::Map failed{{"value", std::move(error)},
+    Value::Map failed{{"how", "failed"},
+                      {"value", std::move(error)},
                       {"open_ms", (Clock::now() - since_) / std::chrono::milliseconds(1)},
-                      {"retries", retries}};
-    choices().note("failed", name, failed);
-    failed["failures"] = failures_ + 1;
+                      {"retries", retries},
+                      {"failures", failures_ + 1}};
+    choices().note_setback(name, failed, context_);
     note_last(name, failed);
     return failed;
 }
 
 void StepClient::note_gave_up() {
     if (open_.empty()) return;
-    const Value::Map fields{{"open_ms", (Clock::now() - since_) / std::chrono::milliseconds(1)}};
-    if (has_begun_) choices().note("gave_up", open_, fields);
+    const Value::Map fields{{"how", "gave_up"},
+                            {"open_ms", (Clock::now() - since_) / std::chrono::milliseconds(1)}};
+    if (has_begun_) choices().note_setback(open_, fields, context_);
     note_last(std::string(open_), fields);
 }
 
@@ -230,8 +203,10 @@ Result<BegunStep> StepClient::begin_anew(const std::string& name) {
     note_began(name, "step");
     auto variables = await_lock_leases(log_, name, [this](auto time) { rest(time); });
     if (!variables) return fail(name, variables.error());
-    const auto report = post("begin", {{"steps", Value::List{name}}});
+    const auto setback = choices().last_setback(name);
+    const auto report = post("begin", {{"steps", Value::List{name}}}, {}, setback);
     if (!report) return fail(name, report.error());
+    if (setback) choices().take_strikes(*report, *setback);
     const Value& refusal = at(at(*report, "refused")[0], "error");
     if (!refusal.is_null()) return fail(name, error_of_problem(json_text(refusal)));
     if (const Value& step = at(*report, "steps")[0]; !step.is_null()) {
@@ -248,12 +223,11 @@ Result<BegunStep> StepClient::begin_anew(const std::string& name) {
 
 std::vector<std::string> StepClient::variables_of(const std::string& name, const Value& key) {
     failures_ = number_at(key, "failures");
-    const std::string context =
-        step_context(text_at(log_.last("award"), "epoch"), static_cast<std::uint32_t>(failures_),
-                     text_at(key, "key"));
+    context_ = step_context(text_at(log_.last("award"), "epoch"),
+                            static_cast<std::uint32_t>(failures_), text_at(key, "key"));
     return {fmt::format("{}={}", step_name_variable, name),
             fmt::format("{}={}", step_key_variable, text_at(key, "key")),
-            "STARLING_STEP_CONTEXT=" + (choices().is_on() ? context : "")};
+            "STARLING_STEP_CONTEXT=" + (choices().is_on() ? context_ : "")};
 }
 
 // The worker stops the program once its other steps have ended. This returns only if the program
@@ -407,96 +381,6 @@ Result<Value> StepClient::await(const std::string& name) {
         }
         return false;
     });
-}
-
-Result<Value> StepClient::post(std::string_view action, Value::Map body,
-                               const Interrupts& interrupts) {
-    defer_sigterm();
-    Pauses pauses;
-    SlotLoan loan(log_);
-    const Interrupts lends = [&] {
-        loan.lend_if_due();
-        return false;
-    };
-    bool has_warned = false;
-    while (true) {
-        const Value award = log_.last("award");
-        body["epoch"] = at(award, "epoch");
-        const std::size_t sent = choices().add_to(body, award);
-        const std::string target = fmt::format("/v1/tasks/{}/{}", text_at(award, "id"), action);
-        auto report = send(award, http_request_text("POST", target, json_text(body)),
-                           interrupts ? interrupts : lends);
-        const bool is_last = report ? flag_at(*report, "counts") : !passes(report.error());
-        if (report && flag_at(*report, "interrupted")) return report;
-        if (report && flag_at(*report, "counts")) choices().acknowledge(award, sent);
-        while (is_last && !loan.reclaim()) rest(SlotLoan::interval);
-        if (is_last) return report;
-        if (report) {
-            await_next_award(award);
-            continue;
-        }
-        if (!std::exchange(has_warned, true))
-            terminal_->note(report.error().message + "; retrying");
-        rest(pauses.next());
-    }
-}
-
-// The request has no deadline, because the node answers only when it has a quorum.
-Result<Value> StepClient::send(const Value& award, const std::string& request,
-                               const Interrupts& interrupts) {
-    const auto path = path_of_award(award);
-    if (!path) return tl::unexpected(path.error());
-    std::optional<Result<HttpReply>> reply;
-    HttpChannel channel(*path);
-    channel.begin(
-        request, [&](const Result<HttpReply>& answer) { reply = answer; },
-        Clock::time_point::max());
-    while (!reply) {
-        poll_once({&channel}, run_log_interval);
-        end_if_stopped();
-        if (reply) break;
-        if (log_.last("award") != award) return Value::Map{{"counts", false}};
-        if (interrupts && interrupts()) return Value::Map{{"interrupted", true}};
-    }
-    return document_of(*reply);
-}
-
-void StepClient::await_next_award(const Value& award) {
-    auto until = Clock::now() + next_award_within;
-    while (log_.last("award") == award) {
-        rest(run_log_interval);
-        if (Clock::now() < until) continue;
-        log_.tell_worker("lost", at(award, "epoch"));
-        until = Clock::time_point::max();
-    }
-}
-
-void StepClient::rest(std::chrono::milliseconds duration) {
-    for (; duration.count() > 0; duration -= run_log_interval) {
-        std::this_thread::sleep_for(std::min(duration, run_log_interval));
-        end_if_stopped();
-    }
-}
-
-bool StepClient::is_signalled() {
-    return sigterm_sender >= 0;
-}
-
-void StepClient::end_if_signalled() {
-    if (!is_signalled()) return;
-    if (sigterm_sender != log_.worker()) note_gave_up();
-    ::_exit(128 + SIGTERM);
-}
-
-// I2. A shell that traps SIGTERM would go on as soon as this command exits. The worker kills only
-// the program's own process group, and a wrapper such as timeout makes another one.
-void StepClient::end_if_stopped() {
-    const pid_t sender = sigterm_sender;
-    const bool is_running = log_.is_held(RunLog::Mark::program);
-    if (is_running && sender < 0) return;
-    if (is_running && sender != log_.worker()) end_if_signalled();
-    while (log_.is_held(RunLog::Mark::program)) std::this_thread::sleep_for(run_log_interval);
-    ::kill(0, SIGKILL);
 }
 
 }  // namespace starling::cli

@@ -23,6 +23,7 @@
 #include <starling/value.hpp>
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -90,6 +91,8 @@ private:
     using Clock = std::chrono::steady_clock;
     using Interrupts = std::function<bool()>;  // true ends the request with an empty report
 
+    static constexpr std::chrono::milliseconds run_log_interval{100};
+
     StepClient(RunLog log, Terminal& terminal) : log_(std::move(log)), terminal_(&terminal) {}
 
     [[nodiscard]] ChoiceLog choices() { return ChoiceLog(log_); }
@@ -110,8 +113,11 @@ private:
     [[nodiscard]] Result<std::optional<Value>> look_up(const std::string& name);
     [[nodiscard]] Result<Value> await(const std::string& name);
 
+    static void defer_sigterm();
+    // `repeated` is as for ChoiceLog::add_to.
     [[nodiscard]] Result<Value> post(std::string_view action, Value::Map body,
-                                     const Interrupts& interrupts = {});
+                                     const Interrupts& interrupts = {},
+                                     std::optional<std::size_t> repeated = {});
     [[nodiscard]] Result<Value> send(const Value& award, const std::string& request,
                                      const Interrupts& interrupts);
     void await_next_award(const Value& award);
@@ -123,6 +129,7 @@ private:
     std::string open_;           // the call whose outcome the program awaits; empty: none
     bool has_begun_ = false;     // that call is not a replay
     Clock::time_point since_;    // when it was made
+    std::string context_;        // of the step's try; empty before its command starts
     std::int64_t failures_ = 0;  // of the step, before this try
 };
 

@@ -207,7 +207,9 @@ co::Async<bool> StepRunner::try_once(Step& step) {
     TaskChoices& choices = *run_.choices;
     const Award& award = run_.assignment.award;
     Tries& tries = tries_[name];
+    tries.passed_before = choices.passed_count();
     if (const auto earlier = choices.take_earlier(name)) {
+        choices.pass(*earlier);
         run_.blocks->note_replayed(name);
         tries.error = replayed_error(earlier->value);
         tries.is_refused = earlier->value["refused"] == Value(true);
@@ -282,16 +284,20 @@ co::Async<bool> StepRunner::fail(TaskChoice choice, Error error, bool is_refused
     if (is_over_) co_return false;
     Value::Map stored = stored_failure(error);
     if (is_refused) stored["refused"] = true;
+    // A failure that has left the function was its last call, so nothing is built on it.
+    stored["escaped"] = Value::List();
     choice.value = std::move(stored);
     Tries& tries = tries_[choice.name];
     tries.error = replayed_error(choice.value);  // as later runs will get it
     tries.is_refused = is_refused;
     ++tries.failed;
-    ++tries.failures;
-    run_.choices->note(std::move(choice));
+    run_.choices->note(choice);
+    choice.failures = ++tries.failures;
     const Award& award = run_.assignment.award;
     const auto sent = STARLING_AWAIT(
         ask(calls::begin_calls(award, {}, run_.choices->take().value_or(RunChoices()))));
+    if (sent) run_.choices->rewind(tries.passed_before, sent->struck);
+    run_.choices->pass(choice);
     if (!sent && !is_over_) {  // the log is full, so no later run could repeat this one
         STARLING_AWAIT(
             end_with(calls::fail_run(award, {.reason = sent.error().message, .retry = false})));

@@ -16,6 +16,7 @@
 #include <starling/co_async.hpp>
 #include <starling/task_wait.hpp>
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -75,6 +76,7 @@ private:
         bool is_used = false;          // the function runs, or the handler has its result
         std::string inside{};          // the enclosing step, and its context
         std::string context{};
+        std::size_t passed_before = 0;  // TaskChoices::passed_count() when the last try began
     };
 
     // These return false if the run is over.

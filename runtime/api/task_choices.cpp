@@ -10,12 +10,18 @@ TaskChoices::TaskChoices(const Assignment& assignment) {
         made_.emplace(choice.how, choice.name);
         if (choice.how == ChoiceKind::failed) earlier_[choice.name].push_back(choice);
     }
+    for (const RecordedCall& call : assignment.replay->path) {
+        if (call.built_on) built_on_.insert(call.name);
+    }
 }
 
 void TaskChoices::note(TaskChoice choice) {
     const std::scoped_lock held(lock_);
     if (!unsent_) return;
-    if (choice.how == ChoiceKind::began) last_failure_ = {};
+    if (choice.how == ChoiceKind::began) {
+        last_failure_ = {};
+        built_on_.erase(choice.name);
+    }
     choice.number = next_++;
     // The node may refuse a release, and the handler can then correct it.
     if (choice.how != ChoiceKind::released) made_.emplace(choice.how, choice.name);
@@ -61,6 +67,27 @@ std::optional<TaskChoice> TaskChoices::take_earlier(const std::string& name) {
     return std::nullopt;
 }
 
+// A step with its own attempts is not tried again inside a run, so it has nothing to repeat.
+void TaskChoices::pass(const TaskChoice& failure) {
+    const std::scoped_lock held(lock_);
+    if (!failure.retries) passed_.push_back(failure);
+}
+
+std::size_t TaskChoices::passed_count() {
+    const std::scoped_lock held(lock_);
+    return passed_.size();
+}
+
+void TaskChoices::rewind(std::size_t count, const std::vector<TaskChoice>& struck) {
+    const std::scoped_lock held(lock_);
+    for (; passed_.size() > count; passed_.pop_back()) {
+        earlier_[passed_.back().name].push_front(passed_.back());
+    }
+    for (const TaskChoice& each : struck) {
+        if (each.how == ChoiceKind::failed) earlier_.erase(each.name);
+    }
+}
+
 std::optional<RunChoices> TaskChoices::take() {
     const std::scoped_lock held(lock_);
     if (!unsent_) return std::nullopt;
@@ -74,7 +101,7 @@ std::optional<RunChoices> TaskChoices::take_last() {
 
 TaskChoices::LastFailure TaskChoices::last_failure() {
     const std::scoped_lock held(lock_);
-    return last_failure_;
+    return {last_failure_.name, last_failure_.is_final, built_on_.contains(last_failure_.name)};
 }
 
 }  // namespace starling::detail

@@ -10,6 +10,7 @@
 #include <starling/task_choice.hpp>
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -18,6 +19,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace starling::detail {
 
@@ -43,6 +45,13 @@ public:
     // Takes the next failure of this name that the handler has to repeat.
     [[nodiscard]] std::optional<TaskChoice> take_earlier(const std::string& name);
 
+    // The handler has received this failure, which a try of the enclosing step may have to repeat.
+    void pass(const TaskChoice& failure);
+    [[nodiscard]] std::size_t passed_count();
+    // A step has failed whose try began at this passed_count(). Its next try repeats the nested
+    // failures that are not in BeginReport::struck.
+    void rewind(std::size_t count, const std::vector<TaskChoice>& struck);
+
     // Takes the choices for the next request.
     [[nodiscard]] std::optional<RunChoices> take();
     // The same for the request that ends the run: nothing if the handler has made no call.
@@ -51,6 +60,7 @@ public:
     struct LastFailure {
         std::string name{};  // empty: the handler's last call has not failed
         bool is_final = false;
+        bool has_fallback = false;  // it is replayed, and an earlier run has built on it
     };
 
     [[nodiscard]] LastFailure last_failure();
@@ -60,6 +70,8 @@ private:
     std::optional<RunChoices> unsent_;
     std::uint32_t next_ = 0;
     std::map<std::string, std::deque<TaskChoice>> earlier_;
+    std::vector<TaskChoice> passed_;
+    std::set<std::string> built_on_;  // by earlier runs
     std::set<std::pair<ChoiceKind, std::string>> made_;
     bool has_read_saved_ = false;
     std::atomic<bool> has_listed_steps_ = false;

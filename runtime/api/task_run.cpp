@@ -57,7 +57,10 @@ calls::Request<TaskReport> TaskRun::finish_request(const Value& result) const {
 calls::Request<TaskReport> TaskRun::failure_request(RunFailure failure) const {
     if (blocks->has_lost_lease()) return hand_over_request();
     const auto last = choices->last_failure();
-    if (!last.name.empty() && assignment.replay) failure.trace = {{last.name}, last.name};
+    if (!last.name.empty() && assignment.replay) {
+        // No call has the empty name, so the node then strikes nothing that was built on.
+        failure.trace = {{last.has_fallback ? std::string() : last.name}, last.name};
+    }
     if (last.is_final && !failure.retry_after) failure.retry = false;
     return calls::fail_run(assignment.award, failure, choices->take_last());
 }
