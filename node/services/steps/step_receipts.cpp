@@ -87,8 +87,10 @@ void StepReceipts::read(Run& run, const auction::LogEntries& log) {
 bool StepReceipts::is_unwinding(const auction::Award& award, const TaskChoice& choice) const {
     const bool unwinds = choice.how == ChoiceKind::failed || choice.how == ChoiceKind::gave_up ||
                          is_about_block(choice);
-    const Doubt* doubt = unwinds ? doubt_of(award) : nullptr;
-    return doubt != nullptr && doubt->is_of_other_code();
+    // No call may begin, and a fallback that only seems to have begun would build on the failure.
+    const bool begins = choice.how == ChoiceKind::began;
+    const Doubt* doubt = unwinds || begins ? doubt_of(award) : nullptr;
+    return doubt != nullptr && (begins || doubt->is_of_other_code());
 }
 
 void StepReceipts::on_began(const TaskId& task, const std::string& step, const Value& changed) {
