@@ -16,6 +16,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   asking_test.cpp
   attempts_test.cpp
   bids_test.cpp
+  call_history_test.cpp
   causes_test.cpp
   conflicts_test.cpp
   ladder_test.cpp

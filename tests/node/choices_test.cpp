@@ -164,7 +164,7 @@ TEST_CASE("a failed attempt and a requeue strike the failures that they retry", 
     const Case given = GENERATE(values<Case>({
         {"+a !a +b +c !c", {"c"}, "+a !a +b", "+a !a +b"},
         {"+a !a +undo", {"a"}, "+undo", "+undo"},
-        {"+a !a +b", {}, "+b", "+b"},
+        {"+a !a +b +c !c", {}, "+a !a +b", "+a !a +b"},
         {"+a !a +nap +b ~b +c !c", {"c"}, "+nap", "+nap"},
         {"+a +b !b +a +c !c", {"c"}, "+a", "+a"},
         {"+a* !a* +b", {}, "+a* !a* +b", "+a* !a* +b"},
@@ -188,14 +188,24 @@ TEST_CASE("a failure stays after a requeue if its fallback was in flight", "[cho
     CHECK(mesh.requeue() == "+card !card +bank");
 }
 
-TEST_CASE("a rejected result strikes the failures before it", "[choices]") {
+TEST_CASE("a rejected result strikes the failures that nothing was built on", "[choices]") {
     TaskOffer checked = job();
     checked.check = "review";
     Player mesh(checked);
     Worker bob = mesh.serve(1, "bob", "review");
-    must(mesh.reply(3, TaskFinishAsk{mesh.task.award, 1, mesh.chose("+a !a +b")}));
+    must(mesh.reply(3, TaskFinishAsk{mesh.task.award, 1, mesh.chose("+a !a +b +c !c")}));
     mesh.finish(mesh.next(bob), Map{{"accept", false}});
-    CHECK(mesh.resume() == "+b");
+    CHECK(mesh.resume() == "+a !a +b");
+}
+
+TEST_CASE("the run limit of a task strikes nothing", "[choices]") {
+    TaskOffer limited = job();
+    limited.run_limit = 5s;
+    Player mesh(limited);
+    mesh.send("+a !a");
+    mesh.run(6s);
+    must(mesh.reply(3, TaskFailAsk{mesh.task.award, "stopped", true, {}, RunChoices{}, {}}));
+    CHECK(mesh.resume() == "+a !a");
 }
 
 TEST_CASE("an assignment marks the failures before the last save", "[choices]") {

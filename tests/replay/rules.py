@@ -1,0 +1,209 @@
+#!/usr/bin/env python3
+"""Holds every kind of worker to the replay rules in rules.json.
+
+    tests/replay/rules.py --cpp build/release/tests/replay.dir/rules_worker
+    tests/replay/rules.py --workers shell fake --only "a crash"
+    tests/replay/rules.py --random 0..499    compares FakeTask with a node on random handlers
+
+All cases run at once on one node. When each task of a worker has ended or waits for its crash, the
+worker is killed and started again. STARLING_PROGRAM names the program, else it is the release
+build.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import importlib
+import logging
+import os
+import re
+import subprocess
+import sys
+from collections import Counter
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.dont_write_bytecode = True
+sys.path.insert(1, str(ROOT / "python"))
+os.environ.setdefault("STARLING_PROGRAM", str(ROOT / "build/release/starling"))
+
+import starling  # noqa: E402 - the path above
+from rules_python import child, write_module  # noqa: E402
+from rules_random import random_case  # noqa: E402
+from rules_shell import script_of  # noqa: E402
+from rules_table import TABLE, Case, cases, count, lines_of  # noqa: E402
+from starling.testing import FakeTask, PrivateMesh, call  # noqa: E402
+
+PATIENCE = 240.0  # seconds for all cases together
+LOOK = 0.1
+
+
+class Trial:
+    """One case with one kind of worker."""
+
+    def __init__(self, case: Case, worker: str, directory: Path) -> None:
+        self.case, self.worker = case, worker
+        self.id = f"{worker}-{case.number}"
+        self.ledger = directory / self.id
+        self.ledger.touch()
+        self.requeues = list(case.requeues)
+        self.crashes = 0
+        self.has_ended = False
+        self.result: str | None = None
+        self.why = ""
+
+    @property
+    def awaits_crash(self) -> bool:
+        return lines_of(self.ledger).count("#crash") > self.crashes
+
+    async def play(self, client: starling.Mesh) -> None:
+        case = self.case
+        await client.offer(
+            self.worker, case.payload(self.ledger), id=self.id, wait=False, attempts=case.attempts,
+            backoff_min=0.001, backoff_max=0.001, check="review" if case.rejections else None)
+        while not self.has_ended:
+            try:
+                self.result = (await client.result(self.id, timeout=PATIENCE)).strip()
+            except starling.DeadLettered as dead:
+                self.why = dead.message
+                if self.requeues:
+                    await client.requeue_dead_letter(
+                        self.id, from_step=self.requeues.pop(0) or None)
+                    continue
+            self.has_ended = True
+
+    async def play_fake(self, module: Any) -> None:
+        """Calls the handler until a node would end the task."""
+        task = FakeTask(self.case.payload(self.ledger), skills={"child": child})
+        handler, failures = getattr(module, f"asyncio_{self.case.number}"), 0
+        while failures < self.case.attempts and self.result is None:
+            steps = len(task.steps)
+            run = asyncio.create_task(call(handler, task))
+            await asyncio.wait([run])
+            failures *= len(task.steps) == steps
+            if run.cancelled() or isinstance(error := run.exception(), starling.Decline):
+                continue
+            self.why = repr(error)
+            escaped = task._log.failures.behind(error) if error else []
+            if isinstance(error, starling.Reject) or any(each.is_final for each in escaped):
+                break
+            failures += 1
+            self.result = None if error else run.result().strip()
+        self.has_ended = True
+
+    @property
+    def calls(self) -> str:
+        return " ".join(line for line in lines_of(self.ledger) if line[0] != "#")
+
+    def difference(self) -> str:
+        calls, expected = self.calls, (self.case.calls, self.case.result)
+        if self.has_ended and not self.requeues and (calls, self.result) == expected:
+            return ""
+        end = repr(self.result) if self.has_ended else "no end"
+        return (f"{self.worker}: {self.case.case}\n  expected {expected}\n  got ({calls!r}, {end}),"
+                f" {len(self.requeues)} requeues unused; {self.why}")
+
+
+async def supervise(command: list[str], mesh: PrivateMesh, trials: list[Trial]) -> None:
+    paths = os.pathsep.join(sys.path[:2])
+    environment = mesh.environment | {"STARLING_PROGRAM": mesh.program, "PYTHONPATH": paths}
+    log, names = mesh.directory / "workers.log", ["first", "second"]  # a decline needs another one
+    while not all(each.has_ended for each in trials):
+        with ExitStack() as stack:
+            output = stack.enter_context(open(log, "a"))
+            workers = []
+            for name in names:
+                workers.append(stack.enter_context(subprocess.Popen(
+                    [name if word == "NAME" else word for word in command], env=environment,
+                    stdin=subprocess.DEVNULL, stdout=output, stderr=output)))
+                stack.callback(workers[-1].kill)
+            while not all(each.has_ended or each.awaits_crash for each in trials):
+                assert all(each.poll() is None for each in workers), log.read_text()[-2000:]
+                await asyncio.sleep(LOOK)
+            for each in trials:
+                each.crashes += each.awaits_crash
+        names = ["first"]
+
+
+def commands_of(mesh: PrivateMesh, cpp: str) -> dict[tuple[str, ...], list[str]]:
+    run = [mesh.program, "run", "--skill", "shell", "--as", "NAME", "--slots", "16"]
+    script = 'read -r data; data=${data##*\\"number\\":}; exec sh "$0/${data%%[,\\}]*}.sh"'
+    module = str(mesh.directory / "handlers/ruled.py")
+    return {
+        ("asyncio", "blocking"): [sys.executable, "-B", module, "NAME"],
+        ("cpp",): [cpp, mesh.address(), "NAME"],
+        ("shell",): [*run, "--suspend-after", "0s", "--", "sh", "-c", script, str(mesh.directory)],
+    }
+
+
+def review(work: dict[str, Any]) -> dict[str, Any]:
+    data = work["data"]
+    return {"accept": count(data["ledger"], "#review") > data["rejections"], "reason": "again"}
+
+
+async def play_all(mesh: PrivateMesh, chosen: list[Case], trials: list[Trial], cpp: str) -> None:
+    (mesh.directory / "handlers").mkdir()
+    write_module(mesh.directory / "handlers/ruled.py", chosen)
+    sys.path.append(str(mesh.directory / "handlers"))
+    module = importlib.import_module("ruled")
+    for each in (each for each in trials if each.worker == "shell"):
+        (mesh.directory / f"{each.case.number}.sh").write_text(script_of(each.case, each.ledger))
+    async with mesh.connect("table", timeout=PATIENCE) as client:
+        client.skill("child", slots=8)(child)
+        client.skill("review", slots=8)(review)
+        jobs = [each.play_fake(module) if each.worker == "fake" else each.play(client)
+                for each in trials]
+        for workers, command in commands_of(mesh, cpp).items():
+            jobs.append(supervise(command, mesh, [x for x in trials if x.worker in workers]))
+        try:
+            await asyncio.wait_for(asyncio.gather(*jobs), PATIENCE)
+        except TimeoutError:
+            print("some tasks have not ended")
+
+
+def uncovered_rows() -> list[str]:
+    """The occasions in the design's table of strikes that have no case."""
+    page = (ROOT / "docs/internals/design/choices.md").read_text()
+    table = page.partition("| Occasion |")[2].partition("\n\n")[0]
+    rows = re.findall(r"^\| (.*?\.) \|", table, re.MULTILINE)
+    assert rows
+    covered = {rule["rule"] for rule in TABLE["rules"] if rule["cases"]}
+    return [f"no case covers: {row}" for row in rows if row not in covered]
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--workers", nargs="+", choices=TABLE["lacks"], default=[*TABLE["lacks"]])
+    parser.add_argument("--only", default="", help="the cases whose names contain this")
+    parser.add_argument("--cpp", help="the program that rules_worker.cpp builds",
+                        default=str(ROOT / "build/release/tests/replay.dir/rules_worker"))
+    parser.add_argument("--random", metavar="FIRST..LAST", help="these seeds replace the table")
+    options = parser.parse_args()
+    logging.getLogger("starling").setLevel(logging.CRITICAL)  # handlers fail on purpose
+    chosen = [case for case in cases() if options.only in case.case]
+    if options.random:
+        first, _, last = options.random.partition("..")
+        chosen = [random_case(seed) for seed in range(int(first), int(last or first) + 1)]
+        options.workers = ["fake", "asyncio"]
+    with PrivateMesh(1) as mesh:
+        trials = [Trial(case, worker, mesh.directory)
+                  for worker in options.workers for case in chosen if not case.lacking(worker)]
+        asyncio.run(play_all(mesh, chosen, trials, options.cpp))
+        for each in (each for each in trials if options.random and each.worker == "fake"):
+            each.case.calls, each.case.result = each.calls, each.result
+        differences = {each: text for each in trials if (text := each.difference())}
+    faults = [*differences.values(), *uncovered_rows()]
+    print(*faults, f"{len(chosen)} cases", sep="\n")
+    for worker in options.workers:
+        passed = sum(each.worker == worker and each not in differences for each in trials)
+        lacks = Counter(case.lacking(worker)[0] for case in chosen if case.lacking(worker))
+        print(f"{worker}: {passed} pass", *(f"{n} need {x}" for x, n in lacks.items()), sep=", ")
+    return 1 if faults or not trials else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,171 @@
+// Interprets the handlers of rules.json with the C++ client: rules_worker NODE AGENT.
+//
+// The payload of a task has its `ledger`, and its `handler` as JSON text (rules_table.py).
+#include <starling/connect.hpp>
+#include <starling/node.hpp>
+#include <starling/task_retry.hpp>
+#include <starling/task_wait.hpp>
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <fstream>
+#include <iostream>
+#include <thread>
+
+namespace {
+
+using namespace starling;
+using namespace std::chrono_literals;
+
+std::string text_of(const Value& value) {
+    const auto* text = value.as<std::string>();
+    return text == nullptr ? "" : *text;
+}
+
+std::int64_t number_of(const Value& value) {
+    const auto* number = value.as<std::int64_t>();
+    return number == nullptr ? 0 : *number;
+}
+
+// The error with which operations end early. Its name is that of an exit, "step" or "task_ended".
+tl::unexpected<Error> ends_with(const std::string& how) {
+    return failure(ErrorCode::failed, how, how);
+}
+
+class Interpreter {
+public:
+    explicit Interpreter(Task task) : task_(std::move(task)) {}
+
+    void handle() {
+        std::string seen;
+        const auto end = run(*Value::from_json(text_of(task_.payload()["handler"])), seen);
+        const std::string how = end ? "" : end.error().name;
+        if (end) {
+            static_cast<void>(task_.finish(seen));
+        } else if (how == "decline") {
+            static_cast<void>(task_.decline(how));
+        } else if (how != "task_ended") {
+            static_cast<void>(task_.fail(end.error().message, how != "dead"));
+        }
+    }
+
+private:
+    Result<void> run(const Value& operations, std::string& seen) {
+        const auto* list = operations.as<Value::List>();
+        for (std::size_t index = 0; list != nullptr && index < list->size(); ++index) {
+            const Value& each = (*list)[index];
+            auto end = perform(each, seen);
+            const bool is_caught = !end && end.error().name == "step" && !each["catch"].is_null();
+            if (is_caught) {
+                seen += name_of(each) + "! ";
+                end = run(each["catch"], seen);
+            }
+            if (!end) return end;
+        }
+        return {};
+    }
+
+    Result<void> perform(const Value& operation, std::string& seen) {
+        const std::string kind = text_of(operation["op"]);
+        const std::string name = name_of(operation);
+        if (kind == "step") return step(operation, name, seen);
+        if (kind == "sleep") return wait(TaskWait::sleep(name, 1ms));
+        if (kind == "subtask") return subtask(operation, name, seen);
+        if (kind == "loop") return loop(operation, seen);
+        if (kind != "lock") return leave(operation);
+        return wait(TaskWait::lock(name, task_.key()))
+            .and_then([&] { return run(operation["do"], seen); })
+            .map([&] { static_cast<void>(task_.end_block(name).wait(1min)); });
+    }
+
+    Result<void> step(const Value& operation, const std::string& name, std::string& seen) {
+        const auto function = [&](const StepTry& attempt) -> Result<Value> {
+            count(attempt.key.substr(attempt.key.find('/') + 1));
+            const std::int64_t number = count('#' + name);
+            std::string inner;
+            if (auto end = run(operation["do"], inner); !end) return tl::unexpected(end.error());
+            if (number <= number_of(operation["fails"])) return ends_with("step");
+            return Value(name + ':' + std::to_string(number) + ' ' + inner);
+        };
+        const auto attempts = static_cast<std::uint32_t>(number_of(operation["attempts"]));
+        return task_
+            .step(name, function, {.attempts = attempts, .backoff_min = 1ms, .backoff_max = 1ms})
+            .map([&](const Value& result) { seen += text_of(result); });
+    }
+
+    Result<void> wait(const TaskWait& wait) {
+        if (task_.recorded(wait.name)) return {};
+        static_cast<void>(task_.suspend(wait));
+        return ends_with("task_ended");
+    }
+
+    Result<void> subtask(const Value& operation, const std::string& name, std::string& seen) {
+        const TaskOffer offer{.skill = "child", .payload = operation["payload"]};
+        if (auto ended = wait(TaskWait::subtask(name, offer)); !ended) return ended;
+        const TaskStep& step = *std::ranges::find(task_.assignment().steps, name, &TaskStep::name);
+        if (!stored_failure(step).is_null()) return ends_with("step");
+        seen += text_of(step.value);
+        return {};
+    }
+
+    Result<void> loop(const Value& operation, std::string& seen) {
+        const Value saved = task_.saved();
+        if (!saved.is_null()) seen = text_of(saved[1]);
+        for (turn_ = number_of(saved[0]); turn_ < number_of(operation["turns"]); ++turn_) {
+            if (auto end = run(operation["do"], seen); !end) return end;
+            if (!task_.save(Value::List{turn_ + 1, seen}).wait(1min)) return ends_with("fail");
+        }
+        return {};
+    }
+
+    Result<void> leave(const Value& operation) {
+        const Value::List& passes = *operation["at"].as<Value::List>();
+        const std::int64_t pass = count('#' + text_of(operation["id"]));
+        if (!passes.empty() && std::ranges::count(passes, Value(pass)) == 0) return {};
+        const std::string how = text_of(operation["how"]);
+        if (how != "crash") return ends_with(how == "reraise" ? "step" : how);
+        count("#crash");
+        while (true) ::pause();
+    }
+
+    [[nodiscard]] std::string name_of(const Value& operation) const {
+        std::string name = text_of(operation["name"]);
+        if (text_of(operation["per"]) == "turn") name += std::to_string(turn_);
+        if (text_of(operation["per"]) == "draft") name += std::to_string(task_.feedback().size());
+        return name;
+    }
+
+    // Appends a line to the ledger, and returns how often it stands there.
+    std::int64_t count(const std::string& line) {
+        const std::string path = text_of(task_.payload()["ledger"]);
+        std::ofstream(path, std::ios::app) << line << '\n';
+        std::int64_t found = 0;
+        std::ifstream ledger(path);
+        for (std::string each; std::getline(ledger, each);) found += each == line ? 1 : 0;
+        return found;
+    }
+
+    Task task_;
+    std::int64_t turn_ = 0;
+};
+
+}  // namespace
+
+int main(int count, char** arguments) {
+    if (count != 3) return 2;
+    auto node = connect({.node = arguments[1], .on_closed = [](const Error&) { std::_Exit(1); }});
+    const auto worker = node.and_then([&](Node& connected) {
+        return connected.serve(
+            {.skills = {"cpp"}, .slots = 16, .agent = arguments[2]}, [](Task task) {
+                std::thread([](Task own) { Interpreter(std::move(own)).handle(); }, std::move(task))
+                    .detach();
+            });
+    });
+    if (!worker) {
+        std::cerr << worker.error().message << '\n';
+        return 1;
+    }
+    while (true) node->poll(1s);
+}
