@@ -17,6 +17,7 @@ const TRACEBACK = [
   frame("/usr/lib/python3.12/asyncio/tasks.py", "wait_for"),
   frame("/home/ann/starling/shop/desk.py", "reply"),
   frame(`${PACKAGES}/agents/run.py`, "run_turn"),
+  "  [7 frames of libraries are omitted]\n",
   frame(`${PACKAGES}/agents/tool.py`, "invoke_tool"),
   frame("/home/ann/starling/shop/desk.py", "refund"),
   frame(`${PACKAGES}/httpx/_client.py`, "send"),
@@ -152,9 +153,9 @@ async function checkTroubles({ mesh, check }: Group, tab: Tab): Promise<void> {
     await openAfter(mesh, tab, "broken", async () => ["fail", failure]);
     const shown = page.locator("pre", { hasText: "Traceback" });
     const names = (await shown.innerText()).match(/(\d frames )?in \w+$/gm);
-    assert.deepEqual(names, ["in reply", "2 frames in agents", "in refund", "in send"]);
+    assert.deepEqual(names, ["in reply", "9 frames in agents", "in refund", "in send"]);
     await inspect(tab, "traceback");
-    await page.getByRole("button", { name: "Show 4 frames of libraries" }).click();
+    await page.getByRole("button", { name: "Show the frames of libraries" }).click();
     assert.equal(await shown.textContent(), TRACEBACK);
   });
   await check("the overview has the failures and durations of each skill", async () => {

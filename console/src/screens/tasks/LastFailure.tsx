@@ -1,6 +1,5 @@
 import { useState } from "react";
 import type * as Api from "../../openapi";
-import { plural } from "../../text/format";
 import { Part } from "../../ui/Card";
 import { labelOf } from "./agent/steps";
 import { folded, type Passage } from "./traceback";
@@ -12,7 +11,6 @@ function lookOf({ own, folded }: Passage): string | undefined {
 function Traceback({ text }: { text: string }) {
   const [whole, setWhole] = useState(false);
   const passages = folded(text);
-  const hidden = passages.reduce((sum, each) => sum + (each.folded ?? 0), 0);
   const shown = whole
     ? [{ text: text.trimEnd() }]
     : passages.filter((each) => each.text || !each.folded);
@@ -25,9 +23,9 @@ function Traceback({ text }: { text: string }) {
           </span>
         ))}
       </pre>
-      {hidden > 0 && (
+      {passages.some((each) => each.folded) && (
         <button className="link start" type="button" onClick={() => setWhole(!whole)}>
-          {whole ? "Hide" : "Show"} {plural(hidden, "frame")} of libraries
+          {whole ? "Hide" : "Show"} the frames of libraries
         </button>
       )}
     </>

@@ -1,12 +1,16 @@
 // Folds the frames of libraries in a Python traceback. Any other text stays as it is.
 
-/** Lines of the traceback. `own` marks a frame of the user, and `folded` counts hidden frames. */
-export type Passage = { text: string; own?: boolean; folded?: number };
+import { plural } from "../../text/format";
 
-type Block = { text: string; margin?: string; file?: string };
+/** Lines of the traceback. `own` marks a frame of the user, and `folded` stands for others. */
+export type Passage = { text: string; own?: boolean; folded?: boolean };
+
+/** A frame, which has a `file`, or any other line. A worker can send many `frames` as one line. */
+type Block = { text: string; margin?: string; file?: string; frames: number };
 
 // An exception group indents its members behind bars.
 const FRAME = /^([ |]*)File "(.*)", line \d+/;
+const OMITTED = /^([ |]*)\[(\d+) frames of libraries are omitted\]$/;
 const RUNTIME =
   /\/starling\/((a2a|langgraph|testing)\/)?\w+\.py$|\/lib\/python[\d.]+\/(?!site-|dist-)|^<frozen /;
 const INSTALLED = /\/(?:site|dist)-packages\/([^/.]+)/;
@@ -15,11 +19,14 @@ function blocksOf(traceback: string): Block[] {
   const blocks: Block[] = [];
   for (const text of traceback.trimEnd().split("\n")) {
     const [, margin, file] = FRAME.exec(text) ?? [];
+    const [, indent, omitted] = OMITTED.exec(text) ?? [];
     const last = blocks.at(-1);
     if (file === undefined && last?.file && text.startsWith(`${last.margin}  `)) {
       last.text += `\n${text}`;
+    } else if (omitted) {
+      blocks.push({ text, margin: indent, frames: Number(omitted) });
     } else {
-      blocks.push({ text, margin, file });
+      blocks.push({ text, margin, file, frames: file ? 1 : 0 });
     }
   }
   return blocks;
@@ -30,11 +37,14 @@ function libraryOf(file: string): string {
   return file.includes("/starling/") ? "starling" : "Python";
 }
 
-function fold(frames: Block[]): Passage {
-  const libraries = new Set(frames.map(({ file = "" }) => libraryOf(file)));
-  const what = frames.length === 1 ? "1 frame" : `${frames.length} frames`;
-  const text = `${frames[0]?.margin}… ${what} in ${[...libraries].join(", ")}`;
-  return { text, folded: frames.length };
+function fold(blocks: Block[]): Passage {
+  const libraries = new Set(blocks.flatMap(({ file }) => (file ? libraryOf(file) : [])));
+  const frames = plural(
+    blocks.reduce((sum, block) => sum + block.frames, 0),
+    "frame",
+  );
+  const text = `${blocks[0]?.margin}… ${frames} in ${[...libraries].join(", ") || "libraries"}`;
+  return { text, folded: true };
 }
 
 /** Each stack begins with the user's first frame, and keeps the frame that raised the error. */
@@ -47,13 +57,12 @@ export function folded(traceback: string): Passage[] {
   let hidden: Block[] = [];
   for (const [index, block] of blocks.entries()) {
     const own = block.file !== undefined && isOwn(block.file);
-    if (block.file && !own && blocks[index + 1]?.file) {
+    if (block.frames > 0 && !own && blocks[index + 1]?.frames) {
       hidden.push(block);
       continue;
     }
     const leads = own && !blocks[index - hidden.length - 1]?.file;
-    if (hidden.length > 0)
-      passages.push(leads ? { text: "", folded: hidden.length } : fold(hidden));
+    if (hidden.length > 0) passages.push(leads ? { text: "", folded: true } : fold(hidden));
     hidden = [];
     passages.push({ text: block.text, own });
   }
