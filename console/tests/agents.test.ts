@@ -15,11 +15,11 @@ const TRACEBACK = [
   "Traceback (most recent call last):\n",
   frame(`${PACKAGES}/starling/runs.py`, "run_handler"),
   frame("/usr/lib/python3.12/asyncio/tasks.py", "wait_for"),
-  frame("/home/ann/starling/shop/desk.py", "reply"),
+  frame("/srv/starling/shop/desk.py", "reply"),
   frame(`${PACKAGES}/agents/run.py`, "run_turn"),
   "  [7 frames of libraries are omitted]\n",
   frame(`${PACKAGES}/agents/tool.py`, "invoke_tool"),
-  frame("/home/ann/starling/shop/desk.py", "refund"),
+  frame("/srv/starling/shop/desk.py", "refund"),
   frame(`${PACKAGES}/httpx/_client.py`, "send"),
   "httpx.ConnectError: refused\n",
 ].join("");
@@ -54,7 +54,8 @@ async function checkMessages({ mesh, check }: Group, tab: Tab): Promise<void> {
     await tab.go("tasks", { id: "chat-1" });
     await totals(tab, /gpt-4.1-mini, small-1Responses3Tool calls2.*2,114.*1,024.*72.*70 ms/);
     assert.deepEqual(await messages(tab).allTextContents(), [
-      'supportgpt-4.1-mini812 in, 30 out · 40 msI am sorry.\nLet me look.callslook_up{"order": "o-17"}',
+      "supportgpt-4.1-mini812 in, 30 out · 40 msI am sorry.\nLet me look." +
+        'callslook_up{"order": "o-17"}',
       'look_upreturned2 ms{"item": "teapot"}',
       "clerksmall-1400 in, 12 out · 20 msReasoningThe amount is small.I will refund it." +
         'callsrefund{"amount": 40}',

@@ -10,7 +10,7 @@ export function brief(value: unknown, length = 60): string {
   return shorten(plain ? value : printJson(value), length);
 }
 
-/** The value that a string of JSON stands for, if that is a map or a list. Else the value itself. */
+/** Parses a string that is the JSON of a map or a list. Any other value stays as it is. */
 export function unwrapped(value: unknown): unknown {
   if (typeof value !== "string" || !/^\s*[{[]/.test(value)) return value;
   try {

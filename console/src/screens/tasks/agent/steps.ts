@@ -57,7 +57,7 @@ function mayHaveMessage(step: Step): boolean {
   return isJson && isOfAgent(step) && !isTooLarge(step);
 }
 
-/** A task lists only its last steps. The numbers of an agent run's requests name its earlier ones. */
+/** A task lists only its last steps. The number of a request gives the names of those before. */
 export function unlistedRequests({ steps, step_count }: Api.Task): Named[] {
   if (step_count <= steps.length) return [];
   const firsts = new Map<string, number>();
