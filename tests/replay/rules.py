@@ -18,6 +18,7 @@ import importlib
 import logging
 import os
 import re
+import signal
 import subprocess
 import sys
 from collections import Counter
@@ -125,6 +126,9 @@ async def supervise(command: list[str], mesh: PrivateMesh, trials: list[Trial]) 
                 await asyncio.sleep(LOOK)
             for each in trials:
                 each.crashes += each.awaits_crash
+            for worker in workers:  # or one would begin the tasks of the other before it dies
+                worker.send_signal(signal.SIGSTOP)
+                os.waitid(os.P_PID, worker.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
         names = ["first"]
 
 
@@ -135,7 +139,7 @@ def commands_of(mesh: PrivateMesh, cpp: str) -> dict[tuple[str, ...], list[str]]
     return {
         ("asyncio", "blocking"): [sys.executable, "-B", module, "NAME"],
         ("cpp",): [cpp, mesh.address(), "NAME"],
-        ("shell",): [*run, "--suspend-after", "0s", "--", "sh", "-c", script, str(mesh.directory)],
+        ("shell",): [*run, "--suspend-after", "1h", "--", "sh", "-c", script, str(mesh.directory)],
     }
 
 

@@ -48,8 +48,9 @@ def block(operations: list[Operation], functions: list[str]) -> Iterator[str]:
             yield "draft=$(task feedback | wc -l)"
         if op["op"] == "step":
             yield from step(op, name, functions)
-        elif op["op"] == "sleep":  # long enough for the worker to notice that it only waits
-            yield f"task sleep {name} 400ms || exit"
+        elif op["op"] == "sleep":  # a suspension would race with the end of the sleep
+            yield f"task sleep {name} 1ms || exit"
+            yield f"[ $(count '#{op['id']}') -gt 1 ] || {EXITS['crash']}"
         elif op["op"] == "lock":
             yield f'task lock {name} "$STARLING_TASK_ID" > /dev/null || exit'
             yield from block(op["do"], functions)

@@ -20,7 +20,7 @@ An operation is one of these:
                  cancelled; without it, the failure escapes. `per` appends the turn or the draft
                  to the name.
   subtask: NAME  It has `fails` and `catch` too. An empty name is automatic.
-  sleep: NAME    It suspends the task.
+  sleep: NAME    It suspends the task. A fake task and a script crash after it instead.
   lock: NAME     A block around `do`.
   loop: TURNS    It performs `do` and saves in each turn, and resumes from the saved value.
   exit: HOW      It ends the run in the passes that `at` lists: [1] by default, and [] for all.
