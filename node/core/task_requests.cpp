@@ -136,6 +136,13 @@ bool ends_in_doubt(const Serving& request, const Ask& ask) {
         Divergence stop{
             .reason = error.message, .call = doubt->step_name(), .recorded = {doubt->step_name()}};
         if (ask.choices && ask.choices->diverged) stop.build = ask.choices->diverged->build;
+        if constexpr (std::same_as<Ask, TaskDeclineAsk>) {
+            if (ask.choices && ask.choices->diverged && !ask.reason.empty() &&
+                ask.choices->diverged->call == stop.call) {
+                stop = *ask.choices->diverged;  // the worker knows the key for `changed=`
+                stop.reason = ask.reason;
+            }
+        }
         stop_run(request, ask.award, ask.choices, stop);
         return true;
     }

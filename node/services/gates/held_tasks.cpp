@@ -14,7 +14,7 @@ bool is_unwanted(const auction::TaskView& task) {
     using auction::WaitReason;
     return task.reason == WaitReason::no_agent || task.reason == WaitReason::no_match ||
            task.reason == WaitReason::all_declined || task.reason == WaitReason::no_bid ||
-           task.reason == WaitReason::backoff;
+           task.reason == WaitReason::backoff || task.reason == WaitReason::diverged;
 }
 
 }  // namespace

@@ -17,8 +17,7 @@ Value list_of_names(const std::vector<std::string>& names) {
 }  // namespace
 
 Divergence trimmed_divergence(Divergence given) {
-    given.next.clear();
-    for (std::string* text : {&given.reason, &given.build, &given.call})
+    for (std::string* text : {&given.reason, &given.build, &given.call, &given.next})
         *text = auction::cut_text(std::move(*text));
     for (auto* names : {&given.recorded, &given.unused, &given.changed}) {
         names->resize(std::min(names->size(), diverged_names_max));
@@ -39,9 +38,12 @@ std::optional<Divergence> shown_stop(const Bytes& stored) {
     Decoder decoder;
     Reader in = decoder.parse(stored);
     Divergence stop;
-    read_field(in, stop);
+    each_field(stop, [&](std::string_view, auto& field) { read_field(in, field); });
     if (!in.ok() || stop.reason.empty()) return std::nullopt;
-    const std::string name = stop.recorded.empty() ? "NAME" : stop.recorded.front();
+    if (!stop.next.empty()) return stop;
+    std::string name;
+    for (const char each : stop.recorded.empty() ? "NAME" : stop.recorded.front())
+        name.append(each == '"' || each == '\\' ? "\\" : "").push_back(each);
     stop.next = "roll back, or deploy changed={\"" + name +
                 R"(": "reuse"} to take the recorded result, or "repeat" to do the work again)";
     return stop;

@@ -20,7 +20,7 @@ inline constexpr Field replayed_field{
 inline constexpr Field diverged_field{
     "diverged",
     "how the run has left the recorded path: `build`, and the names `call`, `recorded`, `unused` "
-    "and `changed`; a decline with it stops the task",
+    "and `changed`; a decline with it stops the task, and `next` replaces the node's advice",
     Field::object};
 
 // Nothing if the request has no `choices`.

@@ -76,7 +76,8 @@ Divergence divergence_in(Fields& in) {
             .call = in.text("call"),
             .recorded = in.texts("recorded"),
             .unused = in.texts("unused"),
-            .changed = in.texts("changed")};
+            .changed = in.texts("changed"),
+            .next = in.text("next")};
 }
 
 // Takes the last fields of a request, so that an unknown field is reported before a wrong kind.
