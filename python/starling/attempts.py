@@ -23,6 +23,7 @@ from contextlib import suppress
 from functools import cached_property
 from typing import NoReturn, cast
 
+from . import step_ids
 from .choices import Choices
 from .clock import since_boot
 from .delivery import Call, Delivery
@@ -37,7 +38,7 @@ from .path import Stop
 from .quorum_waits import QuorumWaits
 from .records import Document
 from .run_locks import RunLocks
-from .runs import Run
+from .runs import Run, in_loop
 from .sections import working_steps
 from .serving import PASSING
 from .slots import Slots
@@ -79,6 +80,7 @@ class Attempt:
         self.suspend_after = SUSPEND_AFTER
         self.suspension: Document = {}  # the fields of the report, once the run is suspended
         self.is_draining = False
+        self.may_be_forgotten = False  # by a node that has restarted
         self.suspend_by = self.ends_at = math.inf  # in the time of the event loop
         self.choices = Choices(assignment)
         self.delivery = Delivery(self, self.choices, run)
@@ -88,6 +90,7 @@ class Attempt:
         self._quorum = QuorumWaits(self, node)
         self._awaits = AwaitCalls(self.delivery)
         self._node = node
+        self._loop = asyncio.get_running_loop()
         self._assignment = assignment
         self._run = run
         self._slots = slots
@@ -200,6 +203,20 @@ class Attempt:
                 return await self._call(action, fields, has_choices=True)
             async with self._calls:
                 return await self._call(action, fields, has_choices=True)
+
+    async def await_receipts(self) -> None:
+        """A node that has restarted knows a step's receipts only when it has the run again.
+
+        Any event loop may call this.
+        """
+
+        async def confirm() -> None:
+            with step_ids.inside(""):
+                await self._call("begin", {"choices": []})
+            self.may_be_forgotten = False
+
+        if self.may_be_forgotten:
+            await in_loop(self._loop, confirm())
 
     def diverge(self, stop: Stop) -> None:
         self._stop(self._run, DIVERGED)

@@ -284,6 +284,9 @@ class LocalNode:
 
     async def _exchange(self, request: bytes, waits: float, now: float) -> Reply:
         """Unless the request `waits`, one of CONNECTIONS_MAX connections carries it."""
+        if before_request := step_ids.execution().before_request:
+            await before_request()
+            now = self._loop.time()
         is_pooled, seconds, connection = not waits, waits or self.timeout, None
         if is_pooled and self._busy >= CONNECTIONS_MAX:
             await self._await_turn()
@@ -378,7 +381,9 @@ class LocalNode:
                     raise unreachable(self.path, why) from None
             time.sleep(BLOCKING_PAUSE)
 
-    async def events(self, path: str | Callable[[], str]) -> AsyncGenerator[Event, None]:
+    async def events(
+        self, path: str | Callable[[], str], on_lost: Callable[[], None] = lambda: None
+    ) -> AsyncGenerator[Event, None]:
         """Every event of a stream, for ever: when the node restarts it is opened again.
 
         Each time it begins with the event "opened". Ends with the node's refusal. A function is
@@ -402,6 +407,7 @@ class LocalNode:
                     stream.close()
             except (Broken, DiskStalled, NodeUnreachable, NotReady, TooManyConnections) as gone:
                 is_stalled = isinstance(gone, DiskStalled)
+                on_lost()
                 if self.is_closed:
                     raise self.closed() from None
                 if backoff.pause == LAST_PAUSE and not was_told:

@@ -180,7 +180,7 @@ class Skill(Serving):
             self._bidding.cancel()
 
     async def _read_events(self, path: str) -> None:
-        async with aclosing(self._node.events(path)) as events:
+        async with aclosing(self._node.events(path, self._on_lost)) as events:
             async for name, document in events:
                 if name == "task":
                     self._take(document)
@@ -194,6 +194,10 @@ class Skill(Serving):
                     self._on_opened()
                 elif name == "error":
                     raise error_of(400, document)
+
+    def _on_lost(self) -> None:
+        for attempt in self._attempts.values():
+            attempt.may_be_forgotten = True
 
     async def _announce_stop(self) -> None:
         fields = {"session": self._session} | ({"skill": self._skill} if self._is_retired else {})

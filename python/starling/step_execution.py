@@ -62,12 +62,15 @@ class StepExecutor:
 
     async def _run(self, log: object, call: Call, function: Callable[[], Any]) -> Any:
         choices, context = self._delivery.choices, ""
+        failures = choices.failures_of(call.name)
         if choices.are_stored and self._link.epoch:  # a fake task has none
-            context = f"{self._link.epoch};{choices.failures_of(call.name)};"
+            context = f"{self._link.epoch};{failures};"
             context += choices.key_of(call.name)
         step_pools.install()
         execution = step_ids.inside(context)
         execution.enclosing = log, call, {}
+        if context and (failures or call.name in choices.earlier):
+            execution.before_request = getattr(self._link, "await_receipts", None)  # an Attempt
         token = started_by.set(execution.enclosing)
         call.is_in_function = True
         try:

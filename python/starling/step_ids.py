@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import importlib
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar, Token
 from functools import cached_property
@@ -32,6 +32,8 @@ class Execution:
 
     enclosing: Any = None  # the step as step_log.py knows it, for the threads of this process
     find_marks: Callable[[], dict[str, str]] = dict  # of its code (step_code.py)
+    # Of a step that may have receipts. Each request awaits it, in its own event loop.
+    before_request: Callable[[], Awaitable[None]] | None = None
     _until: float | None = None
     _success: Any = None  # a pipe that becomes readable, for other processes
 
@@ -48,6 +50,7 @@ class Execution:
             self._context, self.enclosing = "", None
             if self._success is not None:
                 self._success[1].send_bytes(b"")
+        self.before_request = None
         reset(self._token)
         del self._token  # it refers to the context
 

@@ -103,6 +103,8 @@ class StepLog:
             and all(name in self.recorded or is_own(name, step) for name, step in steps.items())
             and any(is_identical(from_json(each), saved) for each in self._saves)
             and self._rejections == len(assignment.get("feedback", ()))
+            # The node has lost what `changed=` says about the receipts of a running step.
+            and not any("changed" in (call.mark or ()) for call in self._delivery.running)
             and self.choices.continue_as(assignment)
         )
 

@@ -51,9 +51,22 @@ class Job:
         await self.mesh.requeue_dead_letter("job", **options)
         return await self.mesh.result("job")
 
-    async def stops(self, name: str = "call_changed", **options: Any) -> None:
-        with pytest.raises(starling.DeadLettered, match=f"{name}: .*--call-done"):
-            await self.requeue(**options)
+    async def stops(self) -> None:
+        self.is_fixed = True
+        await self.mesh.requeue_dead_letter("job")
+        await stopped(self.mesh)
+
+    async def deploy(self, remedy: Any) -> Any:
+        self.mesh.skill("job", changed={"work": remedy})(self.handle)
+        return await self.mesh.result("job")
+
+
+async def stopped(mesh: Mesh) -> None:
+    await asyncio.sleep(10)
+    task = await mesh.task("job")
+    assert (task.state, task.why) == ("waiting", "diverged")
+    assert "in step 'work', and the new call may repeat it" in task.diverged
+    assert 'changed={"work": "reuse"}' in task.diverged
 
 
 async def skip(sim: Simulation, mesh: Mesh, seconds: float = HOURS) -> None:
@@ -154,7 +167,7 @@ async def test_a_returned_amount_counts_once(sim: Simulation) -> None:
 
 @pytest.mark.parametrize("done", [True, False])
 @scripted
-async def test_an_edited_call_stops_until_a_requeue_says_whether_it_is_done(
+async def test_an_edited_call_stops_until_a_deploy_says_whether_it_is_done(
     sim: Simulation, tmp_path: Path, done: bool
 ) -> None:
     async with starling.connect("shop") as mesh:
@@ -165,14 +178,11 @@ async def test_an_edited_call_stops_until_a_requeue_says_whether_it_is_done(
 
         job = Job(mesh, pay_twice, attempts=2, backoff=0.1)
         await job.fail()
-        with pytest.raises(starling.Invalid, match="has not stopped"):
-            await mesh.requeue_dead_letter("job", call_done=done)
         pay = module(tmp_path, NEW)["pay"]
-        await job.stops()
         await job.stops()
         assert await value(mesh, "s/paid") == 20
         await skip(sim, mesh)
-        await job.requeue(call_done=done)
+        await job.deploy("reuse" if done else "repeat")
         assert job.results[-1] == ([[10, None], [20, None]] if done else [[30, None], [40, None]])
         assert await value(mesh, "s/paid") == (20 if done else 40)
 
@@ -190,8 +200,14 @@ async def test_an_edit_needs_no_answer_after_a_rollback_a_restart_or_with_an_id(
         pay = module(tmp_path, NEW)["pay"]
         if how == "rollback":
             await job.stops()
+            # As with a library, the edited file is no part of the build.
+            assert "a rollback needs another Agent(version=)" in (await mesh.task("job")).diverged
             pay = old
-        await job.requeue(from_step="work" if how == "from_step" else None)
+            async with starling.connect("shop", version="rollback") as job.mesh:
+                job.mesh.skill("job")(job.handle)
+                await mesh.result("job")
+        else:
+            await job.requeue(from_step="work" if how == "from_step" else None)
         assert await value(mesh, "s/paid") == (20 if how == "from_step" else 10)
 
 
@@ -220,7 +236,7 @@ async def test_other_arguments_after_an_edit_stop_the_task(
         scope["mesh"], vars(job)["work"] = mesh, scope["work"]
         await job.stops()
         assert await value(mesh, "s/a") in (None, {"paid": 1})
-        await job.requeue(call_done=True)
+        await job.deploy("reuse")
         assert await value(mesh, "s/a") in (None, {"paid": 1})
         assert await value(mesh, "count") in (None, 1)
 
@@ -258,9 +274,8 @@ async def test_a_handler_cannot_go_past_a_changed_call(
             await mesh.offer("job", id="job", attempts=5)
         pay, is_edited = module(tmp_path, NEW)["pay"], True
         await mesh.requeue_dead_letter("job")
-        with pytest.raises(starling.DeadLettered, match="call_changed"):
-            await mesh.result("job")
-        await mesh.requeue_dead_letter("job", call_done=False)
+        await stopped(mesh)
+        mesh.skill("job", suspend_after=0, changed={"work": "repeat"})(handle)
         assert (await mesh.result("job"), fallbacks) == ("paid", [])
         assert await value(mesh, "s/paid") == 20
 
@@ -279,7 +294,7 @@ async def test_a_receipt_gives_each_key_its_value_after_an_edit_of_the_keys(
         pay = module(tmp_path, "pay = lambda c, b, a: (c, 2, 1)\n")["pay"]
         if id is None:
             await job.stops()
-        await job.requeue(call_done=None if id else True)
+        await (job.requeue() if id else job.deploy("reuse"))
         assert job.results == [[1, 2], [3, 2, 1]]
 
 
@@ -403,6 +418,36 @@ async def test_receipts_outlive_their_run(sim: Simulation, end: str) -> None:
             await mesh.requeue_dead_letter("job")
         await mesh.result("job")
         assert await value(mesh, "count") == 1
+
+
+@pytest.mark.parametrize("is_edited", [False, True])
+@scripted
+async def test_a_call_finds_its_receipt_right_after_its_node_has_restarted(
+    sim: Simulation, tmp_path: Path, is_edited: bool
+) -> None:
+    pay, is_down = module(tmp_path, OLD)["pay"], False
+
+    async def pay_during_a_restart(mesh: Mesh) -> Any:
+        nonlocal is_down
+        if job.is_fixed and not is_down:
+            is_down = True
+            sim.kill(2)
+            asyncio.get_running_loop().call_later(0.5, sim.heal)
+        return await paying(mesh, pay)
+
+    async with starling.connect("shop", node=sim.address(2)) as mesh:
+        job = Job(mesh, pay_during_a_restart)
+        await job.fail()
+        await skip(sim, mesh)
+        if is_edited:
+            pay = module(tmp_path, NEW)["pay"]
+            mesh.skill("job", changed={"work": "reuse"})(job.handle)
+            await asyncio.sleep(1)
+        async with starling.connect("boss") as boss:
+            job.is_fixed = True
+            await boss.requeue_dead_letter("job")
+            await boss.result("job", timeout=120)
+            assert await value(boss, "s/paid") == 10
 
 
 @pytest.mark.parametrize("wait", [True, False])

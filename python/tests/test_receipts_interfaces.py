@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import subprocess
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -51,34 +52,35 @@ def test_a_blocking_transaction_returns_its_values_in_each_try(nodes: PrivateMes
         assert numbers == [[1]] * 3
 
 
-@pytest.mark.parametrize(("answer", "options"), [("yes", []), ("no", ["--dependents"])])
-def test_the_command_line_says_whether_a_changed_call_is_done(
-    nodes: PrivateMesh, answer: str, options: list[str]
-) -> None:
+@pytest.mark.parametrize("remedy", ["reuse", "repeat"])
+def test_a_changed_call_stops_a_blocking_handler(nodes: PrivateMesh, remedy: Any) -> None:
     with starling.connect_sync("shop", node=nodes.address(1), timeout=PATIENCE) as mesh:
-        build = 1
+        build, caught = 1, list[Exception]()
 
-        @mesh.skill(answer)
+        @mesh.skill(remedy)
         def count(_: None, task: BlockingTask[None]) -> None:
             def add() -> None:
                 with step_ids.marked({"build": str(build)}):
-                    mesh.add(answer, build)
+                    mesh.add(remedy, build)
                 assert build > 1
 
-            task.step("add", add)
+            try:
+                task.step("add", add)
+            except starling.Error as error:
+                caught.append(error)
 
         with pytest.raises(starling.DeadLettered):
-            mesh.offer(answer, id=answer, attempts=1)
+            mesh.offer(remedy, id=remedy, attempts=1)
         build = 10
-        assert run(nodes, "dead", "requeue", answer).returncode == 0
-        with pytest.raises(starling.DeadLettered):
-            mesh.result(answer)
-        assert "--call-done yes|no" in run(nodes, "dead", "show", answer).stdout
-        assert "yes or no" in run(nodes, "dead", "requeue", answer, "--call-done", "1").stderr
-        done = run(nodes, "dead", "requeue", answer, "--call-done", answer, *options)
-        assert done.returncode == 0, done.stderr
-        mesh.result(answer)
-        assert mesh.get(answer).value == (1 if answer == "yes" else 11)
+        mesh.requeue_dead_letter(remedy)
+        until = time.monotonic() + PATIENCE
+        while not mesh.task(remedy).diverged:
+            assert time.monotonic() < until
+            time.sleep(0.05)
+        assert 'changed={"add": "reuse"}' in run(nodes, "task", "show", remedy).stdout
+        mesh.skill(remedy, changed={"add": remedy})(count)
+        mesh.result(remedy)
+        assert (mesh.get(remedy).value, caught) == (1 if remedy == "reuse" else 11, [])
 
 
 def test_the_command_line_warns_when_an_offer_discards_steps(nodes: PrivateMesh) -> None:
