@@ -84,6 +84,8 @@ class Holding:
         if not self._path.is_known_to_node:
             return {"reason": reason_of(f"diverged: {stop.reason}")}
         diverged = {"build": self._path.build.digest, "call": stop.call, "recorded": [stop.key]}
+        if not stop.may_reuse:  # the node's own advice begins with "reuse"
+            diverged["next"] = reason_of(f"roll back, or deploy {stop.hint}")
         return {"reason": reason_of(stop.reason), "diverged": diverged}
 
     def log_warnings(self) -> None:

@@ -213,7 +213,7 @@ class Path:
             return None
         reason = mismatch_of(name, call.kind, call.asked, record.mark.get("asked"))
         if self._is_deploy(record):
-            return Stop(reason, name, name, "answers")
+            return Stop(reason, name, record.key, "answers")
         self.note_mismatch(name, reason)
         return None
 
@@ -236,6 +236,8 @@ class Path:
 
     def twin_of(self, call: Wanted) -> Recorded | None:
         """The record for which a new call must be held. `changed=` may then reuse it."""
+        if self._choices.failures_of(call.name):  # its failure was struck, so it is tried again
+            return None
         own = self.build.key_for(call.name) if self.build.changed else None
         for twin in self._twins(call):
             key = own or self.build.key_for(twin.name, twin.label)

@@ -14,6 +14,7 @@ from .choices import Choices
 from .records import Document
 
 _AUTOMATIC = re.compile(r"(.+)-([0-9a-f]{16})-\d+", re.DOTALL)
+_DIGEST = re.compile(r"[0-9a-f]{16,}(-\d+)?")
 _OF_ANOTHER_CALL = re.compile(r"/(retry|again|within)(-\d+)?$")
 
 
@@ -37,10 +38,10 @@ class Recorded:
 
     @property
     def key(self) -> str:
-        """Its entry in `changed=`, which for an agent covers all operations."""
+        """Its entry in `changed=`, which covers all tasks, and all operations of an agent."""
         if self.kind == "step" and "." in self.label:
             return f"{self.label.partition('.')[0]}.*"
-        return self.label or self.name
+        return _DIGEST.sub("*", self.label or self.name)
 
 
 def label_of(name: str) -> str:

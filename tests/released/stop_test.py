@@ -29,7 +29,7 @@ def declines(task):
 
 async def deploy(mesh, socket, id, last, **remedy):
     def worker(number):
-        return starling.connect("shop", node=f"unix:{socket}", version=str(number), timeout=PATIENCE)
+        return starling.connect(node=f"unix:{socket}", version=str(number), timeout=PATIENCE)
 
     async with worker(1) as old:
         old.skill(id, suspend_after=0)(release(1))
