@@ -179,12 +179,12 @@ target_sources(starling_cli PRIVATE
   task_steps/inspection.cpp
   task_steps/owned_commands.cpp
   task_steps/run_log.cpp
+  task_steps/run_requests.cpp
   task_steps/slot_loan.cpp
   task_steps/step_client.cpp
   task_steps/step_command.cpp
   task_steps/step_input.cpp
   task_steps/step_process.cpp
-  task_steps/step_requests.cpp
   task_steps/texts.cpp
   terminal.cpp
   texts.cpp

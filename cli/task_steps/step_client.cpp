@@ -2,6 +2,7 @@
 
 #include "cli/task_steps/block_guard.hpp"
 #include "cli/task_steps/block_log.hpp"
+#include "cli/task_steps/slot_loan.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
@@ -51,15 +52,16 @@ Result<std::string> StepClient::node_path() {
 Result<void> StepClient::guard(const std::string& name, bool begins_block) {
     if (log_.last("entered").is_null() || !text_at(enclosing_try(), "step").empty()) return {};
     if (log_.has("stopping", {})) return program_is_stopping();
-    defer_sigterm();
-    return guard_blocks(log_, name, begins_block, *terminal_, [this](auto time) { rest(time); });
+    RunRequests::defer_sigterm();
+    return guard_blocks(log_, name, begins_block, *terminal_,
+                        [this](auto time) { requests().rest(time); });
 }
 
 // I1.
 Result<void> StepClient::claim(std::string_view kind, const std::string& name) {
     if (log_.has("stopping", {})) return program_is_stopping();
     if (auto valid = StepOptions().check(name); !valid) return valid;
-    defer_sigterm();
+    RunRequests::defer_sigterm();
     const bool is_free = log_.claim(name);
     const bool is_open_wait = kind == "step" && log_.has("opened", name);
     const Value ended = log_.last(RunLog::kind_for("ended", name));
@@ -82,7 +84,8 @@ std::optional<Value> StepClient::earlier_failure(const std::string& name) {
         auto earlier = choices().take_earlier(name);
         if (!earlier || text_at(*earlier, "how") == "failed") return earlier;
         const auto pin = RunLog::pin();
-        rest(std::chrono::milliseconds(number_at(*earlier, "open_ms")) + given_up_patience);
+        requests().rest(std::chrono::milliseconds(number_at(*earlier, "open_ms")) +
+                        given_up_patience);
         choices().note("struck", name);
     }
 }
@@ -193,18 +196,20 @@ void StepClient::list_after_rejection(const std::string& name, bool is_skipped) 
         {"task", at(award, "id")}, {"epoch", at(award, "epoch")}, {"chunks", std::move(chunks)}};
     const std::string request =
         http_request_text("POST", "/v1/output", json_text(Value::Map{{"runs", Value::List{run}}}));
-    for (Pauses pauses; log_.last("award") == award; rest(pauses.next())) {
-        if (const auto report = send(award, request, {}); report || !passes(report.error())) return;
+    for (Pauses pauses; log_.last("award") == award; requests().rest(pauses.next())) {
+        if (const auto report = requests().send(award, request, {});
+            report || !passes(report.error()))
+            return;
     }
 }
 
 Result<BegunStep> StepClient::begin_anew(const std::string& name) {
     hand_over_if_draining();
     note_began(name, "step");
-    auto variables = await_lock_leases(log_, name, [this](auto time) { rest(time); });
+    auto variables = await_lock_leases(log_, name, [this](auto time) { requests().rest(time); });
     if (!variables) return fail(name, variables.error());
     const auto setback = choices().last_setback(name);
-    const auto report = post("begin", {{"steps", Value::List{name}}}, {}, setback);
+    const auto report = requests().post("begin", {{"steps", Value::List{name}}}, {}, setback);
     if (!report) return fail(name, report.error());
     if (setback) choices().take_strikes(*report, *setback);
     const Value& refusal = at(at(*report, "refused")[0], "error");
@@ -237,13 +242,13 @@ void StepClient::hand_over_if_draining() {
     log_.release(RunLog::Mark::step);
     while (!log_.is_held(RunLog::Mark::pin)) {
         if (!log_.is_held(RunLog::Mark::step)) log_.tell_worker("idle", {});
-        rest(run_log_interval);
+        requests().rest(run_log_interval);
     }
     log_.hold(RunLog::Mark::step);
 }
 
 Result<std::optional<Value>> StepClient::look_up(const std::string& name) {
-    const auto report = post("await", {{"names", Value::List{name}}, {"idle", false}});
+    const auto report = requests().post("await", {{"names", Value::List{name}}, {"idle", false}});
     if (!report && report.error().name == "wait_unknown") return std::nullopt;
     if (!report) return tl::unexpected(report.error());
     const Value& step = at(*report, "steps")[0];
@@ -265,7 +270,7 @@ Result<Value> StepClient::record(const std::string& name, Value value, bool has_
         body["took_ms"] =
             std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - since_).count();
     }
-    const auto report = post("step", std::move(body));
+    const auto report = requests().post("step", std::move(body));
     if (report) {
         note_ended(name);
         note_last(name, {});
@@ -281,7 +286,7 @@ Result<Value> StepClient::record(const std::string& name, Value value, bool has_
 
 Result<void> StepClient::save(const Value& value) {
     log_.hold(RunLog::Mark::step);
-    const auto report = post("save", {{"value", value}});
+    const auto report = requests().post("save", {{"value", value}});
     if (!report) return tl::unexpected(report.error());
     if (auto copied = log_.replace_saved(value); !copied) return copied;
     // A script that has not read the saved value would start from the top.
@@ -337,9 +342,9 @@ Result<void> StepClient::release(const std::string& name, Value value) {
                        "key or the limit");
     }
     if (text_at(value, "kind") == "lock")
-        release_lock_lease(log_, opening, [this](auto time) { rest(time); });
+        release_lock_lease(log_, opening, [this](auto time) { requests().rest(time); });
     choices().note("released", opening, {{"value", std::move(value)}});
-    return post("begin", {}).map([&](const Value&) {
+    return requests().post("begin", {}).map([&](const Value&) {
         BlockLog(log_).leave(name);
         log_.append("released", opening);
     });
@@ -348,12 +353,12 @@ Result<void> StepClient::release(const std::string& name, Value value) {
 Result<Value> StepClient::await_end(const Value::Map& fields) {
     const std::string name = text_at(fields, "name");
     while (true) {
-        auto report = post("wait", fields);
+        auto report = requests().post("wait", fields);
         if (report) log_.append("opened", name);
         while (report && list_at(*report, "steps").empty()) report = await(name);
         if (report) return at(*report, "steps")[0];
         if (report.error().name != "wait_unknown") return report;
-        rest(run_log_interval);  // a later award has to open the wait again
+        requests().rest(run_log_interval);  // a later award has to open the wait again
     }
 }
 
@@ -366,9 +371,9 @@ Result<Value> StepClient::await(const std::string& name) {
     const auto suspend_by = by.count() == 0 ? Clock::time_point::max() : Clock::time_point(by);
     const bool is_idle = !log_.is_held(RunLog::Mark::step);
     std::size_t seen = log_.size();
-    if (choices().has_unsent_gave_up(award)) return post("begin", {});
+    if (choices().has_unsent_gave_up(award)) return requests().post("begin", {});
     auto quiet_since = Clock::now();
-    return post("await", {{"names", Value::List{name}}, {"idle", is_idle}}, [&] {
+    return requests().post("await", {{"names", Value::List{name}}, {"idle", is_idle}}, [&] {
         if (is_idle == log_.is_held(RunLog::Mark::step)) return true;
         const std::size_t size = log_.size();
         if (size != seen && choices().has_unsent_gave_up(award)) return true;

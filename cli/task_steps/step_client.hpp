@@ -18,14 +18,13 @@
 
 #include "cli/task_steps/choice_log.hpp"
 #include "cli/task_steps/run_log.hpp"
+#include "cli/task_steps/run_requests.hpp"
 #include "cli/terminal.hpp"
 #include <starling/error.hpp>
 #include <starling/value.hpp>
 
 #include <chrono>
-#include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -57,8 +56,9 @@ public:
     [[nodiscard]] Result<BegunStep> begin_step(const std::string& name, std::uint32_t attempts);
 
     // Whether SIGTERM has arrived. The output of a command that is stopped must not be recorded.
-    [[nodiscard]] static bool is_signalled();
-    void end_if_signalled();
+    [[nodiscard]] static bool is_signalled() { return RunRequests::is_signalled(); }
+
+    void end_if_signalled() { requests().end_if_signalled(); }
 
     [[nodiscard]] bool has_lost_lock() { return log_.has("lease_lost", {}); }
 
@@ -89,13 +89,14 @@ public:
 
 private:
     using Clock = std::chrono::steady_clock;
-    using Interrupts = std::function<bool()>;  // true ends the request with an empty report
-
-    static constexpr std::chrono::milliseconds run_log_interval{100};
 
     StepClient(RunLog log, Terminal& terminal) : log_(std::move(log)), terminal_(&terminal) {}
 
     [[nodiscard]] ChoiceLog choices() { return ChoiceLog(log_); }
+
+    [[nodiscard]] RunRequests requests() {
+        return {log_, *terminal_, [this] { note_gave_up(); }};
+    }
 
     [[nodiscard]] Result<void> guard(const std::string& name, bool begins_block = false);
     [[nodiscard]] Result<void> claim(std::string_view kind, const std::string& name);
@@ -112,17 +113,6 @@ private:
     [[nodiscard]] Result<Value> await_end(const Value::Map& fields);
     [[nodiscard]] Result<std::optional<Value>> look_up(const std::string& name);
     [[nodiscard]] Result<Value> await(const std::string& name);
-
-    static void defer_sigterm();
-    // `repeated` is as for ChoiceLog::add_to.
-    [[nodiscard]] Result<Value> post(std::string_view action, Value::Map body,
-                                     const Interrupts& interrupts = {},
-                                     std::optional<std::size_t> repeated = {});
-    [[nodiscard]] Result<Value> send(const Value& award, const std::string& request,
-                                     const Interrupts& interrupts);
-    void await_next_award(const Value& award);
-    void rest(std::chrono::milliseconds duration);
-    void end_if_stopped();
 
     RunLog log_;
     Terminal* terminal_;

@@ -1,6 +1,7 @@
-// The part of StepClient that repeats a request until it counts, or until the program is stopped.
+#include "cli/task_steps/run_requests.hpp"
+
+#include "cli/task_steps/choice_log.hpp"
 #include "cli/task_steps/slot_loan.hpp"
-#include "cli/task_steps/step_client.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
 #include "server/documents/fields.hpp"
@@ -29,7 +30,7 @@ std::atomic<pid_t> sigterm_sender{-1};
 }  // namespace
 
 // For end_if_stopped(), which has to know who sent the signal first.
-void StepClient::defer_sigterm() {
+void RunRequests::defer_sigterm() {
     struct sigaction action {};
 
     action.sa_flags = SA_SIGINFO | SA_RESTART;
@@ -39,8 +40,8 @@ void StepClient::defer_sigterm() {
     ::sigaction(SIGTERM, &action, nullptr);
 }
 
-Result<Value> StepClient::post(std::string_view action, Value::Map body,
-                               const Interrupts& interrupts, std::optional<std::size_t> repeated) {
+Result<Value> RunRequests::post(std::string_view action, Value::Map body,
+                                const Interrupts& interrupts, std::optional<std::size_t> repeated) {
     defer_sigterm();
     Pauses pauses;
     SlotLoan loan(log_);
@@ -52,28 +53,27 @@ Result<Value> StepClient::post(std::string_view action, Value::Map body,
     while (true) {
         const Value award = log_.last("award");
         body["epoch"] = at(award, "epoch");
-        const std::size_t sent = choices().add_to(body, award, repeated);
+        const std::size_t sent = ChoiceLog(log_).add_to(body, award, repeated);
         const std::string target = fmt::format("/v1/tasks/{}/{}", text_at(award, "id"), action);
         auto report = send(award, http_request_text("POST", target, json_text(body)),
                            interrupts ? interrupts : lends);
         const bool is_last = report ? flag_at(*report, "counts") : !passes(report.error());
         if (report && flag_at(*report, "interrupted")) return report;
-        if (report && flag_at(*report, "counts")) choices().acknowledge(award, sent);
+        if (report && flag_at(*report, "counts")) ChoiceLog(log_).acknowledge(award, sent);
         while (is_last && !loan.reclaim()) rest(SlotLoan::interval);
         if (is_last) return report;
         if (report) {
             await_next_award(award);
             continue;
         }
-        if (!std::exchange(has_warned, true))
-            terminal_->note(report.error().message + "; retrying");
+        if (!std::exchange(has_warned, true)) terminal_.note(report.error().message + "; retrying");
         rest(pauses.next());
     }
 }
 
 // The request has no deadline, because the node answers only when it has a quorum.
-Result<Value> StepClient::send(const Value& award, const std::string& request,
-                               const Interrupts& interrupts) {
+Result<Value> RunRequests::send(const Value& award, const std::string& request,
+                                const Interrupts& interrupts) {
     const auto path = path_of_award(award);
     if (!path) return tl::unexpected(path.error());
     std::optional<Result<HttpReply>> reply;
@@ -91,7 +91,7 @@ Result<Value> StepClient::send(const Value& award, const std::string& request,
     return document_of(*reply);
 }
 
-void StepClient::await_next_award(const Value& award) {
+void RunRequests::await_next_award(const Value& award) {
     auto until = Clock::now() + next_award_within;
     while (log_.last("award") == award) {
         rest(run_log_interval);
@@ -101,26 +101,26 @@ void StepClient::await_next_award(const Value& award) {
     }
 }
 
-void StepClient::rest(std::chrono::milliseconds duration) {
+void RunRequests::rest(std::chrono::milliseconds duration) {
     for (; duration.count() > 0; duration -= run_log_interval) {
         std::this_thread::sleep_for(std::min(duration, run_log_interval));
         end_if_stopped();
     }
 }
 
-bool StepClient::is_signalled() {
+bool RunRequests::is_signalled() {
     return sigterm_sender >= 0;
 }
 
-void StepClient::end_if_signalled() {
+void RunRequests::end_if_signalled() {
     if (!is_signalled()) return;
-    if (sigterm_sender != log_.worker()) note_gave_up();
+    if (sigterm_sender != log_.worker()) on_given_up_();
     ::_exit(128 + SIGTERM);
 }
 
-// I2. A shell that traps SIGTERM would go on as soon as this command exits. The worker kills only
+// A shell that traps SIGTERM would go on as soon as this command exits. The worker kills only
 // the program's own process group, and a wrapper such as timeout makes another one.
-void StepClient::end_if_stopped() {
+void RunRequests::end_if_stopped() {
     const pid_t sender = sigterm_sender;
     const bool is_running = log_.is_held(RunLog::Mark::program);
     if (is_running && sender < 0) return;
