@@ -69,7 +69,9 @@ TaskOffer full_offer(Three& mesh) {
                           .at_ms = 1,
                           .after = {earlier->id},
                           .when = TaskWhen::ended,
-                          .check = "verify"};
+                          .check = "verify",
+                          .retry_for = 5min,
+                          .order_key = "chat-7"};
     const auto given = fields_of(offer);
     const auto defaults = fields_of(TaskOffer{});
     for (std::size_t i = 0; i < given.size(); ++i) {
