@@ -128,9 +128,10 @@ export function Transcript({ task, messages }: { task: Api.Task; messages: Messa
   }
   const missing = stepsToLoad(task).filter((step) => !messages.has(keyOf(step))).length;
   const unlisted = repliesIn(unlistedRequests(task).map((step) => messages.get(keyOf(step))));
+  const earlier = plural(unlisted.length, "earlier response");
   const note =
     `These are the messages of the last ${steps.length} of ${count(step_count)} steps. ` +
-    `The totals also include ${plural(unlisted.length, "earlier response")} of the same agent runs.`;
+    `The totals also include ${earlier} of the same agent runs.`;
   return (
     <TranscriptCard
       hint={missing > 0 ? `loading ${plural(missing, "more step")}…` : undefined}
