@@ -45,7 +45,8 @@ SECTIONS = {
     "claims",
     "Agents": "agents, session",
     "Tools for language models": "tools",
-    "Tasks": "tasks, task-locks, serve, output, GET /v1/watch/output/{task}, dead-letters, pauses",
+    "Tasks": "tasks, task-locks, skills, serve, output, GET /v1/watch/output/{task}, "
+    "dead-letters, pauses",
     "Schedules": "schedules",
     "Asks": "ask, ask-all",
     "Votes and questions": "votes, questions, consultations",
