@@ -124,6 +124,7 @@ nav:
           - internals/design/tasks.md
           - internals/design/steps.md
           - internals/design/choices.md
+          - internals/design/deploys.md
           - internals/design/output.md
           - internals/design/bids.md
           - internals/design/events.md

@@ -83,7 +83,9 @@ class Path:
         self, assignment: Document, steps: dict[str, Document], choices: Choices, build: Build
     ) -> None:
         self.build = build
-        self.is_known_to_node = "path" in assignment.get("replay", ())
+        replay = assignment.get("replay") or {}
+        self.is_known_to_node = "path" in replay
+        self._last_build: str = replay.get("build", "")
         self.stop: Stop | None = None
         self.added: list[str] = []  # the new calls before the newest recorded one
         self.applied: set[str] = set()  # the entries of `changed=` that this run has needed
@@ -266,10 +268,11 @@ class Path:
 
     def stop_inside(self, step: str, reason: str) -> Stop:
         """The node has refused a call of this step, because of the receipt of other code."""
-        record = self._calls.get(step)
-        if record is not None and not self._is_deploy(record):  # such as an upgraded library
+        struck = Recorded(step, "step", {}, self._last_build, label=label_of(step))
+        record = self._calls.get(step, struck)
+        if not self._is_deploy(record):  # such as an upgraded library
             reason += "; the build is the same, so a rollback needs another Agent(version=)"
-        return Stop(reason, step, record.key if record else step)
+        return Stop(reason, step, record.key)
 
     def admit(self, call: Wanted) -> None:
         """A new call goes ahead."""

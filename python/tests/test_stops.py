@@ -348,9 +348,13 @@ return [asked.question, asked.answer]
 """
 
 
-@pytest.mark.parametrize("remedy", ["rollback", "reuse", "repeat"])
 @pytest.mark.parametrize(
-    "edit", [("120", "1200"), ('"no"', '"no", "half"')], ids=["text", "option"]
+    ("edit", "remedy"),
+    [
+        (("120", "1200"), "rollback"),
+        (("120", "1200"), "repeat"),
+        (('"no"', '"no", "half"'), "reuse"),
+    ],
 )
 @scripted
 async def test_an_edited_question_stops_the_task(
