@@ -137,7 +137,7 @@ async function checkLargeTask({ mesh, check }: Group, tab: Tab): Promise<void> {
     await totals(tab, /Responses111Tool calls111Input tokens111,000/);
     await tab.reads(/dumpreturned 3\.\d MiB.*last 256 of 1,000 steps/s);
     await tab.page.getByRole("button", { name: "a.dump" }).click();
-    const offers = tab.page.getByRole("button", { name: /^Download all 3,\d+,\d+ characters/ });
+    const offers = tab.page.getByRole("button", { name: /^Download all 4,000,\d+ characters/ });
     await offers.waitFor();
     assert.ok((await tab.page.locator(".details").innerText()).length < 20_000);
     const download = tab.page.waitForEvent("download");
