@@ -186,10 +186,10 @@ void add_reads(CallTable& table) {
     table.allow(reader | writer, RegisterGetAsk{"pay/register", 1s});
     table.allow(reader | ruler, KeyRuleAsk{pay}, PolicyCheckAsk{});
     table.allow(reader, MemberEventsAsk{}, TaskListAsk{}, TaskSearchAsk{}, DeadLetterListAsk{},
-                DeadLetterShowAsk{"dead"}, TaskStepAsk{"dead", "a"}, DecideListAsk{},
-                FeatureValuesAsk{"f"}, QuestionListAsk{}, CauseMapAsk{}, AuditAsk{},
-                ScheduleListAsk{}, OverviewAsk{}, FeedAsk{}, WhyAsk{{"letter"}}, WhyAsk{{"asked"}},
-                FindAsk{"letter"});
+                DeadLetterShowAsk{"dead"}, TaskStepAsk{"dead", "a"}, TaskReplayAsk{"dead"},
+                DecideListAsk{}, FeatureValuesAsk{"f"}, QuestionListAsk{}, CauseMapAsk{},
+                AuditAsk{}, ScheduleListAsk{}, OverviewAsk{}, FeedAsk{}, WhyAsk{{"letter"}},
+                WhyAsk{{"asked"}}, FindAsk{"letter"});
     table.allow(reader | worker, AgentsAsk{}, TaskShowAsk{"dead"}, TaskWatchAsk{"dead"},
                 ClaimListAsk{}, DecideShowAsk{"pay/up", false, 1s}, FeatureListAsk{},
                 FeatureGetAsk{{"f", "x"}}, LimitShowAsk{}, LimitListAsk{}, QuestionFindAsk{"asked"},
