@@ -167,7 +167,7 @@ def _attributes(value: Any) -> Any:
 
 def _outline_of_object(value: Any, room: int) -> Any:
     """Records count by their fields. Clients and other objects have state, so only their class."""
-    kind = type(value)
+    kind: Any = type(value)
     parts: Any = ()
     if kind is functools.partial:
         parts = value.func, value.args, value.keywords
