@@ -7,18 +7,26 @@ where an earlier run went on to a fallback. Either would make both take effect.
 from __future__ import annotations
 
 import shlex
-from typing import TYPE_CHECKING
+from typing import Protocol
 
+from .choices import Choices
+from .delivery import Link
+from .failures import Failures
 from .records import Document
 from .runs import reason_of
-
-if TYPE_CHECKING:
-    from .step_log import StepLog
 
 NO_CALL = "starling/none"  # a failure that names this strikes nothing that was built on
 
 
-def report_if_misled(log: StepLog, error: BaseException) -> Document | None:
+class _StepLog(Protocol):
+    choices: Choices
+    failures: Failures
+    link: Link
+
+    async def flush(self) -> None: ...
+
+
+def report_if_misled(log: _StepLog, error: BaseException) -> Document | None:
     """The fields for /fail, if `error` has left a step or the handler before its fallback."""
     for failure in log.failures.behind(error):
         for name in failure.names:
@@ -28,13 +36,13 @@ def report_if_misled(log: StepLog, error: BaseException) -> Document | None:
     return None
 
 
-def end_if_misled(log: StepLog, error: BaseException) -> None:
+def end_if_misled(log: _StepLog, error: BaseException) -> None:
     """The function of a step has raised `error`."""
     if report := report_if_misled(log, error):
         log.link.locks.end_run("fail", report)
 
 
-async def check_next_try(log: StepLog, name: str) -> None:
+async def check_next_try(log: _StepLog, name: str) -> None:
     """Comes before a call whose name has failed before."""
     choices = log.choices
     if choices.awaits_strikes(name):
