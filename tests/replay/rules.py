@@ -15,10 +15,10 @@ from __future__ import annotations
 import argparse
 import asyncio
 import importlib
+import json
 import logging
 import os
 import re
-import signal
 import subprocess
 import sys
 from collections import Counter
@@ -62,9 +62,12 @@ class Trial:
 
     async def play(self, client: starling.Mesh) -> None:
         case = self.case
+        # A task that crashes must not move to the second worker just before that is killed too.
+        require = None if "decline" in json.dumps(case.handler) else '.agent == "first"'
         await client.offer(
             self.worker, case.payload(self.ledger), id=self.id, wait=False, attempts=case.attempts,
-            backoff_min=0.001, backoff_max=0.001, check="review" if case.rejections else None)
+            backoff_min=0.001, backoff_max=0.001, require=require,
+            check="review" if case.rejections else None)
         while not self.has_ended:
             try:
                 self.result = (await client.result(self.id, timeout=PATIENCE)).strip()
@@ -126,14 +129,11 @@ async def supervise(command: list[str], mesh: PrivateMesh, trials: list[Trial]) 
                 await asyncio.sleep(LOOK)
             for each in trials:
                 each.crashes += each.awaits_crash
-            for worker in workers:  # or one would begin the tasks of the other before it dies
-                worker.send_signal(signal.SIGSTOP)
-                os.waitid(os.P_PID, worker.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
         names = ["first"]
 
 
 def commands_of(mesh: PrivateMesh, cpp: str) -> dict[tuple[str, ...], list[str]]:
-    run = [mesh.program, "run", "--skill", "shell", "--as", "NAME", "--slots", "16"]
+    run = [mesh.program, "run", "--skill", "shell", "--as", "NAME", "--slots", "64"]
     script = 'read -r data; data=${data##*\\"number\\":}; exec sh "$0/${data%%[,\\}]*}.sh"'
     module = str(mesh.directory / "handlers/ruled.py")
     return {

@@ -36,11 +36,11 @@ from rules_python import CAUGHT, Ledger
 agent = starling.Agent(sys.argv[1] if __name__ == "__main__" else "unused")
 """
 FOOTER = """
-@agent.skill("asyncio", slots=16, suspend_after=0)
+@agent.skill("asyncio", slots=64, suspend_after=0)
 async def with_asyncio(data, task):
     return await globals()[f"asyncio_{data['number']}"](data, task)
 
-@agent.skill("blocking", slots=16, suspend_after=0)
+@agent.skill("blocking", slots=64, suspend_after=0)
 def with_threads(data, task):
     return globals()[f"blocking_{data['number']}"](data, task)
 
