@@ -4,8 +4,8 @@
 //    └──> stored ──room──> coming ──┘
 //
 // A line holds the tasks that are interchangeable for the order: those with one skill, priority,
-// `require` and tenant, which the same builds have stopped. Its first tasks are present, which means
-// that they look for a worker.
+// `require` and tenant, which the same builds have stopped. Its first tasks are present, which
+// means that they look for a worker.
 //
 // Invariants:
 //   I1  A line whose tasks cannot run delays no other line.

@@ -123,8 +123,8 @@ void report_when_settled(const Serving& request, Ask ask) {
     steps.when_ready(*run, std::move(report), request.turn);
 }
 
-// Ends a run that has met a call in doubt, however its handler has ended. Other code stops the task,
-// and missing receipts dead-letter it.
+// Ends a run that has met a call in doubt, however its handler has ended. Other code stops the
+// task, and missing receipts dead-letter it.
 template <class Ask>
 bool ends_in_doubt(const Serving& request, const Ask& ask) {
     const auto award = award_of(ask.award);
