@@ -128,8 +128,8 @@ struct STARLING_EXPORT BeginReport {
     std::vector<StepKey> keys{};    // of the steps that may begin
     std::vector<TaskStep> steps{};  // the calls that have already ended, the earliest first
     std::vector<RefusedCall> refused{};
-    // The nested calls that the request's failed or cancelled steps have struck, each with the number
-    // of that step's choice. `failed`: the call has lost all its choices. `gave_up`: only that one.
+    // The nested calls that the request's failed or cancelled steps have struck, each with the
+    // number of that step's choice. `failed`: the call lost all choices. `gave_up`: only that one.
     std::vector<TaskChoice> struck{};
 };
 
@@ -196,8 +196,8 @@ namespace calls {
 [[nodiscard]] STARLING_EXPORT Request<TaskStep> task_step(const std::string& id,
                                                           const std::string& name);
 
-// Returns the assignment that the next run of an unfinished or dead-lettered task would get, without
-// an epoch. It changes nothing. Errors: task_not_found, no_quorum, upgrade_needed.
+// Returns the assignment that the next run of an unfinished or dead-lettered task would get,
+// without an epoch. It changes nothing. Errors: task_not_found, no_quorum, upgrade_needed.
 [[nodiscard]] STARLING_EXPORT Request<Assignment> task_replay(const std::string& id);
 
 // Requeues a dead letter, which forgets this call, the steps that enclose it, and all calls that

@@ -7,7 +7,7 @@
 //   I1  A slot has at most one task, and a serve call has `slots` slots of its own.
 //   I2  While a task waits for tasks that it offered, its serve call has exactly one slot more.
 //       Without that slot, tasks of one skill could wait for each other for ever.
-//   I3  The auctions learn that a slot was removed, or a loan has ended, at the next report_removed().
+//   I3  The auctions learn of a removed slot, or an ended loan, at the next report_removed().
 //   I4  A slot that becomes free takes no task while its serve call has a slot too many.
 //   I5  A run that only awaits the voters has a loan too, so that tasks without a quorum still get
 //       a slot in a partition.
