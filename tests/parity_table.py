@@ -33,6 +33,8 @@ NO_REPLAY = Gap("It needs a handler that runs again from the top, and a model on
 RARE_FOR_MODELS = Gap("Models rarely need it, and every tool costs tokens in every conversation.")
 BY_SIGNAL = Gap("The process that owns the node drains it on SIGTERM.")
 BY_STRICT_KEYS = Gap("A strict key with `if_version` does the same for a model.")
+ONLY_PYTHON_MARKS = Gap("Only Python marks its calls, so a script has nothing to compare.")
+BY_REPLAY = Gap("`python -m starling replay` reads it, and checks new code against it.")
 NO_FILES = Gap("A simulated node has no files.")
 ON_DISCONNECT = Gap("The node does this when a worker that has drained disconnects.")
 REPLACED = Gap("It remains for C++ programs of 6ab1d7b, which acknowledged messages with it.")
@@ -389,16 +391,17 @@ TABLE = [
         "GET /v1/dead-letters, GET /v1/dead-letters/{task}", "dead ls, dead show",
         "dead_letters, dead_letter", "task_list, task_show"),
     row("Requeue or drop one", "DeadLetterRequeueAsk DeadLetterDropAsk",
-        "requeue_dead_letter, requeue_from_step, requeue, drop_dead_letter",
+        "requeue_dead_letter, requeue_from_step, drop_dead_letter",
         "POST /v1/dead-letters/{task}/requeue, DELETE /v1/dead-letters/{task}",
         "dead requeue, dead drop", "requeue_dead_letter, drop_dead_letter", NOT_FOR_MODELS),
     row("Read the whole value of a step", "TaskStepAsk", "task_step", "GET /v1/tasks/{task}/step",
         "task show --step", "task_step", RARE_FOR_MODELS),
-    row("Requeue one with its dependents", "GraphRequeueAsk",
-        "requeue_with_dependents, requeue_graph",
+    row("Requeue one with its dependents", "GraphRequeueAsk", "requeue_with_dependents",
         "POST /v1/dead-letters/{task}/requeue-graph", "dead requeue --dependents",
         "requeue_dead_letter", NOT_FOR_MODELS),
     row("Wake suspended tasks", "TaskWakeAsk", "wake_task, wake_skill",
         "POST /v1/tasks/{task}/wake, POST /v1/skills/{skill}/wake", "task wake", "wake",
         NOT_FOR_MODELS),
+    row("Read the assignment of a task's next run", "TaskReplayAsk", "task_replay",
+        "GET /v1/tasks/{task}/replay", ONLY_PYTHON_MARKS, BY_REPLAY, NO_REPLAY),
 ]

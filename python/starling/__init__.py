@@ -116,7 +116,6 @@ from .search import Hit as Hit
 from .sql import Row as Row
 from .sql import Rows as Rows
 from .step_pools import bound as bound
-from .task import HumanAnswer as HumanAnswer
 from .task import Task as Task
 from .task import current_task as current_task
 from .task_blocks import HeldLock as HeldLock

@@ -253,7 +253,8 @@ async def test_stream_appends_and_replaces_the_output(mesh: PrivateMesh, urls: l
                 await control.set(f"heard/{text}", True)
                 ends.append(update.last_chunk)
     assert text == "try 2."
-    assert ends[-1] and not any(ends[:-1])
+    assert ends[-1]
+    assert not any(ends[:-1])
 
 
 async def test_input_requests_are_answered_at_either_gateway(urls: list[str]) -> None:

@@ -67,7 +67,7 @@ async def test_only_the_deadly_task_is_dead_lettered(sim: Simulation) -> None:
     notes = supervise(sim)
     async with starling.connect("boss") as mesh:
         # Together they outlast the limit of each, which begins when its handler does.
-        await offer_beside_deadly(mesh, dict.fromkeys("abc", {"takes": 20}), run_limit=21)
+        await offer_beside_deadly(mesh, {name: {"takes": 20} for name in "abc"}, run_limit=21)
         for name in "abc":
             await mesh.result(name)
         with pytest.raises(starling.DeadLettered):

@@ -91,6 +91,7 @@ def test_chunks_leave_while_an_async_handler_blocks(dev):
                     await task.emit("token")
                     if heard.wait(0.05):
                         return "heard"
+                return "unheard"
 
             await mesh.result("blocks")
 

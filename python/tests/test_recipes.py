@@ -84,4 +84,6 @@ async def test_debouncing_saves_the_last_edit_and_no_edit_twice(sim):
         for id in tasks:
             await mesh.result(id)
     edits = [edit for _, edit in sorted(taken)]
-    assert len(edits) == len(tasks) and edits == sorted(set(edits)) and edits[-1] == 7
+    assert len(edits) == len(tasks)
+    assert edits == sorted(set(edits))
+    assert edits[-1] == 7

@@ -379,6 +379,12 @@ def steps(ask):
     ask("POST /v1/tasks/{task}/wait", task, **run, name="paid", kind="event", types=["paid"])
     assert ask("POST /v1/tasks/{task}/await", task, **run, names=[TEXT])["steps"][0]["name"] == TEXT
     assert ask("POST /v1/tasks/{task}/suspend", task, **run, names=["paid"])["counts"]
+    assert ask("GET /v1/tasks/{task}/replay", task)["saved"] == TEXT
+    assert ask("POST /v1/skills/{skill}/wake", "nobody")["tasks"] == []
+    assert ask("POST /v1/tasks/{task}/wake", task)["tasks"] == [task]
+    run = {"epoch": worker("task")["epoch"]}
+    ask("POST /v1/tasks/{task}/wait", task, **run, name="paid", kind="event", types=["paid"])
+    assert ask("POST /v1/tasks/{task}/suspend", task, **run, names=["paid"])["counts"]
     ask("POST /v1/events", type="paid")
     resumed = worker("task")
     assert (len(resumed["steps"]), resumed["saved"]) == (2, TEXT), resumed
