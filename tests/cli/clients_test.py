@@ -380,8 +380,8 @@ def steps(ask):
     assert ask("POST /v1/tasks/{task}/await", task, **run, names=[TEXT])["steps"][0]["name"] == TEXT
     assert ask("POST /v1/tasks/{task}/suspend", task, **run, names=["paid"])["counts"]
     assert ask("GET /v1/tasks/{task}/replay", task)["saved"] == TEXT
-    assert ask("POST /v1/skills/{skill}/wake", "nobody")["tasks"] == []
-    assert ask("POST /v1/tasks/{task}/wake", task)["tasks"] == [task]
+    assert ask("POST /v1/skills/{skill}/wake", "nobody")["items"] == []
+    assert ask("POST /v1/tasks/{task}/wake", task)["items"] == [task]
     run = {"epoch": worker("task")["epoch"]}
     ask("POST /v1/tasks/{task}/wait", task, **run, name="paid", kind="event", types=["paid"])
     assert ask("POST /v1/tasks/{task}/suspend", task, **run, names=["paid"])["counts"]
