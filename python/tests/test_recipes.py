@@ -87,3 +87,15 @@ async def test_debouncing_saves_the_last_edit_and_no_edit_twice(sim):
     assert len(edits) == len(tasks)
     assert edits == sorted(set(edits))
     assert edits[-1] == 7
+
+
+@simulate(seeds=1, policy={"records": {"jobs/": {"strict": True}}})
+async def test_an_edit_after_a_cancelled_save_is_saved(sim):
+    taken = []
+    sim.fake(f"{__name__}:saved", lambda pair: taken.append(pair[1]))
+    async with starling.connect("client", timeout=120) as mesh:
+        start(sim)
+        debounce = recipe("Debounce", mesh)["debounce"]
+        await mesh.cancel_task((await debounce("draft", "dropped", 600)).id)
+        await mesh.result((await debounce("draft", "kept", 2)).id)
+    assert set(taken) == {"kept"}
