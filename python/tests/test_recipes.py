@@ -96,6 +96,6 @@ async def test_an_edit_after_a_cancelled_save_is_saved(sim):
     async with starling.connect("client", timeout=120) as mesh:
         start(sim)
         debounce = recipe("Debounce", mesh)["debounce"]
-        await mesh.cancel_task((await debounce("draft", "dropped", 600)).id)
+        await mesh.cancel((await debounce("draft", "dropped", 600)).id)
         await mesh.result((await debounce("draft", "kept", 2)).id)
     assert set(taken) == {"kept"}
