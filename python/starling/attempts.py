@@ -35,7 +35,7 @@ from .local_node import LAST_PAUSE, LocalNode, log
 from .lock_yielding import LockYielding
 from .named_errors import TimedOut
 from .path import Stop
-from .quorum_waits import QuorumWaits
+from .quorum_waits import QuorumWaits, QuorumWatch
 from .records import Document
 from .run_locks import RunLocks
 from .runs import Run, in_loop
@@ -72,6 +72,7 @@ class Attempt:
         assignment: Document,
         run: Run,
         slots: Slots,
+        watch: QuorumWatch,
         stop: Callable[[Run, str], None],
     ) -> None:
         self.task: str = assignment["id"]
@@ -87,7 +88,7 @@ class Attempt:
         self.output: RunOutput | None = None  # once the handler has emitted, or after a rejection
         self.is_saving = False  # then it is not known which chunks a new award would need
         self.locks = RunLocks(node, run, stop)
-        self._quorum = QuorumWaits(self, node)
+        self._quorum = QuorumWaits(self, node, watch)
         self._awaits = AwaitCalls(self.delivery)
         self._node = node
         self._loop = asyncio.get_running_loop()

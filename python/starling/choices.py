@@ -15,7 +15,7 @@ from collections.abc import Iterable, Set
 from typing import Any
 
 from .records import Document
-from .values import to_json
+from .values import PlainList, to_json
 
 BATCH_MAX = 1000  # choices in one request
 BATCH_BYTES = 256 * 1024
@@ -58,6 +58,7 @@ class Choices:
         self._own: list[Document] = []
         self._droppable: set[int] = set()  # by number
         self._sent = self._acknowledged = self._urgent = 0  # lengths of prefixes of `_own`
+        self._is_plain = True  # no own choice has a value of the application
         for each in said("keys", ()):
             self._keys[each["name"]] = each["key"]
             self._failures[each["name"]] = each.get("failures", 0)
@@ -191,18 +192,21 @@ class Choices:
     def note(self, how: str, name: str, *, keep: bool = False, **fields: Any) -> None:
         """With `keep`, the choice is also sent if the run fails."""
         choice = {"number": self._next, "how": how, "name": name, **fields}
-        if how in ("failed", "gave_up") and is_failure(choice):
+        has_failed = how not in _IN_SEQUENCE and is_failure(choice)
+        if has_failed:
             self._failures[name] = self.failures_of(name) + 1
         if not self.are_stored:
             return
-        if not keep and how not in _OF_CALLS:
-            self._droppable.add(self._next)
-        self._next += 1
         self._own.append(choice)
-        if name in self._doubtful and is_failure(choice):
-            self._unanswered[choice["number"]] = choice, len(self.all)
-        if how not in _IN_SEQUENCE or "concurrent" in choice:
+        if how not in _IN_SEQUENCE or "concurrent" in fields:
             self._urgent = len(self._own)
+            if not keep and how not in _OF_CALLS:
+                self._droppable.add(self._next)
+            if has_failed and name in self._doubtful:
+                self._unanswered[self._next] = choice, len(self.all)
+        if "value" in fields and (how != "began" or "asked" in fields["value"]):
+            self._is_plain = False
+        self._next += 1
         self._add({**choice, "failures": self._failures[name]} if how == "failed" else choice)
         if how in _ENDS:
             self._passed[name] = len(self._tries[name])
@@ -251,7 +255,8 @@ class Choices:
         mark = self._acknowledged + len(choices)
         if mark > self._sent:
             self._sent = mark
-        fields: Document = {"choices": repeated + choices if repeated else choices}
+        choices = repeated + choices if repeated else choices
+        fields: Document = {"choices": PlainList(choices) if self._is_plain else choices}
         if self.has_replayed or self.has_read_saved:
             fields["replayed"] = True
         return fields, mark, mark < len(self._own)

@@ -34,6 +34,7 @@ from .local_node import log
 from .misled import report_if_misled
 from .named_errors import FinishUnknown
 from .path import Stop
+from .quorum_waits import QuorumWatch
 from .records import Document
 from .rolling import Rollout
 from .runs import AFTER_MAX, CLOSED, Outcome, Run, is_ctrl_c, keys, reason_of
@@ -99,6 +100,7 @@ class Skill(Serving):
         self._suspend_after = suspend_after
         self._lending = Slots(slots)
         self._attempts: dict[Run, Attempt] = {}
+        self._watch = QuorumWatch()
         self._newest: dict[str, Run] = {}  # by the id of the task
         self._closings: dict[Run, Closing] = {}
         self._awarded_again: dict[Run, Document] = {}
@@ -216,7 +218,7 @@ class Skill(Serving):
         if self._is_closing:
             return
         run = self._newest[id] = Run(f"task {id}", None, ((self, id),))
-        attempt = Attempt(self._node, document, run, self._lending, self._stop)
+        attempt = Attempt(self._node, document, run, self._lending, self._watch, self._stop)
         self._attempts[run], run.await_lock = attempt, attempt.await_lock
         attempt.suspend_after = self._suspend_after
         steps = StepLog(document, attempt, self._agent, self.build)

@@ -34,12 +34,20 @@ _Path: TypeAlias = tuple[str | int, ...]
 
 _REQUEST_LEVELS = LEVELS_MAX + 5  # a request wraps its values; the node checks the exact limit
 _INT_MIN, _INT_MAX = -(2**63), 2**63 - 1
-_SCALARS = {float, bool, type(None)}
 _SURROGATE = re.compile(r"[\ud800-\udfff]")
 _FORMS = {"$base64", "$base64-text", "$double", "$map"}
 _decode_first = json.JSONDecoder().raw_decode
 _UNESCAPED = bytes(byte for byte in range(32, 256) if byte not in b'"\\')
 _USUAL_ESCAPES = b'\\"\n\r\t'  # the backslash is replaced first
+
+
+class PlainList(list[Any]):
+    """Its items have only types that JSON keeps, so to_json() does not check them."""
+
+    __slots__ = ()
+
+
+_CHECKED = {float, bool, type(None), PlainList}
 
 
 def _quoted(text: str) -> str:
@@ -116,7 +124,7 @@ def _is_plain(items: Iterable[Any], levels: int, long_texts: list[str]) -> bool:
             if len(item) >= LONG_TEXT:
                 long_texts.append(item)
             continue
-        if kind in _SCALARS or (kind is int and _INT_MIN <= item <= _INT_MAX):
+        if kind in _CHECKED or (kind is int and _INT_MIN <= item <= _INT_MAX):
             continue
         if kind is dict:
             for key in item:

@@ -38,6 +38,7 @@ _NOUNS = {
     **dict.fromkeys(("tasks", "dead-letters", "mail"), "id"),
     "why": "key or id",
 }
+_COUNTS = 200, b'{"counts":true}'  # the usual response to a step and to a result
 _LENGTH = re.compile(rb"\r\ncontent-length: *(\d+)\r\n", re.IGNORECASE)
 _CLOSES = re.compile(rb"\r\nconnection: *close", re.IGNORECASE).search
 _CHUNKED = re.compile(rb"\r\ntransfer-encoding: *chunked", re.IGNORECASE).search
@@ -127,6 +128,8 @@ def request_bytes(
 def document_in(reply: Reply) -> Any:
     """The document of an answer. An answer that is an error is raised."""
     status, body = reply
+    if reply == _COUNTS:
+        return {"counts": True}
     try:
         document = from_json(body)
     except ValueError:
