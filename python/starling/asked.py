@@ -8,8 +8,8 @@ from __future__ import annotations
 from decimal import Decimal
 from typing import TYPE_CHECKING
 
-from .path import mismatch_of
 from .records import Document
+from .stops import mismatch_of
 from .work_digests import asked_in
 
 if TYPE_CHECKING:

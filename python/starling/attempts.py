@@ -34,7 +34,6 @@ from .leases import Lease
 from .local_node import LAST_PAUSE, LocalNode, log
 from .lock_yielding import LockYielding
 from .named_errors import TimedOut
-from .path import Stop
 from .quorum_waits import QuorumWaits, QuorumWatch
 from .records import Document
 from .run_locks import RunLocks
@@ -42,6 +41,7 @@ from .runs import Run, in_loop
 from .sections import working_steps
 from .serving import PASSING
 from .slots import Slots
+from .stops import Stop
 from .timeouts import time_limit
 from .wait_requests import AwaitCalls, context_of, groups_of
 from .wire import path_of

@@ -27,10 +27,10 @@ from typing import Any, Protocol, TypeAlias, cast
 from .calls import Call as Call
 from .choices import Choices
 from .errors import Error
-from .path import Stop
 from .records import Document
 from .run_locks import Locks
 from .runs import CLOSED, Run, current_run
+from .stops import Stop
 
 SETTLE_MAX = 100  # iterations of the event loop; a handler that polls never settles
 SETTLE_BLIND = 32  # the same, for an event loop that does not show what is ready

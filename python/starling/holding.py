@@ -17,12 +17,13 @@ from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager, suppress
 
 from .delivery import STEPS_LOOK, Call, Link
-from .errors import Error
+from .errors import Error, ValueMismatch
 from .local_node import log
-from .path import Path, Stop, Wanted
+from .path import Path
 from .recorded_calls import Recorded, is_open
 from .records import Document
 from .runs import reason_of
+from .stops import Stop, Wanted
 
 DIVERGED = "diverged"  # why a run is stopped
 QUIET = 0.25  # seconds without a replayed call, after which other branches count as settled
@@ -49,7 +50,7 @@ class Holding:
             self.log_warnings()
             if stop is not None:
                 await self.stop(stop, step)
-            if call.name != name and call.kind != "reservation":
+            if call.name != name:
                 self._withdraw(name, call.kind)
             return
         if self._twin_of(call) is not None or (self._is_stopping and step is None):
@@ -69,6 +70,20 @@ class Holding:
         async with self._holding(step):
             await self._stop_if(lambda: True, stop)
 
+    async def stop_if_deploy(self, name: str, reason: str, advice: str, step: Call | None) -> None:
+        """Returns if this build has made the record that it cannot use."""
+        if stop := self._path.stop_at(name, reason, advice):
+            await self.stop(stop, step)
+
+    def stop_for_unfit(self, call: Call, error: Exception) -> Stop | None:
+        """The stop if the code cannot decode an outcome that the code of another build could."""
+        was_taken = call.kind == "step" or (call.choice or {}).get("how") == "got"
+        is_result = isinstance(call.outcome, dict) and not call.is_unfit
+        if not (isinstance(error, ValueMismatch) and was_taken and is_result):
+            return None
+        reason = f"the recorded {call.name!r:.60} does not fit its new type: {error.message:.120}"
+        return self._path.stop_at(call.name, reason, "a type that accepts it, as with a default")
+
     def report(self, *, has_ended: bool) -> Document:
         """Logs what the run has not used. Returns the fields for its finish or suspension."""
         diverged = self._path.report(has_ended=has_ended)
@@ -78,7 +93,7 @@ class Holding:
     def decline(self, stop: Stop) -> Document:
         """Logs a stop, and returns the fields for /decline. They must go without choices."""
         log.warning(
-            "task %s is stopped: %s; roll the deploy back, or give the skill %s",
+            "task %s is stopped: %s; roll the deploy back, or deploy %s",
             *(self._task, stop.reason, stop.hint),
         )
         if not self._path.is_known_to_node:
@@ -96,7 +111,10 @@ class Holding:
     def _withdraw(self, name: str, kind: str) -> None:
         """No code would read the answer to a question that has been replaced."""
         choices = self._delivery.choices
-        if is_open(name, choices) and not self._path.has_result(name):
+        if kind == "reservation":  # the new block settles what the old one has spent
+            if self._path.has_result(name) and choices.latest("released", name) is None:
+                choices.note("released", name, value={"spent": "0"}, keep=True)
+        elif is_open(name, choices) and not self._path.has_result(name):
             choices.note("gave_up", name, open_ms=0, kind=kind, keep=True)
 
     @asynccontextmanager

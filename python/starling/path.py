@@ -8,8 +8,8 @@ left one, and would probably repeat it, if one of these signs holds:
   2. Same label. Both names are automatic, and have one skill, or one agent and operation.
   3. Gone. The left call's name was literal and no longer is, and a later call is still to come.
 
-Signs 2 and 3 apply only to calls that come before the newest recorded one. Nothing here waits;
-holding.py does.
+Signs 2 and 3 apply only to calls that come before the newest recorded one, unless the left call is
+a half-done step, or `changed=` reuses it (pairing.py). Nothing here waits; holding.py does.
 
 Invariants:
   I1  No call stops the run because of a record of the run's own build.
@@ -19,15 +19,17 @@ Invariants:
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
 from .builds import Build
 from .call_names import position
 from .choices import Choices
+from .pairing import KEEP_NAMES, Pairing
 from .recorded_calls import Recorded, is_internal, is_open, label_of, recorded_calls
 from .records import Document
+from .stops import NOUNS, Stop, Wanted, mismatch_of
 from .values import to_json
 from .work_digests import differ, digest_of_data
 
@@ -35,45 +37,6 @@ ASKED_BYTES = 15 * 1024  # the value of a choice has at most 16 KiB
 NAMES_MAX = 32  # in each list of a report
 
 Verdict: TypeAlias = Literal["same", "adds", "drops", "keeps", "stops", "replaces"]
-
-_NOUNS = {"human": "question", "vote": "vote", "reservation": "reservation"}
-
-
-@dataclass(slots=True, eq=False)
-class Wanted:
-    """A call that the handler is making."""
-
-    name: str
-    kind: str
-    work: str
-    asked: Document | None = None  # of a question, vote or reservation
-    label: str = ""
-    position: str = ""
-    mark: Document = field(default_factory=dict)  # the members that the path has added
-    ahead: tuple[Recorded | None, Recorded | None] | None = None  # see Path._twins
-
-
-@dataclass(frozen=True, slots=True)
-class Stop:
-    """Why a run does not go on."""
-
-    reason: str
-    call: str
-    key: str  # the entry of `changed=` that continues the task
-    reuse: Literal["fits", "unfit", "answers"] = "fits"  # what "reuse" would do
-
-    @property
-    def may_reuse(self) -> bool:
-        return self.reuse == "fits"
-
-    @property
-    def hint(self) -> str:
-        key = to_json(self.key).decode()
-        if self.may_reuse:
-            return f'changed={{{key}: "reuse"}}, or "repeat" to do it again'
-        if self.reuse == "answers":
-            return f'changed={{{key}: "repeat"}} to ask again, or "reuse" to apply the old outcome'
-        return f'changed={{{key}: "repeat"}}; the recorded result does not fit the new call'
 
 
 class Path:
@@ -98,6 +61,7 @@ class Path:
         self._calls: dict[str, Recorded] = {}
         self._left: dict[str, Recorded] = {}
         self._altered: set[str] = set()  # left, but made with other work
+        self._restated: set[str] = set()  # altered only in what they use
         self._matched: set[str] = set()  # the digests of the calls that have their recorded work
         self._blurred: set[str] = set()  # altered, but with one of those digests
         self._mismatched: list[str] = []
@@ -113,6 +77,10 @@ class Path:
             self._read(recorded_calls(assignment, steps, choices, self._saved))
         self.has_calls = bool(self._calls)  # otherwise each call only needs its mark
 
+    @functools.cached_property
+    def _pairing(self) -> Pairing:
+        return Pairing(self.build, self._calls)
+
     def _read(self, calls: dict[str, Recorded]) -> None:
         self._calls = calls
         for name, call in calls.items():
@@ -122,7 +90,10 @@ class Path:
                 self._left[name] = call
                 if not (call.inside or call.mark.get("inserted")):
                     self._landmarks.setdefault(call.position, []).append(call)
-            signs = call.work, call.label and f"label {call.label}", "gone" if is_gone else ""
+            signs = [call.work, call.label and f"label {call.label}", "gone" if is_gone else ""]
+            is_reused = self.build.changed and not call.label and self._pairing.is_reused(call)
+            if (call.is_half_done or is_reused) and self._is_uncalled(call):
+                signs.append("vacant")
             for sign in filter(None, signs) if call.has_effect else ():
                 self._alike.setdefault((call.position, sign), []).append(call)
 
@@ -131,6 +102,8 @@ class Path:
     def wanted(self, name: str, kind: str, work: str, asked: Document | None = None) -> Wanted:
         place = position.get()()
         call = Wanted(self._aliases.get(name, name), kind, work, asked, label_of(name))
+        if "+" in work:
+            call.work, _, call.uses = work.partition("+")
         if place:
             call.position = digest_of_data(*place)[:8]
             self._positions.add(call.position)
@@ -152,12 +125,15 @@ class Path:
         mark, name, build = call.mark, call.name, self.build
         if call.work:
             mark["work"] = call.work
+        if call.uses:
+            mark["uses"] = call.uses
         if self._is_literal(name, call.label) if call.label else name in build.literals:
             mark["literal"] = "called" if name in build.called else True
         mark["build"] = build.digest  # in each mark, as a node of 0.2 strikes marks
         if call.position:
             mark["position"] = call.position
-        if call.asked and call.work and len(to_json(call.asked)) <= ASKED_BYTES:
+        can_ask = call.work or call.kind == "sleep"  # otherwise it may not be JSON
+        if call.asked and can_ask and len(to_json(call.asked)) <= ASKED_BYTES:
             mark["asked"] = call.asked
         if not self.is_known_to_node:
             scope = {"rejections": self._rejections, "saved": self._saved}
@@ -176,20 +152,45 @@ class Path:
         if (record := self._calls.get(call.name)) is None:
             return None
         self._made.add(call.name)
-        is_altered = differ(record.work, call.work) and record.has_effect and not record.label
+        if call.kind in ("sleep", "event"):
+            self._note_duration(call, record)
+        is_restated = record.work == call.work and record.mark.get("uses", "") != call.uses
+        is_restated = is_restated and self._is_deploy(record)  # otherwise only state differs
+        is_altered = is_restated or differ(record.work, call.work)
+        is_altered = is_altered and record.has_effect and not record.label
         is_altered = is_altered and call.name not in self._aliases.values()
         if record.kind == "step" and call.name not in self._steps:
             is_altered = False  # it runs again, or replays its failure
         if not is_altered:
-            self._matched.add(call.work)
+            self._matched.update((call.work, call.work + call.uses))
             self._drop(call.name)
             return None
-        if call.kind in _NOUNS and record.kind == call.kind:
+        if call.kind in NOUNS and record.kind == call.kind:
             return self._claim_question(call, record)
         self._altered.add(call.name)
-        if call.work in self._matched:  # skipped steps have not changed what this one captures
+        if is_restated:
+            self._restated.add(call.name)
+        # Skipped steps have not changed what this one captures.
+        if call.work + call.uses * is_restated in self._matched:
             self._blurred.add(call.name)
         return None
+
+    def _note_duration(self, call: Wanted, record: Recorded) -> None:
+        old, new = ((x or {}).get("ms", -1) for x in (record.mark.get("asked"), call.asked))
+        is_due = call.name not in self._steps and call.name not in self._mismatched
+        if is_due and min(old, new) >= 0 and old != new and self._is_deploy(record):
+            self._mismatched.append(call.name)
+            self.warnings.append(
+                f"the wait {call.name!r} now lasts {new / 1000:g} s, but it began with "
+                f"{old / 1000:g} s and keeps its end; under a new name it would begin again"
+            )
+
+    def stop_at(self, name: str, reason: str, advice: str) -> Stop | None:
+        """The code cannot use a record. That stops the run if another build has made it."""
+        record = self._calls.get(name)
+        if record is None or not (record.mark and self._is_deploy(record)):
+            return None
+        return Stop(reason, name, record.key, advice=advice)
 
     def _claim_question(self, call: Wanted, record: Recorded) -> Stop | None:
         """An answer belongs to the question that was asked."""
@@ -244,13 +245,22 @@ class Path:
         for twin in self._twins(call):
             key = own or self.build.key_for(twin.name, twin.label)
             if self.build.changed[key] == "reuse" if key else self._is_deploy(twin):
-                return twin
-        return None
+                return next(filter(self._is_free, self._closest(call, twin)), twin)
+        return self._pairing.rival_of(call) if self.applied and not own else None
+
+    def _closest(self, call: Wanted, twin: Recorded) -> list[Recorded]:
+        is_due = self.build.changed and self._pairing.is_reused(twin)
+        return self._pairing.closest(call, twin) if is_due else [twin]
+
+    def _is_free(self, call: Recorded) -> bool:
+        return call.name not in self._made
 
     def resolve(self, call: Wanted, twin: Recorded) -> Stop | None:
         """The other branches have not made the twin. Without a stop, the call takes its name."""
         may_reuse = twin.kind == call.kind and twin.name not in self._altered
         key = self.build.key_for(call.name) or self.build.key_for(twin.name, twin.label)
+        if may_reuse and self._is_doubtful(call, twin):
+            return self._pairing.stop(call, twin)
         if not (key and may_reuse):
             if twin.label and twin.label == call.label:
                 what = "another payload" if call.kind == "subtask" else "another input"
@@ -258,13 +268,24 @@ class Path:
             else:
                 new, old = call.label or call.name, twin.label or twin.name
                 reason = f"{new!r} would repeat the recorded {old!r}"
+            if twin.name in self._altered:  # "repeat" would also skip the twin's new work
+                reason += ", whose name now stands for other work"
+                return Stop(reason, call.name, twin.key, "unfit", KEEP_NAMES)
             return Stop(reason, call.name, twin.key, "fits" if may_reuse else "unfit")
-        self.applied.add(key)
+        self.applied.update(filter(None, [key, self.build.key_for(twin.name, twin.label)]))
+        self._pairing.note(call, twin)
         self._drop(twin.name)
         self._made.add(twin.name)
         self._aliases[call.name] = twin.name
         call.name = twin.name
         return None
+
+    def _is_doubtful(self, call: Wanted, twin: Recorded) -> bool:
+        """Whether the record may stand for another call, even if `changed=` says "reuse"."""
+        if not (self._is_free(twin) and twin in self._closest(call, twin)):
+            return True
+        is_late = not (twin.label or twin.work == call.work or (call.ahead and call.ahead[1]))
+        return is_late and not (call.name in self._pairing.heirs and self._pairing.is_reused(twin))
 
     def stop_inside(self, step: str, reason: str) -> Stop:
         """The node has refused a call of this step, because of the receipt of other code."""
@@ -324,6 +345,15 @@ class Path:
         names = [x.name for x in calls if self._is_deploy(x) or x.name in self._suspects]
         return self._mismatched + names
 
+    def unrepeated(self) -> list[str]:
+        """Says of each edited step that "repeat" does not apply to its recorded result."""
+        keys = ((x, self.build.key_for(x)) for x in self.altered() if x not in self._mismatched)
+        return [
+            f'"repeat" does not run the finished {name!r} again, unless it gets a new name'
+            for name, key in keys
+            if key and self.build.changed[key] == "repeat"
+        ][:NAMES_MAX]
+
     def verdict(self) -> Verdict:
         if self.stop is not None:
             return "stops"
@@ -350,6 +380,7 @@ class Path:
             self.warnings.append(f"it has not used the recorded {_listed(unused)}")
         if names := [x for x in changed if x not in self._mismatched]:
             self.warnings.append(f"it has used the recorded {_listed(names)} for other work")
+        self.warnings += self.unrepeated()
         if not (unused or changed):
             return {}
         return {"build": self.build.digest, "unused": unused, "changed": changed}
@@ -357,7 +388,7 @@ class Path:
     def _reported(self) -> Iterator[Recorded]:
         for call in self._left.values():
             is_due = call.has_effect and call.position in self._positions and self._counts(call)
-            if is_due and call.name not in self._replaced:
+            if is_due and (call.name not in self._replaced or call.name in self._altered):
                 yield call
 
     # ---- signs
@@ -372,6 +403,8 @@ class Path:
         for each in alike(call.work):
             if each.name in self._made:
                 is_moved = each.name in self._altered and each.name not in self._blurred
+                if each.name in self._restated:
+                    is_moved = is_moved and each.mark.get("uses", "") == call.uses
                 is_twin = is_moved and self._counts(each)
             elif each.label or not each.mark.get("literal"):
                 is_twin = self._counts(each)
@@ -385,9 +418,12 @@ class Path:
         is_early, newest = call.ahead
         if call.label and is_early:
             yield from filter(self._is_unreached, alike(f"label {call.label}"))
+        gone = [x for x in alike("vacant") if self._is_unreached(x) and x.kind == call.kind]
         if newest and call.kind not in ("sleep", "lock"):
-            gone = [x for x in alike("gone") if self._is_unreached(x) and x.order < newest.order]
-            yield from sorted(gone, key=lambda each: each.kind != call.kind)
+            gone += [x for x in alike("gone") if self._is_unreached(x) and x.order < newest.order]
+        heirs = self._pairing.heirs
+        if call.name in heirs or len(heirs) < len(set(gone)):  # else other calls will take them
+            yield from sorted(gone, key=lambda each: (each.kind != call.kind, each.order))
 
     def _newest(self, place: str, *, of_present: bool = False) -> Recorded | None:
         """None once the run has made it. With `of_present`, gone calls do not count."""
@@ -423,16 +459,6 @@ class Path:
     def _drop(self, name: str) -> None:
         self._left.pop(name, None)
         self._altered.discard(name)
-
-
-def mismatch_of(name: str, kind: str, now: Document | None, asked: Document | None) -> str:
-    """Says how a question, vote or reservation differs from its record."""
-    start = f"the {_NOUNS[kind]} {name!r:.60}"
-    for member, old in (asked or {}).items():
-        if now and (new := now.get(member)) != old:
-            what = "text" if member == "question" else member
-            return f"{start} now has the {what} {new!r:.70}, but it was recorded with {old!r:.70}"
-    return f"{start} differs from the recorded one"
 
 
 def _listed(names: list[str]) -> str:

@@ -15,6 +15,8 @@ from .records import Document
 
 _AUTOMATIC = re.compile(r"(.+)-([0-9a-f]{16})-\d+", re.DOTALL)
 _DIGEST = re.compile(r"[0-9a-f]{16,}(-\d+)?")
+_PACKED = re.compile(r"(?:^|,)mark\.([^,=]*)=")
+_PACKED_MEMBERS = "build", "work", "literal", "position"
 _OF_ANOTHER_CALL = re.compile(r"/(retry|again|within)(-\d+)?$")
 
 
@@ -37,6 +39,11 @@ class Recorded:
         return str(self.mark.get("position", ""))
 
     @property
+    def is_half_done(self) -> bool:
+        """The step has no result, but some of its calls have taken effect."""
+        return "receipts" in self.mark
+
+    @property
     def key(self) -> str:
         """Its entry in `changed=`, which covers all tasks, and all operations of an agent."""
         if self.kind == "step" and "." in self.label:
@@ -48,6 +55,17 @@ def label_of(name: str) -> str:
     """The skill, or the agent and operation, of an automatic name."""
     match = _AUTOMATIC.fullmatch(name) if len(name) > 19 else None
     return match[1] if match else ""
+
+
+def packed_mark(mark: Document) -> str:
+    """As a name for the header `Starling-Code`, which the node stores with each receipt."""
+    return ".".join(["mark", *(str(mark.get(name, "")) for name in _PACKED_MEMBERS)])
+
+
+def _unpacked_mark(code: object) -> Document:
+    match = _PACKED.search(str(code))
+    parts = zip(_PACKED_MEMBERS, match[1].split(".") if match else (), strict=False)
+    return {name: part for name, part in parts if part}
 
 
 def is_internal(name: str, kind: str) -> bool:
@@ -80,6 +98,9 @@ def recorded_calls(
             )
             call.inside, call.is_left = said("inside", ""), bool(said("left"))
             call.before_save = bool(said("before_save"))
+            if call.is_half_done and not call.build:  # a crash has lost its `began`
+                call.mark = call.mark | _unpacked_mark(call.mark["receipts"])
+                call.build = call.mark.get("build", "")
     for order, call in enumerate(calls.values()):
         call.order, call.label = order, label_of(call.name)
         call.work = str(call.mark.get("work", ""))

@@ -33,7 +33,6 @@ from .limit_records import ReservationUnreachable
 from .local_node import log
 from .misled import report_if_misled
 from .named_errors import FinishUnknown
-from .path import Stop
 from .quorum_waits import QuorumWatch
 from .records import Document
 from .rolling import Rollout
@@ -41,6 +40,7 @@ from .runs import AFTER_MAX, CLOSED, Outcome, Run, is_ctrl_c, keys, reason_of
 from .serving import PASSING, Serving
 from .slots import SLOT_LOOK, Slots
 from .step_log import StepLog
+from .stops import Stop
 from .supervisor import Supervisor
 from .task import Task
 from .tracebacks import traceback_of

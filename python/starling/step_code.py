@@ -3,7 +3,8 @@
 The header `Starling-Code` has NAME=HASH for the source files of the handler, the step's function,
 and the function of an update or transaction. Two calls come from other code if they give one name
 different hashes. Only the handler has a fixed name, because an unchanged program may use functions
-of different modules in the tries of one step.
+of different modules in the tries of one step. One more name carries the step's mark, which a crash
+may keep out of the task's choices. Its hash is constant, so it never makes code count as other.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from typing import Any
 from . import step_ids
 from .call_names import _code_digest, digest_of_change
 from .fingerprints import _sources_of, _tree_of, _unwrapped
+from .recorded_calls import packed_mark
 
 _STARTED = time.time()
 _PACKAGE = os.path.dirname(__file__) + os.sep
@@ -28,12 +30,15 @@ Marks = dict[str, str]
 
 def run_marked(handler: object, source: object, function: Callable[[], Any]) -> Any:
     """Calls the function of a step. `source` is the function that the handler has passed."""
-    step_ids.execution().find_marks = functools.partial(_marks_of_step, handler, source)
+    execution = step_ids.execution()
+    execution.find_marks = functools.partial(_marks_of_step, handler, source, execution.enclosing)
     return function()
 
 
-def _marks_of_step(handler: object, function: object) -> Marks:
+def _marks_of_step(handler: object, function: object, enclosing: Any) -> Marks:
     marks: Marks = {}
+    if enclosing and (mark := enclosing[1].mark):
+        marks[packed_mark(mark)] = "0"
     if code := _code_of(handler):
         marks["handler"] = _source_digest(code) or _short(_code_digest(code))
     if code := _code_of(function):

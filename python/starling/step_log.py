@@ -30,6 +30,7 @@ from .failures import Failure, Failures, raise_unchanged
 from .holding import Holding
 from .misled import check_next_try, end_if_misled
 from .named_errors import CallChanged, NeedsKey, StepRepeated, TaskEnded, UpgradeNeeded
+from .pairing import values_of
 from .path import Path
 from .records import Document
 from .stable_values import Defaults, Stable, defaults_in, parts_of
@@ -152,9 +153,14 @@ class StepLog:
         except BaseException as error:
             await self._abandon(call, error)
             raise
-        result = self._take(
-            call, lambda x: typed_result(name, x.get("value"), shape) if typed is None else typed
-        )
+        try:
+            result = self._take(
+                call,
+                lambda x: typed_result(name, x.get("value"), shape) if typed is None else typed,
+            )
+        except ValueMismatch as error:
+            await self._stop_if_unfit(call, error)
+            raise
         if shape and shape.new:
             await self._record_defaults(name, shape.new)
         return result
@@ -181,7 +187,11 @@ class StepLog:
         except BaseException as error:
             await self._abandon(call, error)
             raise
-        result = self._take(call, read or (lambda step: step))
+        try:
+            result = self._take(call, read or (lambda step: step))
+        except ValueMismatch as error:
+            await self._stop_if_unfit(call, error)
+            raise
         if shape and shape.new:
             await self._record_defaults(name, shape.new)
         return result
@@ -312,6 +322,8 @@ class StepLog:
         inside = enclosing_step()
         step = inside[1] if inside and inside[0] is self else None
         wanted = self.path.wanted(name, kind, work, asked_in(kind, fields) if fields else None)
+        if fields and wanted.label and kind == "subtask":
+            wanted.asked = {"values": values_of(fields["task"]["payload"])}
         if self.path.has_calls:
             await self.holding.follow(wanted, step)
             if shape is not None and wanted.name != name:
@@ -333,6 +345,8 @@ class StepLog:
         elif recorded and recorded["kind"] != kind and not self.choices.will_fail(name):
             earlier = recorded["kind"]
             problem = f"an earlier run recorded the kind {earlier}, not {kind}, under the name"
+            advice = "the recorded kind of call under that name"
+            await self.holding.stop_if_deploy(name, f"{problem} {name!r}", advice, step)
         else:
             self._used.add(name)
             self.choices.has_replayed |= name in self.choices.earlier
@@ -399,6 +413,8 @@ class StepLog:
         try:
             result = read(step)
         except Exception as error:
+            if self.holding.stop_for_unfit(call, error):
+                raise
             call.is_unfit = call.kind == "step"
             if self.has_choices and not (call.is_unfit or call.choice):
                 self._used.discard(name)
@@ -409,6 +425,10 @@ class StepLog:
         elif call.choice is None:
             self.note("got", name)
         return result
+
+    async def _stop_if_unfit(self, call: Call, error: Exception) -> None:
+        if stop := self.holding.stop_for_unfit(call, error):
+            await self.holding.stop(stop, call.inside)
 
     async def _record_defaults(self, name: str, defaults: Defaults) -> None:
         """I1. The choices already say that the handler got the result, so it must get it."""

@@ -22,6 +22,7 @@ from .recorded_calls import label_of
 from .runs import reason_of
 from .step_code import run_marked
 from .step_log import SIGNALS, StepLog, current_step
+from .step_surroundings import surroundings_of
 from .step_threads import StepThread
 from .step_values import NAME_BYTES, awaited, check_name
 from .timeouts import time_limit
@@ -57,6 +58,8 @@ def run_step(
     shape = None if returns is None else log.shape_of(name, returns)
     source = function._function if isinstance(function, StepThread) else function
     work = work_of_step(source) if isinstance(name, str) and not label_of(name) else ""
+    if work and (uses := surroundings_of(source)):
+        work += f"+{uses}"
     run = log.link.delivery.run
     function = functools.partial(run_marked, run and run.handler, source, function)
     if attempts is None and backoff is None and run_limit is None:

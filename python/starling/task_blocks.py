@@ -256,7 +256,10 @@ class LockBlock(_Block):
         while first and tenure(first - 1) == tenure(first):
             first -= 1
         if (held := log.recorded[self._name]["details"].get("key", self._key)) != self._key:
-            await self._interrupt(f"the block now locks {self._key!r}, but the task holds {held!r}")
+            cause = f"the block now locks {self._key!r}, but the task holds {held!r}"
+            advice = "code that locks the recorded key for the tasks that have begun"
+            await log.holding.stop_if_deploy(self._given_name, cause, advice, None)
+            await self._interrupt(cause)
         elif first and self._oldest < self._began(self._name_of(first)):
             await self._interrupt(
                 f"another task has held the lock {self._key!r} since the earlier steps of its block"

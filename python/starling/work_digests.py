@@ -33,8 +33,8 @@ _PLAIN = {type(None), bool, float}
 _PRINTED = {decimal.Decimal, uuid.UUID, datetime.datetime, datetime.date, datetime.timedelta}
 _PRINTED |= {datetime.time, range, complex, type(pathlib.Path())}
 _ASKED = {
-    "human": ("question", ("question", "options", "details")),
-    "vote": ("vote", ("question", "options", "data")),
+    "human": ("question", ("question", "options", "details", "to", "default")),
+    "vote": ("vote", ("question", "options", "data", "electors", "rule", "roles", "weight")),
     "reservation": ("reservation", ("limit", "amount", "unit")),
 }
 
@@ -63,6 +63,10 @@ def work_of_wait(kind: str, fields: Document) -> str:
         return ""
     member, names = _ASKED[kind]
     said = [fields[member].get(name) for name in names]
+    if kind == "vote":
+        said[3] = sorted(map(str, said[3]))
+        said += [fields[member].get(name) for name in ("margin", "min_confidence")]
+        said += [(fields[member].get("human") or {}).get(name) for name in ("to", "default")]
     if kind == "reservation":
         said[1] = str(decimal.Decimal(said[1]).normalize())
     return digest_of_data(kind, *map(_unordered, said))
@@ -75,11 +79,13 @@ def _unordered(value: Any) -> Any:
 
 
 def asked_in(kind: str, fields: Document) -> Document | None:
-    """The part of a question, vote or reservation that messages and answers quote."""
+    """The part of a wait that messages and answers quote."""
     if kind not in _ASKED:
-        return None
+        ms = fields.get("duration_ms", 1)
+        return None if ms % 100 else {"ms": ms}  # an odd duration probably comes from a clock
     member, names = _ASKED[kind]
-    return {name: fields[member].get(name) for name in names[:2]}
+    quoted = names[:2] + ("to",) * bool(fields[member].get("to"))
+    return {name: fields[member].get(name) for name in quoted}
 
 
 def work_of_step(function: Any) -> str:

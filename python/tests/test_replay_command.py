@@ -33,7 +33,7 @@ ORDERS = {
     "replaces": ("replaces", "'pay' with 'fraud'"),
     "renames": ("replaces", "'pay' with 'charge'"),  # the old name is still in the source
     "raises": ("fails", "ZeroDivisionError"),
-    "retypes": ("fails", "ValueMismatch"),
+    "retypes": ("stops", "does not fit its new type"),
     "exits": ("fails", "SystemExit"),
     "dies": ("fails", "exits with code 7"),
     "sets": ("unknown", "writes to the mesh"),

@@ -105,5 +105,7 @@ async def test_a_result_that_new_code_recorded_returns_to_new_code(
         async with agent_of("old", Old, 1).running():
             await mesh.publish(skill, New("docx"))
             assert await mesh.result(skill) == "new"
-        assert "declined" in outcomes_of(await mesh.task(skill))
+        attempts = (await mesh.task(skill)).document["attempts"]
+        refusal = "declined" if call == "event" else "suspended"  # a stop, if new code has used it
+        assert {each["outcome"] for each in attempts if each["worker"] == "old"} == {refusal}
     assert effects == ["detect"] * (call != "event")

@@ -88,7 +88,8 @@ async def _run(given: argparse.Namespace) -> int:
             source = MeshTasks(await stack.enter_async_context(mesh))
         tasks = await source.listed(given.skill)
         if given.target:
-            tasks = [x for x in tasks if x.skill in skills or agent["name"] in x.workers]
+            orphans = {x for x in tasks if agent["name"] in x.workers and not x.is_dead}
+            tasks = [x for x in tasks if x.skill in skills or x in orphans]
         progress = stack.enter_context(_Progress("saved" if given.save else "checked", len(tasks)))
         if given.save:
             found = await stack.enter_async_context(aclosing(source.assignments(tasks)))
@@ -135,14 +136,17 @@ async def _check(
     progress: _Progress,
 ) -> None:
     """It reads the next batch while the child replays one."""
-    reading = asyncio.create_task(_next_batch(assignments))
+    reading, count = asyncio.create_task(_next_batch(assignments)), len(report.tasks)
     try:
         while batch := await reading:
             reading = asyncio.create_task(_next_batch(assignments))
             tasks = {task.id: task for task in batch}
             async for id, verdict in replayer.verdicts({x.id: line for x, line in batch.items()}):
-                report.tasks.append(Checked(id, tasks[id].key, tasks[id].skill, verdict))
-                progress.show(len(report.tasks))
+                task, count = tasks[id], count + 1
+                # A dead letter has already failed, so it matters only if it would leave its path.
+                if not (task.is_dead and verdict.verdict in ("fails", "unknown")):
+                    report.tasks.append(Checked(id, task.key, task.skill, verdict, task.is_dead))
+                progress.show(count)
     finally:
         reading.cancel()
         await asyncio.gather(reading, return_exceptions=True)

@@ -22,12 +22,12 @@ from ..delivery import Call, Delivery
 from ..errors import Error
 from ..holding import QUIET, Holding
 from ..local_node import LocalNode
-from ..path import Stop
 from ..recorded_calls import Recorded, is_internal, is_open, label_of
 from ..records import Document
 from ..runs import Run, current_run
 from ..stable_values import Stable
 from ..step_log import StepLog
+from ..stops import Stop
 from ..wire import path_of
 from .placeholder import Guess, Placeholder
 
@@ -56,6 +56,7 @@ class DryLink:
         self.first_invented = ""  # the first call whose invented result the handler could use
         self.failure = ""  # with which a worker would end the run
         self.doubt = ""  # about code that a replay does not run
+        self.remark = ""  # on a verdict that covers only a part of the code
         self.ended = asyncio.Event()
         self.delivery = Delivery(self, Choices(assignment), run)
         self.log = _DryLog(assignment, self, agent, build)
@@ -268,6 +269,7 @@ class _DryLog(StepLog):
         return await super().step(name, _never, shape, **options)
 
     async def end_if_dry(self) -> None:
+        self.link.remark = "up to its checkpoint; the code of its nodes is not checked"
         self.path.pass_over(self.path.left)
         self.link.end()
         await self.link.check()

@@ -109,6 +109,8 @@ class _Pass:
 
     def _judge(self) -> Verdict:
         link, path, outcome = self.link, self.link.log.path, self._outcome
+        if path.stop is not None and path.stop.advice:
+            return Verdict("stops", path.stop.reason, advice=path.stop.advice)
         if path.stop is not None:
             remedy = "reuse" if path.stop.may_reuse else "repeat"
             return Verdict("stops", path.stop.reason, {path.stop.key: remedy})
@@ -128,12 +130,15 @@ class _Pass:
                 return Verdict("fails", outcome.reason)
             if link.has_calls_left:
                 return Verdict("unknown", f"raises Retry: {outcome.reason}")
-        return Verdict("unknown", link.doubt) if link.doubt else _verdict_of(path)
+        verdict = Verdict("unknown", link.doubt) if link.doubt else _verdict_of(path)
+        verdict.detail = verdict.detail or link.remark
+        return verdict
 
 
 def _verdict_of(path: Path) -> Verdict:
     added, missing, altered = map(_listed, (path.added, path.missing(), path.altered()))
     verdict = path.verdict()
+    altered = "; ".join([altered, *path.unrepeated()[:1]])
     if verdict in ("same", "keeps"):
         return Verdict(verdict, altered)
     detail = " with ".join(filter(None, (missing, added)))

@@ -25,7 +25,7 @@ from ..values import from_json, to_json
 from ..wire import path_of, query_of
 
 HEADER = {"starling_replay": 1}
-UNFINISHED = "waiting,open,awarded,running"
+UNFINISHED = "waiting,open,awarded,running,dead"  # a requeue resumes a dead letter
 REQUESTS_MAX = 32
 SAMPLE = 8  # tasks of a skill whose workers are looked up
 TRIES = 6  # of one read
@@ -37,11 +37,13 @@ class Listed(NamedTuple):
     skill: str
     epoch: str  # it tells a durable agent whether the task was requeued
     workers: tuple[str, ...]  # the agents that have run some tasks of its skill
+    is_dead: bool = False
 
     @classmethod
     def of(cls, task: Document, workers: Iterable[str]) -> Listed:
-        listed = cls(task["id"], task["key"], task["skill"], task["epoch"], tuple(workers))
-        if not all(isinstance(each, str) for each in (*listed[:-1], *listed.workers)):
+        names = task["id"], task["key"], task["skill"], task["epoch"]
+        listed = cls(*names, tuple(workers), task.get("is_dead") or task.get("state") == "dead")
+        if not all(isinstance(each, str) for each in (*names, *listed.workers)):
             raise ValueError("not a task")
         return listed
 
@@ -58,7 +60,7 @@ class MeshTasks:
             query = {"state": UNFINISHED, "skill": skill, "max": 256, "after": ""}
             while True:
                 page = await self._read("/v1/tasks" + query_of(query))
-                for each in page["items"]:
+                for each in (x for x in page["items"] if x["key"] or x["state"] != "dead"):
                     found[each["id"]] = Listed.of(each, ())
                     if each["executions"] or each["step_count"]:
                         begun.setdefault(each["skill"], []).append(each["id"])

@@ -22,6 +22,7 @@ class Verdict:
     detail: str = ""
     remedies: dict[str, str] = field(default_factory=dict)  # of a stop: entries for changed=
     uses_changed: list[str] = field(default_factory=list)  # the keys of changed= that it needs
+    advice: str = ""  # of a stop without remedies: what to deploy
 
 
 @dataclass(slots=True)
@@ -30,6 +31,7 @@ class Checked:
     key: str
     skill: str
     found: Verdict
+    is_dead: bool = False
 
 
 @dataclass(slots=True)
@@ -60,6 +62,7 @@ class Report:
             counts = Counter(each.found.verdict for each in tasks)
             listed = [
                 {"id": x.id, "key": x.key, "verdict": x.found.verdict, "detail": x.found.detail}
+                | ({"dead": True} if x.is_dead else {})
                 for x in tasks
                 if x.found.verdict != "same"
             ]
@@ -76,7 +79,9 @@ class Report:
 
     def lines(self) -> Iterator[str]:
         for skill, tasks in self._by_skill().items():
-            yield f"{skill}: {len(tasks)} unfinished task{'' if len(tasks) == 1 else 's'}"
+            dead = sum(each.is_dead for each in tasks)
+            also = f", and {_counted(dead, 'dead letter')} as if requeued" if dead else ""
+            yield f"{skill}: {_counted(len(tasks) - dead, 'unfinished task')}{also}"
             width = len(str(len(tasks))) + 2
             for verdict in (*HARMLESS, *FINDINGS):
                 for count, text in _groups_of([x for x in tasks if x.found.verdict == verdict]):
@@ -85,8 +90,14 @@ class Report:
                 entries = json.dumps(dict(list(remedies.items())[:EXAMPLES]), ensure_ascii=False)
                 other = ', or "repeat" to do it again' if "reuse" in remedies.values() else ""
                 yield f"  try: @agent.skill(changed={entries}){other}"
+            for advice in dict.fromkeys(x.found.advice for x in tasks if x.found.advice):
+                yield f"  try: {advice}"
             for key in self._unneeded(skill, tasks):
                 yield f"  no task needs {key!r} in changed=, so you can remove it"
+
+
+def _counted(count: int, noun: str) -> str:
+    return f"{count} {noun}{'' if count == 1 else 's'}"
 
 
 def _groups_of(tasks: list[Checked]) -> Iterator[tuple[int, str]]:

@@ -13,11 +13,11 @@ from typing import Any, NamedTuple
 from ..choices import Choices
 from ..delivery import SETTLE_MAX, Call, Delivery
 from ..errors import Reject
-from ..path import Stop
 from ..records import Document
 from ..runs import Run
 from ..step_log import StepLog
 from ..step_values import as_replayed
+from ..stops import Stop
 from .fake_history import FakeHistory
 
 
