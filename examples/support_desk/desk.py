@@ -46,7 +46,8 @@ async def reply(message, task):
     async def recall():
         return (await desk.mesh.get(key, latest=True)).value or []
 
-    said = [*await task.step("recall", recall), {"role": "user", "content": message["text"]}]
-    result = await agents.Runner.run(support, said)
-    await task.step("remember", lambda: desk.mesh.set(key, result.to_input_list()))
+    said = await task.step("recall", recall)
+    result = await agents.Runner.run(support, [*said, {"role": "user", "content": message["text"]}])
+    turn = result.to_input_list()[len(said) :]  # a requeued dead letter must not erase later turns
+    await task.step("remember", lambda: desk.mesh.update(key, lambda old: (old or []) + turn))
     return result.final_output

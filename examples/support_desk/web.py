@@ -27,8 +27,8 @@ def failed(request, error):  # after a 503, the page repeats its request
 
 @app.put("/chats/{chat}/{id}")
 async def send(chat: str, id: str, text: str = Body(max_length=2000)):
-    message = {"chat": chat, "text": text}
-    await app.state.mesh.offer("reply", message, id=f"{chat}/{id}", order_key=chat, wait=False)
+    message, id = {"chat": chat, "text": text}, f"{chat}/{id}"
+    await app.state.mesh.offer("reply", message, id=id, order_key=chat, if_dead="keep", wait=False)
 
 
 @app.get("/chats/{chat}/{id}", response_class=EventSourceResponse)
@@ -37,7 +37,7 @@ async def follow(chat: str, id: str, last_event_id: str | None = Header(None)):
         async for chunk in app.state.mesh.output(f"{chat}/{id}", after=last_event_id):
             yield ServerSentEvent(data=chunk, id=chunk.cursor)
         yield ServerSentEvent(event="end", data="")
-    except (starling.DeadLettered, starling.TaskCancelled, starling.NotFound):
+    except (starling.DeadLettered, starling.TaskCancelled, starling.NotFound, starling.Invalid):
         yield ServerSentEvent(event="end", data="Sorry, this reply is not available.")
 
 

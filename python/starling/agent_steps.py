@@ -13,14 +13,20 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
 from contextlib import AbstractContextManager
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from .call_hooks import setting
+from .closing import LateWork
+from .delivery import STEPS_LOOK, Call
 from .outages import note_outage
+from .recorded_calls import label_of
 from .runs import current_run, in_loop
+from .sections import working_steps
+from .step_log import current_step
 from .step_retries import run_step
 from .task import Task
 
@@ -38,6 +44,8 @@ class AgentRun:
     recent_discards: int = 0  # those since the last requeue
     request: str = ""  # the step of the newest response
     error: BaseException | None = None  # the last that a step raised
+    effects: int = 0  # tool calls of that response, which a new one in its place would repeat
+    tools: set[Call] = field(default_factory=set)  # the steps of the calls that have started
 
 
 # It is None outside the run of a durable agent.
@@ -59,19 +67,50 @@ def inside(run: AgentRun, name: str) -> AbstractContextManager[None]:
     return setting(current, (run, name))
 
 
-async def step(task: Task[Any], name: str, body: Callable[[], Awaitable[Any]]) -> Any:
-    """Records JSON text, because a stored map sorts its keys and has at most 15 levels."""
+async def step(
+    task: Task[Any], name: str, body: Callable[[], Awaitable[Any]], *, in_thread: bool = False
+) -> Any:
+    """Records JSON text, because a stored map sorts its keys and has at most 15 levels.
+
+    With `in_thread`, the body awaits a plain function, which a cancellation cannot stop.
+    """
+    here, log = asyncio.get_running_loop(), task._log
+    working: list[asyncio.Task[str]] = []
 
     async def encoded() -> str:
         return json.dumps(await body(), separators=(",", ":"))
 
-    here = asyncio.get_running_loop()
-    text = await _record(task, name, lambda: in_loop(here, encoded()))
-    log = task._log
+    async def shielded() -> str:
+        working.append(asyncio.create_task(encoded()))
+        return await _outliving(log.late_work, log.path.name_of(name), working[-1])
+
+    try:
+        text = await _record(
+            task, name, lambda: in_loop(here, shielded() if in_thread else encoded())
+        )
+    except asyncio.CancelledError:
+        if working and here is not worker_loop():  # a blocking run would end this loop
+            await asyncio.wait(working)
+        raise
     if log.path.has_calls:  # the node does not know that a tool's reservations are inside its step
         start = f"{log.path.name_of(name)}/"
         log.path.pass_over(each for each in log.path.left if each.startswith(start))
     return json.loads(text)
+
+
+async def _outliving(late: LateWork, name: str, work: asyncio.Task[str]) -> str:
+    """If the task is cancelled meanwhile, its steps still list the result."""
+    job: Future[None] = Future()
+    late.note_job(name, job)
+
+    def on_done(_: object) -> None:
+        if not work.cancelled() and work.exception() is None and result.cancelled():
+            late.results[name] = work.result()
+        job.set_result(None)
+
+    result = asyncio.shield(work)
+    work.add_done_callback(on_done)
+    return await result
 
 
 async def _record(task: Task[Any], name: str, function: Callable[[], Any]) -> Any:
@@ -87,6 +126,17 @@ async def model_step(task: Task[Any], name: str, body: Callable[[], Awaitable[An
         raise
 
 
+async def let_tools_finish(task: Task[Any], run: AgentRun) -> None:
+    """After an error, frameworks cancel the parallel calls, which the next attempt would repeat."""
+    delivery = task._log.link.delivery
+
+    async def finish() -> None:
+        while not delivery.is_over and run.tools & working_steps(delivery, of_tools=True):
+            await asyncio.sleep(STEPS_LOOK)
+
+    await in_loop(worker_loop(), finish())
+
+
 async def emit_text(task: Task[Any], text: str) -> None:
     await in_loop(worker_loop(), task._emit_text(text, {}))
 
@@ -99,14 +149,29 @@ def name_request(task: Task[Any], run: AgentRun, label: str, operation: str) -> 
         _claim_discarded(task, name, label)
         run.discards += 1
         name = task._log.name_of_call(label, [operation, scope()])
-    run.request = name
+    run.request, run.effects = name, 0
     return name
 
 
 async def discard_response(task: Task[Any], run: AgentRun, error: BaseException) -> None:
     """A step that has raised the error is not recorded, so the next attempt repeats it anyway."""
-    if run.request and error is not run.error:
-        await _record(task, f"{run.request}/discarded", lambda: [task.attempt, _life_of(task)])
+    log, mark = task._log, f"{run.request}/discarded"
+    if not run.request or error is run.error:
+        return
+    if mark not in log.recorded:
+        if run.effects:
+            return
+        # An earlier run has acted on the response, so a new one would repeat what followed.
+        if run.request in log.choices.earlier and log.path.is_inside:
+            stop = log.path.stop_at_unfit(run.request, f"{type(error).__name__}: {error}")
+            if stop is None:
+                return
+            key = log.path.build.key_for(run.request, label_of(run.request))
+            if key and log.path.build.changed[key] == "repeat":
+                log.path.applied.add(key)
+            else:
+                await in_loop(worker_loop(), log.holding.stop(stop, current_step()))
+    await _record(task, mark, lambda: [task.attempt, _life_of(task)])
 
 
 def _passes_over(task: Task[Any], run: AgentRun, request: str) -> bool:

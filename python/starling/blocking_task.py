@@ -20,6 +20,7 @@ from typing import (
     overload,
 )
 
+from . import forks
 from .bids import Bid
 from .durations import Duration
 from .failures import raise_unchanged
@@ -81,6 +82,7 @@ class BlockingTask(Generic[T]):
         self._loop = loop
         self._loop_thread = threading.current_thread()
         self._run = run
+        self._generation = forks.generation()
 
     progress = _blocking(Task.progress)
     emit = _blocking(Task.emit)
@@ -192,6 +194,9 @@ class BlockingTask(Generic[T]):
         return result
 
     def _call(self, call: Coroutine[Any, Any, Any], step: StepThread | None = None) -> Any:
+        if self._generation != forks.generation():  # no thread runs the loop here
+            call.close()
+            raise forks.inherited()
         thread = threading.current_thread()
         if thread is self._loop_thread:  # a coroutine under a plain decorator awaits the result
             return call

@@ -15,6 +15,8 @@ import weakref
 from collections.abc import Callable
 from typing import TypeVar
 
+from .errors import Invalid
+
 S = TypeVar("S", bound=socket.socket)
 
 _count = 0
@@ -33,6 +35,14 @@ def generation() -> int:
             if os.getpid() != _pid:
                 _enter_child()
     return _count
+
+
+def inherited() -> Invalid:
+    """The error of a child that uses what only its parent can."""
+    return Invalid(
+        "this lock, task, message or stream belongs to the process before the fork",
+        "use the mesh in the child to get one of its own",
+    )
 
 
 def on_new_process(reset: Callable[[], object]) -> None:

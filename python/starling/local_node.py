@@ -105,10 +105,7 @@ class LocalNode:
     def check_caller(self) -> None:
         """Raises Invalid unless the caller runs in the process and loop of these connections."""
         if self._generation != forks.generation():
-            raise Invalid(
-                "this lock, task, message or stream belongs to the process before the fork",
-                "use the mesh in the child to get one of its own",
-            )
+            raise forks.inherited()
         loop = asyncio.get_running_loop()
         if loop is self._loop:
             return

@@ -41,7 +41,6 @@ class DurableRun(AgentRun):
     is_requesting: bool = False  # `request` has no result yet
     models: dict[tuple[int, str], Any] = field(default_factory=dict)
     step: Call | None = field(default_factory=current_step)  # that encloses the run
-    tools: set[Call] = field(default_factory=set)  # with those of the agents that are its tools
 
 
 def durable_run() -> DurableRun | None:

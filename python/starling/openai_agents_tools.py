@@ -6,22 +6,21 @@ approvals in memory, and only a replay of its run restores them.
 
 from __future__ import annotations
 
-import asyncio
 import sys
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Any
 
 from agents import FunctionTool, ItemHelpers
+from agents.tool import _SYNC_FUNCTION_TOOL_MARKER
 from agents.tool import _FunctionToolInvocationResult as Invocation
 from pydantic import TypeAdapter
 from pydantic_core import to_jsonable_python
 
 from . import agent_steps
-from .delivery import STEPS_LOOK
 from .openai_agents_run import DurableRun
 from .records import Document
-from .sections import working_steps
+from .runs import current_run
 from .step_log import current_step
 
 Invoke = Callable[[], Awaitable[Invocation]]
@@ -33,16 +32,17 @@ async def call_tool(
     agent = getattr(context.agent, "name", "")
     call = [agent_steps.scope(), context.tool_call_id, context.tool_arguments]
     name = run.task._log.name_of_call(f"{agent}.{tool.name}", call)
-    run.request = ""  # a new response in its place would repeat this call
+    in_thread = getattr(tool.on_invoke_tool, _SYNC_FUNCTION_TOOL_MARKER, False)
+    run.effects += 1
     try:
         with agent_steps.inside(run, name):
             if tool._is_agent_tool:
                 return await invoke()
             stored = await agent_steps.step(
-                run.task, name, lambda: _run(run, tool, context, invoke)
+                run.task, name, lambda: _run(run, tool, context, invoke), in_thread=in_thread
             )
     except Exception:
-        await _let_others_finish(run)
+        await agent_steps.let_tools_finish(run.task, run)
         raise
     context._custom_data = stored.get("custom_data")
     return Invocation(_restored(stored), stored.get("is_error", False))
@@ -53,7 +53,13 @@ async def _run(run: DurableRun, tool: FunctionTool, context: Any, invoke: Invoke
     assert step is not None
     step.is_tool = step.is_section = True
     run.tools.add(step)
-    result = await invoke()
+    handler, pin = current_run.get(), object()
+    pins = handler.pins if handler and tool.timeout_seconds is not None else set()
+    pins.add(pin)  # a suspension would end the SDK's timer
+    try:
+        result = await invoke()
+    finally:
+        pins.discard(pin)
     stored = {"tool": tool.name, "arguments": context.tool_arguments}
     stored |= _stored(result.output, tool.output_json_schema is not None)
     if result.is_sdk_generated_error:
@@ -61,13 +67,6 @@ async def _run(run: DurableRun, tool: FunctionTool, context: Any, invoke: Invoke
     if context._custom_data:
         stored["custom_data"] = to_jsonable_python(context._custom_data)
     return stored
-
-
-async def _let_others_finish(run: DurableRun) -> None:
-    """The SDK cancels the parallel calls, and the next attempt would repeat their effects."""
-    delivery = run.task._log.link.delivery
-    while not (delivery.is_over or run.tools.isdisjoint(working_steps(delivery))):
-        await asyncio.sleep(STEPS_LOOK)
 
 
 def _stored(output: Any, has_schema: bool) -> Document:

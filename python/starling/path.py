@@ -295,6 +295,13 @@ class Path:
             reason += "; the build is the same, so a rollback needs another Agent(version=)"
         return Stop(reason, step, record.key)
 
+    def stop_at_unfit(self, step: str, why: str) -> Stop | None:
+        """An adapter cannot use the result of this step. None if I1 forbids a stop."""
+        if (record := self._calls.get(step)) is None or not self._is_deploy(record):
+            return None
+        reason = f"the recorded {record.label or step!r} no longer fits ({why:.120})"
+        return Stop(reason, step, record.key, "unfit")
+
     def admit(self, call: Wanted) -> None:
         """A new call goes ahead."""
         own = self.build.key_for(call.name) if self.build.changed else None

@@ -27,9 +27,11 @@ from .tools import ToolDefinition
 with needs("pydantic-ai"):
     from pydantic_ai import (
         AgentRunResult,
+        ModelRetry,
         PartDeltaEvent,
         PartStartEvent,
         RunContext,
+        RunUsage,
         TextPart,
         TextPartDelta,
         ToolCallPart,
@@ -38,6 +40,7 @@ with needs("pydantic-ai"):
     )
     from pydantic_ai import ToolDefinition as ModelTool
     from pydantic_ai.durable_exec import (
+        JSON_CODEC,
         BaseDurabilityCapability,
         DurabilityEngineSpec,
         DurableOperationBackend,
@@ -67,6 +70,38 @@ def _identity(ctx: RunContext[Any], task: Task[Any]) -> str:
     return hashlib.sha256(text).hexdigest()
 
 
+async def _tool_step(
+    task: Task[Any], name: str, call: tuple[Any, ...], body: Callable[[], Awaitable[Any]]
+) -> Any:
+    """Also records the usage of the agents to which the tool passes `ctx.usage`."""
+    ctx = next(each for each in call if isinstance(each, RunContext))
+    in_thread = not all(getattr(each, "is_async", True) for each in call)
+    shared, has_run = ctx.usage, False
+
+    async def as_tool() -> Any:
+        nonlocal has_run
+        if (step := current_step()) is not None:
+            step.is_tool = True
+            if current := agent_steps.current.get():
+                current[0].tools.add(step)
+        # Parallel calls would count each other's requests in the shared object.
+        before, ctx.usage, has_run = copy.deepcopy(shared), copy.deepcopy(shared), True
+        try:
+            result = await body()
+        finally:
+            own, ctx.usage = ctx.usage, shared
+            if own != before:
+                shared.incr(own - before)
+        if own != before:
+            result["added_usage"] = JSON_CODEC.dump(RunUsage, own - before)
+        return result
+
+    result = await agent_steps.step(task, name, as_tool, in_thread=in_thread)
+    if (added := result.pop("added_usage", None)) and not has_run:
+        shared.incr(JSON_CODEC.load(RunUsage, added))
+    return result
+
+
 class _Backend(JournalCallableOperationBackend[None]):
     async def execute(
         self,
@@ -74,6 +109,7 @@ class _Backend(JournalCallableOperationBackend[None]):
         operation_id: object,
         name: str,
         body: Callable[[], Awaitable[object]],
+        cache_key: tuple[object, ...],
         **_more: object,
     ) -> object:
         task = current_task()
@@ -83,18 +119,14 @@ class _Backend(JournalCallableOperationBackend[None]):
         label = f"{agent}.{operation.rpartition('.call_tool:')[2]}"
         run, _ = agent_steps.current.get() or (AgentRun(), "")
 
-        async def as_tool() -> object:
-            if (step := current_step()) is not None:
-                step.is_tool = ".call_tool" in operation
-            return await body()
-
         try:
             if isinstance(operation_id, ModelRequestId):
                 request = agent_steps.name_request(task, run, label, name)
                 return await agent_steps.model_step(task, request, body)
-            return await agent_steps.step(
-                task, task._log.name_of_call(label, [name, scope()]), as_tool
-            )
+            step = task._log.name_of_call(label, [name, scope()])
+            if ".call_tool" in operation:
+                return await _tool_step(task, step, cache_key, body)
+            return await agent_steps.step(task, step, body)
         except UnexpectedModelBehavior as error:
             run.error = error
             raise
@@ -163,11 +195,19 @@ class Durability(BaseDurabilityCapability[Any]):
     async def wrap_tool_execute(
         self, ctx: RunContext[Any], *, call: ToolCallPart, **more: Any
     ) -> Any:
-        current = agent_steps.current.get()
-        if current is None:
+        task, current = current_task(), agent_steps.current.get()
+        if task is None or current is None:
             return await super().wrap_tool_execute(ctx, call=call, **more)
-        with inside(current[0], f"{scope()}/{ctx.run_step}/{call.tool_call_id}"):
-            return await super().wrap_tool_execute(ctx, call=call, **more)
+        run = current[0]
+        run.effects += 1
+        try:
+            with inside(run, f"{scope()}/{ctx.run_step}/{call.tool_call_id}"):
+                return await super().wrap_tool_execute(ctx, call=call, **more)
+        except Exception as error:
+            if error is not run.error and isinstance(error.__cause__ or error, ModelRetry):
+                run.effects -= 1  # the tool itself has asked for another call
+            await agent_steps.let_tools_finish(task, run)
+            raise
 
     async def durable_sleep(self, seconds: float) -> None:
         """Waits without a worker between two polls of a model's background job."""

@@ -7,9 +7,13 @@ model calls it. While it awaits a wait, the run can be suspended, and the functi
 from __future__ import annotations
 
 import re
+from typing import TYPE_CHECKING
 
 from .delivery import Call, Delivery
 from .enclosing import enclosing_step
+
+if TYPE_CHECKING:
+    from .step_log import StepLog
 
 
 def in_section(log: object, name: str) -> str:
@@ -19,6 +23,25 @@ def in_section(log: object, name: str) -> str:
     while step is not None and not step.is_section:
         step = step.inside
     return f"{step.name}/{name}" if step and name and isinstance(name, str) else name
+
+
+def name_of_wait(log: StepLog, name: str) -> str:
+    """A tool call that is not a section has its own waits too.
+
+    Its steps keep the task's names, because released programs pay with their keys.
+    """
+    inside = enclosing_step()
+    step = tool = inside[1] if inside and inside[0] is log else None
+    while tool is not None and not tool.is_tool:
+        tool = tool.inside
+    if not (step and tool and log.has_choices and name and isinstance(name, str)):
+        return in_section(log, name)
+    own = f"{tool.name}/{name}"
+    if tool.is_section or log.has_begun(own) or not log.has_begun(name):
+        return own
+    # Earlier releases gave the wait the task's name.
+    began_in = (log.noted("began", name) or {}).get("inside")
+    return name if began_in == step.name or not (began_in or log.has_used(name)) else own
 
 
 def name_of_reservation(name: str) -> str:
@@ -36,13 +59,16 @@ def given_name(name: str) -> str:
     return re.sub(r"^.*?-[0-9a-f]{16}-\d+/", "", name)
 
 
-def working_steps(delivery: Delivery) -> set[Call]:
-    """The running steps and saves that prevent a suspension."""
+def working_steps(delivery: Delivery, *, of_tools: bool = False) -> set[Call]:
+    """The running steps and saves that prevent a suspension.
+
+    With `of_tools`, any tool call that awaits a wait is left out, as a section is.
+    """
     working = set(delivery.running)
-    if any(call.is_section for call in working):
+    if of_tools or any(call.is_section for call in working):
         for wait in (call for call in delivery.open.values() if call.kind != "step"):
             step = wait.inside
-            while step is not None and step.is_section:
+            while step is not None and (step.is_section or (of_tools and step.is_tool)):
                 working.discard(step)
                 step = step.inside
     return working

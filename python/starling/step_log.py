@@ -230,14 +230,28 @@ class StepLog:
         # A replay skips the failed tries, so each try counts from one.
         counts = inside[2] if self.has_choices else self._offers
         name = numbered([skill, payload, inside[1].name], counts)
-        if not is_thread_of_step() or self._has_begun(name):
+        if not is_thread_of_step() or self.has_begun(name):
             return name
         # Release 0.2 named the calls of a step's threads as if they were outside the step.
-        was_made = self._has_begun(numbered([skill, payload], dict(self._offers)))
+        was_made = self.has_begun(numbered([skill, payload], dict(self._offers)))
         return numbered([skill, payload], self._offers) if was_made else name
 
-    def _has_begun(self, name: str) -> bool:
+    def has_begun(self, name: str) -> bool:
         return name in self.recorded or bool(self.noted("began", name))
+
+    def has_used(self, name: str) -> bool:
+        return name in self._used
+
+    def _is_taken(self, name: str, step: Call | None) -> bool:
+        """A replay does not enter a recorded step, but the names of its calls are still used.
+
+        A task that has got past such a name under an earlier release goes on.
+        """
+        if name in self._used or not (began := self.noted("began", name)):
+            return name in self._used
+        owner = began.get("inside")
+        is_of_other = owner in self._used and owner in self.recorded
+        return is_of_other and (step.name != owner if step else not self.path.is_inside)
 
     async def close(self, grace: float | None) -> None:
         """Returns when no step runs. If the handler has raised, they get `grace` seconds."""
@@ -336,11 +350,11 @@ class StepLog:
         else:
             for hook in hooks.get():
                 with self._delivery.blocked():
-                    await hook(name, self._has_begun(name))
+                    await hook(name, self.has_begun(name))
             if name not in self._used:
                 await pass_guards(self.guards, name, kind)
         recorded = self.recorded.get(name)
-        if name in self._used:
+        if self._is_taken(name, step):
             problem = "this run has already used the name"
         elif recorded and recorded["kind"] != kind and not self.choices.will_fail(name):
             earlier = recorded["kind"]

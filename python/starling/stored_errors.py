@@ -260,7 +260,7 @@ def _error_from(parts: Document, text: str) -> Exception:
         if late := _late_stand_in(parts["classes"]):
             return _instance(late, parts, attributes | {"_replayed": text})
     for name in parts["classes"]:
-        kinds = _loaded(name, Exception)
+        kinds = _namesakes(parts["classes"], name) or _loaded(name, Exception)
         with suppress(Exception):  # then the next base class takes its place
             kind = kinds[0]
             if issubclass(kind, Error):  # a subclass would replace it in the table of errors
@@ -345,6 +345,15 @@ def _loaded(name: str, base: type) -> list[Any]:
     named = [each for each in _subclasses(base) if each.__qualname__ == path]
     kinds = [x for x in reversed(named) if x.__module__ == module and "_replayed" not in vars(x)]
     return list(dict.fromkeys(kinds))[:256]  # a node runs at most so many tasks
+
+
+def _namesakes(lineage: list[str], name: str) -> list[Any]:
+    """A private class may take the name of a public one, as Pydantic AI's HTTP errors do."""
+    lineage, public = lineage[lineage.index(name) :], _declared(name)
+    if public is None or _lineage(public) == lineage or issubclass(public, Error):
+        return []
+    named = (x for x in _subclasses(Exception) if x.__qualname__ == public.__qualname__)
+    return [x for x in named if _lineage(x) == lineage and "_replayed" not in vars(x)][:1]
 
 
 def _subclasses(base: type) -> Iterator[type]:

@@ -8,7 +8,7 @@ from .encoding import sorting_sets
 from .fences import refuse_fence
 from .offers import SubtaskOptions, result_of, subtask_fields
 from .records import Document, TaskInfo
-from .sections import in_section
+from .sections import name_of_wait
 from .step_log import StepLog
 from .step_values import as_replayed
 from .tracing import current_trace
@@ -23,7 +23,7 @@ async def run_subtask(
         payload, trace = as_replayed("payload", data), current_trace()
     fields = {"skill": skill, "payload": payload, **subtask_fields(options)}
     fields |= given(agent=log.agent or None, trace=trace and trace.id)
-    name = log.name_of_call(skill, payload) if name is None else in_section(log, name)
+    name = log.name_of_call(skill, payload) if name is None else name_of_wait(log, name)
     shape = log.shape_of(name, returns)
 
     def read(step: Document) -> Any:

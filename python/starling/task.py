@@ -24,7 +24,7 @@ from .offers import TASK_DURATIONS, SubtaskOptions
 from .questions import DAY, question_fields
 from .records import Decision, Document, seconds, time_of
 from .runs import current_run
-from .sections import in_section
+from .sections import in_section, name_of_wait
 from .skill_names import result_type_of, skill_of
 from .spellings import released
 from .step_ids import mesh_of
@@ -241,7 +241,7 @@ class Task(Generic[T]):
             name: The name of the wait, as for step().
             seconds: The duration, at most 366 days.
         """
-        name = in_section(self._log, name)
+        name = name_of_wait(self._log, name)
         await self._log.wait(
             name, "sleep", {"duration_ms": max(0, milliseconds("seconds", seconds))}
         )
@@ -283,7 +283,7 @@ class Task(Generic[T]):
                 f"the wait {name!r} has an empty subject",
                 "pass the subject of the event, or subject=None for any subject",
             )
-        name = in_section(self._log, name)
+        name = name_of_wait(self._log, name)
         shape = self._log.shape_of(name, returns)
         fields = given(
             types=[type] if isinstance(type, str) else list(type),
@@ -316,7 +316,7 @@ class Task(Generic[T]):
         Returns:
             The answer. Its `state` is "answered", "expired" or "withdrawn".
         """
-        name = in_section(self._log, name)
+        name = name_of_wait(self._log, name)
         shape = self._log.shape_of(name, returns)
         for unknown in sorted(more.keys() - QuestionOptions.__annotations__.keys()):
             raise TypeError(f"task.ask_human() got an unexpected keyword argument {unknown!r}")
@@ -391,7 +391,7 @@ class Task(Generic[T]):
         """
         self._log.require_choices("task.decide")
         vote = motion_fields(question, options, electors, **more) | {"agent": self._log.agent}
-        name = in_section(self._log, name)
+        name = name_of_wait(self._log, name)
         decision = (await self._log.wait(name, "vote", {"vote": vote}))["value"]
         warn_if_unmarked(self._log, name, "vote", {"vote": vote}, decision)
         return Decision.of(decision)

@@ -123,3 +123,26 @@ first.set("greenlets/2", 2)
 print(next(records).value)
 """
     assert output_of(program) == ["1", "2"]
+
+
+def test_a_forked_child_cannot_use_the_task_of_a_plain_handler(dev: PrivateMesh) -> None:
+    program = """
+import multiprocessing, starling
+
+def child(task):
+    for call in task.emit, task.progress, lambda name: task.step(name, print):
+        try:
+            call("x")
+        except starling.Invalid as error:
+            print("before the fork" in error.message, flush=True)
+
+with starling.connect_sync("forking") as mesh:
+    @mesh.skill
+    def forking(_, task):
+        process = multiprocessing.get_context("fork").Process(target=child, args=[task])
+        process.start()
+        process.join()
+
+    mesh.offer("forking")
+"""
+    assert output_of(program) == ["True"] * 3

@@ -54,6 +54,9 @@ def web() -> Iterator[httpx.Client]:
             try:
                 until(lambda: run.poll() is not None or client.get("/"))
                 assert "Tea shop support" in client.get("/").text
+                for command in "rm refunds", "set refunds 500":  # no midnight renews this one
+                    words = [f"{home}/bin/starling", "limit", *command.split()]
+                    subprocess.run(words, env=environment | {"STARLING_DEV": "desk"}, check=True)
                 yield client
             finally:
                 run.send_signal(signal.SIGTERM)
@@ -110,6 +113,9 @@ def test_bad_requests_are_refused_and_not_repeated(web: httpx.Client) -> None:
     assert put(web, f"/chats/{'x' * 300}/1", "Hello.") == 400
     assert put(web, "/staff/unknown", "yes") == 400
     assert "not available" in events_of(web, "/chats/eva/1")[0]["data"]
+    assert put(web, "/chats/eva/2", "Hello.") == 200
+    assert put(web, "/chats/eva/2", "Other text.") == 400
+    assert "not available" in events_of(web, "/chats/eva/2", "no cursor")[0]["data"]
 
 
 def test_example_has_at_most_150_lines_of_python() -> None:

@@ -284,3 +284,49 @@ async def test_runs_that_cannot_be_replayed_are_refused() -> None:
 async def test_durable_agent_is_an_ordinary_one_outside_a_handler() -> None:
     model = ScriptedModel([ModelStep([assistant_message("ok")])])
     assert await handler_of(durable(Agent("a", model=model), stream=True))("go") == "ok"
+
+
+async def test_deploy_that_renames_a_tool_stops_the_task_before_it_pays_again(
+    node: PrivateMesh,
+) -> None:
+    paid = []
+
+    async def deploy(lookup: str, why: str, **options: Any) -> starling.TaskInfo:
+        both = [tool(lambda: "o-17", lookup), tool(lambda: paid.append(lookup))]
+        agent = durable(Agent("a", model=script([lookup], ["pay"], "done"), tools=both))
+        version = f"{lookup} {options}"
+        async with starling.connect(node=node.address(1), version=version) as worker:
+
+            @worker.skill("renamed", suspend_after=0, **options)
+            async def renamed(text: str, task: starling.Task) -> None:
+                await Runner.run(agent, text)
+                await task.wait_event("shipped", "renamed.shipped")
+
+            while (task := await mesh.task("renamed")).why != why and task.state != "done":
+                assert task.state != "dead", task
+                await asyncio.sleep(0.05)
+        return task
+
+    async with node.connect() as mesh:
+        await mesh.offer("renamed", "go", id="renamed", wait=False)
+        await deploy("lookup", "event")
+        await mesh.publish("renamed.shipped")
+        stopped = await deploy("find", "diverged")
+        assert paid == ["lookup"]
+        assert "lookup not found" in stopped.diverged
+        assert '{"a.*": "repeat"}' in stopped.diverged
+        assert (await deploy("find", "never", changed={"a.*": "repeat"})).state == "done"
+    assert paid == ["lookup", "find"]
+
+
+async def test_timeout_of_a_tool_also_ends_its_wait(node: PrivateMesh) -> None:
+    async def nap() -> str:
+        await starling.current_task().sleep("nap", 5)
+        return "slept"
+
+    model = script(["nap"], "done")
+    agent = durable(Agent("a", model=model, tools=[tool(nap, "nap", timeout=0.5)]))
+    async with node.connect() as mesh:
+        mesh.skill("napping", suspend_after=0)(handler_of(agent))
+        await mesh.offer("napping", "go")
+    assert "timed out" in results_in(model)[0]

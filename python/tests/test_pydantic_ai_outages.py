@@ -90,3 +90,25 @@ async def test_outage_is_dead_lettered_after_retry_for(
         mesh.skill("brief", retry_for=0.2)(replier(model_of(client), []))
         with pytest.raises(starling.DeadLettered, match="429"):
             await mesh.offer("brief", "go")
+
+
+@pytest.mark.parametrize("status", [400, 429, 503])
+async def test_replayed_error_has_all_classes_of_the_original(
+    endpoint: Endpoint, status: int
+) -> None:
+    caught = []
+
+    async def handler(text: str, task: starling.Task) -> None:
+        try:
+            await reply(text)
+        except ModelHTTPError as error:
+            caught.append(error)
+        await task.step("fallback", lambda: None)
+
+    endpoint.failures = [status]
+    async with client_of(endpoint) as client:
+        reply, task = replier(model_of(client), []), FakeTask("go")
+        for _ in range(2):
+            await call(handler, task)
+    assert isinstance(caught[1], type(caught[0]))
+    assert (caught[1].status_code, str(caught[1])) == (status, str(caught[0]))
