@@ -150,7 +150,8 @@ std::optional<RefuseReason> Participant::objection(const Cfp& message, BootTime 
     for (const auto& [id, worker] : workers_) {
         const bool able = worker.skills.contains(message.skill);
         capable = capable || able;
-        waiting = waiting || (able && worker.state == WorkerState::waiting);
+        waiting = able && worker.state == WorkerState::waiting;
+        if (waiting) break;
     }
     if (!capable) return RefuseReason::incapable;
     if (!waiting) return RefuseReason::busy;

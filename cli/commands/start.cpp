@@ -21,6 +21,8 @@
 
 #include <fmt/format.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <array>
 #include <chrono>
@@ -35,6 +37,14 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::uint64_t history_min = 1024ULL * 1024;
+
+// Below `warn`, a node without a handler logs to standard error itself, and in fewer writes. That
+// suits only a file, because a full pipe would block it during a shutdown.
+bool needs_log_handler(LogLevel level) {
+    struct stat file {};
+
+    return level >= LogLevel::warn || ::fstat(STDERR_FILENO, &file) != 0 || !S_ISREG(file.st_mode);
+}
 
 Result<LogLevel> log_level_of(const Invocation& call) {
     constexpr std::array levels{LogLevel::debug, LogLevel::info, LogLevel::warn, LogLevel::error,
@@ -345,7 +355,7 @@ Result<Exit> run_node(const Invocation& call, Terminal& terminal) {
         return !is_interrupted;
     };
     options->on_closed = [directory](const Error& why) { end_program(why, directory); };
-    if (options->log_file.empty()) {
+    if (options->log_file.empty() && needs_log_handler(options->log_level)) {
         options->log = [](const LogRecord& record) { write_standard_error(record.line() + '\n'); };
     }
     raise_descriptor_limit();

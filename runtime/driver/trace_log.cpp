@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <climits>
 #include <condition_variable>
 #include <deque>
 #include <filesystem>
@@ -25,6 +26,7 @@ namespace {
 constexpr std::size_t records_waiting_max = 8192;
 constexpr Duration ends_within = std::chrono::seconds{1};
 constexpr std::chrono::seconds log_checked_every{2};
+constexpr std::chrono::milliseconds batch_pause{2};  // a busy node wakes the thread no more often
 
 Descriptor open_log_file(const std::string& path) {
     return Descriptor(::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
@@ -64,7 +66,7 @@ public:
             ++lost_;
         }
         waiting_.push_back({std::move(record), read_clocks().wall});
-        changed_.notify_all();
+        if (!is_pausing_) changed_.notify_all();
     }
 
     void put(std::function<void()> last) {
@@ -99,9 +101,10 @@ public:
             for (const Waiting& each : waiting) {
                 if (silent_) break;  // I2
                 lock.unlock();
-                tell(each.text());
+                tell(each.text(), &each == &waiting.back());
                 lock.lock();
             }
+            if (!waiting.empty()) pause(lock);
             if (!last || silent_) continue;
             lock.unlock();
             try {
@@ -141,6 +144,13 @@ private:
         } while (!changed_.wait_until(lock, check_at_, has_work));
     }
 
+    void pause(std::unique_lock<std::mutex>& lock) {
+        if (waiting_.size() > records_waiting_max / 8) return;  // the thread is behind
+        is_pausing_ = true;
+        changed_.wait_for(lock, batch_pause, [this] { return ending_ || last_; });
+        is_pausing_ = false;
+    }
+
     // Until a new file can be opened, records go to the renamed one.
     void follow_rotation() {
         const auto now = std::chrono::steady_clock::now();
@@ -153,8 +163,14 @@ private:
         fd_ = file_.get();
     }
 
-    void tell(const LogRecord& record) const {
-        if (fd_ >= 0) put_text(fd_, record.line() + '\n');
+    // Lines share a write up to PIPE_BUF bytes, which a pipe does not mix with those of others.
+    void tell(const LogRecord& record, bool is_last) {
+        if (fd_ >= 0) {
+            const std::string line = record.line() + '\n';
+            if (unwritten_.size() + line.size() > PIPE_BUF) write_lines();
+            unwritten_ += line;
+            if (is_last || handler_) write_lines();
+        }
         if (!handler_) return;
         try {
             handler_(record);
@@ -162,16 +178,23 @@ private:
         }
     }
 
+    void write_lines() {
+        put_text(fd_, unwritten_);
+        unwritten_.clear();
+    }
+
     const LogHandler handler_;
     const std::string path_;  // absolute, because the program may change its directory
     Descriptor file_;
     int fd_;  // of the file, or standard error; -1: neither
     std::chrono::steady_clock::time_point check_at_{};
+    std::string unwritten_;
 
     std::mutex mutex_;
     std::condition_variable changed_;
     std::deque<Waiting> waiting_;
     std::function<void()> last_;
+    bool is_pausing_ = false;
     bool ending_ = false;
     bool silent_ = false;  // nothing begins any more
     bool ended_ = false;

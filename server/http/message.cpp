@@ -10,6 +10,7 @@
 #include <boost/beast/http/serializer.hpp>
 #include <boost/beast/http/span_body.hpp>
 #include <boost/beast/http/string_body.hpp>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
@@ -281,6 +282,14 @@ std::string ResponseReader::take_body() {
 }
 
 std::string http_text(const HttpResponse& response, Connection connection, Body body) {
+    const bool is_usual = response.status == static_cast<unsigned>(http::status::ok) &&
+                          response.headers.empty() && connection == Connection::keep;
+    if (is_usual && body != Body::none) {  // the serializer is several times slower
+        return fmt::format(
+            "HTTP/1.1 200 OK\r\nContent-Type: {}\r\nCache-Control: no-store\r\n"
+            "Content-Length: {}\r\n\r\n{}",
+            response.type, response.body.size(), response.body);
+    }
     http::response<http::span_body<const char>> message(static_cast<http::status>(response.status),
                                                         http_1_1);
     const bool has_content = message.result() != http::status::no_content;

@@ -43,7 +43,8 @@ bool leads_to(const PathParts& parts, std::string_view path) {
 }
 
 // Rules out most rows within a few characters, which is cheaper than to find their parts.
-bool has_same_front(const Route& route, std::string_view path) {
+bool may_match(const Route& route, std::string_view path) {
+    if (!route.path.ends_with('}') && !path.ends_with(route.path.back())) return false;
     const auto is_same = [](char own, char other) { return own == other && own != '{'; };
     const auto* rest = std::ranges::mismatch(route.path, path, is_same).in1;
     return rest == route.path.end() || *rest == '{';
@@ -172,7 +173,7 @@ void run_handler(const Route& route, const Served& served, const HttpRequest& re
 const Route* route_of(std::span<const Route> rows, const HttpRequest& request) {
     const Route* found = nullptr;
     for (const Route& route : rows) {
-        if (!has_same_front(route, request.shape)) continue;
+        if (!may_match(route, request.shape)) continue;
         const PathParts parts = parts_of(route);
         if (!takes_method(route, request) || !leads_to(parts, request.shape)) continue;
         if (!std::string_view(request.shape).substr(parts.front.size()).ends_with(parts.tail)) {

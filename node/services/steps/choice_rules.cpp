@@ -27,7 +27,8 @@ std::optional<Error> fault_in_choice(const TaskChoice& choice) {
         return step_malformed("the name of a step has 1 to 256 bytes");
     }
     if (choice.number == UINT32_MAX) return step_malformed("the number of a choice is too high");
-    if (value_bytes(choice.value).size() <= limits::choice_value_bytes) return std::nullopt;
+    if (choice.value.is_null() || value_bytes(choice.value).size() <= limits::choice_value_bytes)
+        return std::nullopt;
     return step_malformed("the value of a choice has at most 16 KiB");
 }
 

@@ -158,10 +158,12 @@ std::optional<Error> RunSteps::choose(const TaskChoice& choice) {
     if (std::max(history.choice_count(), history.calls().size()) >= limits::task_choices) {
         return steps_full("the task has 100,000 choices, which is its limit");
     }
-    const std::size_t bytes = encoded(auction::LoggedChoices{.choices = {choice}}).size();
+    auction::LoggedChoices alone;
+    alone.choices.push_back(choice);
+    const std::size_t bytes = encoded(alone).size();
     if (!has_room(bytes)) return too_many_step_bytes();
     unwritten_bytes_ += bytes;
-    unwritten.choices.push_back(choice);
+    unwritten.choices.push_back(std::move(alone.choices.front()));
     if (std::exchange(is_first, false)) unwritten.rules = history.rules();
     may_strike =
         may_strike || choice.how == ChoiceKind::failed || choice.how == ChoiceKind::gave_up;

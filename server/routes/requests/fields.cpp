@@ -37,9 +37,10 @@ void Fields::fault(std::string message) {
 
 const Value& Fields::take(std::string_view key) {
     static const Value null;
-    taken_.emplace(key);
     const auto found = map_.find(key);
-    return found == map_.end() ? null : found->second;
+    if (found == map_.end()) return null;
+    taken_.insert(found->first);
+    return found->second;
 }
 
 bool Fields::has(std::string_view key) {

@@ -366,8 +366,8 @@ const std::vector<Route> step_route_table{
 }  // namespace
 
 std::optional<RunChoices> choices_in(Fields& in) {
-    const RunChoices sent{nested_objects_in(in, "choices", task_choice_in), in.flag("replayed")};
-    return in.has("choices") ? std::optional(sent) : std::nullopt;
+    RunChoices sent{nested_objects_in(in, "choices", task_choice_in), in.flag("replayed")};
+    return in.has("choices") ? std::optional(std::move(sent)) : std::nullopt;
 }
 
 std::optional<RunChoices> last_choices_in(Fields& in) {
