@@ -22,7 +22,7 @@ std::uint64_t whole_microseconds(Duration duration) {
 }
 
 template <class Tallies>
-Tallies::mapped_type& tally_named(Tallies& all, std::string_view name) {
+typename Tallies::mapped_type& tally_named(Tallies& all, std::string_view name) {
     if (const auto found = all.find(name); found != all.end()) return found->second;
     const std::size_t named = all.size() - all.count(Activity::other_agents);
     const bool fits = named < Activity::agents_max && name.size() <= limits::name_bytes;
