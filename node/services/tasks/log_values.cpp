@@ -1,5 +1,6 @@
 #include "node/services/tasks/log_values.hpp"
 
+#include "base/fields.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
@@ -100,6 +101,98 @@ std::map<std::string, const auction::LogEntry*> interrupted_steps(
     return begun;
 }
 
+// The first fields of Receipt and LoggedReceipts, which the service of steps writes.
+struct ReceiptStart {
+    static constexpr std::uint64_t refused = 2;
+
+    std::string id{};
+    std::uint64_t state = 0;
+    std::uint64_t execution = 0;
+    std::uint64_t made_ms = 0;
+    std::uint64_t arguments = 0;
+    std::uint64_t after = 0;
+    std::uint64_t chosen = 0;
+    std::vector<std::uint64_t> keys{};
+    std::uint64_t shape = 0;
+    std::string code{};
+
+    STARLING_FIELDS(id, state, execution, made_ms, arguments, after, chosen, keys, shape, code)
+};
+
+struct ReceiptStarts {
+    std::string step{};
+    std::vector<ReceiptStart> receipts{};
+
+    STARLING_FIELDS(step, receipts)
+};
+
+// The code of each receipt since the last save or rejection, by the key of its step and its id.
+using ReceiptCodes = std::map<std::string, std::map<std::string, std::string>>;
+
+ReceiptCodes receipt_codes(const auction::LogEntries& log) {
+    ReceiptCodes codes;
+    Decoder decoder;
+    for (const auction::LogEntry& entry : log) {
+        if (entry.kind == TaskStepKind::check) codes.clear();
+        if (!entry.is_choices()) continue;
+        const auto logged = decoded<auction::LoggedChoices>(decoder, entry.details);
+        if (logged && logged->has_saved) codes.clear();
+        if (!logged || logged->receipts.empty()) continue;
+        const auto part = decoded<ReceiptStarts>(decoder, logged->receipts);
+        if (!part) continue;
+        for (const ReceiptStart& receipt : part->receipts) {
+            codes[part->step][receipt.id] = receipt.code;
+            if (receipt.state == ReceiptStart::refused) codes[part->step].erase(receipt.id);
+        }
+    }
+    return codes;
+}
+
+// A client may name any step as the outer one, so the walk must survive a cycle.
+bool is_inside_finished_step(const CallHistory& history, const CallRecord& call) {
+    const CallRecord* outer = history.find(call.inside);
+    for (std::size_t left = history.calls().size(); outer != nullptr && left > 0; --left) {
+        if (outer->result != nullptr) return true;
+        outer = history.find(outer->inside);
+    }
+    return false;
+}
+
+// A step with receipts and no result is half done. It belongs to the path although a crash has lost
+// its choices, or a retry has struck them.
+void add_half_done(TaskReplay& replay, const auction::Assignment& awarded,
+                   const CallHistory& history) {
+    const auction::Record& task = awarded.record;
+    for (const auto& step : receipt_codes(*awarded.log)) {
+        const std::string& key = step.first;
+        const auto& codes = step.second;
+        const auto has_key = [&](const std::string& name) {
+            return history.key_of(task.id, task.first_life, name).key == key;
+        };
+        std::string name = key.substr(key.find('/') + 1);
+        if (!has_key(name)) name = name.substr(0, name.rfind("/restart-"));
+        const CallRecord* record = history.find(name);
+        if (codes.empty() || !has_key(name) || (record != nullptr && record->result != nullptr))
+            continue;
+        auto call = std::ranges::find(replay.path, name, &RecordedCall::name);
+        if (call == replay.path.end()) {
+            const CallRecord lost = record == nullptr ? CallRecord() : *record;
+            if (is_inside_finished_step(history, lost)) continue;
+            call = replay.path.insert(call, {.name = name,
+                                             .kind = TaskStepKind::step,
+                                             .inside = lost.inside,
+                                             .mark = lost.mark.value,
+                                             .build = lost.mark.build,
+                                             .left = true});
+        }
+        if (call->built_on) continue;
+        const auto* given = call->mark.as<Value::Map>();
+        Value::Map mark = given == nullptr ? Value::Map() : *given;
+        mark["receipts"] = codes.begin()->second;
+        call->mark = std::move(mark);
+    }
+}
+
 }  // namespace
 
 Result<Bytes> stored_value(Blobs& blobs, const Value& value, std::size_t inline_max,
@@ -167,8 +260,8 @@ Assignment next_assignment(const auction::Shown& shown, auction::LogEntries entr
     history.take_second_rules();
     Assignment next = plain_assignment(awarded);
     next.award.epoch.clear();
-    add_log(next, awarded, history);
     if (!task.spec.key.empty()) next.replay = history.replay(task.id, task.first_life);
+    add_log(next, awarded, history);
     return next;
 }
 
@@ -176,6 +269,7 @@ void add_log(Assignment& assignment, const auction::Assignment& awarded,
              const CallHistory& history) {
     if (awarded.head != nullptr) assignment.saved = logged_value(awarded.head->saved);
     if (awarded.log == nullptr) return;
+    if (assignment.replay) add_half_done(*assignment.replay, awarded, history);
     for (const auction::LogEntry& entry : *awarded.log) {
         if (!is_kept_result(history, entry)) continue;
         if (is_handler_entry(entry) && history.result_of(*history.find(entry.name)) == nullptr)

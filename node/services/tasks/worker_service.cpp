@@ -356,11 +356,12 @@ void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const T
 void WorkerService::add_history(Assignment& told, const auction::Assignment& awarded, Moment now) {
     const auction::Record& task = awarded.record;
     CallHistory history = history_of(awarded.log, awarded.epoch);
-    add_log(told, awarded, history);
-    if (task.spec.key.empty() || level_.current() < level_14) return;
+    if (task.spec.key.empty() || level_.current() < level_14)
+        return add_log(told, awarded, history);
     if (level_.current() >= level_15) history.take_second_rules();
     told.replay = history.replay(task.id, task.first_life);
     told.replay->mesh = mesh_;
+    add_log(told, awarded, history);
     if (history.has_releases()) {
         calls_.ask(CallsBeginAsk{told.award});  // the first request of a run repeats them
     } else if (auctions_.standing_of({task.id, awarded.epoch}, now.boot_time).has_lease) {
