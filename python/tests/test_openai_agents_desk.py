@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import runpy
 import signal
 import subprocess
 import sys
@@ -16,10 +17,13 @@ from typing import Any
 
 import httpx
 import pytest
+from agents.testing import ScriptedModel, assistant_message
 from conftest import PATIENCE
 from mesh import free_ports
 
+import starling
 from starling import program
+from starling.testing import PrivateMesh
 from starling.testing.private_mesh import is_redirected
 
 DESK = Path(__file__).parents[2] / "examples" / "support_desk"
@@ -116,6 +120,31 @@ def test_bad_requests_are_refused_and_not_repeated(web: httpx.Client) -> None:
     assert put(web, "/chats/eva/2", "Hello.") == 200
     assert put(web, "/chats/eva/2", "Other text.") == 400
     assert "not available" in events_of(web, "/chats/eva/2", "no cursor")[0]["data"]
+
+
+@pytest.fixture
+def own_mesh() -> Iterator[None]:
+    with PrivateMesh(nodes=1) as mesh, mesh.as_default():
+        yield
+
+
+async def test_requeued_message_does_not_erase_later_ones(
+    own_mesh: None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name in "DESK_MODEL", "OPENAI_API_KEY":
+        monkeypatch.setenv(name, "none")
+    worker = runpy.run_path(str(DESK / "desk.py"))
+    turns = [starling.Reject("refused"), [assistant_message("to y")], [assistant_message("to x")]]
+    worker["support"].model = ScriptedModel(turns)
+    async with worker["desk"].running() as mesh:
+        await mesh.apply_policy(json.loads((DESK / "policy.json").read_text()))
+        with pytest.raises(starling.DeadLettered):
+            await mesh.offer("reply", {"chat": "ann", "text": "x"}, id="x")
+        await mesh.offer("reply", {"chat": "ann", "text": "y"})
+        await mesh.result((await mesh.requeue_dead_letter("x")).id)
+        history = (await mesh.get("desk/chats/ann", latest=True)).value
+    assert [each["content"] for each in history if each["role"] == "user"] == ["y", "x"]
+    assert len(history) == 4
 
 
 def test_example_has_at_most_150_lines_of_python() -> None:
