@@ -3,6 +3,7 @@
 #include "base/protocol.hpp"
 #include "node/calls/members.hpp"
 #include "node/calls/overview.hpp"
+#include "node/services/owned/task_locks.hpp"
 #include "tests/node/step_mesh.hpp"
 
 #include <catch2/catch.hpp>
@@ -46,6 +47,13 @@ TEST_CASE("tasks with one order key run in order across a restart of all nodes",
         CHECK(run.key == key);
         mesh.finish(run);
     }
+}
+
+TEST_CASE("the queue of an order key can be read with the offers that raced its limit", "[order]") {
+    const TaskLockRecord full{.queue = std::vector<LockRequest>(order_queue_max)};
+    Decoder decoder;
+    const auto read = decoded<TaskLockRecord>(decoder, encoded(full));
+    CHECK(read.value_or(TaskLockRecord{}).queue.size() == order_queue_max);
 }
 
 TEST_CASE("retry_for ends the retries by time and not by count", "[order]") {

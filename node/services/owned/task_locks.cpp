@@ -167,8 +167,7 @@ void TaskLocks::join_once(const std::string& key, const LockRequest& request, co
             }
             record.queue.erase(own);
         }
-        // Offers are refused at the limit. This room is for those that were under way.
-        if (record.queue.size() >= lock_queue_max + lock_queue_max / 2) return lock_queue_full(key);
+        if (record.queue.size() >= order_queue_max) return lock_queue_full(key);
         record.queue.push_back(request);
         return std::nullopt;
     };

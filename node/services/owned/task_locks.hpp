@@ -27,6 +27,8 @@ inline constexpr std::string_view task_lock_prefix = "starling/lock/";
 inline constexpr std::size_t task_lock_key_bytes = 200;
 inline constexpr std::string_view task_order_prefix = "starling/lock-order/";
 inline constexpr std::size_t lock_queue_max = 1000;
+// Offers with an order key are refused at that limit. The further room is for those under way.
+inline constexpr std::size_t order_queue_max = lock_queue_max + lock_queue_max / 2;
 
 struct LockRequest {
     OwningRun run{};
@@ -34,6 +36,14 @@ struct LockRequest {
 
     STARLING_FIELDS(run, ticket)
 };
+
+}  // namespace starling::node
+
+template <>
+inline constexpr std::size_t starling::most_listed<starling::node::LockRequest> =
+    starling::node::order_queue_max;
+
+namespace starling::node {
 
 struct TaskLockRecord {
     std::vector<LockRequest> queue{};  // the first one holds the lock
