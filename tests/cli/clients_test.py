@@ -8,10 +8,8 @@ reads matches the OpenAPI document, and has no member that the document lacks. A
 story leaves out fails the test. Node and Go are left out where they are not installed.
 """
 
-import collections
 import concurrent.futures
 import contextlib
-import http.client
 import json
 import os
 import shutil
@@ -19,64 +17,16 @@ import subprocess
 import sys
 import tempfile
 import time
-import urllib.error
 import urllib.parse
-import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 from effort import sized
+from http_clients import PATIENCE, by_curl, by_http_client, by_program, by_urllib
 from openapi_check import OpenApi
 
 PROGRAM = os.environ["STARLING_PROGRAM"]
 CLIENTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "clients")
-PATIENCE = 20
 TEXT = "grüß & <dich> + 😀"
-
-Answer = collections.namedtuple("Answer", "status type body")
-
-
-def run_client(words, stack):
-    process = stack.enter_context(subprocess.Popen(words, stdout=subprocess.PIPE))
-    stack.callback(process.kill)
-    return process.stdout
-
-
-def by_program(*program):
-    def ask(stack, *request):
-        body = run_client([*program, *request], stack)
-        status, kind = body.readline().decode().split(maxsplit=1)
-        return Answer(int(status), kind, body)
-    return ask
-
-
-def by_curl(stack, method, url, authorization, sent):
-    words = ["curl", "-sSN", "--noproxy", "*", "-D", "-", "-X", method, url,
-             "-H", "Authorization: " + authorization, *(["-d", sent] if sent else [])]
-    body = run_client(words, stack)
-    status = int(body.readline().split()[1])
-    return Answer(status, http.client.parse_headers(body)["Content-Type"], body)
-
-
-def by_http_client(stack, method, url, authorization, sent):
-    parts = urllib.parse.urlsplit(url)
-    connection = http.client.HTTPConnection(parts.netloc, timeout=PATIENCE)
-    stack.callback(connection.close)
-    connection.request(method, url.split(parts.netloc)[1], sent.encode() or None,
-                       {"Authorization": authorization})
-    answer = stack.enter_context(connection.getresponse())
-    return Answer(answer.status, answer.headers["Content-Type"], answer)
-
-
-def by_urllib(stack, method, url, authorization, sent):
-    request = urllib.request.Request(url, sent.encode() or None, {"Authorization": authorization},
-                                     method=method)
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    try:
-        answer = opener.open(request, timeout=PATIENCE)
-    except urllib.error.HTTPError as refusal:
-        answer = refusal
-    stack.callback(answer.close)
-    return Answer(answer.status, answer.headers["Content-Type"], answer)
 
 
 def events_in(stream):
