@@ -52,9 +52,10 @@ def surroundings_of(function: Any) -> str:
     try:
         digest = _of_function(function)
         for value in values:
-            if type(value) is FunctionType:
+            kind: type = type(value)
+            if kind is FunctionType:
                 digest += _of_function(value)
-            elif _is_own_class(type(value)):
+            elif _is_own_class(kind):
                 digest += _of_object(value, function.__code__)
     except RuntimeError:  # another thread has changed a collection meanwhile
         return ""
