@@ -14,9 +14,9 @@
 #include <iostream>
 #include <thread>
 
+namespace starling {
 namespace {
 
-using namespace starling;
 using namespace std::chrono_literals;
 
 std::string text_of(const Value& value) {
@@ -151,9 +151,7 @@ private:
     std::int64_t turn_ = 0;
 };
 
-}  // namespace
-
-int main(int count, char** arguments) {
+int serve_rules(int count, char** arguments) {
     if (count != 3) return 2;
     auto node = connect({.node = arguments[1], .on_closed = [](const Error&) { std::_Exit(1); }});
     const auto worker = node.and_then([&](Node& connected) {
@@ -168,4 +166,11 @@ int main(int count, char** arguments) {
         return 1;
     }
     while (true) node->poll(1s);
+}
+
+}  // namespace
+}  // namespace starling
+
+int main(int count, char** arguments) {
+    return starling::serve_rules(count, arguments);
 }

@@ -3,6 +3,7 @@
 #include "base/hash.hpp"
 #include "base/value_codec.hpp"
 #include "node/calls/state.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/tasks/divergence.hpp"
