@@ -6,7 +6,6 @@
 namespace starling::node {
 namespace {
 
-constexpr std::size_t receipt_overhead = 80;
 constexpr std::size_t executions_followed = 8;  // work of failed executions may still make calls
 
 // Takes the next NAME=HASH, and returns it with the length of NAME=.
@@ -22,11 +21,6 @@ bool share_a_key(const Receipt& one, const Receipt& other) {
 }
 
 }  // namespace
-
-std::size_t Receipt::bytes() const {
-    return receipt_overhead + id.size() + 9 * keys.size() + code.size() + label.size() +
-           node.size() + response.size();
-}
 
 std::string Doubt::step_name() const {
     const std::string name = step.substr(step.find('/') + 1);

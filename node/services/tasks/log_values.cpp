@@ -1,9 +1,9 @@
 #include "node/services/tasks/log_values.hpp"
 
-#include "base/fields.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/receipt.hpp"
 #include "node/services/tasks/divergence.hpp"
 #include "node/services/tasks/task_values.hpp"
 
@@ -101,31 +101,6 @@ std::map<std::string, const auction::LogEntry*> interrupted_steps(
     return begun;
 }
 
-// The first fields of Receipt and LoggedReceipts, which the service of steps writes.
-struct ReceiptStart {
-    static constexpr std::uint64_t refused = 2;
-
-    std::string id{};
-    std::uint64_t state = 0;
-    std::uint64_t execution = 0;
-    std::uint64_t made_ms = 0;
-    std::uint64_t arguments = 0;
-    std::uint64_t after = 0;
-    std::uint64_t chosen = 0;
-    std::vector<std::uint64_t> keys{};
-    std::uint64_t shape = 0;
-    std::string code{};
-
-    STARLING_FIELDS(id, state, execution, made_ms, arguments, after, chosen, keys, shape, code)
-};
-
-struct ReceiptStarts {
-    std::string step{};
-    std::vector<ReceiptStart> receipts{};
-
-    STARLING_FIELDS(step, receipts)
-};
-
 // The code of each receipt since the last save or rejection, by the key of its step and its id.
 using ReceiptCodes = std::map<std::string, std::map<std::string, std::string>>;
 
@@ -138,11 +113,11 @@ ReceiptCodes receipt_codes(const auction::LogEntries& log) {
         const auto logged = decoded<auction::LoggedChoices>(decoder, entry.details);
         if (logged && logged->has_saved) codes.clear();
         if (!logged || logged->receipts.empty()) continue;
-        const auto part = decoded<ReceiptStarts>(decoder, logged->receipts);
+        const auto part = decoded<LoggedReceipts>(decoder, logged->receipts);
         if (!part) continue;
-        for (const ReceiptStart& receipt : part->receipts) {
+        for (const Receipt& receipt : part->receipts) {
             codes[part->step][receipt.id] = receipt.code;
-            if (receipt.state == ReceiptStart::refused) codes[part->step].erase(receipt.id);
+            if (receipt.state == ReceiptState::refused) codes[part->step].erase(receipt.id);
         }
     }
     return codes;

@@ -1,0 +1,70 @@
+// The receipt of a call that a step has made, as the task's log stores it.
+//
+// Values, thread safe.
+#pragma once
+
+#include "base/bytes.hpp"
+#include "base/fields.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace starling::node {
+
+// A node remembers the id of a write for an hour. The rest allows for clocks that differ.
+inline constexpr std::uint64_t ids_trusted_ms = std::uint64_t{55} * 60 * 1000;
+
+enum class ReceiptState : std::uint8_t {
+    sent,     // the outcome is unknown
+    taken,    // the call has taken effect
+    refused,  // it has no effect, and so withdraws its earlier receipt
+};
+
+constexpr ReceiptState last_of(ReceiptState) {
+    return ReceiptState::refused;
+}
+
+// A receipt without an id is a gap: it stands for calls that got no receipt.
+struct Receipt {
+    std::string id{};
+    ReceiptState state{};
+    std::uint64_t execution = 0;
+    std::uint64_t made_ms = 0;
+    std::uint64_t arguments = 0;
+    std::uint64_t after = 0;
+    std::uint64_t chosen = 0;  // a hash of the id that the client chose, or 0
+    std::vector<std::uint64_t> keys{};
+    std::uint64_t shape = 0;
+    std::string code{};
+    std::string label{};
+    std::string node{};  // if its id names it at that node only
+    Bytes response{};
+
+    [[nodiscard]] bool is_gap() const { return id.empty(); }
+
+    [[nodiscard]] bool is_old(std::uint64_t now_ms) const {
+        return now_ms >= made_ms + ids_trusted_ms;
+    }
+
+    // At least as many as its encoding has.
+    [[nodiscard]] std::size_t bytes() const {
+        constexpr std::size_t overhead = 80;
+        return overhead + id.size() + 9 * keys.size() + code.size() + label.size() + node.size() +
+               response.size();
+    }
+
+    STARLING_FIELDS(id, state, execution, made_ms, arguments, after, chosen, keys, shape, code,
+                    label, node, response)
+};
+
+// LoggedChoices::receipts. A receipt replaces an earlier one with its id.
+struct LoggedReceipts {
+    std::string step;  // its key
+    std::vector<Receipt> receipts{};
+
+    STARLING_FIELDS(step, receipts)
+};
+
+}  // namespace starling::node
