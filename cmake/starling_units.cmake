@@ -110,8 +110,8 @@ starling_unit(journal all HOT .)
 starling_unit(auction announcing WARM announcer/ auctions "bidding/(market|quote)" listing/ledger)
 starling_unit(auction rest WARM .)
 
-starling_unit(node queues HOT
-  "services/groups/(slot_queue|checkpoints|group_(feed|partition|deliveries|share\\.))")
+starling_unit(node queues HOT services/groups/records/checkpoints
+  "services/groups/delivery/(slot_queue|group_(feed|partition|deliveries|share\\.))")
 # The next unit is the only one of node/core that includes services. It is compiled again after an
 # edit of their headers, so the tables of requests and frames are in another one.
 starling_unit(node core WARM "core/(core|rollback|(member|decision|write|task|token)_requests)")

@@ -1,4 +1,4 @@
-// How far this node has what groups give out (node/services/groups/group_outputs.hpp).  Such events
+// How far this node has what groups give out (groups/records/group_outputs.hpp).  Such events
 // come with a value on which a majority agreed, perhaps more than once, and their numbers have no
 // gaps.
 //

@@ -146,43 +146,43 @@ target_sources(starling_node PRIVATE
   services/gates/permits.cpp
   services/gates/skill_gate.cpp
   services/gates/start_budget.cpp
-  services/groups/checkpoints.cpp
-  services/groups/consumer_liveness.cpp
-  services/groups/dead_letters.cpp
-  services/groups/departed_floors.cpp
-  services/groups/event_keeper.cpp
-  services/groups/event_losses.cpp
-  services/groups/event_summaries.cpp
-  services/groups/event_sweeper.cpp
-  services/groups/group_changes.cpp
-  services/groups/group_deliveries.cpp
-  services/groups/group_feed.cpp
-  services/groups/group_large_events.cpp
-  services/groups/group_logs.cpp
-  services/groups/group_outputs.cpp
-  services/groups/group_partition.cpp
-  services/groups/group_progress.cpp
-  services/groups/group_records.cpp
-  services/groups/group_retries.cpp
+  services/groups/delivery/consumer_liveness.cpp
+  services/groups/delivery/group_deliveries.cpp
+  services/groups/delivery/group_feed.cpp
+  services/groups/delivery/group_large_events.cpp
+  services/groups/delivery/group_logs.cpp
+  services/groups/delivery/group_partition.cpp
+  services/groups/delivery/group_progress.cpp
+  services/groups/delivery/group_retries.cpp
+  services/groups/delivery/group_share.cpp
+  services/groups/delivery/group_shares.cpp
+  services/groups/delivery/group_source.cpp
+  services/groups/delivery/group_steps.cpp
+  services/groups/delivery/group_timeouts.cpp
+  services/groups/delivery/slot_queue.cpp
   services/groups/group_service.cpp
-  services/groups/group_sets.cpp
-  services/groups/group_share.cpp
-  services/groups/group_shares.cpp
-  services/groups/group_source.cpp
-  services/groups/group_status.cpp
-  services/groups/group_steps.cpp
-  services/groups/group_survey.cpp
-  services/groups/group_timeouts.cpp
-  services/groups/letter_times.cpp
-  services/groups/mail.cpp
-  services/groups/mail_commits.cpp
-  services/groups/mail_index.cpp
-  services/groups/mail_keeper.cpp
-  services/groups/mail_listings.cpp
-  services/groups/mail_service.cpp
-  services/groups/mailbox_expiry.cpp
+  services/groups/mail/mail.cpp
+  services/groups/mail/mail_commits.cpp
+  services/groups/mail/mail_index.cpp
+  services/groups/mail/mail_keeper.cpp
+  services/groups/mail/mail_listings.cpp
+  services/groups/mail/mail_service.cpp
+  services/groups/mail/mailbox_expiry.cpp
+  services/groups/management/group_changes.cpp
+  services/groups/management/group_status.cpp
+  services/groups/management/group_survey.cpp
+  services/groups/management/letter_times.cpp
+  services/groups/records/checkpoints.cpp
+  services/groups/records/dead_letters.cpp
+  services/groups/records/departed_floors.cpp
+  services/groups/records/group_outputs.cpp
+  services/groups/records/group_records.cpp
+  services/groups/records/group_sets.cpp
+  services/groups/retention/event_keeper.cpp
+  services/groups/retention/event_losses.cpp
+  services/groups/retention/event_summaries.cpp
+  services/groups/retention/event_sweeper.cpp
   services/groups/seen_by_service.cpp
-  services/groups/slot_queue.cpp
   services/ladder/conflict_counts.cpp
   services/ladder/escalation.cpp
   services/ladder/ladder_calls.cpp

@@ -111,7 +111,7 @@ LINES = {
         '#include "node/kit/turn.hpp"'],
     ("layer", "node/kit/a.cpp"): ['#include "node/core/core.hpp"'],
     ("layer", "node/links/a.cpp"): ['#include "node/policy/policy.hpp"'],
-    ("layer", "node/services/state/a.cpp"): ['#include "node/services/groups/mail.hpp"'],
+    ("layer", "node/services/state/a.cpp"): ['#include "node/services/groups/mail/mail.hpp"'],
     ("layer", "runtime/os/a.cpp"): ['#include "runtime/driver/driver.hpp"'],
     ("layer", "server/common/a.cpp"): ['#include "server/routes/routes.hpp"'],
     ("layer", "node/a.cpp"): ["int a;"],

@@ -2,7 +2,7 @@
 
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
-#include "node/services/groups/mail.hpp"
+#include "node/services/groups/mail/mail.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -27,7 +27,7 @@
 #include "node/links/rollback_marks.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/gates/permits.hpp"
-#include "node/services/groups/departed_floors.hpp"
+#include "node/services/groups/records/departed_floors.hpp"
 #include "quorum/quorum.hpp"
 
 #include <cstdint>

@@ -7,7 +7,7 @@
 #include "node/services/consults/handler_service.hpp"
 #include "node/services/features/feature_service.hpp"
 #include "node/services/groups/group_service.hpp"
-#include "node/services/groups/mail_service.hpp"
+#include "node/services/groups/mail/mail_service.hpp"
 #include "node/services/members/agent_service.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "node/services/tasks/worker_bids.hpp"

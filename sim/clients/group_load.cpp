@@ -2,7 +2,7 @@
 
 #include "base/hash.hpp"
 #include "base/value_codec.hpp"
-#include "node/services/groups/group_outputs.hpp"
+#include "node/services/groups/records/group_outputs.hpp"
 
 #include <algorithm>
 #include <set>

@@ -1,7 +1,7 @@
 #include "sim/clients/retry_load.hpp"
 
 #include "node/calls/state.hpp"
-#include "node/services/groups/group_records.hpp"
+#include "node/services/groups/records/group_records.hpp"
 
 #include <algorithm>
 

@@ -3,7 +3,7 @@
 #include "auction/task/view.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/policy/policy.hpp"
-#include "node/services/groups/group_records.hpp"
+#include "node/services/groups/records/group_records.hpp"
 #include "sim/plan/deadlines.hpp"
 
 #include <algorithm>

@@ -6,7 +6,7 @@
 #include "node/services/features/feature_records.hpp"
 #include "node/services/gates/gatekeeper.hpp"
 #include "node/services/gates/skill_gate.hpp"
-#include "node/services/groups/group_records.hpp"
+#include "node/services/groups/records/group_records.hpp"
 #include "node/services/ladder/escalation.hpp"
 #include "node/services/limits/limit_record.hpp"
 #include "node/services/limits/local_share.hpp"

@@ -11,7 +11,7 @@
 #include "node/kit/key_records.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/step_bytes.hpp"
-#include "node/services/groups/group_records.hpp"
+#include "node/services/groups/records/group_records.hpp"
 #include "quorum/operation.hpp"
 #include "server/sql/stored_json.hpp"
 #include "tests/fuzz/parsers.hpp"

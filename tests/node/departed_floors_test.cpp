@@ -1,9 +1,9 @@
 // Removed nodes and unused mailboxes leave the records of groups.
-#include "node/services/groups/departed_floors.hpp"
+#include "node/services/groups/records/departed_floors.hpp"
 
 #include "node/calls/mail.hpp"
 #include "node/calls/removals.hpp"
-#include "node/services/groups/mail.hpp"
+#include "node/services/groups/mail/mail.hpp"
 #include "tests/node/group_mesh.hpp"
 
 #include <catch2/catch.hpp>

@@ -1,5 +1,5 @@
 // A full event log: who is evicted, who is told, and who gets the events from a peer.
-#include "node/services/groups/event_losses.hpp"
+#include "node/services/groups/retention/event_losses.hpp"
 
 #include "base/rng.hpp"
 #include "crdt/event_gaps.hpp"

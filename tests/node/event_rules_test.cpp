@@ -1,6 +1,6 @@
 // The policy says how long events stay, which groups are waited for, and when a group is late.
 #include "node/policy/policy.hpp"
-#include "node/services/groups/group_records.hpp"
+#include "node/services/groups/records/group_records.hpp"
 #include "tests/node/group_mesh.hpp"
 
 namespace starling::node::event_rules_test {

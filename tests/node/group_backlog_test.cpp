@@ -1,7 +1,7 @@
 // Consumer groups that are far behind.
 #include "node/calls/groups.hpp"
 #include "node/calls/state.hpp"
-#include "node/services/groups/slot_queue.hpp"
+#include "node/services/groups/delivery/slot_queue.hpp"
 #include "tests/node/group_mesh.hpp"
 
 #include <catch2/catch.hpp>

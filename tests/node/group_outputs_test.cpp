@@ -1,5 +1,5 @@
 // What groups give out becomes events in order, however the records come.
-#include "node/services/groups/group_outputs.hpp"
+#include "node/services/groups/records/group_outputs.hpp"
 
 #include "tests/crdt/world.hpp"
 

@@ -1,6 +1,6 @@
 // Consumer groups and mailboxes do not wait for round trips that their guarantees do not need.
 #include "node/calls/mail.hpp"
-#include "node/services/groups/group_records.hpp"
+#include "node/services/groups/records/group_records.hpp"
 #include "tests/node/group_mesh.hpp"
 
 #include <catch2/catch.hpp>

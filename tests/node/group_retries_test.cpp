@@ -1,5 +1,5 @@
 // Consumer groups when handlers fail, hang or crash, and what operators do about it.
-#include "node/services/groups/group_records.hpp"
+#include "node/services/groups/records/group_records.hpp"
 #include "tests/node/group_mesh.hpp"
 
 #include <catch2/catch.hpp>

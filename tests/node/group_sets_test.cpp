@@ -1,5 +1,5 @@
 // Keys that handlers set count with the checkpoint: once, and in the order of their subject.
-#include "node/services/groups/group_records.hpp"
+#include "node/services/groups/records/group_records.hpp"
 #include "tests/node/group_mesh.hpp"
 #include <starling/mail.hpp>
 

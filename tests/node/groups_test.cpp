@@ -2,7 +2,7 @@
 #include "node/calls/groups.hpp"
 
 #include "node/calls/state.hpp"
-#include "node/services/groups/slot_queue.hpp"
+#include "node/services/groups/delivery/slot_queue.hpp"
 #include "tests/node/group_mesh.hpp"
 
 #include <catch2/catch.hpp>

@@ -1,5 +1,5 @@
 // The queue of a slot: what is handed out, and what its checkpoints say.
-#include "node/services/groups/slot_queue.hpp"
+#include "node/services/groups/delivery/slot_queue.hpp"
 
 #include "base/rng.hpp"
 

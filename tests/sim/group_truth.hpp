@@ -7,8 +7,8 @@
 #include "node/calls/state.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/events/event_values.hpp"
-#include "node/services/groups/group_outputs.hpp"
-#include "node/services/groups/mail.hpp"
+#include "node/services/groups/mail/mail.hpp"
+#include "node/services/groups/records/group_outputs.hpp"
 #include "tests/sim/desk.hpp"
 
 #include <algorithm>

@@ -11,8 +11,8 @@
 #include "node/kit/write_hook.hpp"
 #include "node/policy/event_patterns.hpp"
 #include "node/services/events/event_values.hpp"
-#include "node/services/groups/agreed_records.hpp"
-#include "node/services/groups/mail.hpp"
+#include "node/services/groups/mail/mail.hpp"
+#include "node/services/groups/records/agreed_records.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -14,14 +14,14 @@
 
 #include "node/calls/groups.hpp"
 #include "node/kit/service.hpp"
-#include "node/services/groups/consumer_liveness.hpp"
-#include "node/services/groups/event_keeper.hpp"
-#include "node/services/groups/event_sweeper.hpp"
-#include "node/services/groups/group_changes.hpp"
-#include "node/services/groups/group_outputs.hpp"
-#include "node/services/groups/group_sets.hpp"
-#include "node/services/groups/group_shares.hpp"
-#include "node/services/groups/mail_keeper.hpp"
+#include "node/services/groups/delivery/consumer_liveness.hpp"
+#include "node/services/groups/delivery/group_shares.hpp"
+#include "node/services/groups/mail/mail_keeper.hpp"
+#include "node/services/groups/management/group_changes.hpp"
+#include "node/services/groups/records/group_outputs.hpp"
+#include "node/services/groups/records/group_sets.hpp"
+#include "node/services/groups/retention/event_keeper.hpp"
+#include "node/services/groups/retention/event_sweeper.hpp"
 
 #include <algorithm>
 #include <cstdint>

@@ -7,7 +7,7 @@
 #include "node/kit/reserved.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
-#include "node/services/groups/group_survey.hpp"
+#include "node/services/groups/management/group_survey.hpp"
 #include "node/services/limits/limit_record.hpp"
 #include "node/services/state/key_walk.hpp"
 

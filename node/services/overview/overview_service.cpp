@@ -6,7 +6,7 @@
 #include "node/calls/state.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
-#include "node/services/groups/group_survey.hpp"
+#include "node/services/groups/management/group_survey.hpp"
 #include "node/services/overview/event_lag.hpp"
 #include "quorum/quorum.hpp"
 
