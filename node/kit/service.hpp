@@ -19,6 +19,7 @@
 // Not thread safe.
 #pragma once
 
+#include "base/invariants.hpp"
 #include "base/records.hpp"
 #include "gossip/gossip.hpp"
 #include "node/kit/cause_log.hpp"
@@ -119,6 +120,9 @@ public:
 
     // Adds its numbers for monitoring.
     virtual void measure(Metrics& /*metrics*/) const {}
+
+    // Compares its indexes, counters and stages. Only the simulator and tests call this.
+    virtual void check(Invariants& /*found*/) const {}
 };
 
 }  // namespace starling::node

@@ -8,6 +8,7 @@ starling_test(base_test PROGRAM base_test SOURCES
   hash_test.cpp
   hlc_test.cpp
   interner_test.cpp
+  invariants_test.cpp
   probes_test.cpp
   quick_hash_test.cpp
   rng_test.cpp

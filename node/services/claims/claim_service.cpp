@@ -230,10 +230,10 @@ ClaimService::Job ClaimService::take_job() {
 
 void ClaimService::read() {
     calls_.ask(LatestAsk{std::string(claims_key), jobs_.front().timeout},
-               [this](const Result<EntryPage>& page, const Turn& turn) { check(page, turn); });
+               [this](const Result<EntryPage>& page, const Turn& turn) { on_read(page, turn); });
 }
 
-void ClaimService::check(const Result<EntryPage>& page, const Turn& turn) {
+void ClaimService::on_read(const Result<EntryPage>& page, const Turn& turn) {
     if (!page) return fail(page.error(), turn);
     Job& job = jobs_.front();
     const std::vector<Claim> all = claims_on(*page);

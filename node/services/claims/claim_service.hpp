@@ -84,7 +84,7 @@ private:
 
     // These work on the job at the front of the queue.
     void read();
-    void check(const Result<EntryPage>& page, const Turn& turn);
+    void on_read(const Result<EntryPage>& page, const Turn& turn);
     void test_next_rival();
     void on_tested(const Result<LeaseAnswer>& answer, const Turn& turn);
     void write();
