@@ -22,11 +22,11 @@ from typing import Literal, NamedTuple, TypeAlias
 from .call_names import SKILL_IN_NAME
 from .errors import Invalid
 from .fingerprints import _nested, _sources_of, _unwrapped
+from .layout import FOLDER
 from .work_digests import digest_of_code
 
 Remedy: TypeAlias = Literal["reuse", "repeat"]
 
-_OWN = Path(__file__).parent
 _STANDARD = Path(sysconfig.get_path("stdlib"))
 # A name stands as a first argument, as the value of a keyword, or in an assignment.
 _LITERAL = re.compile(r"""[(=]\s*(?:#.*\s+)*(?=(?:"([^"\n]{1,256})"|'([^'\n]{1,256})'))""")
@@ -114,7 +114,7 @@ def _functions_of(handler: object, depth: int = 3) -> Iterator[FunctionType]:
     function = _unwrapped(handler)[0]
     if not isinstance(function, FunctionType):
         return
-    if not Path(function.__code__.co_filename).is_relative_to(_OWN):
+    if not Path(function.__code__.co_filename).is_relative_to(FOLDER):
         yield function
     parts = list[FunctionType]()
     for cell in function.__closure__ or ():
@@ -133,7 +133,7 @@ def _file_of(scope: Mapping[str, object]) -> Path | None:
 def _files_of(scope: Mapping[str, object]) -> set[Path]:
     """The source files that count for the module with these globals."""
     top = file = _file_of(scope)
-    if top is None or file is None or file.is_relative_to(_OWN):
+    if top is None or file is None or file.is_relative_to(FOLDER):
         return set()
     if package := str(scope.get("__package__") or ""):  # it may lack an __init__.py
         top = file.parents[min(package.count("."), len(file.parents) - 1)]
@@ -154,7 +154,7 @@ def _files_of(scope: Mapping[str, object]) -> set[Path]:
 
 
 def _walk(top: Path) -> Iterable[Path]:
-    if top == _OWN or not top.is_dir():
+    if top == Path(FOLDER) or not top.is_dir():
         return [top] if top.suffix == ".py" and top.is_file() else []
     files: list[Path] = []
     for folder, inner, names in os.walk(top):

@@ -34,8 +34,8 @@ def evaluated(annotation: Any, handler: Callable[..., Any]) -> Any:
         return annotation
     function = _function_of(handler)
     # Programs often import these only for the type checker.
-    names = vars(typing) | vars(collections.abc) | vars(sys.modules[__package__])
-    names[__package__] = sys.modules[__package__]
+    names = vars(typing) | vars(collections.abc) | vars(sys.modules["starling"])
+    names["starling"] = sys.modules["starling"]
     names |= getattr(function, "__globals__", {})
     local = {each.__name__: each for each in getattr(function, "__type_params__", ())}
     holder = SimpleNamespace(__annotations__={"it": annotation})

@@ -20,10 +20,10 @@ from typing import Any
 from . import step_ids
 from .call_names import _code_digest, digest_of_change
 from .fingerprints import _sources_of, _tree_of, _unwrapped
+from .layout import FOLDER
 from .recorded_calls import packed_mark
 
 _STARTED = time.time()
-_PACKAGE = os.path.dirname(__file__) + os.sep
 
 Marks = dict[str, str]
 
@@ -74,7 +74,7 @@ class Change:
 def _code_of(function: object) -> CodeType | None:
     """None for this package's own functions, because an upgrade of it is no edit."""
     code = getattr(_unwrapped(function)[0], "__code__", None)
-    is_foreign = isinstance(code, CodeType) and not code.co_filename.startswith(_PACKAGE)
+    is_foreign = isinstance(code, CodeType) and not code.co_filename.startswith(FOLDER)
     return code if is_foreign else None
 
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import itertools
-import os
 import re
 import traceback
 
+from .layout import FOLDER
+
 TRACEBACK_BYTES = 16 * 1024  # a node keeps no more
 
-_PACKAGE = os.path.dirname(__file__) + os.sep
 # A frame with its source lines, or any other line. An exception group indents behind bars.
 _PART = re.compile(r'^([ |]*)File "(.*)", line \d+.*\n(?:\1  .*\n)*|.*\n', re.MULTILINE)
 
@@ -17,7 +17,7 @@ _PART = re.compile(r'^([ |]*)File "(.*)", line \d+.*\n(?:\1  .*\n)*|.*\n', re.MU
 def traceback_of(error: BaseException) -> str:
     """It begins at the handler. One that is too long loses the frames of libraries first."""
     start = error.__traceback__
-    while start is not None and start.tb_frame.f_code.co_filename.startswith(_PACKAGE):
+    while start is not None and start.tb_frame.f_code.co_filename.startswith(FOLDER):
         start = start.tb_next
     text = "".join(traceback.format_exception(type(error), error, start or error.__traceback__))
     if len(_encoded(text)) > TRACEBACK_BYTES:
@@ -31,7 +31,7 @@ def _encoded(text: str) -> bytes:
 
 def _is_of_library(part: re.Match[str]) -> bool:
     file = part[2] or ""
-    return file.startswith(_PACKAGE) or "/site-packages/" in file or "/dist-packages/" in file
+    return file.startswith(FOLDER) or "/site-packages/" in file or "/dist-packages/" in file
 
 
 def _without_libraries(text: str) -> str:

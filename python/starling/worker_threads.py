@@ -21,6 +21,7 @@ from concurrent.futures import Future, wait
 from typing import Any, TypeAlias
 
 from . import forks, step_pools
+from .layout import FOLDER
 from .local_node import log
 
 JOBS_MAX = min(32, (os.cpu_count() or 1) + 4)  # of one run at a time, as in asyncio's own pool
@@ -28,8 +29,6 @@ FRAMES_MAX = 12  # of a stack in the log
 
 # It must not raise. It returns a function that announces its end, once its thread is free again.
 Work: TypeAlias = Callable[[], Callable[[], object]]
-
-_PACKAGE = os.path.dirname(__file__) + os.sep
 
 
 class Pool:
@@ -165,6 +164,6 @@ def stack_of(code: threading.Thread | asyncio.Task[Any] | None) -> str:
             call = call.cr_await
     elif code is not None and (frame := sys._current_frames().get(code.ident or 0)) is not None:
         frames = list(traceback.walk_stack(frame))[::-1]
-    own = [each for each in frames if not each[0].f_code.co_filename.startswith(_PACKAGE)]
+    own = [each for each in frames if not each[0].f_code.co_filename.startswith(FOLDER)]
     lines = traceback.StackSummary.extract(iter(own[-FRAMES_MAX:])).format()
     return "".join(lines).rstrip() or "  (unknown)"

@@ -177,7 +177,11 @@ def install() -> None:
         (socket.socket, "sendall", _sending(socket.socket.sendall)),
     ]
     package = __name__.partition(".")[0]
-    own = [vars(each) for name, each in sys.modules.items() if name.rpartition(".")[0] == package]
+    own = [
+        vars(each)
+        for name, each in sys.modules.items()
+        if name.startswith(f"{package}.") and not name.startswith(f"{package}.testing.")
+    ]
     for owner, name, replacement in replacements:
         original = getattr(owner, name)  # fails if another version of Python has renamed it
         setattr(owner, name, replacement)
