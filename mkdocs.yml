@@ -110,6 +110,7 @@ nav:
       - internals/protocol.md
       - internals/performance.md
       - internals/testing.md
+      - internals/python-package.md
       - internals/python-simulation.md
       - Design:
           - internals/design/node.md

@@ -14,6 +14,9 @@ scripts and notebooks, without `await`. `starling.Agent` holds the handlers of a
 `python -m starling new agent.py` writes one, and `starling.testing` tests it.
 """
 
+import typing as _typing
+
+from . import layout as _layout
 from .acts import Act as Act
 from .agent import Agent as Agent
 from .asking import Answer as Answer
@@ -32,10 +35,10 @@ from .blocking_task import BlockingTask as BlockingTask
 from .causes import Step as Step
 from .causes import Story as Story
 from .claims import Claim as Claim
+from .codec.decoding import decode as decode
 from .conflicts import ConflictRequest as ConflictRequest
 from .conflicts import Escalation as Escalation
 from .dead_letters import RequeuedTasks as RequeuedTasks
-from .decoding import decode as decode
 from .durations import Duration as Duration
 from .errors import Conflict as Conflict
 from .errors import Decline as Decline
@@ -115,7 +118,7 @@ from .schedules import ScheduleInfo as ScheduleInfo
 from .search import Hit as Hit
 from .sql import Row as Row
 from .sql import Rows as Rows
-from .step_pools import bound as bound
+from .steps.step_pools import bound as bound
 from .task import Task as Task
 from .task import current_task as current_task
 from .task_blocks import HeldLock as HeldLock
@@ -127,6 +130,9 @@ from .upgrades import MemberLevels as MemberLevels
 from .upgrades import UpgradeStatus as UpgradeStatus
 from .votes import VoteRequest as VoteRequest
 from .watches import LeaseInfo as LeaseInfo
+
+if not _typing.TYPE_CHECKING:  # a type checker would accept every misspelled name
+    __getattr__ = _layout.moved_module
 
 # The version of all of Starling: CMake and both pyproject.toml files read this line.
 __version__ = "0.3.0"

@@ -9,13 +9,13 @@ import sys
 import traceback
 from pathlib import Path
 
-from . import program
+from .adapters.extras import MissingExtra
 from .errors import Error
-from .extras import MissingExtra
-from .launcher import folders_of, load_agent, split_target
-from .reloader import CHANNEL_OPTION, Reloader
 from .replay import command as replay
-from .watched_imports import ImportReporter
+from .transport import program
+from .workers.launcher import folders_of, load_agent, split_target
+from .workers.reloader import CHANNEL_OPTION, Reloader
+from .workers.watched_imports import ImportReporter
 
 AGENT = Path(__file__).with_name("new_agent.txt")  # `starling new` has the same text
 TEST = Path(__file__).with_name("new_agent_test.txt")

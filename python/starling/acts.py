@@ -13,15 +13,16 @@ from contextlib import ExitStack, suppress
 from types import TracebackType
 from typing import Any
 
-from . import act_scopes, step_pools
+from .client import act_scopes
+from .codec.stored import as_stored, check_limits, is_identical
 from .errors import Error
 from .leases import NodeLock
 from .named_errors import ActOver, BrokenContract, NotOwner, TypeMismatch
-from .runs import current_run
-from .session import Session
-from .stored import as_stored, check_limits, is_identical
+from .steps import step_pools
 from .tracing import caused_by, fresh_id
-from .wire import path_of
+from .transport.session import Session
+from .transport.wire import path_of
+from .workers.runs import current_run
 
 
 def _field_of(value: Any, field: str) -> Any:

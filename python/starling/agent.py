@@ -11,22 +11,10 @@ from typing import Any, Literal, Unpack, overload
 
 from .agent_record import AlsoNamesRecords
 from .agent_run import AgentRun, Definition, Hook, Registration, cancel_and_wait, checked_hook
-from .attempts import SUSPEND_AFTER
-from .bidding import Bidding, BidFunction
 from .bids import Bid
 from .blocking import SyncMesh
-from .conflicts import ConflictHandler
-from .consults import SLOTS, check_consulted
-from .durations import Duration, in_seconds
-from .errors import Failed, Invalid
-from .events import Since
-from .features import FEATURE_SLOTS, FeatureHandler, check_feature_handler
-from .handlers import arguments_of, check_handler, skill_name_of
-from .local_node import log
-from .loop_thread import is_loop_running
-from .mesh import Mesh
-from .session import GRACE
-from .signatures import (
+from .client.loop_thread import is_loop_running
+from .client.signatures import (
     BatchHandler,
     EventHandler,
     EventOptions,
@@ -35,10 +23,22 @@ from .signatures import (
     SkillHandler,
     SkillOptions,
 )
-from .skill_names import note_skill
-from .spellings import released
-from .supervisor import stop_signals
+from .client.skill_names import note_skill
+from .client.spellings import released
+from .conflicts import ConflictHandler
+from .durations import Duration, in_seconds
+from .errors import Failed, Invalid
+from .events import Since
+from .features import FEATURE_SLOTS, FeatureHandler, check_feature_handler
+from .mesh import Mesh
+from .steps.attempts import SUSPEND_AFTER
+from .transport.local_node import log
+from .transport.session import GRACE
 from .votes import Elector, check_elector
+from .workers.bidding import Bidding, BidFunction
+from .workers.consults import SLOTS, check_consulted
+from .workers.handlers import arguments_of, check_handler, skill_name_of
+from .workers.supervisor import stop_signals
 
 is_loading = ContextVar("starling_loading", default=False)  # `python -m starling run` imports
 

@@ -21,14 +21,14 @@ from contextvars import ContextVar, copy_context
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias, TypeVar
 
-from . import forks
 from .blocking import SyncMesh
+from .client.loop_thread import LoopThread
 from .errors import Invalid
-from .handlers import check_handler, is_async
-from .local_node import log
-from .loop_thread import LoopThread
 from .mesh import Mesh
-from .runs import Run
+from .transport import forks
+from .transport.local_node import log
+from .workers.handlers import check_handler, is_async
+from .workers.runs import Run
 
 Registration: TypeAlias = Callable[[Mesh], object]
 Hook = TypeVar("Hook", bound=Callable[[], object])

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, overload
 
-from . import step_ids
-from .decoding import decoded, shape_of
+from .client.generics import T, TypeOf
+from .client.spellings import released
+from .codec.decoding import decoded, shape_of
 from .durations import Duration, in_seconds
-from .generics import T, TypeOf
 from .records import Decision, Register
-from .session import Session
-from .spellings import released
+from .steps import step_ids
 from .tracing import fresh_id
-from .wire import given, milliseconds, path_of, query_of
+from .transport.session import Session
+from .transport.wire import given, milliseconds, path_of, query_of
 
 
 class Agreement(Session):

@@ -9,20 +9,20 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Generic, Literal, TypeAlias
 
-from . import step_ids
-from .decoding import decoded, shape_of
+from .client.generics import UNTYPED, T, TypeOf
+from .client.offers import Prefer
+from .codec.decoding import decoded, shape_of
+from .codec.shapes import Shape
 from .durations import Duration, in_seconds
 from .errors import Invalid, error_of
-from .generics import UNTYPED, T, TypeOf
 from .named_errors import AskMalformed, ConnectionLost, NodeUnreachable, NotMergeable, TimedOut
-from .offers import Prefer
 from .records import Document
-from .runs import current_run, reason_of
-from .session import Session
-from .shapes import Shape
-from .timeouts import time_limit
+from .steps import step_ids
 from .tracing import parent_task
-from .wire import given, milliseconds
+from .transport.session import Session
+from .transport.timeouts import time_limit
+from .transport.wire import given, milliseconds
+from .workers.runs import current_run, reason_of
 
 FALLBACK_AFTER = 1.0  # seconds past the budget at which the client stops waiting for a slow node
 

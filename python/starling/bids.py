@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar, Generic
 
+from .client.generics import T
 from .durations import Duration, in_seconds
 from .errors import Invalid
-from .generics import T
 
 NUMBERS = ("cost", "seconds", "confidence")
 # A Python worker adds these labels itself (rolling.py).

@@ -17,23 +17,11 @@ from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from types import TracebackType
 from typing import Any, Concatenate, ParamSpec, TypeVar, Unpack, cast, overload
 
-from . import forks
-from .blocking_offers import SyncOffers
 from .blocking_parts import SyncAct, SyncClaim, SyncLease, SyncMessage
-from .conflicts import ConflictHandler
-from .connection_string import selected_node
-from .consults import SLOTS
-from .durations import Duration
-from .errors import Failed
-from .features import FeatureDecorator
-from .generics import UNTYPED, T, TypeOf
-from .handlers import Handler
-from .limits import SyncHold
-from .loop_thread import LoopThread
-from .mesh import Mesh
-from .records import Decision, Record, Register
-from .session import GRACE
-from .signatures import (
+from .client.blocking_offers import SyncOffers
+from .client.generics import UNTYPED, T, TypeOf
+from .client.loop_thread import LoopThread
+from .client.signatures import (
     BatchHandler,
     EventHandler,
     EventOptions,
@@ -42,8 +30,20 @@ from .signatures import (
     SkillHandler,
     SkillOptions,
 )
-from .supervisor import stop_signals
+from .conflicts import ConflictHandler
+from .durations import Duration
+from .errors import Failed
+from .features import FeatureDecorator
+from .limits import SyncHold
+from .mesh import Mesh
+from .records import Decision, Record, Register
+from .transport import forks
+from .transport.connection_string import selected_node
+from .transport.session import GRACE
 from .votes import Elector
+from .workers.consults import SLOTS
+from .workers.handlers import Handler
+from .workers.supervisor import stop_signals
 
 P = ParamSpec("P")
 R = TypeVar("R")

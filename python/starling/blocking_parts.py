@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, Self
 
 from .acts import Act
 from .claims import Claim
+from .client.generics import T
+from .client.loop_thread import LoopThread
 from .errors import Error
-from .generics import T
 from .leases import Lease
-from .loop_thread import LoopThread
 from .mail import Message
 from .named_errors import LeaseLost
 from .records import Document

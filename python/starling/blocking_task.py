@@ -20,21 +20,21 @@ from typing import (
     overload,
 )
 
-from . import forks
 from .bids import Bid
+from .client.generics import UNTYPED, R, T, TypeOf
+from .client.handler_types import D, DataFirst, NoData, Payload, Returned, Unsolved, V
+from .client.offers import SubtaskOptions
 from .durations import Duration
 from .failures import raise_unchanged
-from .generics import UNTYPED, R, T, TypeOf
-from .handler_types import D, DataFirst, NoData, Payload, Returned, Unsolved, V
 from .limits import Amount
-from .offers import SubtaskOptions
 from .records import Document
-from .runs import Run
-from .sections import in_section
-from .step_retries import check_function, run_step
-from .step_threads import StepThread
+from .steps.sections import in_section
+from .steps.step_retries import check_function, run_step
+from .steps.step_threads import StepThread
 from .task import AsyncTaskFirst, Task
 from .task_blocks import HeldLock, LockBlock, SyncBlock, TaskHold
+from .transport import forks
+from .workers.runs import Run
 
 P = ParamSpec("P")
 

@@ -9,9 +9,9 @@ from datetime import datetime
 from .durations import Duration
 from .errors import Invalid
 from .records import Document, time_of
-from .session import Session
 from .tracing import Trace, begin_step
-from .wire import given, milliseconds, not_a_string, path_of, query_of
+from .transport.session import Session
+from .transport.wire import given, milliseconds, not_a_string, path_of, query_of
 
 MEMBERS_WITHIN = 5.0  # seconds in which the node has heard the other members, or given up
 

@@ -9,9 +9,9 @@ from types import TracebackType
 from typing import Any
 
 from .leases import NodeLock
-from .session import Session
 from .tracing import fresh_id
-from .wire import path_of
+from .transport.session import Session
+from .transport.wire import path_of
 
 
 def _folders() -> dict[str, str]:

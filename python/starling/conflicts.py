@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, TypeVar, overload
 
-from .consults import SLOTS, Consultation, Consulted
 from .records import Document, Record, time_of
-from .wire import path_of
+from .transport.wire import path_of
+from .workers.consults import SLOTS, Consultation, Consulted
 
 
 @dataclass(slots=True, eq=False)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Any, get_origin
 
-from .decoding import schema_of
+from .client.generics import TypeOf
+from .client.spellings import released
+from .codec.decoding import schema_of
 from .durations import Duration
-from .generics import TypeOf
 from .records import Document
-from .session import Session
-from .spellings import released
-from .wire import given, path_of
+from .transport.session import Session
+from .transport.wire import given, path_of
 
 
 class Contracts(Session):

@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from .records import TaskInfo
-from .session import Session
-from .step_values import check_name
-from .wire import given, path_of, query_of
+from .steps.step_values import check_name
+from .transport.session import Session
+from .transport.wire import given, path_of, query_of
 
 
 @dataclass(slots=True)

@@ -11,21 +11,21 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from typing import Any, ClassVar, Generic, TypeAlias
 
+from .client.generics import T
+from .client.spellings import released
+from .codec.scalars import datetime_of
+from .codec.values import snapshot
 from .durations import Duration
 from .errors import Invalid, error_of
 from .fences import refuse_fence
-from .generics import T
-from .inputs import Undecodable
-from .local_node import log
 from .records import Document, shown
-from .runs import Run
-from .scalars import datetime_of
-from .serving import Serving
-from .session import Session
-from .spellings import released
 from .tracing import follow
-from .values import snapshot
-from .wire import given, milliseconds, query_of
+from .transport.local_node import log
+from .transport.session import Session
+from .transport.wire import given, milliseconds, query_of
+from .workers.inputs import Undecodable
+from .workers.runs import Run
+from .workers.serving import Serving
 
 Since: TypeAlias = str | float | datetime | timedelta | None  # a timedelta means that long ago
 

@@ -10,18 +10,18 @@ from contextlib import nullcontext
 from dataclasses import dataclass, field
 from typing import Any, Generic, Protocol, TypeVar
 
-from .decoding import decoded, shape_of
+from .client.generics import UNTYPED, T, TypeOf
+from .client.spellings import released
+from .codec.decoding import decoded, shape_of
+from .deploys.fingerprints import fingerprint_of
 from .durations import Duration, in_seconds
 from .feature_errors import FeatureMalformed
-from .feature_server import FeatureServer, current_computation
-from .fingerprints import fingerprint_of
-from .generics import UNTYPED, T, TypeOf
-from .handlers import SLOTS_MAX, check_handler, name_of, parameters_of
 from .records import Document
-from .spellings import released
-from .supervisor import Registration, Supervisor
 from .tracing import current_trace
-from .wire import milliseconds, not_a_string, path_of, query_of
+from .transport.wire import milliseconds, not_a_string, path_of, query_of
+from .workers.feature_server import FeatureServer, current_computation
+from .workers.handlers import SLOTS_MAX, check_handler, name_of, parameters_of
+from .workers.supervisor import Registration, Supervisor
 
 FeatureHandler = TypeVar("FeatureHandler", bound=Callable[[str], Any])
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Mapping
 
-from . import step_ids
 from .errors import Invalid
+from .steps import step_ids
 
 LEVELS = 32  # more than a node accepts
 

@@ -15,22 +15,22 @@ from contextlib import aclosing
 from dataclasses import dataclass, field
 from typing import Any, Unpack, overload
 
+from .client.signatures import BatchHandler, EventHandler, EventOptions
+from .client.spellings import released
 from .durations import Duration, in_seconds
 from .errors import Error, Invalid, error_of
 from .events import Event, Since, Subscriber, moment
-from .handlers import SLOTS_MAX, Handler, check_handler
-from .inputs import check_batch, decoding
-from .local_node import log
 from .named_errors import ScopeMissing
 from .records import Document, seconds
-from .runs import CLOSED, Outcome, Run, reason_of
-from .serving import PASSING, Serving
-from .session import Session
-from .signatures import BatchHandler, EventHandler, EventOptions
-from .spellings import released
-from .supervisor import Registration, Supervisor
 from .tracing import follow
-from .wire import path_of, query_of
+from .transport.local_node import log
+from .transport.session import Session
+from .transport.wire import path_of, query_of
+from .workers.handlers import SLOTS_MAX, Handler, check_handler
+from .workers.inputs import check_batch, decoding
+from .workers.runs import CLOSED, Outcome, Run, reason_of
+from .workers.serving import PASSING, Serving
+from .workers.supervisor import Registration, Supervisor
 
 BATCH_MAX = 256
 SLOTS = 4  # by default, as in the node

@@ -7,12 +7,12 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Generic, Literal, TypedDict
 
-from .awaited_events import from_ms
-from .decoding import decoded
+from .client.generics import T
+from .codec.decoding import decoded
+from .codec.shapes import Shape
 from .durations import Duration
-from .generics import T
 from .records import Document, Record, Vote
-from .shapes import Shape
+from .steps.awaited_events import from_ms
 
 
 class QuestionOptions(TypedDict, total=False):

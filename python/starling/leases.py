@@ -18,7 +18,7 @@ from contextlib import suppress
 from types import TracebackType
 from typing import Any
 
-from .clock import since_boot as _now
+from .client.clock import since_boot as _now
 from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown, error_of, timeout_of
 from .named_errors import (
     LeaseLost,
@@ -29,11 +29,11 @@ from .named_errors import (
     TooManyConnections,
 )
 from .records import Document
-from .runs import current_run
-from .session import Session
-from .slots import yield_until
 from .tracing import fresh_id
-from .wire import Broken, EventStream, milliseconds, path_of, query_of
+from .transport.session import Session
+from .transport.wire import Broken, EventStream, milliseconds, path_of, query_of
+from .workers.runs import current_run
+from .workers.slots import yield_until
 
 LOOK = 0.25  # seconds between two attempts to reach the node
 PASSES = 4  # event loop iterations that take an event from the socket to its reader

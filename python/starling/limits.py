@@ -8,17 +8,17 @@ from decimal import ROUND_CEILING, Context, Decimal, InvalidOperation
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from . import step_ids
+from .client.loop_thread import LoopThread
 from .durations import Duration, in_seconds
 from .errors import Error, Invalid
-from .hold_replay import HoldReplay
 from .limit_records import AmountInvalid, LimitInfo, Reservation
-from .local_node import log
-from .loop_thread import LoopThread
 from .named_errors import IdDiffers
-from .session import Session
+from .steps import step_ids
+from .steps.hold_replay import HoldReplay
 from .tracing import fresh_id
-from .wire import given, milliseconds, path_of
+from .transport.local_node import log
+from .transport.session import Session
+from .transport.wire import given, milliseconds, path_of
 
 Amount: TypeAlias = Decimal | int | float | str
 

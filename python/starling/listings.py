@@ -7,10 +7,10 @@ from contextlib import aclosing
 from dataclasses import dataclass, field, fields
 from typing import Any, TypedDict, Unpack
 
-from .local_node import log
 from .records import Document, TaskInfo
-from .session import Session
-from .wire import path_of, query_of
+from .transport.local_node import log
+from .transport.session import Session
+from .transport.wire import path_of, query_of
 
 TASKS_PER_PAGE = 256
 

@@ -15,18 +15,18 @@ from contextlib import ExitStack
 from typing import Any, ClassVar, Generic
 from urllib.parse import unquote
 
-from . import step_ids
+from .client.generics import T
+from .client.spellings import released
 from .durations import Duration, in_seconds
 from .errors import Error, Invalid, error_of
 from .fences import refuse_fence
-from .generics import T
-from .local_node import LAST_PAUSE, log
 from .named_errors import ConnectionLost, MessageMissing, NodeUnreachable, NotReady
 from .records import Document
-from .session import Session
-from .spellings import released
+from .steps import step_ids
 from .tracing import following
-from .wire import given, milliseconds, path_of, query_of
+from .transport.local_node import LAST_PAUSE, log
+from .transport.session import Session
+from .transport.wire import given, milliseconds, path_of, query_of
 
 MAJORITY_AWAITED = 3600.0  # seconds
 KEEP = 30 * 86400.0  # seconds

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 
 from .durations import Duration
 from .errors import Invalid
-from .session import Session
-from .wire import given, milliseconds, not_a_string, path_of, query_of
+from .transport.session import Session
+from .transport.wire import given, milliseconds, not_a_string, path_of, query_of
 
 
 @dataclass(slots=True)

@@ -10,57 +10,57 @@ from typing import Any, Literal, Unpack, overload
 
 from .acts import Act
 from .asking import Asking
-from .attempts import SUSPEND_AFTER
-from .bidding import Bidding, BidFunction
 from .bids import Bid
-from .builds import Build, check_version, checked_changed
 from .causes import Causes
 from .claims import Claim
+from .client.offers import retry_fields
+from .client.signatures import SkillHandler, SkillOptions
+from .client.skill_names import note_skill
+from .client.spellings import released
+from .client.waking import Waking
 from .conflicts import Conflicts
-from .connection_string import selected_node, wanted_url
 from .contracts import Contracts
 from .dead_letters import DeadLetters
+from .deploys.builds import Build, check_version, checked_changed
 from .durations import Duration, in_seconds
 from .errors import Invalid
 from .events import Events
 from .features import Features
 from .groups import Groups
-from .handlers import SLOTS_MAX, Handler, check_handler, skill_name_of
-from .inputs import decoding, decoding_bid
 from .leases import Lease
 from .limits import Limits
 from .listings import Listings
-from .local_node import LocalNode
 from .mail import Mail
-from .mail_handler import MailHandlers
 from .marks import Marks
 from .named_errors import AgentMismatch
-from .offers import retry_fields
 from .output import Outputs
 from .overview import Overviews
 from .pauses import Pauses
-from .places import node_place
 from .questions import Questions
 from .records import AgentInfo, Member, Status
-from .remote_node import RemoteNode
 from .schedules import Schedules
 from .search import Search
-from .session import GRACE
-from .signatures import SkillHandler, SkillOptions
-from .skill_names import note_skill
-from .skills import Skill, description_of
-from .spellings import released
 from .sql import Sql
-from .supervisor import Registration
+from .steps.attempts import SUSPEND_AFTER
 from .task_locks import TaskLocks
 from .tools import Tools
 from .transactions import Transactions
+from .transport.connection_string import selected_node, wanted_url
+from .transport.local_node import LocalNode
+from .transport.places import node_place
+from .transport.remote_node import RemoteNode
+from .transport.session import GRACE
+from .transport.wire import given, not_a_string, query_of
 from .upgrades import Upgrades
 from .votes import Votes
-from .waking import Waking
 from .watches import Watches
-from .wire import given, not_a_string, query_of
 from .work import Work
+from .workers.bidding import Bidding, BidFunction
+from .workers.handlers import SLOTS_MAX, Handler, check_handler, skill_name_of
+from .workers.inputs import decoding, decoding_bid
+from .workers.mail_handler import MailHandlers
+from .workers.skills import Skill, description_of
+from .workers.supervisor import Registration
 
 
 class Mesh(

@@ -8,17 +8,17 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, TypeVar
 
+from .adapters.extras import needs
+from .adapters.skill_tools import WITHIN, Connection, SkillTools
 from .durations import Duration
-from .extras import needs
-from .skill_tools import WITHIN, Connection, SkillTools
 from .task import current_task
 from .tools import ToolDefinition
 
 with needs("openai-agents"):
     from agents import Agent, FunctionTool, Tool
 
-    from .openai_agents_hooks import STREAMS, install
-    from .openai_agents_run import durable_run
+    from .adapters.openai_agents_hooks import STREAMS, install
+    from .adapters.openai_agents_run import durable_run
 
 A = TypeVar("A", bound=Agent[Any])
 

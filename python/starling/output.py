@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from .errors import error_of
-from .session import Session
-from .wire import path_of, query_of
+from .transport.session import Session
+from .transport.wire import path_of, query_of
 
 
 @dataclass(slots=True)

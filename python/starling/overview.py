@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from .durations import Duration, in_seconds
 from .errors import Invalid, error_of
 from .records import Document
-from .session import Session
-from .wire import not_a_string, query_of
+from .transport.session import Session
+from .transport.wire import not_a_string, query_of
 
 
 @dataclass(slots=True)

@@ -8,8 +8,8 @@ from datetime import datetime
 from .durations import Duration, in_seconds
 from .named_errors import SkillEmpty
 from .records import Document, time_of
-from .session import Session
-from .wire import milliseconds, path_of
+from .transport.session import Session
+from .transport.wire import milliseconds, path_of
 
 
 @dataclass(slots=True)

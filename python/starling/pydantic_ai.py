@@ -12,17 +12,17 @@ import json
 from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable
 from typing import Any
 
-from . import agent_steps
-from .agent_steps import DISCARDS_MAX as DISCARDS_MAX
-from .agent_steps import AgentRun, inside, scope, worker_loop
+from .adapters import agent_steps
+from .adapters.agent_steps import DISCARDS_MAX as DISCARDS_MAX
+from .adapters.agent_steps import AgentRun, inside, scope, worker_loop
+from .adapters.extras import needs
+from .adapters.skill_tools import WITHIN, Connection, SkillTools
+from .codec.encoding import with_sorted_sets
 from .durations import Duration
-from .encoding import with_sorted_sets
-from .extras import needs
-from .runs import in_loop
-from .skill_tools import WITHIN, Connection, SkillTools
-from .step_log import current_step
+from .steps.step_log import current_step
 from .task import Task, current_task
 from .tools import ToolDefinition
+from .workers.runs import in_loop
 
 with needs("pydantic-ai"):
     from pydantic_ai import (
@@ -51,7 +51,7 @@ with needs("pydantic-ai"):
     from pydantic_ai.toolsets import AbstractToolset, ToolsetTool
     from pydantic_core import SchemaValidator, core_schema, to_json
 
-    from .pydantic_ai_codec import Codec
+    from .adapters.pydantic_ai_codec import Codec
 
 _ANY_OBJECT = SchemaValidator(core_schema.dict_schema())  # the node checks the contract
 

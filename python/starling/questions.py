@@ -10,18 +10,18 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Generic, Literal
 
-from . import step_ids
-from .decoding import decoded, shape_of
+from .client.generics import UNTYPED, T, TypeOf
+from .codec.decoding import decoded, shape_of
+from .codec.shapes import Shape
+from .codec.values import snapshot
 from .durations import Duration
 from .errors import Error, Invalid, error_of
 from .fences import refuse_fence
-from .generics import UNTYPED, T, TypeOf
 from .records import Document, Record, Vote, shown, time_of
-from .runs import current_run
-from .session import Session
-from .shapes import Shape
-from .values import snapshot
-from .wire import given, milliseconds, path_of
+from .steps import step_ids
+from .transport.session import Session
+from .transport.wire import given, milliseconds, path_of
+from .workers.runs import current_run
 
 DAY = 86400.0
 

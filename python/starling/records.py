@@ -11,7 +11,7 @@ from datetime import datetime
 from typing import Any, Generic
 
 from .bids import BidEntry, Worker
-from .generics import T
+from .client.generics import T
 
 Document = dict[str, Any]
 

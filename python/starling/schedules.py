@@ -7,12 +7,12 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Literal
 
+from .client.offers import Prefer
+from .client.spellings import released
 from .durations import Duration
-from .offers import Prefer
 from .records import Document, TaskInfo, seconds, time_of
-from .session import Session
-from .spellings import released
-from .wire import given, milliseconds, not_a_string, path_of
+from .transport.session import Session
+from .transport.wire import given, milliseconds, not_a_string, path_of
 
 
 @dataclass(slots=True, repr=False)

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, fields
 from typing import Any
 
-from .encoding import is_array
+from .codec.encoding import is_array
 from .errors import Conflict
 from .named_errors import PolicyMalformed
 from .policy import POLICY_KEY, Policy

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from .encoding import plain, sorting_sets
+from .codec.encoding import plain, sorting_sets
 
 _DERIVING = ["copy", "union", "intersection", "difference", "symmetric_difference"]
 _DERIVING += [f"__{side}{name}__" for side in ("", "r") for name in ("or", "and", "sub", "xor")]

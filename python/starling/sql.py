@@ -9,8 +9,8 @@ from typing import Any
 
 from .durations import Duration, in_seconds
 from .records import Document
-from .session import Session
-from .wire import milliseconds
+from .transport.session import Session
+from .transport.wire import milliseconds
 
 # Strings, names and comments match too, so that nothing in them counts as a parameter.
 _TOKEN = re.compile(

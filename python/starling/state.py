@@ -9,17 +9,17 @@ from contextlib import nullcontext, suppress
 from datetime import UTC, datetime
 from typing import Any, TypedDict, Unpack
 
-from . import step_ids
+from .client.spellings import released
+from .client.state_fields import changed_value, check_type, steps_of, ttl_field, write_options
+from .client.state_reads import StateReads
+from .codec.stored import is_identical
+from .deploys.step_code import Change
 from .durations import Duration
 from .errors import Conflict, Error, Invalid
 from .named_errors import KeyMissing
 from .records import Document, Record
-from .spellings import released
-from .state_fields import changed_value, check_type, steps_of, ttl_field, write_options
-from .state_reads import StateReads
-from .step_code import Change
-from .stored import is_identical
-from .wire import given, path_of
+from .steps import step_ids
+from .transport.wire import given, path_of
 
 DELETED_AT_ONCE = 200  # steps of one write
 

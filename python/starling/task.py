@@ -7,34 +7,34 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, ClassVar, Generic, TypeAlias, Unpack, overload
 
-from .asked import asked_question, warn_if_unmarked
-from .awaited_events import event_of
 from .bids import Bid
+from .client.generics import UNTYPED, R, T, TypeOf
+from .client.handler_types import D, DataFirst, NoData, Payload, Returned, Unsolved, V
+from .client.offers import TASK_DURATIONS, SubtaskOptions
+from .client.skill_names import result_type_of, skill_of
+from .client.spellings import released
+from .deploys.asked import asked_question, warn_if_unmarked
 from .durations import Duration
-from .emitting import CHUNK_BYTES, chunk_size
-from .enclosing import enclosing_step
 from .errors import Invalid
 from .events import Event, moment
-from .generics import UNTYPED, R, T, TypeOf
-from .handler_types import D, DataFirst, NoData, Payload, Returned, Unsolved, V
-from .handover import hand_over
 from .human_answers import HumanAnswer, QuestionOptions, answer_of
 from .limits import Amount
-from .offers import TASK_DURATIONS, SubtaskOptions
 from .questions import DAY, question_fields
 from .records import Decision, Document, seconds, time_of
-from .runs import current_run
-from .sections import in_section, name_of_wait
-from .skill_names import result_type_of, skill_of
-from .spellings import released
-from .step_ids import mesh_of
-from .step_log import StepLog
-from .step_retries import check_function, run_step
-from .step_values import as_replayed
-from .subtasks import run_subtask
+from .steps.awaited_events import event_of
+from .steps.enclosing import enclosing_step
+from .steps.handover import hand_over
+from .steps.sections import in_section, name_of_wait
+from .steps.step_ids import mesh_of
+from .steps.step_log import StepLog
+from .steps.step_retries import check_function, run_step
+from .steps.step_values import as_replayed
+from .steps.subtasks import run_subtask
 from .task_blocks import Block, HeldLock, LockBlock, TaskHold
+from .transport.wire import given, milliseconds
 from .votes import VoteOptions, motion_fields
-from .wire import given, milliseconds
+from .workers.emitting import CHUNK_BYTES, chunk_size
+from .workers.runs import current_run
 
 
 @dataclass(slots=True, eq=False)

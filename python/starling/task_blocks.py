@@ -20,20 +20,20 @@ from contextlib import AbstractAsyncContextManager, ExitStack
 from decimal import Decimal
 from typing import Any, Generic, NoReturn, Protocol, TypeAlias, TypeVar
 
-from .asked import warn_if_unmarked
-from .call_hooks import guarding, watching
+from .deploys.asked import warn_if_unmarked
 from .durations import Duration, in_seconds
-from .enclosing import apart_from_step, is_thread_of_step
 from .errors import Invalid
 from .failures import Failure
 from .fences import new_fence
-from .hold_replay import note_spent_in_step, spent_in_step
 from .limits import Amount, _cost, _settled_once
 from .records import Document
-from .runs import current_run
-from .sections import name_of_reservation
-from .step_log import StepLog, current_step
-from .wire import given, milliseconds, not_a_string
+from .steps.call_hooks import guarding, watching
+from .steps.enclosing import apart_from_step, is_thread_of_step
+from .steps.hold_replay import note_spent_in_step, spent_in_step
+from .steps.sections import name_of_reservation
+from .steps.step_log import StepLog, current_step
+from .transport.wire import given, milliseconds, not_a_string
+from .workers.runs import current_run
 
 V = TypeVar("V")
 V_co = TypeVar("V_co", covariant=True)

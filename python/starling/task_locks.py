@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from .records import Document, time_of
-from .session import Session
+from .transport.session import Session
 
 
 @dataclass(slots=True)

@@ -13,11 +13,11 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from .codec.values import from_json
 from .errors import Error, Invalid
-from .session import Session
 from .tracing import current_trace
-from .values import from_json
-from .wire import path_of, query_of
+from .transport.session import Session
+from .transport.wire import path_of, query_of
 
 ANSWER_WITHIN = 90.0  # seconds; a tool waits for 50 at most
 

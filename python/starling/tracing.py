@@ -20,7 +20,7 @@ from dataclasses import dataclass, field
 from types import TracebackType
 from typing import Any
 
-from . import opentelemetry_link
+from .adapters import opentelemetry_link
 
 TEXT_BYTES = 256  # of a trace or a reason
 

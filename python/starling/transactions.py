@@ -10,20 +10,20 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack, suppress
 from typing import Any, TypeAlias
 
-from . import step_ids
-from .decoding import shape_of
+from .client.first_values import values_in_history
+from .client.state_fields import ttl_field
+from .client.state_reads import _typed
+from .codec.decoding import shape_of
+from .codec.stored import as_stored, is_identical
+from .deploys.step_code import Change
 from .durations import Duration, in_seconds
 from .errors import Conflict, Error, Invalid
 from .fences import refuse_fence
-from .first_values import values_in_history
 from .records import Document, Record
-from .session import Session
 from .state import _NEVER
-from .state_fields import ttl_field
-from .state_reads import _typed
-from .step_code import Change
-from .stored import as_stored, is_identical
-from .wire import milliseconds
+from .steps import step_ids
+from .transport.session import Session
+from .transport.wire import milliseconds
 
 Publications: TypeAlias = Iterable[tuple[str, Any] | tuple[str, Any, str]]
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from .client.spellings import released
 from .durations import Duration, in_seconds
 from .records import Document
-from .session import Session
-from .spellings import released
-from .wire import milliseconds
+from .transport.session import Session
+from .transport.wire import milliseconds
 
 
 @dataclass(slots=True)

@@ -9,19 +9,19 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, ClassVar, Generic, Literal, TypedDict, TypeVar, Unpack, overload
 
-from . import step_ids
 from .agreement import Agreement
-from .consults import SLOTS, Consultation, Consulted, check_consulted
-from .decoding import decoded
+from .client.generics import T
+from .codec.decoding import decoded
 from .durations import Duration
 from .errors import Invalid, NoQuorum
-from .generics import T
-from .inputs import vote_shape
-from .local_node import LAST_PAUSE
 from .named_errors import ConnectionLost, NodeUnreachable, NotReady
 from .records import Decision, Vote
+from .steps import step_ids
 from .tracing import current_trace
-from .wire import given, milliseconds, path_of
+from .transport.local_node import LAST_PAUSE
+from .transport.wire import given, milliseconds, path_of
+from .workers.consults import SLOTS, Consultation, Consulted, check_consulted
+from .workers.inputs import vote_shape
 
 _REASON_CHARACTERS = 4097  # more than the node keeps, so the node still sees that it is too long
 

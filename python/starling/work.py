@@ -9,20 +9,12 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Any, Literal, Unpack, overload
 
-from . import step_ids
-from .backoff import Backoff
 from .bids import BidEntry
 from .blocking_task import AnyTaskFirst
-from .decoding import shape_of
-from .durations import Duration, in_seconds
-from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown
-from .fences import refuse_fence
-from .generics import UNTYPED, T, TypeOf
-from .handler_types import D, DataFirst, NoData, Payload, Unsolved
-from .local_node import log
-from .named_errors import TimedOut, TooManyConnections
-from .offer_sources import source_in_handler
-from .offers import (
+from .client.generics import UNTYPED, T, TypeOf
+from .client.handler_types import D, DataFirst, NoData, Payload, Unsolved
+from .client.offer_sources import source_in_handler
+from .client.offers import (
     HTTP_NAMES,
     TASK_DURATIONS,
     After,
@@ -35,14 +27,22 @@ from .offers import (
     result_of,
     start_fields,
 )
+from .client.skill_names import result_type_of, skill_of
+from .client.spellings import released
+from .client.task_calls import ENDED, TaskCalls
+from .codec.decoding import shape_of
+from .codec.shapes import Shape
+from .durations import Duration, in_seconds
+from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown
+from .fences import refuse_fence
+from .named_errors import TimedOut, TooManyConnections
 from .records import TaskInfo
-from .runs import current_run
-from .shapes import Shape
-from .skill_names import result_type_of, skill_of
-from .spellings import released
-from .task_calls import ENDED, TaskCalls
+from .steps import step_ids
 from .tracing import fresh_id, parent_task
-from .wire import given, milliseconds, not_a_string
+from .transport.backoff import Backoff
+from .transport.local_node import log
+from .transport.wire import given, milliseconds, not_a_string
+from .workers.runs import current_run
 
 WAITING_MAX = 64  # offers that have a connection each until they end; further ones ask now and then
 LOOK_FIRST = 0.05  # seconds between two looks for the end of a task; doubles up to LOOK_LAST

@@ -86,7 +86,9 @@ def new_builds(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) 
         return
     if request.path.stem.endswith("_deploys"):  # these edit their code
         return
-    monkeypatch.setattr("starling.path.Path._is_deploy", lambda path, _: path._choices.are_stored)
+    monkeypatch.setattr(
+        "starling.deploys.path.Path._is_deploy", lambda path, _: path._choices.are_stored
+    )
 
 
 @pytest.fixture(scope="session")

@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 import starling
-from starling import offers, signatures
+from starling.client import offers, signatures
 
 PACKAGE = Path(starling.__file__).parent
 PUBLIC = {
@@ -173,7 +173,7 @@ def test_typed_values_work_without_pydantic() -> None:
 import dataclasses, sys
 sys.modules["pydantic"] = None  # importing it fails
 import starling
-from starling.stored import as_stored
+from starling.codec.stored import as_stored
 Point = dataclasses.make_dataclass("Point", [("x", int)])
 assert starling.decode(as_stored(Point(1)), Point) == Point(1)
 """

@@ -10,9 +10,9 @@ import pytest
 
 import starling
 from starling import Bid
-from starling.bid_answers import BATCH_MAX, send_answer
-from starling.local_node import LocalNode
 from starling.testing import PrivateMesh
+from starling.transport.local_node import LocalNode
+from starling.workers.bid_answers import BATCH_MAX, send_answer
 
 
 async def serve(mesh: starling.Mesh, skill: str, price: Any) -> None:

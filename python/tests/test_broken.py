@@ -14,7 +14,7 @@ import pytest
 from fake_node import DROP, HANG, fake_node
 
 import starling
-from starling.wire import Connection, EventStream, path_of
+from starling.transport.wire import Connection, EventStream, path_of
 
 
 def drops_once(answer: Any) -> Any:

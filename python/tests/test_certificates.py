@@ -8,7 +8,7 @@ from lone_node import LoneNode
 from mesh import await_true
 
 import starling
-from starling.connection_string import AUTHORITY_PIN, host_and_port, pin_of
+from starling.transport.connection_string import AUTHORITY_PIN, host_and_port, pin_of
 
 GIVEN = ["--tls-cert=cert.pem", "--tls-key=key.pem"]
 

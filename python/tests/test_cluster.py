@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 from mesh import await_true, free_ports
 
-from starling import program
+from starling.transport import program
 
 PATIENCE = 60.0
 

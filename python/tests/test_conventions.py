@@ -18,10 +18,10 @@ from fake_node import fake_node
 
 import starling
 from starling import work
-from starling.backoff import Backoff
+from starling.client.spellings import OVERRIDDEN
 from starling.events import moment
-from starling.spellings import OVERRIDDEN
 from starling.testing import FakeBidRequest, FakeTask, PrivateMesh
+from starling.transport.backoff import Backoff
 
 pytestmark = pytest.mark.filterwarnings("error::DeprecationWarning")
 

@@ -30,8 +30,8 @@ import pytest
 
 import starling
 from starling import decode
-from starling.decoding import has_class, schema_of
-from starling.stored import as_stored
+from starling.codec.decoding import has_class, schema_of
+from starling.codec.stored import as_stored
 
 T = TypeVar("T")
 Sku = NewType("Sku", str)

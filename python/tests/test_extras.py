@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from conftest import FRAMEWORKS
 
-from starling.extras import MissingExtra, needs
+from starling.adapters.extras import MissingExtra, needs
 
 PROJECT = tomllib.loads((Path(__file__).parents[1] / "pyproject.toml").read_text())["project"]
 HIDDEN = [*FRAMEWORKS.values(), "langchain_core", "ormsgpack", "openai", "pydantic", "uvicorn"]

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from starling.fingerprints import fingerprint_of
+from starling.deploys.fingerprints import fingerprint_of
 
 PLAIN = """
 async def clv(customer, rate=0.5):
@@ -34,7 +34,7 @@ async def clv(customer: str, rate: float = .5) -> object:
         for order in (await orders(customer))
     ]) - 1
 '''
-PRINT = "\nfrom starling.fingerprints import fingerprint_of\nprint(fingerprint_of(clv))"
+PRINT = "\nfrom starling.deploys.fingerprints import fingerprint_of\nprint(fingerprint_of(clv))"
 # The tests run on the oldest and the newest Python. Another value here would also mean that
 # deployed agents get feature_taken after an upgrade of this package.
 PINNED = "py-cebcef724d05114f"

@@ -11,7 +11,7 @@ import pytest
 
 import starling
 from starling.testing import Simulation, simulate
-from starling.worker_threads import JOBS_MAX
+from starling.workers.worker_threads import JOBS_MAX
 
 scripted = simulate(seeds=0, faults=())
 

@@ -7,7 +7,7 @@ import pytest
 from conftest import PATIENCE
 from test_replay_command import shop_in, verdicts_in
 
-from starling.launcher import load_agent
+from starling.workers.launcher import load_agent
 
 AGENT = """
 import starling

@@ -11,7 +11,7 @@ import pydantic
 import pytest
 
 import starling
-from starling.stored import as_stored
+from starling.codec.stored import as_stored
 from starling.testing import FakeTask, call
 
 

@@ -14,8 +14,8 @@ from agents import Agent, OpenAIChatCompletionsModel, Runner, function_tool
 from model_endpoint import CUT, Endpoint, client_of, serving, text_of
 
 import starling
+from starling.adapters.outages import outage_delay
 from starling.openai_agents import durable
-from starling.outages import outage_delay
 from starling.testing import FakeTask, PrivateMesh, call
 
 WORKER = """

@@ -18,7 +18,7 @@ import pytest
 from conftest import PATIENCE
 
 import starling
-from starling import places
+from starling.transport import places
 
 PACKAGING = Path(__file__).parents[2] / "packaging"
 CHECKS = ["node", "reachability", "quorum", "clocks", "disk", "storage", "versions", "certificate"]

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 import starling
-from starling.places import node_place
+from starling.transport.places import node_place
 
 Start = Callable[[str], dict[str, Any]]
 

@@ -13,7 +13,7 @@ from lone_node import LoneNode
 from mesh import await_true
 
 import starling
-from starling.proxies import Chunks
+from starling.transport.proxies import Chunks
 
 UNPACKED = Path(__file__).parents[2] / "build/nginx/usr/sbin"  # by scripts/python
 NGINX = shutil.which("nginx", path=f"{UNPACKED}:{os.environ['PATH']}:/usr/sbin")

@@ -13,7 +13,7 @@ from pydantic_ai.durable_exec.conformance import DurableEngineSuite, EngineRun
 
 import starling
 from starling.pydantic_ai import Durability
-from starling.stored_errors import replayed_error
+from starling.steps.stored_errors import replayed_error
 from starling.testing import PrivateMesh
 
 Steps = list[tuple[str, Any]]  # each with its result or its exception

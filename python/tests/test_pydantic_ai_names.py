@@ -8,7 +8,7 @@ from pydantic_ai import Agent
 from pydantic_ai.messages import ModelResponse, TextPart, ToolCallPart
 from pydantic_ai.models.function import FunctionModel
 
-from starling.encoding import plain, sorting_sets
+from starling.codec.encoding import plain, sorting_sets
 from starling.pydantic_ai import toolset
 
 

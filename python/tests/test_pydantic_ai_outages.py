@@ -14,7 +14,7 @@ from pydantic_ai.models.openai import OpenAIChatModel
 from pydantic_ai.providers.openai import OpenAIProvider
 
 import starling
-from starling.outages import outage_delay
+from starling.adapters.outages import outage_delay
 from starling.pydantic_ai import Durability
 from starling.testing import FakeTask, PrivateMesh, call
 

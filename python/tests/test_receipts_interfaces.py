@@ -13,7 +13,8 @@ import pytest
 from conftest import PATIENCE
 
 import starling
-from starling import BlockingTask, step_ids
+from starling import BlockingTask
+from starling.steps import step_ids
 from starling.testing import PrivateMesh
 
 

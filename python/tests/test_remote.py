@@ -18,8 +18,8 @@ import pytest
 from mesh import await_true, free_ports
 
 import starling
-from starling.connection_string import ConnectionString, host_and_port
 from starling.testing.private_mesh import _find_program
+from starling.transport.connection_string import ConnectionString, host_and_port
 
 SECRET = "st1_" + "s3cr3t" * 6
 

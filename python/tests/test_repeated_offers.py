@@ -11,8 +11,8 @@ from types import SimpleNamespace
 import pytest
 
 import starling
-from starling.local_node import Broken, LocalNode
 from starling.testing import PrivateMesh
+from starling.transport.local_node import Broken, LocalNode
 
 PATIENCE = 60
 

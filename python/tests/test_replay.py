@@ -9,7 +9,7 @@ from contextlib import suppress
 import pytest
 
 import starling
-from starling import delivery
+from starling.steps import delivery
 from starling.testing import FakeEvent, FakeTask, call
 
 pytestmark = pytest.mark.usefixtures("dev")
@@ -78,7 +78,7 @@ async def test_a_fallback_stays_after_the_handlers_own_exception(error, caplog, 
             raise error
         return "bank"
 
-    monkeypatch.setattr("starling.skills.UNREACHABLE_AFTER_MS", 1)
+    monkeypatch.setattr("starling.workers.skills.UNREACHABLE_AFTER_MS", 1)
     effects, is_own = Effects(), error is RuntimeError
     async with starling.connect("ann") as mesh:
         assert await outcome(mesh, own, attempts=1 + is_own) == "bank"

@@ -13,7 +13,7 @@ import pydantic
 import pytest
 
 import starling
-from starling.attempts import Attempt
+from starling.steps.attempts import Attempt
 from starling.testing import FakeTask, call
 
 WORDS = [f"word-{number:02}" for number in range(30)]

@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
+from starling.client.watched_keys import WatchedKeys
 from starling.testing import PrivateMesh
-from starling.watched_keys import WatchedKeys
 
 Event = tuple[str, dict[str, Any]]
 OPENED: Event = "opened", {}

@@ -10,7 +10,7 @@ import pytest
 from pydantic import AliasChoices, BaseModel, ConfigDict, Field, RootModel, create_model
 
 import starling
-from starling.stored import as_stored
+from starling.codec.stored import as_stored
 
 
 class Level(enum.IntEnum):

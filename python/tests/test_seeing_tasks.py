@@ -14,7 +14,7 @@ from jsonschema import Draft202012Validator
 from pydantic import BaseModel, Field, create_model
 
 import starling
-from starling.skill_tools import SkillTools
+from starling.adapters.skill_tools import SkillTools
 from starling.testing import PrivateMesh
 from starling.tools import definitions, run_tool
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from starling.skill_tools import SkillTools
+from starling.adapters.skill_tools import SkillTools
 from starling.testing import PrivateMesh
 
 LINE = {"$ref": "#/$defs/line"}

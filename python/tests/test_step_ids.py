@@ -15,8 +15,8 @@ import pytest
 from conftest import PATIENCE
 
 import starling
-from starling import step_ids
-from starling.call_names import digest_of_change
+from starling.steps import step_ids
+from starling.steps.call_names import digest_of_change
 from starling.testing import PrivateMesh
 
 

@@ -15,7 +15,7 @@ import pytest
 from conftest import PATIENCE
 
 import starling
-from starling import step_ids, step_pools
+from starling.steps import step_ids, step_pools
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 

@@ -15,9 +15,10 @@ import pytest
 from fake_node import HANG, FakeNode, fake_node
 
 import starling
-from starling import Task, attempts
-from starling.skills import Skill
-from starling.timeouts import time_limit
+from starling import Task
+from starling.steps import attempts
+from starling.transport.timeouts import time_limit
+from starling.workers.skills import Skill
 
 ACCEPTED = {"counts": True, "steps": []}
 

@@ -10,8 +10,8 @@ import pytest
 from test_stops import GATE, PAY, events_of, opened, scripted
 
 import starling
-from starling.local_node import log
 from starling.testing import Simulation
+from starling.transport.local_node import log
 
 
 @scripted

@@ -20,7 +20,7 @@ from conftest import PATIENCE
 
 import starling
 from starling import Mesh, TaskInfo
-from starling.builds import Build
+from starling.deploys.builds import Build
 from starling.testing import PrivateMesh, Simulation, simulate
 
 scripted = simulate(seeds=0, faults=())

@@ -6,7 +6,7 @@ from types import MappingProxyType, ModuleType, SimpleNamespace
 
 import pytest
 
-from starling.stored_errors import replayed_error, stored_error
+from starling.steps.stored_errors import replayed_error, stored_error
 
 
 class Fields:

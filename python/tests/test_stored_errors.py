@@ -16,7 +16,7 @@ import pytest
 
 import starling
 from starling.errors import timeout_of
-from starling.stored_errors import replayed_error, stored_error
+from starling.steps.stored_errors import replayed_error, stored_error
 
 
 class Code(enum.Enum):

@@ -267,14 +267,14 @@ async def test_agents_are_listed_with_their_skills(dev: PrivateMesh) -> None:
 async def test_a_retry_that_is_awarded_before_its_report_is_answered_runs(
     dev: PrivateMesh, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    post = starling.skills.Skill._post
+    post = starling.workers.skills.Skill._post
 
     async def post_with_slow_response(*arguments):
         counts = await post(*arguments)
         await asyncio.sleep(0.3)
         return counts
 
-    monkeypatch.setattr(starling.skills.Skill, "_post", post_with_slow_response)
+    monkeypatch.setattr(starling.workers.skills.Skill, "_post", post_with_slow_response)
     answers = [starling.Retry(after=0.001), RuntimeError("once")]
     async with starling.connect("overtaken") as mesh:
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from starling import BlockingTask, step_log
-from starling.enclosing import started_by
+from starling import BlockingTask
+from starling.steps import step_log
+from starling.steps.enclosing import started_by
 from starling.testing import PrivateMesh
 
 

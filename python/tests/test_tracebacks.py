@@ -8,7 +8,7 @@ import pytest
 
 import starling
 from starling.testing import PrivateMesh
-from starling.tracebacks import TRACEBACK_BYTES, traceback_of
+from starling.workers.tracebacks import TRACEBACK_BYTES, traceback_of
 
 LIBRARY = "/venv/lib/site-packages/framework/layers.py"
 

@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 
 import starling
+from starling.codec.values import LONG_TEXT, from_json, to_json
 from starling.testing import PrivateMesh
-from starling.values import LONG_TEXT, from_json, to_json
 
 NAMES = (f"values{number}" for number in itertools.count())
 

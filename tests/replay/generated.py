@@ -86,7 +86,7 @@ def main():
     options = parser.parse_args()
     logging.getLogger("starling").setLevel(logging.CRITICAL)  # handlers fail on purpose
     with suppress(ImportError):  # a stop waits for running steps, and these wait for their moves
-        importlib.import_module("starling.holding").STEPS_WITHIN = 0.3
+        importlib.import_module("starling.deploys.holding").STEPS_WITHIN = 0.3
     with PrivateMesh() as mesh:
         return 0 if asyncio.run(play_all(mesh, options)) else 1
 

@@ -11,10 +11,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from .. import named_errors as named
+from ..adapters.extras import needs
 from ..errors import Error, Invalid, NoQuorum, Overloaded, Refused, Unknown
-from ..extras import needs
-from ..local_node import log
 from ..records import TaskInfo
+from ..transport.local_node import log
 
 with needs("a2a"):
     from a2a.utils import errors

@@ -20,17 +20,17 @@ from contextlib import aclosing, suppress
 from datetime import UTC, datetime
 from typing import Any, NoReturn
 
-from ..backoff import Backoff
+from ..adapters.extras import needs
+from ..client.task_calls import ENDED
+from ..codec.stored import is_identical
 from ..errors import NoQuorum, NotFound
-from ..extras import needs
 from ..mesh import Mesh
 from ..named_errors import DeadLettered, TaskCancelled, TimedOut
 from ..questions import HumanQuestion
 from ..records import TaskInfo, time_of
-from ..step_values import as_replayed
-from ..stored import is_identical
-from ..task_calls import ENDED
-from ..wire import given
+from ..steps.step_values import as_replayed
+from ..transport.backoff import Backoff
+from ..transport.wire import given
 from . import context_id
 from .failures import REUSED, TRANSIENT, as_a2a_errors, public_reason
 from .output import OutputArtifact

@@ -7,10 +7,10 @@ import itertools
 from collections.abc import AsyncGenerator
 from typing import Any
 
+from ..adapters.extras import needs
 from ..errors import Error
-from ..extras import needs
 from ..mesh import Mesh
-from ..wire import path_of, query_of
+from ..transport.wire import path_of, query_of
 from .parts import part_of
 
 with needs("a2a"):

@@ -10,9 +10,9 @@ import math
 from collections.abc import Sequence
 from typing import Any
 
-from ..extras import needs
-from ..skill_tools import admits
-from ..values import from_json, to_json
+from ..adapters.extras import needs
+from ..adapters.skill_tools import admits
+from ..codec.values import from_json, to_json
 
 with needs("a2a"):
     from a2a.helpers import new_data_part

@@ -15,12 +15,12 @@ from contextlib import AsyncExitStack, suppress
 from pathlib import Path
 from urllib.parse import quote, urlsplit
 
+from ..adapters.extras import needs
 from ..errors import Error, Failed, Invalid
-from ..extras import needs
-from ..local_node import log
 from ..mesh import Mesh, connect
 from ..named_errors import AgentMismatch
 from ..tracing import caused_by
+from ..transport.local_node import log
 from .failures import public_error
 from .handler import SkillHandler
 from .parts import modes_of

@@ -8,7 +8,7 @@
 It needs `pip install 'starling-mesh[langgraph]'`.
 """
 
-from ..extras import needs
+from ..adapters.extras import needs
 
 with needs("langgraph"):
     from .saver import Saver

@@ -14,7 +14,7 @@ from langchain_core.runnables import RunnableConfig
 from langgraph.pregel import Pregel
 from langgraph.types import StateSnapshot
 
-from ..handover import hand_over, may_hand_over
+from ..steps.handover import hand_over, may_hand_over
 from ..task import Task
 
 LOOK = 0.05  # seconds between two checks whether the other nodes have ended

@@ -24,8 +24,8 @@ from typing import Any
 from langgraph.store.base import TTLConfig
 
 from ..errors import Error, Invalid
-from ..local_node import log
 from ..mesh import Mesh
+from ..transport.local_node import log
 from .link import discard
 from .options import RENEW_AFTER, TTL_OPTIONS, check_minutes, check_options
 

@@ -9,11 +9,11 @@ from collections.abc import Coroutine
 from contextlib import suppress
 from typing import Any, TypeVar
 
-from .. import step_ids
 from ..blocking import SyncMesh
 from ..errors import Invalid
 from ..mesh import Mesh
 from ..named_errors import KeyMissing
+from ..steps import step_ids
 
 T = TypeVar("T")
 

@@ -16,16 +16,16 @@ from langgraph.graph.state import CompiledStateGraph
 from langgraph.pregel import Pregel
 from langgraph.types import Command
 
+from ..adapters.graph_guards import Guards
 from ..blocking import SyncMesh
-from ..call_names import position
+from ..client.signatures import SkillOptions
 from ..durations import Duration, in_seconds
 from ..errors import Invalid, Reject
-from ..graph_guards import Guards
-from ..local_node import log
 from ..mesh import Mesh
 from ..questions import DAY
-from ..signatures import SkillOptions
+from ..steps.call_names import position
 from ..task import Task
+from ..transport.local_node import log
 from .draining import Handover
 from .fencing import fenced, handover, served_task
 from .interrupts import Asked, ask_all, mark_failed

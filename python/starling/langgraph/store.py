@@ -36,10 +36,10 @@ from langgraph.store.base.embed import ensure_embeddings, get_text_at_path
 
 from ..blocking import SyncMesh
 from ..errors import Conflict, Error, Invalid
-from ..local_node import log
 from ..mesh import Mesh
 from ..named_errors import VectorIndexMissing
 from ..records import Record
+from ..transport.local_node import log
 from .link import Link, checked_prefix, digest, discard
 from .options import RENEW_AFTER, TTL_OPTIONS, check_minutes, check_options, is_number
 

@@ -16,8 +16,8 @@ from langchain_core.callbacks import AsyncCallbackHandler
 from langchain_core.outputs import LLMResult
 from langgraph.constants import TAG_NOSTREAM
 
-from ..runs import in_loop
 from ..task import Task
+from ..workers.runs import in_loop
 
 T = TypeVar("T")
 

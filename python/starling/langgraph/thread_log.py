@@ -24,11 +24,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
-from ..backoff import Backoff
 from ..errors import Error, Failed
-from ..local_node import log
 from ..mesh import Mesh
 from ..named_errors import NotApplied, ValueUnavailable
+from ..transport.backoff import Backoff
+from ..transport.local_node import log
 from .expiry import Expiry, expires_at, has_expired
 from .history import History
 from .link import discard

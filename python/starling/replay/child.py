@@ -20,12 +20,12 @@ from typing import Any
 
 from ..agent import Agent
 from ..agent_run import AgentRun, _call_hook
+from ..codec.values import from_json, to_json
 from ..errors import Error
-from ..launcher import load_agent
-from ..local_node import log
 from ..records import Document
-from ..runs import exit_now, reason_of
-from ..values import from_json, to_json
+from ..transport.local_node import log
+from ..workers.launcher import load_agent
+from ..workers.runs import exit_now, reason_of
 from . import guard
 from .mesh import DryMesh
 from .process import LINE_MAX, TICK

@@ -13,8 +13,8 @@ from contextlib import AsyncExitStack, aclosing
 from pathlib import Path
 
 from ..errors import Error, Invalid, NotFound
-from ..launcher import split_target
 from ..records import Document
+from ..workers.launcher import split_target
 from .mesh import DryMesh
 from .process import Replayer
 from .tasks import FileTasks, Listed, MeshTasks, save

@@ -18,9 +18,9 @@ from types import FrameType
 from typing import Any, TypeAlias
 from weakref import WeakKeyDictionary
 
-from ..call_hooks import setting
 from ..errors import Invalid
-from ..wire import REQUEST_EVENT
+from ..steps.call_hooks import setting
+from ..transport.wire import REQUEST_EVENT
 
 _EFFECTS = {
     **dict.fromkeys(("socket.connect", "socket.sendto", "socket.sendmsg"), "connects to"),
@@ -41,7 +41,7 @@ _READING_POST = re.compile(
 _WRITING_GET = re.compile(
     r"/v1/(serve|inbox|consultations|holds/.*|groups/[^/]+/serve|features/[^/]+/(serve|value))"
 ).fullmatch
-_CLIENT = {f"starling.{name}" for name in ("local_node", "remote_node", "remote_session")}
+_CLIENT = {f"starling.transport.{x}" for x in ("local_node", "remote_node", "remote_session")}
 
 Refuse: TypeAlias = Callable[[str], None]  # ends the replay to which the running code belongs
 

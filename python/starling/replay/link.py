@@ -16,19 +16,19 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, NoReturn
 
-from ..builds import Build
-from ..choices import Choices
-from ..delivery import Call, Delivery
+from ..codec.stable_values import Stable
+from ..deploys.builds import Build
+from ..deploys.holding import QUIET, Holding
+from ..deploys.stops import Stop
 from ..errors import Error
-from ..holding import QUIET, Holding
-from ..local_node import LocalNode
-from ..recorded_calls import Recorded, is_internal, is_open, label_of
 from ..records import Document
-from ..runs import Run, current_run
-from ..stable_values import Stable
-from ..step_log import StepLog
-from ..stops import Stop
-from ..wire import path_of
+from ..steps.choices import Choices
+from ..steps.delivery import Call, Delivery
+from ..steps.recorded_calls import Recorded, is_internal, is_open, label_of
+from ..steps.step_log import StepLog
+from ..transport.local_node import LocalNode
+from ..transport.wire import path_of
+from ..workers.runs import Run, current_run
 from .placeholder import Guess, Placeholder
 
 INVENTED_MAX = 1000  # results in one pass

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from ..local_node import LocalNode
 from ..mesh import Mesh
-from ..skills import Skill
-from ..supervisor import Registration
+from ..transport.local_node import LocalNode
+from ..workers.skills import Skill
+from ..workers.supervisor import Registration
 
 
 class DryMesh(Mesh):

@@ -14,9 +14,9 @@ import sys
 from collections.abc import AsyncIterator
 from contextlib import suppress
 
+from ..codec.values import from_json, to_json
 from ..errors import Failed
 from ..records import Document
-from ..values import from_json, to_json
 from .verdicts import Verdict
 
 TICK = 0.1  # seconds; time is counted in ticks, so that a paused machine causes no timeout

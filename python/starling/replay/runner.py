@@ -8,16 +8,16 @@ from contextlib import suppress
 from typing import Any
 
 from ..blocking_task import BlockingTask
+from ..codec.values import from_json
+from ..deploys.path import Path
 from ..errors import Decline
-from ..inputs import check_input
-from ..local_node import LocalNode
-from ..path import Path
-from ..recorded_calls import label_of
 from ..records import Document
-from ..runs import Outcome, Run, current_run, outcome_of, reason_of
-from ..skills import Skill
+from ..steps.recorded_calls import label_of
 from ..task import Task
-from ..values import from_json
+from ..transport.local_node import LocalNode
+from ..workers.inputs import check_input
+from ..workers.runs import Outcome, Run, current_run, outcome_of, reason_of
+from ..workers.skills import Skill
 from .guard import EffectRefused, on_refusal
 from .link import DryLink
 from .placeholder import Guess

@@ -16,13 +16,13 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from ..backoff import Backoff
+from ..codec.values import from_json, to_json
 from ..errors import Error, Failed, Invalid, NoQuorum, NotFound, Overloaded, Unknown
 from ..mesh import Mesh
 from ..named_errors import TaskNotFound, UpgradeNeeded
 from ..records import Document
-from ..values import from_json, to_json
-from ..wire import path_of, query_of
+from ..transport.backoff import Backoff
+from ..transport.wire import path_of, query_of
 
 HEADER = {"starling_replay": 1}
 UNFINISHED = "waiting,open,awarded,running,dead"  # a requeue resumes a dead letter

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable
 
-from ..choices import is_failure
 from ..records import Document
+from ..steps.choices import is_failure
 
 
 class FakeHistory:

@@ -10,14 +10,14 @@ import time
 from collections.abc import Collection
 from typing import Any, NamedTuple
 
-from ..choices import Choices
-from ..delivery import SETTLE_MAX, Call, Delivery
+from ..deploys.stops import Stop
 from ..errors import Reject
 from ..records import Document
-from ..runs import Run
-from ..step_log import StepLog
-from ..step_values import as_replayed
-from ..stops import Stop
+from ..steps.choices import Choices
+from ..steps.delivery import SETTLE_MAX, Call, Delivery
+from ..steps.step_log import StepLog
+from ..steps.step_values import as_replayed
+from ..workers.runs import Run
 from .fake_history import FakeHistory
 
 

@@ -10,7 +10,7 @@ from ..limit_records import LimitReached
 from ..limits import Amount
 from ..named_errors import NoSuchOption
 from ..records import Document
-from ..sections import given_name
+from ..steps.sections import given_name
 from .fake_link import FakeLink
 
 

@@ -12,25 +12,25 @@ from typing import Any, TypeAlias, TypeVar, overload
 
 from ..bids import Bid, BidRequest
 from ..blocking_task import BlockingTask
-from ..delivery import Call
+from ..client.generics import T
+from ..codec.stored import as_stored
+from ..codec.values import to_json
 from ..durations import Duration, in_seconds
 from ..errors import Invalid, Reject
 from ..events import Event
-from ..generics import T
-from ..handlers import arguments_of, check_handler, is_async
-from ..inputs import Kind, decoding
 from ..limits import Amount
 from ..mail import Message
-from ..mail_handler import _HandledMessage, _Noted
-from ..misled import end_if_misled
 from ..named_errors import NoSuchOption
 from ..records import Document
-from ..runs import Run, current_run
-from ..sections import given_name
-from ..step_values import as_replayed
-from ..stored import as_stored
+from ..steps.delivery import Call
+from ..steps.misled import end_if_misled
+from ..steps.sections import given_name
+from ..steps.step_values import as_replayed
 from ..task import Task
-from ..values import to_json
+from ..workers.handlers import arguments_of, check_handler, is_async
+from ..workers.inputs import Kind, decoding
+from ..workers.mail_handler import _HandledMessage, _Noted
+from ..workers.runs import Run, current_run
 from .fake_link import FakeLink
 from .fake_owned import FakeOwned
 

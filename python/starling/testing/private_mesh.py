@@ -21,14 +21,14 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any
 
-from .. import program
 from ..agent import Agent
-from ..backoff import Backoff
 from ..blocking import SyncMesh, connect_sync
 from ..durations import Duration, in_seconds
 from ..errors import Failed, Invalid, error_of
 from ..mesh import Mesh, connect
 from ..named_errors import NodeNotFound
+from ..transport import program
+from ..transport.backoff import Backoff
 from .running_agent import RunningAgent
 
 PATIENCE = 60.0  # seconds for something that must happen, however busy the machine is

@@ -11,8 +11,11 @@ type Block = { text: string; margin?: string; file?: string; frames: number };
 // An exception group indents its members behind bars.
 const FRAME = /^([ |]*)File "(.*)", line \d+/;
 const OMITTED = /^([ |]*)\[(\d+) frames of libraries are omitted\]$/;
-const RUNTIME =
-  /\/starling\/((a2a|langgraph|testing)\/)?\w+\.py$|\/lib\/python[\d.]+\/(?!site-|dist-)|^<frozen /;
+// An application may lie in a folder named starling too, so the subpackages are listed.
+const SUBPACKAGES =
+  "a2a|adapters|client|codec|deploys|langgraph|replay|steps|testing|transport|workers";
+const STARLING = String.raw`/starling/((${SUBPACKAGES})/)?\w+\.py$`;
+const RUNTIME = new RegExp(String.raw`${STARLING}|/lib/python[\d.]+/(?!site-|dist-)|^<frozen `);
 const INSTALLED = /\/(?:site|dist)-packages\/([^/.]+)/;
 
 function blocksOf(traceback: string): Block[] {

@@ -18,8 +18,8 @@ from typing import Any
 
 from ...agent import Agent, is_loading
 from ...blocking_task import BlockingTask
-from ...runs import Run
 from ...task import Task
+from ...workers.runs import Run
 from . import hashes, sources, waits
 from .baton import Watched, baton
 from .fake_models import replace_model

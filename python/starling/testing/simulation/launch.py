@@ -19,7 +19,7 @@ from pathlib import Path
 
 import pytest
 
-from ... import program
+from ...transport import program
 from ..private_mesh import is_redirected
 from .api import SimulationError, SimulationFailed
 from .options import Assignment, Options

@@ -1,0 +1,1 @@
+"""The private parts of the integrations with agent frameworks and OpenTelemetry."""

@@ -1,0 +1,201 @@
+"""The steps of a durable agent, in the form that the adapters of agent frameworks share.
+
+A step is named by its operation, its scope and the number of equal ones before it. The scope is
+the run of the agent, which its input identifies, and the tool call. Concurrent runs and tool calls
+therefore find their own steps, in whichever order a replay starts them.
+
+If a run fails because of a model's response, a further step marks that response as discarded. Later
+attempts replay the run up to there, and continue in a new scope.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
+from contextlib import AbstractContextManager
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from typing import Any
+
+from ..steps.call_hooks import setting
+from ..steps.closing import LateWork
+from ..steps.delivery import STEPS_LOOK, Call
+from ..steps.recorded_calls import label_of
+from ..steps.sections import working_steps
+from ..steps.step_log import current_step
+from ..steps.step_retries import run_step
+from ..task import Task
+from ..workers.runs import current_run, in_loop
+from .outages import note_outage
+
+# Of one run, between two requeues. Each new step resets the task's count of failed attempts, so
+# that count cannot end them.
+DISCARDS_MAX = 4
+ROUNDS_OF_LIFE = 1 << 16  # an epoch begins with its round, and a requeue starts the next life
+
+
+@dataclass(slots=True)
+class AgentRun:
+    """One run of a durable agent."""
+
+    discards: int = 0  # responses that this replay has passed over
+    recent_discards: int = 0  # those since the last requeue
+    request: str = ""  # the step of the newest response
+    error: BaseException | None = None  # the last that a step raised
+    effects: int = 0  # tool calls of that response, which a new one in its place would repeat
+    tools: set[Call] = field(default_factory=set)  # the steps of the calls that have started
+
+
+# It is None outside the run of a durable agent.
+current: ContextVar[tuple[AgentRun, str] | None] = ContextVar("starling_agent_scope", default=None)
+
+
+def worker_loop() -> asyncio.AbstractEventLoop:
+    """The event loop of current_task()."""
+    run = current_run.get()
+    return run.job.get_loop() if run and run.job else asyncio.get_running_loop()
+
+
+def scope() -> str:
+    inner = current.get()
+    return f"{inner[1]}#{inner[0].discards}" if inner else ""
+
+
+def inside(run: AgentRun, name: str) -> AbstractContextManager[None]:
+    return setting(current, (run, name))
+
+
+async def step(
+    task: Task[Any], name: str, body: Callable[[], Awaitable[Any]], *, in_thread: bool = False
+) -> Any:
+    """Records JSON text, because a stored map sorts its keys and has at most 15 levels.
+
+    With `in_thread`, the body awaits a plain function, which a cancellation cannot stop.
+    """
+    here, log = asyncio.get_running_loop(), task._log
+    working: list[asyncio.Task[str]] = []
+
+    async def encoded() -> str:
+        return json.dumps(await body(), separators=(",", ":"))
+
+    async def shielded() -> str:
+        working.append(asyncio.create_task(encoded()))
+        return await _outliving(log.late_work, log.path.name_of(name), working[-1])
+
+    try:
+        text = await _record(
+            task, name, lambda: in_loop(here, shielded() if in_thread else encoded())
+        )
+    except asyncio.CancelledError:
+        if working and here is not worker_loop():  # a blocking run would end this loop
+            await asyncio.wait(working)
+        raise
+    if log.path.has_calls:  # the node does not know that a tool's reservations are inside its step
+        start = f"{log.path.name_of(name)}/"
+        log.path.pass_over(each for each in log.path.left if each.startswith(start))
+    return json.loads(text)
+
+
+async def _outliving(late: LateWork, name: str, work: asyncio.Task[str]) -> str:
+    """If the task is cancelled meanwhile, its steps still list the result."""
+    job: Future[None] = Future()
+    late.note_job(name, job)
+
+    def on_done(_: object) -> None:
+        if not work.cancelled() and work.exception() is None and result.cancelled():
+            late.results[name] = work.result()
+        job.set_result(None)
+
+    result = asyncio.shield(work)
+    work.add_done_callback(on_done)
+    return await result
+
+
+async def _record(task: Task[Any], name: str, function: Callable[[], Any]) -> Any:
+    """Task.step would add the name of an enclosing tool call, which is already in the digest."""
+    return await in_loop(worker_loop(), run_step(task._log, name, function, None, None, None, None))
+
+
+async def model_step(task: Task[Any], name: str, body: Callable[[], Awaitable[Any]]) -> Any:
+    try:
+        return await step(task, name, body)
+    except Exception as error:
+        note_outage(error)
+        raise
+
+
+async def let_tools_finish(task: Task[Any], run: AgentRun) -> None:
+    """After an error, frameworks cancel the parallel calls, which the next attempt would repeat."""
+    delivery = task._log.link.delivery
+
+    async def finish() -> None:
+        while not delivery.is_over and run.tools & working_steps(delivery, of_tools=True):
+            await asyncio.sleep(STEPS_LOOK)
+
+    await in_loop(worker_loop(), finish())
+
+
+async def emit_text(task: Task[Any], text: str) -> None:
+    await in_loop(worker_loop(), task._emit_text(text, {}))
+
+
+def name_request(task: Task[Any], run: AgentRun, label: str, operation: str) -> str:
+    """Names the next request to the model. It passes over the responses that were discarded."""
+    name = task._log.name_of_call(label, [operation, scope()])
+    while _passes_over(task, run, name):
+        task._log.choices.has_replayed = True  # so the next response counts as progress
+        _claim_discarded(task, name, label)
+        run.discards += 1
+        name = task._log.name_of_call(label, [operation, scope()])
+    run.request, run.effects = name, 0
+    return name
+
+
+async def discard_response(task: Task[Any], run: AgentRun, error: BaseException) -> None:
+    """A step that has raised the error is not recorded, so the next attempt repeats it anyway."""
+    log, mark = task._log, f"{run.request}/discarded"
+    if not run.request or error is run.error:
+        return
+    if mark not in log.recorded:
+        if run.effects:
+            return
+        # An earlier run has acted on the response, so a new one would repeat what followed.
+        if run.request in log.choices.earlier and log.path.is_inside:
+            stop = log.path.stop_at_unfit(run.request, f"{type(error).__name__}: {error}")
+            if stop is None:
+                return
+            key = log.path.build.key_for(run.request, label_of(run.request))
+            if key and log.path.build.changed[key] == "repeat":
+                log.path.applied.add(key)
+            else:
+                await in_loop(worker_loop(), log.holding.stop(stop, current_step()))
+    await _record(task, mark, lambda: [task.attempt, _life_of(task)])
+
+
+def _passes_over(task: Task[Any], run: AgentRun, request: str) -> bool:
+    mark = task._log.recorded.get(f"{request}/discarded")
+    if mark is None:
+        return False
+    value = mark["value"]
+    attempt, life = value if isinstance(value, list) else (value, 0)  # release 0.2 has no life
+    if life != _life_of(task):
+        return True
+    # The same attempt still replays the response, since its handler may catch the error.
+    if attempt == task.attempt or run.recent_discards == DISCARDS_MAX:
+        return False
+    run.recent_discards += 1
+    return True
+
+
+def _claim_discarded(task: Task[Any], request: str, label: str) -> None:
+    """The run skips the response, the calls that the agent made for it, and its mark."""
+    left, agent = task._log.path.left, f"{label.partition('.')[0]}."
+    if request in left and (mark := f"{request}/discarded") in left:
+        between = left[left.index(request) : left.index(mark)]
+        task._log.path.pass_over([mark, *(each for each in between if each.startswith(agent))])
+
+
+def _life_of(task: Task[Any]) -> int:
+    return int(task._log.link.epoch.partition(".")[0] or 0) // ROUNDS_OF_LIFE

@@ -1,0 +1,118 @@
+"""The event loop that serves a blocking client, in a thread of its own."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections.abc import Callable, Coroutine
+from concurrent.futures import Future, wait
+from contextlib import nullcontext, suppress
+from contextvars import copy_context
+from typing import Any, TypeVar
+
+from ..errors import Failed, Invalid
+from ..transport import forks
+from . import gevent_loops
+
+T = TypeVar("T")
+
+CLOSE_WITHIN = 5.0  # seconds; a coroutine that ignores its cancellation keeps the thread alive
+SIGNAL_WITHIN = 0.5  # seconds until the main thread handles a signal that did not wake it
+
+
+class LoopThread:
+    """An event loop in a thread of its own."""
+
+    def __init__(self) -> None:
+        self._generation = forks.generation()
+        self._is_ending = False
+        self._is_greenlet = gevent_loops.is_patched()
+        self._loop = gevent_loops.new_loop() if self._is_greenlet else asyncio.new_event_loop()
+        self._thread = threading.Thread(target=self._live, daemon=True, name="starling")
+        self._thread.start()
+
+    def _live(self) -> None:
+        with (
+            gevent_loops.hidden_loop() if self._is_greenlet else nullcontext(),
+            asyncio.Runner(loop_factory=lambda: self._loop) as runner,
+        ):
+            while not self._is_ending:
+                # asyncio lets these escape from any task, such as one that a handler started.
+                with suppress(SystemExit, KeyboardInterrupt):
+                    runner.get_loop().run_forever()
+
+    def _end(self) -> None:
+        self._is_ending = True
+        self._loop.stop()
+
+    @property
+    def is_inherited(self) -> bool:
+        """Whether this process is a forked child, in which the thread does not exist."""
+        return self._generation != forks.generation()
+
+    @property
+    def is_open(self) -> bool:
+        return not self.is_inherited and not self._is_ending and self._thread.is_alive()
+
+    def post(self, call: Callable[..., None], *arguments: Any) -> None:
+        with suppress(RuntimeError):  # the loop was closed
+            self._loop.call_soon_threadsafe(call, *arguments)
+
+    def run(self, call: Coroutine[Any, Any, T]) -> T:
+        """The result of the call, which sees the caller's context; Ctrl-C cancels it."""
+        if threading.current_thread() is self._thread:
+            call.close()
+            raise RuntimeError(
+                "a coroutine runs here: use the mesh of `async with starling.connect()`. "
+                "The function of update() or transact() cannot call the mesh"
+            )
+        if not self.is_open:
+            call.close()
+            if self.is_inherited:
+                raise Invalid(
+                    "this lock, message or stream belongs to the process before the fork",
+                    "use the mesh in the child to get one of its own",
+                )
+            raise Failed("this mesh was closed", "connect again")
+        answer: Future[T] = Future()
+        jobs: list[asyncio.Task[T]] = []
+
+        def start() -> None:
+            jobs.append(self._loop.create_task(call))
+            jobs[0].add_done_callback(lambda job: _hand_over(job, answer))
+
+        self._loop.call_soon_threadsafe(start, context=copy_context())
+        try:
+            # Python misses a signal that arrives just before a wait, or at another thread.
+            while threading.current_thread() is threading.main_thread() and not answer.done():
+                with suppress(TimeoutError):
+                    answer.exception(SIGNAL_WITHIN)
+            return answer.result()
+        except BaseException:
+            if not answer.done():
+                self._loop.call_soon_threadsafe(lambda: jobs[0].cancel())
+                wait([answer])
+            raise
+
+    def close(self) -> None:
+        if self.is_open:
+            self.post(self._end)
+            self._thread.join(CLOSE_WITHIN)
+
+
+def _hand_over(job: asyncio.Task[T], answer: Future[T]) -> None:
+    if job.cancelled():
+        answer.cancel()
+        answer.set_running_or_notify_cancel()  # wakes who waits
+    elif (error := job.exception()) is not None:
+        answer.set_exception(error)
+    else:
+        answer.set_result(job.result())
+
+
+def is_loop_running() -> bool:
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True

@@ -1,0 +1,82 @@
+"""The arguments of a write of keys, as the fields of its request."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from ..codec.stored import as_stored, is_identical
+from ..durations import Duration, in_seconds
+from ..errors import Invalid
+from ..fences import Fence, refuse_fence
+from ..transport.wire import given, milliseconds
+
+_STEPS = {"set": "value", "add": "amount", "insert": "value", "remove": "value"}
+
+
+def _step(step: Any) -> dict[str, Any]:
+    action, key, *values = step if isinstance(step, tuple | list) and len(step) > 1 else ("", "")
+    if action == "delete" and not values:
+        return {"action": "del", "key": key}
+    if action not in _STEPS or len(values) != 1:
+        raise Invalid(
+            f"{step!r:.100} is not a valid step of a write",
+            'pass a list of steps such as ("set", key, value), ("delete", key) or ("add", key, 5)',
+        )
+    return {"action": action, "key": key, _STEPS[action]: values[0]}
+
+
+def steps_of(steps: Iterable[Any], ttl: Duration | None) -> list[dict[str, Any]]:
+    fields = [_step(step) for step in steps]
+    if Fence.is_in_use and any(step["action"] == "add" for step in fields):
+        refuse_fence("a write that adds", fields)
+    if ttl is None:
+        return fields
+    if all(step["action"] != "set" for step in fields):
+        raise Invalid('ttl has no effect on a write without a "set" step', "remove ttl")
+    return [step | ttl_field(ttl) if step["action"] == "set" else step for step in fields]
+
+
+def check_type(method: str, type: object) -> None:
+    if type is not None and not isinstance(type, str):
+        raise TypeError(
+            f'mesh.{method}(): type= is the kind of entry, "lww" or "mv", not '
+            f"{getattr(type, '__name__', type)}: remove it, and pass the class to get(type=...)"
+        )
+
+
+def write_options(
+    id: str | None,
+    copies: int | None,
+    agent: str | None,
+    trace: str | None,
+    timeout_ms: int | None,
+    waited_ms: int | None,
+) -> dict[str, Any]:
+    """The fields for the options that all writes have. Most writes set none."""
+    if (id, copies, agent, trace, timeout_ms, waited_ms) == (None,) * 6:
+        return {}
+    return given(
+        id=id, copies=copies, agent=agent, trace=trace, timeout_ms=timeout_ms, waited_ms=waited_ms
+    )
+
+
+def ttl_field(ttl: Duration | None) -> dict[str, Any]:
+    if ttl is None:
+        return {}
+    length = milliseconds("ttl", ttl)
+    if in_seconds(ttl) <= 0:
+        raise Invalid(f"invalid ttl={ttl!r}", "use more than 0 seconds, or None")
+    return {"ttl_ms": max(1, length)}
+
+
+def changed_value(value: Any, change: Callable[[Any], Any]) -> Any:
+    argument = copy.deepcopy(value)
+    result = change(argument)
+    if result is None and not is_identical(as_stored(argument), value):
+        raise Invalid(
+            "the function given to update() modified its argument but returned None",
+            "return the modified value; returning None would store null",
+        )
+    return as_stored(result)

@@ -1,0 +1,68 @@
+"""Turns the events of a watch into records, across restarts of the node and lags.
+
+Invariants:
+  I1  A record is yielded only if it differs from what the reader has.
+  I2  After the first listing, a record without `partial` leaves the reader with whole transactions.
+      A later listing may begin or end inside any of them, so all that it changes counts as one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from ..codec.values import to_json
+from ..records import Document, Record
+
+
+def _contents(entry: dict[str, Any]) -> Any:
+    """Equal for equal contents. A version alone says that only of an entry with a single value."""
+    version = entry["version"]
+    alone = entry.get("type") in ("lww", "strict")
+    return version if alone else to_json([version, entry["value"], entry.get("siblings")])
+
+
+class WatchedKeys:
+    def __init__(self) -> None:
+        self._shown: dict[tuple[str, str], Any] = {}  # the contents, by key and type
+        self._listed: set[tuple[str, str]] = set()  # since the listing began
+        self._has_begun = False
+        self._is_relisting = False
+        self._held: Record[Any] | None = None  # until it is known whether another must follow
+
+    def take(self, name: str, document: Document) -> Iterator[Record[Any]]:
+        phase = document.get("phase") if name == "state" else name
+        if phase in ("opened", "lagged"):
+            self._listed, self._is_relisting = set(), self._has_begun
+            return
+        self._has_begun = True
+        if phase == "caught_up":
+            self._is_relisting = False
+            for slot in sorted(self._shown.keys() - self._listed):
+                del self._shown[slot]
+                yield from self._hold(Record(slot[0]))
+        elif phase in ("current", "change") and (record := self._change_in(document)) is not None:
+            yield from self._hold(record)
+        if self._held is not None and not (self._is_relisting or document.get("partial")):
+            last, self._held = self._held, None
+            yield last
+
+    def _hold(self, record: Record[Any]) -> Iterator[Record[Any]]:
+        earlier, self._held = self._held, record
+        if earlier is not None:
+            earlier.document = {**earlier.document, "partial": True}
+            yield earlier
+
+    def _change_in(self, document: Document) -> Record[Any] | None:
+        entry = document["entry"]
+        slot = (entry["key"], entry.get("type", ""))
+        if document.get("removed"):
+            self._shown.pop(slot, None)
+            gone = {"value": None, "version": None, "expired": document.get("expired")}
+            return Record.of(entry | gone)
+        self._listed.add(slot)
+        contents = _contents(entry)
+        if self._shown.get(slot) == contents:
+            return None
+        self._shown[slot] = contents
+        return Record.of(entry)

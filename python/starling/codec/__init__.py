@@ -1,0 +1,1 @@
+"""Converts between typed Python values and the plain values that a node stores."""

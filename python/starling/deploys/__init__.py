@@ -1,0 +1,1 @@
+"""Recognizes changed code, and stops a run before it repeats recorded work."""

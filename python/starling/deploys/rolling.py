@@ -1,0 +1,145 @@
+"""Rolling deploys: a worker leaves a value that it cannot decode to a worker with other code.
+
+Each worker publishes its build and a digest of its payload's type as labels. The reason of a
+decline names both, so the task's attempts show which code has already failed to decode it.
+
+Invariants:
+  I1  A worker declines only while a worker with other code could still take the task.
+  I2  A worker that does not publish its code never declines, because others could not tell that it
+      has. Two workers thus never leave a task to each other.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import math
+import time
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from ..bids import BUILD_LABEL, PAYLOAD_LABEL
+from ..codec.shapes import Definitions, Shape
+from ..codec.values import from_json, to_json
+from ..errors import Error, Invalid, NotFound, ValueMismatch
+from ..records import Document
+from ..task import Task
+from ..transport.local_node import log
+from ..transport.session import Session
+from ..transport.wire import path_of
+from ..workers.inputs import Undecodable, payload_shapes_of
+from ..workers.runs import Outcome, reason_of
+
+LISTING_LASTS = 1.0  # seconds for which a burst of declines shares one listing of the workers
+
+_PREFIX = "undecodable in build "
+_REFUSALS = ("unmatched", "declined")  # outcomes of a bid
+
+
+class _Other(NamedTuple):
+    node: str
+    agent: str
+    code: str
+
+
+class Rollout:
+    """The code of one worker, as the other workers of its skill see it."""
+
+    def __init__(self, session: Session, skill: str, handler: Callable[..., Any], build: str):
+        self._session = session
+        self._skill = skill
+        self._own = {BUILD_LABEL: build, PAYLOAD_LABEL: _digest_of(payload_shapes_of(handler))}
+        self._is_published = True
+        self._others: list[_Other] = []
+        self._listed_at = -math.inf
+
+    def published_in(self, query: Mapping[str, Any]) -> dict[str, Any]:
+        """Adds the labels to the query of /v1/serve."""
+        labels = from_json(query.get("labels", "{}").encode())
+        for name in sorted(labels.keys() & self._own.keys()):
+            raise Invalid(f"the label name {name!r} is reserved", "rename the label")
+        return {**query, "labels": to_json(labels | self._own).decode()}
+
+    def gives_way(self, refusal: Invalid) -> bool:
+        """Whether to serve without the labels, because the user's own leave no room for them."""
+        if not (self._is_published and " labels of " in refusal.message):
+            return False
+        self._is_published = False
+        log.warning("the labels of %s leave no room for those of a rolling deploy", self._skill)
+        return True
+
+    async def decline(self, task: Task[Any], outcome: Outcome) -> str:
+        """Returns the reason, or "" unless the run has failed to decode and other code may not."""
+        if not (self._is_published and _is_undecodable(task, outcome)):  # I2
+            return ""
+        try:
+            if not await self._has_untried_code(task.id):
+                return ""
+        except (Invalid, NotFound):  # no later run would be told either
+            return ""
+        except Error as error:
+            log.warning("cannot list the workers of %s: %s", self._skill, error.message)
+        reason = reason_of(f"{_prefix_of(_code_in(self._own))}{outcome.reason}")
+        log.warning("task %s is left to a worker with other code: %s", task.id, outcome.reason)
+        return reason
+
+    async def _has_untried_code(self, id: str) -> bool:
+        if not self._others or time.monotonic() - self._listed_at > LISTING_LASTS:
+            self._others, self._listed_at = await self._list_others(), time.monotonic()
+        if not (others := self._others):
+            return False
+        shown = await self._session._node.call("GET", path_of("tasks", id))
+        return any(_may_decode(each, shown) for each in others)  # I1
+
+    async def _list_others(self) -> list[_Other]:
+        found = [
+            _Other(agent["node"], agent["agent"], _code_in(worker["labels"] or {}))
+            async for page in self._session._pages("/v1/agents", "last")
+            for agent in page["items"]
+            for worker in agent.get("workers", ())
+            if worker["skill"] == self._skill
+        ]
+        return [each for each in found if each.code != _code_in(self._own)]
+
+
+def _is_undecodable(task: Task[Any], outcome: Outcome) -> bool:
+    """A result that the run's own step has just returned is not recorded, and does not count."""
+    if isinstance(outcome.error, Undecodable):
+        return True
+    if outcome.end != "failed" or outcome.raised is None:
+        return False
+    steps = task._log
+    return any(
+        isinstance(each.error, ValueMismatch) and each.names and each.names[0] in steps.recorded
+        for each in steps.failures.behind(outcome.raised)
+    )
+
+
+def _may_decode(other: _Other, task: Document) -> bool:
+    if any(each["reason"].startswith(_prefix_of(other.code)) for each in task["attempts"]):
+        return False
+    # Two processes of one agent can share a node, so a bid does not identify its worker.
+    bids = [x for x in task["bids"] if (x["node"], x["agent"]) == (other.node, other.agent)]
+    refused = [x for x in bids if x["outcome"] in _REFUSALS]
+    is_by_code = any(each["reason"].startswith(_PREFIX) for each in refused)
+    return is_by_code or not bids or len(refused) < len(bids)
+
+
+def _prefix_of(code: str) -> str:
+    return f"{_PREFIX}{code}: "
+
+
+def _code_in(labels: Mapping[str, Any]) -> str:
+    return f"{labels.get(BUILD_LABEL, '')}/{labels.get(PAYLOAD_LABEL, '')}"
+
+
+def _digest_of(shapes: list[Shape]) -> str:
+    """The type may come from a library, whose source is not part of the build."""
+    definitions, described = Definitions(), list[object]()
+    for shape in shapes:
+        described.append(shape.expected)
+        with suppress(Exception):  # some pydantic models have no JSON Schema
+            described.append(shape.schema(definitions))
+    text = json.dumps([described, definitions.schemas], sort_keys=True, default=lambda _: None)
+    return hashlib.sha256(text.encode()).hexdigest()[:8]

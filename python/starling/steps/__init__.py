@@ -1,0 +1,1 @@
+"""Records the steps and waits of a durable task, and replays them in its later runs."""

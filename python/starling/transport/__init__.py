@@ -1,0 +1,1 @@
+"""Finds a node, and exchanges requests and streams with it over HTTP."""

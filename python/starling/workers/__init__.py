@@ -1,0 +1,1 @@
+"""Loads an agent, registers its handlers, and runs them for tasks, events and messages."""
