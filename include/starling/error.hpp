@@ -42,6 +42,10 @@ struct Error {
     std::string rule{};
 
     std::vector<std::string> cycle{};  // of a deadlock: the ids of the tasks that wait
+
+    // The field or option of the request that the node refused, such as "labels". It is empty if
+    // the error does not single one out, and always for a node of release 0.2.0 or earlier.
+    std::string field{};
 };
 
 template <class T>

@@ -125,7 +125,10 @@ std::uint16_t number_of(ByteView request) {
 }
 
 void Failed::encode(Writer& out) const {
-    out.list(error.cycle.empty() ? 8 : 9);
+    // Released clients know at most the cycle, and ignore the elements that follow it.
+    const bool has_field = !error.field.empty();
+    const bool has_cycle = has_field || !error.cycle.empty();
+    out.list(8U + (has_cycle ? 1U : 0U) + (has_field ? 1U : 0U));
     out.boolean(false);
     write_field(out, error.code);
     out.text(error.name);
@@ -134,7 +137,8 @@ void Failed::encode(Writer& out) const {
     write_field(out, error.changed);
     out.text(error.agent);
     out.text(error.rule);
-    if (!error.cycle.empty()) write_field(out, error.cycle);
+    if (has_cycle) write_field(out, error.cycle);
+    if (has_field) out.text(error.field);
 }
 
 Error error_from(Reader& in) {
@@ -142,6 +146,7 @@ Error error_from(Reader& in) {
     read_fields(in, error.code, error.name, error.message, error.hint, error.changed, error.agent,
                 error.rule);
     if (in.remaining() > 0) read_field(in, error.cycle);
+    if (in.remaining() > 0) read_field(in, error.field);
     return error;
 }
 

@@ -45,7 +45,7 @@ constexpr Changed last_of(Changed) {
     return Changed::unknown;
 }
 
-STARLING_DESCRIBE(Error, code, name, message, hint, changed, agent, rule, cycle)
+STARLING_DESCRIBE_LATER(Error, (code, name, message, hint, changed, agent, rule, cycle), field)
 
 }  // namespace starling
 
