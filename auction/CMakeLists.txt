@@ -30,6 +30,7 @@ target_sources(starling_auction PRIVATE
   custodian/alarms.cpp
   custodian/copying.cpp
   custodian/custodian.cpp
+  custodian/custodian_check.cpp
   custodian/custodian_contents.cpp
   custodian/custodian_copies.cpp
   custodian/custodian_retention.cpp
@@ -51,6 +52,7 @@ target_sources(starling_auction PRIVATE
   messages/quote_messages.cpp
   messages/seat_messages.cpp
   participant/participant.cpp
+  participant/participant_check.cpp
   participant/participant_reports.cpp
   participant/participant_steps.cpp
   participant/participant_workers.cpp

@@ -448,6 +448,8 @@ public:
 
     [[nodiscard]] const Members& members() const { return members_; }
 
+    void check(Invariants& invariants) const;
+
 private:
     template <class Action>
     auto step(Moment now, Effects& out, const Action& action);

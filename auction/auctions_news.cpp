@@ -51,6 +51,11 @@ bool Auctions::is_on_disk_with_key(const TaskId& task) const {
     return row != nullptr && row->has_key();
 }
 
+void Auctions::check(Invariants& invariants) const {
+    custodian_.check(invariants);
+    participant_.check(invariants);
+}
+
 Gauges Auctions::gauges() const {
     const std::size_t suspended = custodian_.dormant().suspended_count();
     const std::size_t queued = custodian_.dormant().rows().size() - suspended;

@@ -61,6 +61,7 @@
 #include "auction/task/time_jump.hpp"
 #include "auction/task/timing.hpp"
 #include "base/effects.hpp"
+#include "base/invariants.hpp"
 #include "base/records.hpp"
 #include "base/rng.hpp"
 #include "base/timers.hpp"
@@ -269,7 +270,11 @@ public:
         return retention_.size() + outlasting_.size() + dead_.size();
     }
 
+    void check(Invariants& invariants) const;
+
 private:
+    friend struct Tamper<Custodian>;
+
     struct Finished {
         BootTime at;
         TaskId task;
@@ -354,6 +359,9 @@ private:
     void erase_archived(const TaskId& task, Effects& out);
     void prune_dead_letters(Effects& out);
     [[nodiscard]] std::uint64_t finished_ms_of(const TaskId& task) const;
+
+    // custodian_check.cpp
+    void check_indexes(const Custody& entry, Invariants& invariants) const;
 
     // recovery.cpp
     void skip_rounds_of(Custody& entry, BootTime now, Effects& out);

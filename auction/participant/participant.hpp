@@ -42,6 +42,7 @@
 #include "auction/task/subtasks.hpp"
 #include "auction/task/timing.hpp"
 #include "base/effects.hpp"
+#include "base/invariants.hpp"
 #include "base/records.hpp"
 #include "base/rng.hpp"
 #include "base/timers.hpp"
@@ -187,7 +188,11 @@ public:
 
     [[nodiscard]] std::size_t hold_count() const { return holds_.size(); }
 
+    void check(Invariants& invariants) const;
+
 private:
+    friend struct Tamper<Participant>;
+
     // A new progress note is sent this long after the last renewal at the latest.
     static constexpr Duration note_within = std::chrono::milliseconds{250};
 
@@ -302,6 +307,9 @@ private:
     [[nodiscard]] bool may_start(const TaskId& suspect, std::uint64_t process, BootTime now) const;
     void end_trial(const Job& job);
     void record_end(const Job& job, bool accepted, BootTime now, Effects& out);
+
+    // participant_check.cpp
+    void check_slots(Invariants& invariants) const;
 
     // participant_steps.cpp
     void start_run(Job& job, Assignment assignment, const HeadPtr& head);

@@ -41,6 +41,8 @@ struct SlotCount {
     std::uint32_t free = 0;
     std::uint32_t running = 0;
     std::uint32_t total = 0;
+
+    friend bool operator==(const SlotCount&, const SlotCount&) = default;
 };
 
 struct RosterEntry {

@@ -2,6 +2,7 @@ starling_test_world(auction_world world.cpp world_faults.cpp)
 
 starling_test(auction PROGRAM auction SOURCES
   again_test.cpp
+  checks_test.cpp
   contents_test.cpp
   crash_points_test.cpp
   custodian_test.cpp

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <stdexcept>
 
 namespace starling::auction::test {
 namespace {
@@ -180,6 +181,19 @@ void World::turn(std::size_t node) {
     carry_out(node);
     collect(node);
     wake_at(node);
+    check(node);
+}
+
+void World::check(std::size_t node) {
+    constexpr std::uint64_t comparisons_per_turn = 8;
+    Host& host = hosts_[node];
+    if (!host.checks.is_due(comparisons_per_turn)) return;
+    Invariants invariants;
+    host.core->check(invariants);
+    host.checks.on_checked(invariants);
+    if (invariants.broken().empty()) return;
+    throw std::logic_error("seed " + std::to_string(options_.seed) + ", node " +
+                           std::to_string(node) + ": " + std::string(invariants.broken().front()));
 }
 
 void World::carry_out(std::size_t node) {

@@ -183,6 +183,7 @@ private:
         std::map<std::uint64_t, std::string> workers;
         std::map<std::size_t, BootTime> last_arrival;  // per sender
         Counters counted;                              // of earlier boots
+        CheckSchedule checks;
     };
 
     struct Electorate {
@@ -192,6 +193,7 @@ private:
 
     [[nodiscard]] Seats seats_of(std::size_t node, std::size_t electorate) const;
     void turn(std::size_t node);
+    void check(std::size_t node);
     void carry_out(std::size_t node);
     void fetch(std::size_t node, const Fetch& wanted);
     void depart(std::size_t from, const Outgoing& outgoing, Bytes body, BootTime when);
