@@ -194,6 +194,7 @@ void Custodian::begin_life(Custody& entry, Effects& out) {
     BidArchive::erase(task, entry.attempts, out);
     finished_rows_.remove(entry);
     dead_.remove(task);
+    payloads_.remove(task);
     release(entry);
     std::erase_if(outlasting_, [&](const Finished& each) { return each.task == task; });
     rehomed_.erase(task);

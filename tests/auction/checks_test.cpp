@@ -57,5 +57,28 @@ TEST_CASE("the check of a participant finds a job whose slot is free", "[auction
     CHECK_THAT(broken_in(parts.participant), Contains("a running job has a running slot"));
 }
 
+TEST_CASE("a done key that is offered again keeps its new payload when old payloads are evicted",
+          "[auction][custodian]") {
+    Parts parts;
+    RecordTask offer = record_of(1);
+    offer.record.spec.key = "invoice-17";
+    offer.record.spec.payload = Bytes(2 * short_payload_bytes, 1);
+    parts.custodian.on_record(bob, offer, at(0s), parts.out);
+    StoreResult result = result_of(1, offer.epoch);
+    result.accepted = true;
+    REQUIRE(parts.custodian.on_store(bob, result, at(1s), parts.out) == Verdict::done);
+
+    // The other voters have dropped the task, so the key begins its next life.
+    offer.record.home.life = 1;
+    offer.record.first_life = 1;
+    offer.epoch = offer.record.first_epoch();
+    REQUIRE(parts.custodian.on_record(bob, offer, at(2s), parts.out) == Verdict::done);
+    REQUIRE_FALSE(parts.custodian.find(task(1))->accepted);
+    CHECK(broken_in(parts.custodian) == "");
+    parts.custodian.set_retention({.result_bytes = 0});
+    parts.custodian.on_tick(at(2s), parts.out);
+    CHECK(parts.custodian.find(task(1))->record.spec.payload.size() == 2 * short_payload_bytes);
+}
+
 }  // namespace
 }  // namespace starling::auction::part::checks_test
