@@ -347,6 +347,7 @@ private:
 
     // custodian_retention.cpp
     void retain(Custody& entry, Moment now, bool is_old);
+    void retain_by_outcome(Custody& entry, bool is_first, Moment now);
     void release(Custody& entry);
     void prune_finished(BootTime now, Effects& out);
     void end_retention(const TaskId& task, BootTime now, Effects& out);

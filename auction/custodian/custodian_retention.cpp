@@ -27,6 +27,17 @@ void Custodian::retain(Custody& entry, Moment now, bool is_old) {
     entry.retained = retention_.add(entry.record.id, entry.record.spec.skill, ended);
 }
 
+// A task that has moved may end twice, and only one of its outcomes may be a dead letter.
+void Custodian::retain_by_outcome(Custody& entry, bool is_first, Moment now) {
+    const TaskId& task = entry.record.id;
+    if (state_of(entry.held->outcome) != TaskState::dead) {
+        if (is_first || dead_.remove(task)) retain(entry, now, retention_.keeps_all());
+    } else if (is_first || entry.retained) {
+        release(entry);
+        dead_.add(task, entry.record.spec.skill);
+    }
+}
+
 void Custodian::release(Custody& entry) {
     if (!entry.retained) return;
     retention_.remove(entry.record.id, *entry.retained);

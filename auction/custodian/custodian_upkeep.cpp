@@ -123,9 +123,8 @@ void Custodian::finish(Custody& entry, Moment now, Effects& out) {
         unfinished_.erase(task);
         orphans_.erase(task);
         timers_.clear(task);
-        if (state_of(outcome) == TaskState::dead) dead_.add(task, entry.record.spec.skill);
-        if (state_of(outcome) != TaskState::dead) retain(entry, now, retention_.keeps_all());
     }
+    retain_by_outcome(entry, is_news, now);
     finished_rows_.put(entry);
     if (!entry.record.before.empty()) {
         rehomed_.insert(task);

@@ -14,11 +14,12 @@ void DeadLetterOrder::uncount(const Letter& letter) {
     if (--letter.skill->second == 0) counts_.erase(letter.skill);
 }
 
-void DeadLetterOrder::remove(const TaskId& task) {
+bool DeadLetterOrder::remove(const TaskId& task) {
     const auto found = std::ranges::find(letters_, task, &Letter::task);
-    if (found == letters_.end()) return;
+    if (found == letters_.end()) return false;
     uncount(*found);
     letters_.erase(found);
+    return true;
 }
 
 void DeadLetterOrder::remove_if(const std::function<bool(const TaskId&)>& is_gone) {

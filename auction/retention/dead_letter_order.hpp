@@ -24,7 +24,8 @@ public:
     using Counts = std::map<std::string, std::size_t>;
 
     void add(const TaskId& task, const std::string& skill);
-    void remove(const TaskId& task);
+    // Returns whether the task was a dead letter.
+    bool remove(const TaskId& task);
     void remove_if(const std::function<bool(const TaskId&)>& is_gone);
     void sort_by(const std::function<std::uint64_t(const TaskId&)>& ended_ms);
 

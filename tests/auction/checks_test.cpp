@@ -80,5 +80,25 @@ TEST_CASE("a done key that is offered again keeps its new payload when old paylo
     CHECK(parts.custodian.find(task(1))->record.spec.payload.size() == 2 * short_payload_bytes);
 }
 
+TEST_CASE("a moved task that has ended twice is a dead letter only if its second outcome is dead",
+          "[auction][custodian]") {
+    const bool ends_dead = GENERATE(false, true);
+    Parts parts;
+    parts.custodian.on_record(bob, record_of(1), at(0s), parts.out);
+    StoreResult first = result_of(1, epoch_of(1, bob));
+    StoreResult second = result_of(1, epoch_of(2, eve));
+    second.home = {2, eve, Boot{7}, 1};
+    first.accepted = second.accepted = true;
+    Outcome& dead = (ends_dead ? second : first).held.outcome;
+    dead.ending = Ending::dead;
+    dead.result.clear();
+    REQUIRE(parts.custodian.on_store(bob, first, at(1s), parts.out) == Verdict::done);
+    REQUIRE(parts.custodian.on_store(eve, second, at(2s), parts.out) == Verdict::done);
+    CHECK(broken_in(parts.custodian) == "");
+    CHECK(parts.custodian.dead_letters().size() == (ends_dead ? 1 : 0));
+    parts.custodian.on_tick(at(2s + limits::tasks_finished_for), parts.out);
+    CHECK((parts.custodian.find(task(1)) != nullptr) == ends_dead);
+}
+
 }  // namespace
 }  // namespace starling::auction::part::checks_test
