@@ -1,6 +1,7 @@
 target_sources(starling_auction PRIVATE
   announcer/announcer.cpp
   announcer/announcer_awards.cpp
+  announcer/announcer_check.cpp
   announcer/announcer_ends.cpp
   announcer/announcer_ledger.cpp
   announcer/announcer_lines.cpp
@@ -13,6 +14,7 @@ target_sources(starling_auction PRIVATE
   announcer/replies.cpp
   announcer/round.cpp
   announcer/waiting_lines.cpp
+  announcer/work.cpp
   auctions.cpp
   auctions_answers.cpp
   auctions_bids.cpp

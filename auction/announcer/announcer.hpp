@@ -42,6 +42,7 @@
 #include "auction/task/time_jump.hpp"
 #include "auction/task/timing.hpp"
 #include "base/effects.hpp"
+#include "base/invariants.hpp"
 #include "base/rng.hpp"
 #include "base/timers.hpp"
 
@@ -186,7 +187,12 @@ public:
     [[nodiscard]] std::vector<TaskView> views_after(const TaskId& after, ListFilter filter,
                                                     std::size_t limit) const;
 
+    // Also checks each task, the waiting lines and the backlog.
+    void check(Invariants& invariants) const;
+
 private:
+    friend struct Tamper<Announcer>;
+
     template <class T>
     static std::vector<T> take(std::vector<T>& items) {
         return std::exchange(items, {});
@@ -212,6 +218,9 @@ private:
     void erase(const TaskId& task);
     void judge_majority(Work& work, BootTime now) const;
     [[nodiscard]] static TaskView last_view(Work& work, const Outcome& outcome, Moment now);
+
+    // announcer_check.cpp
+    void check_queues(Invariants& invariants) const;
 
     // announcer_ledger.cpp
     [[nodiscard]] bool is_own(const Epoch& epoch) const;

@@ -3,6 +3,7 @@
 #include "base/limits.hpp"
 
 #include <algorithm>
+#include <set>
 
 namespace starling::auction {
 namespace {
@@ -200,6 +201,57 @@ std::optional<BootTime> Backlog::next_deadline() const {
     if (!unread_.empty() && reads_.size() < backlog_reads_max) return BootTime{};
     const auto next = earlier(deadlines_.next(), read_timers_.next());
     return stubs_.empty() ? next : earlier(next, sweep_at_);
+}
+
+WaitingLines::Counts Backlog::coming_by_line() const {
+    WaitingLines::Counts coming;
+    for (const auto& [task, stub] : stubs_) {
+        if (stub.is_coming) ++coming[stub.line->first];
+    }
+    return coming;
+}
+
+void Backlog::check(Invariants& invariants) const {
+    std::size_t stored = 0;
+    std::size_t timed = 0;
+    for (const auto& [task, stub] : stubs_) {
+        const TaskRows::Row* row = rows_.find(task);
+        const bool has_deadline = row != nullptr && row->deadline != BootTime{};
+        const bool has_timer = deadlines_.has(task);
+        invariants.require(row != nullptr, "Backlog: every stub has a row");
+        invariants.require(has_timer ? has_deadline : !has_deadline || stub.is_read,
+                           "Backlog: a deadline has a timer until its task is read");
+        invariants.require(
+            stub.line->second.stored.contains({stub.offered, task}) != stub.is_coming,
+            "Backlog: a task is either stored in its line or coming");
+        if (has_timer) ++timed;
+        if (!stub.is_coming) ++stored;
+    }
+    std::size_t places = 0;
+    for (const auto& [key, line] : lines_.all()) places += line.stored.size();
+    invariants.require(places == stored, "Backlog: every stored place belongs to a task");
+    invariants.require(timed == deadlines_.size(), "Backlog: every timer belongs to a task");
+    invariants.require(rows_.rows().size() <= stubs_.size(), "Backlog: every row has a stub");
+    for (const auto& [task, calls] : waits_) {
+        invariants.require(!calls.empty() && stubs_.contains(task),
+                           "Backlog: calls wait only for stored tasks");
+    }
+    check_reads(invariants);
+}
+
+// A read may outlive its task, because it is dropped only when it is due.
+void Backlog::check_reads(Invariants& invariants) const {
+    std::set<TaskId> pending(unread_.begin(), unread_.end());
+    for (const auto& [request, reading] : reads_) {
+        pending.insert(reading.task);
+        invariants.require(read_timers_.has(request), "Backlog: every read has a timer");
+    }
+    invariants.require(read_timers_.size() <= reads_.size() && reads_.size() <= backlog_reads_max,
+                       "Backlog: the open reads are bounded, and only they have timers");
+    for (const auto& [task, stub] : stubs_) {
+        invariants.require(stub.is_read ? pending.contains(task) : !stub.is_coming,
+                           "Backlog: a task that is being loaded has a read");
+    }
 }
 
 }  // namespace starling::auction

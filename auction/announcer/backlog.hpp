@@ -22,6 +22,7 @@
 #include "auction/task/time_jump.hpp"
 #include "auction/task/timing.hpp"
 #include "base/effects.hpp"
+#include "base/invariants.hpp"
 #include "base/timers.hpp"
 
 #include <deque>
@@ -94,7 +95,14 @@ public:
     // The tasks that are being loaded.
     [[nodiscard]] std::size_t read_count() const { return reads_.size() + unread_.size(); }
 
+    // The stored tasks that count in the window of each line.
+    [[nodiscard]] WaitingLines::Counts coming_by_line() const;
+
+    void check(Invariants& invariants) const;
+
 private:
+    friend struct Tamper<Backlog>;
+
     // The ledger numbers its requests below this one, which is also that of the checks of I3.
     static constexpr std::uint64_t first_request = 3ULL << 62U;
 
@@ -110,6 +118,7 @@ private:
     void erase(const TaskId& task);
     void check_awaited(BootTime now, Effects& out);
     void move_homeless(BootTime now, bool may_move);
+    void check_reads(Invariants& invariants) const;
 
     const Members& members_;
     const Timing& timing_;

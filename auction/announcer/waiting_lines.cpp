@@ -107,4 +107,23 @@ std::optional<TaskId> WaitingLines::on_award(const LineKey& key, std::uint64_t t
     return next->second.present.begin()->second;
 }
 
+void WaitingLines::check(Invariants& invariants) const {
+    Counts listed;
+    for (const Line& line : short_) ++listed[line->first];
+    for (const auto& [key, tasks] : lines_) {
+        const bool is_in_memory = !tasks.present.empty() || tasks.coming > 0;
+        invariants.require(is_in_memory || !tasks.stored.empty(),
+                           "WaitingLines: a line exists only while it has a task");
+        invariants.require(is_in_memory || tasks.stored.empty() || tasks.is_short,
+                           "WaitingLines: a line with only stored tasks waits for a refill");
+        invariants.require(listed[key] == (tasks.is_short ? 1U : 0U),
+                           "WaitingLines: exactly the short lines are listed, each once");
+    }
+    for (const auto& [skill, turns] : skills_) {
+        const auto line = lines_.lower_bound({skill});
+        invariants.require(line != lines_.end() && line->first.skill == skill,
+                           "WaitingLines: only a skill with a line has turns");
+    }
+}
+
 }  // namespace starling::auction

@@ -19,6 +19,7 @@
 #include "auction/steps/step_log.hpp"
 #include "auction/task/rank.hpp"
 #include "base/ids.hpp"
+#include "base/invariants.hpp"
 
 #include <compare>
 #include <functional>
@@ -54,6 +55,7 @@ public:
     };
 
     using Line = std::map<LineKey, Tasks>::iterator;
+    using Counts = std::map<LineKey, std::size_t>;
 
     // A line has at most `window` tasks in memory, and fewer if there are many lines.
     void set_window(std::size_t window) { window_ = window; }
@@ -91,6 +93,10 @@ public:
 
     // Returns a task of a lower priority if it is time for its share of the awards.
     [[nodiscard]] std::optional<TaskId> on_award(const LineKey& key, std::uint64_t turn);
+
+    [[nodiscard]] const std::map<LineKey, Tasks>& all() const { return lines_; }
+
+    void check(Invariants& invariants) const;
 
 private:
     struct Skill {

@@ -20,6 +20,7 @@
 #include "auction/news.hpp"
 #include "auction/task/open_tasks.hpp"
 #include "auction/task/task.hpp"
+#include "base/invariants.hpp"
 
 #include <map>
 #include <optional>
@@ -140,6 +141,8 @@ struct Work {
     [[nodiscard]] bool awaits_permit() const {
         return stage == Stage::open && permit == Permit::awaited && !rest_until;
     }
+
+    void check(Invariants& invariants) const;
 };
 
 }  // namespace starling::auction
