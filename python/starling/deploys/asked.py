@@ -26,7 +26,8 @@ async def asked_question(log: StepLog, name: str, now: Document, id: str) -> tup
             found.update(await log.link.question(id))
 
         await log.link.delivery.uninterrupted(read())  # the handler already has the outcome
-        if asked := found:
+        asked = found
+        if asked:
             warn_if_unmarked(log, name, "human", {"question": now}, asked)
     return asked.get("question") or "", list(asked.get("options") or ())
 

@@ -70,7 +70,7 @@ class Serving:
         self._is_async = is_async(handler)
         self._slots = slots
         self._threads = SlotThreads(name, slots, self._grace)
-        self._is_watched = lambda: session._watchers > 0
+        self._is_watched: Callable[[], bool] = lambda: session._watchers > 0
         self._runs: set[Run] = set()
         self._unknown: set[Run] = set()  # runs that the node does not count
         self._is_draining = False
