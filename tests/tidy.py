@@ -10,10 +10,12 @@ import statistics
 import sys
 from pathlib import Path
 
+import tidy_classes
 import tidy_source
 from tidy_table import BANS, LAYERS, LIBRARY, MAY_INCLUDE, PLACES, README_FOLDERS, TABLES
 
 LINES_MAX, COLUMNS_MAX, FUNCTION_MAX, MEDIAN_MAX = 500, 100, 70, 10
+CLASS_MAX = 600                      # a source file at its limit, and a declaration
 PARAMETERS_MAX, NESTING_MAX, README_MAX, FRONT_README_MAX = 5, 4, 40, 200
 JSON_FILES_MAX, BEAST_FILES_MAX, SERVICES_MAX = 5, 1, 10
 # The sources of the unit `core` in cmake/starling_units.cmake, which call particular services.
@@ -52,7 +54,7 @@ class File:
             self.names = "\n".join(
                 raw if INCLUDE.match(raw) else code
                 for raw, code in zip(uncommented.split("\n"), self.stripped.split("\n")))
-            self.functions = tidy_source.functions(self.stripped)
+            self.functions, self.types = tidy_source.definitions(self.stripped)
 
 
 def place_of(name):
@@ -206,6 +208,19 @@ def file_lines(files):
     for file in files:
         if file.is_code and len(file.lines) > LINES_MAX and file.name not in TABLES:
             yield file.name, LINES_MAX + 1, f"{len(file.lines)} lines, the limit is {LINES_MAX}"
+
+
+@rule
+def class_lines(files):
+    exempt = tidy_classes.exempt(files)
+    large = [each for each in tidy_classes.classes(files) if each.lines > CLASS_MAX]
+    for each in large:
+        if each.name not in exempt:
+            yield each.file, each.line, (f"{each.name} has {each.lines} lines in all its files, "
+                                         f"the limit is {CLASS_MAX}: give a job to another class")
+    for name in exempt.keys() - {each.name for each in large}:
+        yield tidy_classes.TABLE, exempt[name], (f"{name} is gone or within {CLASS_MAX} lines: "
+                                                 "remove it from LARGE_CLASSES")
 
 
 @rule

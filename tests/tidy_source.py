@@ -1,4 +1,4 @@
-"""Reads C++ well enough to check it: text without comments and literals, and its functions.
+"""Reads C++ well enough to check it: text without comments and literals, its functions and types.
 
 No preprocessor and no types: braces are matched on stripped text, and what stands before a brace
 says whether it opens a namespace, a type, a function or an initializer.
@@ -20,6 +20,9 @@ ACCESS = re.compile(r"\b(?:public|private|protected)\s*:(?!:)")
 ATTRIBUTE = re.compile(r"\[\[[^\]]*\]\]")
 SYMBOL_OPERATOR = re.compile(r"\boperator\s*(?:\(\s*\)|\[\s*\]|[^\w\s(]+)")
 BLOCK_WORD = re.compile(r"(?:\belse|\bdo|\btry)$")
+NAMESPACE = re.compile(r"(?:inline\s+)?namespace\b\s*([\w:]*)")
+TYPE = re.compile(r"(?:class|struct|union)\s+(?:alignas\(\)\s*|STARLING_\w+\s+)*((?:\w+::)*\w+)")
+QUALIFIER = re.compile(r"((?:\w+::)+)\s*(?:operator\b[^(]*|~?\w+\s*)\(")
 
 
 @dataclass
@@ -29,6 +32,16 @@ class Function:
     lines: int
     parameters: int
     nesting: int
+    scope: tuple        # the names of the namespaces and types around it
+    qualifier: tuple    # ("A", "B") for `void A::B::f()`
+
+
+@dataclass
+class Type:
+    """The definition of a class, struct or union. Its path begins with the scopes around it."""
+    path: tuple
+    line: int
+    lines: int
 
 
 def blank(text):
@@ -147,38 +160,65 @@ def nesting_of(body):
     return deepest
 
 
-def functions(text):
-    """Every function definition of a stripped text, in order."""
+def bare(head):
+    """The head without attributes, template arguments and parameters."""
+    head = without_template(ATTRIBUTE.sub(" ", ACCESS.sub(" ", head)))
+    head = without_brackets(SYMBOL_OPERATOR.sub("operator", head), "()")
+    return without_brackets(head, "<>").replace("<>", "")
+
+
+def qualifier_of(head):
+    named = QUALIFIER.search(bare(head).partition("(")[0] + "(")
+    return tuple(named[1].split("::")[:-1]) if named else ()
+
+
+def definitions(text):
+    """The function definitions of a stripped text, in order, and its types."""
     text = PREPROCESSOR.sub(lambda m: blank(m[0]), text)
     text = FIELD_LIST.sub(lambda m: blank(m[0]), text)
     found, head_start, position, parens = [], 0, 0, 0
+    types, scopes = [], [()]
     while position < len(text):
         letter = text[position]
         parens += {"(": 1, ")": -1}.get(letter, 0)
         if letter == ";" and parens == 0 or letter == "}":
             head_start = position + 1
+            if letter == "}" and len(scopes) > 1:
+                scopes.pop()
         elif letter == "{":
             head = text[head_start:position]
             kind = "member" if parens > 0 else opens(head)
             if kind == "scope":
+                named = NAMESPACE.match(bare(head)) or TYPE.match(bare(head))
+                scopes.append(scopes[-1] + tuple(re.findall(r"\w+", named[1] if named else "")))
+                if named and named.re is TYPE:
+                    end = matching(text, position)
+                    types.append(Type(scopes[-1], *span(text, head_start, end)))
                 head_start = position + 1
             else:
                 end = matching(text, position)
                 if kind == "function":
-                    found.append(measure(text, head_start, position, end))
+                    found.append(measure(text, head_start, position, end, scopes[-1]))
                 if kind != "member":
                     head_start = end + 1
                 position = end
         position += 1
-    return found
+    return found, types
 
 
-def measure(text, head_start, brace, end):
+def span(text, head_start, end):
+    """The first line and the number of lines, from the first letter of a head to a brace."""
+    code = ACCESS.sub(lambda m: blank(m[0]), text[head_start:end])
+    first = head_start + len(code) - len(code.lstrip())
+    return text.count("\n", 0, first) + 1, text.count("\n", first, end) + 1
+
+
+def measure(text, head_start, brace, end, scope):
     """A function from the first letter of its head to its closing brace."""
     head = ACCESS.sub(lambda m: blank(m[0]), text[head_start:brace])
-    first = head_start + len(head) - len(head.lstrip())
     return Function(
-        line=text.count("\n", 0, first) + 1,
-        lines=text.count("\n", first, end) + 1,
+        *span(text, head_start, end),
         parameters=parameters_of(head),
-        nesting=nesting_of(text[brace:end + 1]))
+        nesting=nesting_of(text[brace:end + 1]),
+        scope=scope,
+        qualifier=qualifier_of(head))

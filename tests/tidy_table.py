@@ -51,6 +51,35 @@ LAYERS = {
 }
 # Tables are read by searching, so their length has no limit.
 TABLES = {"server/common/catalogue.cpp", "python/starling/named_errors.py", "sim/mutants.hpp"}
+# These classes were over the limit of `class_lines` before it existed. Never add a name.
+LARGE_CLASSES = [
+    "mesh.Mesh",
+    "search.Search",
+    "starling::Node",
+    "starling::auction::Announcer",
+    "starling::auction::Auctions",
+    "starling::auction::Custodian",
+    "starling::auction::Participant",
+    "starling::auction::test::World",
+    "starling::cli::HttpServer",
+    "starling::cli::LoadRun",
+    "starling::crdt::Store",
+    "starling::gossip::Gossip",
+    "starling::node::GroupDeliveries",
+    "starling::node::LadderService",
+    "starling::node::NodeCore::Parts",
+    "starling::node::ShareKeeper",
+    "starling::node::StateService",
+    "starling::node::StepService",
+    "starling::node::TaskService",
+    "starling::node::WorkerService",
+    "starling::quorum::Acceptor",
+    "starling::quorum::Proposer",
+    "starling::quorum::Registers",
+    "starling::sim::Host",
+    "starling::sim::Network",
+    "starling::sim::World",
+]
 README_FOLDERS = [
     "base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "server", "cli",
     "console", "journal", "sim", "sim/agents", "tests", "bench", "examples"]

@@ -17,6 +17,33 @@ def function(lines, name="walk"):
 SMALL = "".join(f"int f{i}() {{ return {i}; }}\n" for i in range(9))
 NESTED = "void deep() {\n" + "if (a) {\n" * 5 + "}\n" * 5 + "}\n"
 
+
+def members(qualifier, lines):
+    return "".join(f"void {qualifier}::f{i}() {{}}\n" for i in range(lines))
+
+
+def spread(lines, qualifier="a::Big"):
+    """A class with this many lines, in a header and two sources."""
+    return {"base/big.hpp": HEADER + "namespace a {\nclass Big final : public B {\n};\n}\n",
+            "base/big.cpp": "namespace a {\n" + members("Big", 300) + "}\n",
+            "base/big_more.cpp": members(qualifier, lines - 302)}
+
+
+def python_class(head, lines):
+    return f"class {head}:\n" + "    x = 1\n" * (lines - 1)
+
+
+def mixed(lines, rest=""):
+    """A Python class with this many lines, of which 400 are in a mixin and its base."""
+    return {"python/part.py": python_class("Root", 200) + python_class("Part(Root)", 200),
+            "python/big.py": "from .part import Part\n" + python_class("Big(Part)", lines - 400)
+                             + rest}
+
+
+def listed(*names):
+    return {"tests/tidy_table.py": f"LARGE_CLASSES = {list(names)}\n"}
+
+
 # rule -> lines of code, each planted alone in this file: every banned name is caught.
 LINES = {
     ("clock", "gossip/a.cpp"): [
@@ -148,6 +175,10 @@ TREES = {
         {"base/a.cpp": SMALL + "A::A(int a) : a_(a), b_{a} {\n" + LONG * 70 + "}\n"}],
     "function_parameters": [
         {"base/a.cpp": "void f(int a, int b, int c, int d, int e, std::map<int, int> g) {}\n"}],
+    "class_lines": [
+        spread(601), spread(601, "Big"), spread(601, "a::Big<T>"), mixed(601),
+        spread(601) | listed("a::Big") | mixed(601),
+        spread(600) | listed("a::Big"), mixed(600) | listed("big.Big"), listed("a::Gone")],
     "function_nesting": [{"base/a.cpp": SMALL + NESTED}],
     "function_median": [{"base/a.cpp": function(11)}],
     "header_form": [{"base/a.hpp": "// A thing.\n"}, {"base/a.hpp": "#pragma once\n"}],
@@ -210,6 +241,26 @@ bool operator==(const A& a, const A& b) { return a.x == b.x; }
                                   '#include "starling/export.hpp"\nusing Real = double;\n',
 }
 
+# Classes that are within the limit, or exempt from it.
+QUIET_CLASSES = [
+    spread(600) | mixed(600),
+    spread(601) | mixed(601) | listed("a::Big", "big.Big"),
+    spread(601, "b::Big") | {"base/other.hpp": HEADER + "namespace b {\nstruct Big {};\n}\n"},
+    spread(601, "a::Big::Inner"),
+    {f"base/{name}.cpp": "namespace {\nstruct Run {};\n}\n" + members("Run", 400) for name in "ab"},
+    mixed(601, "class Other(Part): ...\n"),
+    mixed(601, "part = Part()\n"),
+]
+
+# The head of a definition, and the class that the reader of C++ must find in it.
+OWNERS = {
+    "std::vector<b::C> A::f(b::C c) const": "A", "A::A(int x) : b::B(x), y_{x}": "A",
+    "A::~A()": "A", "bool A::operator<(const A& a) const": "A", "A::operator bool() const": "A",
+    "A& A::operator=(A&& a)": "A", "void A::B::operator()(int x)": "A::B",
+    "template <class T>\nstd::function<void(int)> A<T>::f()": "A", "auto A::f() -> b::C": "A",
+    "A::B f(A::B b)": "", "std::optional<A::B> f()": "",
+}
+
 # What the reader of C++ must see: text, then (first line, lines, parameters, nesting) of each.
 SHAPES = [
     ("namespace a {\nint f(int a, int b) {\n    if (a) { return b; }\n    return 0;\n}\n}\n",
@@ -268,9 +319,13 @@ def plants():
 def shape_failures():
     for text, expected in SHAPES:
         found = [(f.line, f.lines, f.parameters, f.nesting)
-                 for f in tidy_source.functions(tidy_source.strip(text))]
+                 for f in tidy_source.definitions(tidy_source.strip(text))[0]]
         if found != expected:
             yield f"functions of\n{text}are {expected}, read as {found}"
+    for head, expected in OWNERS.items():
+        found = ["::".join(f.qualifier) for f in tidy_source.definitions(head + " {}\n")[0]]
+        if found != [expected]:
+            yield f"the class of {head} is {expected!r}, read as {found}"
 
 
 def run(rules, check):
@@ -282,9 +337,9 @@ def run(rules, check):
             failures.append(f"{rule}: planted {files}, fired {sorted(seen) or 'nothing'}")
     for rule in sorted(set(rules) - {rule for rule, _ in planted}):
         failures.append(f"{rule}: no violation is planted, so nothing proves it")
-    quiet = fired(check, QUIET)
-    if quiet:
-        failures.append(f"look-alikes fired {sorted(quiet)}")
+    for files in [QUIET, *QUIET_CLASSES]:
+        if quiet := fired(check, files):
+            failures.append(f"look-alikes in {sorted(files)} fired {sorted(quiet)}")
     for failure in failures:
         print(failure)
     print(f"tidy self-test: {len(rules)} rules, {len(planted)} plants, {len(failures)} failures")
