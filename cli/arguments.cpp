@@ -343,6 +343,8 @@ Result<Invocation> parse_for(const Command& command, const std::vector<std::stri
     }
     if (auto error = read_common(call)) return tl::unexpected(*error);
     if (auto error = wrong_count(call)) return tl::unexpected(*error);
+    if (const auto paths = understand_path_words(call, environment); !paths)
+        return tl::unexpected<Error>(paths.error());
     if (auto error = ineffective_option(call, flags))
         return tl::unexpected(as_written(*error, command, arguments));
     if (call.warning.empty()) call.warning = unused_node_warning(call, flags);

@@ -87,4 +87,17 @@ Result<std::string> understood_value(const Command& command, const Option& optio
     return option.value == "TEXT" ? written : std::string(without_return(written));
 }
 
+Result<void> understand_path_words(Invocation& call, const Environment& environment) {
+    constexpr auto paths =
+        std::to_array<std::string_view>({"FILE", "[FILE]", "PLAN", "[PLAN]", "DIR", "PATH"});
+    const std::vector<std::string> usage = split(call.command->usage, ' ');
+    for (std::size_t index = 0; index < std::min(usage.size(), call.words.size()); ++index) {
+        if (std::ranges::find(paths, usage[index]) == paths.end()) continue;
+        auto path = understood_path(call.words[index], environment("HOME"), call.warning);
+        if (!path) return tl::unexpected<Error>(path.error());
+        call.words[index] = std::move(*path);
+    }
+    return {};
+}
+
 }  // namespace starling::cli

@@ -25,4 +25,7 @@ namespace starling::cli {
                                                    const Environment& environment,
                                                    std::string& warning);
 
+// Expands the home directory in those arguments that the command's usage declares as paths.
+[[nodiscard]] Result<void> understand_path_words(Invocation& call, const Environment& environment);
+
 }  // namespace starling::cli

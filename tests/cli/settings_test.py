@@ -51,6 +51,17 @@ def the_home_directory_in_a_path_is_expanded_or_refused(place):
     assert not {"~", "$HOME", '"'} & {each.name for each in Path(place.path).iterdir()}
 
 
+def the_home_directory_in_an_argument_is_expanded_or_refused(place):
+    Path(place.path, "home").mkdir(exist_ok=True)
+    assert run(place, "backup ~/monday.db").returncode == 0
+    assert Path(place.path, "home/monday.db").exists()
+    assert run(place, "restore $HOME/monday.db --dir ~/rehearsal --rehearse").returncode == 0
+    refused = run(place, "backup $BACKUPS/monday.db")
+    assert refused.returncode == 2, refused
+    assert "cannot be expanded" in refused.stderr, refused
+    assert run(place, "set ~/key $HOME").returncode == 0
+
+
 def a_folder_that_an_earlier_release_has_made_is_still_found(place):
     made = run(place, "id new --dir=./~/earlier -o name")
     found = run(place, "id show --dir=~/earlier -o name")
@@ -111,6 +122,7 @@ def a_restore_beside_the_live_node_names_its_error(place):
 PARTS = (
     a_switch_is_on_only_for_a_word_that_means_true,
     the_home_directory_in_a_path_is_expanded_or_refused,
+    the_home_directory_in_an_argument_is_expanded_or_refused,
     a_folder_that_an_earlier_release_has_made_is_still_found,
     the_variables_of_a_node_reach_no_option_with_another_meaning,
     sizes_take_the_usual_spellings,
