@@ -6,6 +6,7 @@ import shutil
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -235,3 +236,45 @@ def test_a_handler_that_hangs_costs_only_its_own_task(empty_shop: Shop) -> None:
     empty_shop.leave_waiting(hanging)
     code, out, _ = empty_shop.replay("dry_shop", "--json", "--timeout", "0.5")
     assert (code, mismatches(out, dict.fromkeys(hanging, ("unknown", " 0.5 s")))) == (1, {})
+
+
+HALF_DONE = """
+import starling
+agent = starling.Agent("clerk")
+
+@agent.skill("book", changed=%r)
+async def book(_, task):
+    async def count():
+        await agent.mesh.add("booked", %d)
+        raise starling.Retry(after=3600)
+    await task.step(%r, count)
+"""
+
+
+def test_an_edit_of_a_half_done_step_needs_its_entry_in_changed(empty_shop: Shop) -> None:
+    def check(
+        changed: dict[str, str], amount: int, step: str = "count"
+    ) -> tuple[int, dict[str, Any]]:
+        (empty_shop.folder / "clerk.py").write_text(HALF_DONE % (changed, amount, step))
+        code, out, _ = empty_shop.replay("clerk", "--json")
+        return code, json.loads(out)["skills"][0]
+
+    check({}, 1)
+    with empty_shop.start("run", "clerk") as worker, empty_shop.mesh.connect_sync() as mesh:
+        try:
+            mesh.offer("book", id="b", wait=False)
+            deadline = time.monotonic() + PATIENCE
+            while not (mesh.get("booked") and mesh.task("b").state == "waiting"):
+                assert time.monotonic() < deadline
+                time.sleep(0.02)
+        finally:
+            worker.terminate()
+    code, skill = check({"other": "reuse"}, 1)
+    assert (code, skill["unneeded_changed"]) == (0, ["other"])
+    code, skill = check({}, 22)
+    assert (code, skill["tasks"][0]["verdict"]) == (1, "unknown")
+    assert "changed=" in skill["tasks"][0]["detail"]
+    code, skill = check({"count": "reuse"}, 333)
+    assert (code, skill["unneeded_changed"]) == (0, [])
+    code, skill = check({}, 1, "tally")
+    assert (code, skill["tasks"][0]["verdict"]) == (1, "stops")

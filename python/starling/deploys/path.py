@@ -73,7 +73,7 @@ class Path:
         self._positions = {""}  # that this run has come to
         self._alike: dict[tuple[str, str], list[Recorded]] = {}  # by position and sign
         self._landmarks: dict[str, list[Recorded]] = {}  # those that can be newest, by position
-        if choices.earlier:
+        if choices.earlier or replay.get("path"):  # a half-done step may have no choice left
             self._read(recorded_calls(assignment, steps, choices, self._saved))
         self.has_calls = bool(self._calls)  # otherwise each call only needs its mark
 

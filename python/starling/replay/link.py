@@ -20,6 +20,7 @@ from ..codec.stable_values import Stable
 from ..deploys.builds import Build
 from ..deploys.holding import QUIET, Holding
 from ..deploys.stops import Stop
+from ..deploys.work_digests import differ
 from ..errors import Error
 from ..records import Document
 from ..steps.choices import Choices
@@ -102,9 +103,15 @@ class DryLink:
 
     async def begin(self, calls: list[Call]) -> None:
         path = self.log.path
-        for step in (call.name for call in calls if call.kind == "step"):
-            if step in path._calls:
-                path.applied.update(filter(None, [path.build.key_for(step)]))
+        for call in (each for each in calls if each.kind == "step"):
+            step = call.name
+            if step in path._calls and (key := path.build.key_for(step, label_of(step))):
+                path.applied.add(key)
+            elif step in path._calls and _may_repeat_calls(call, path._calls[step]):
+                self.doubt = (
+                    f"the half-done step {label_of(step) or step!r} has other code, so a changed "
+                    "call in it stops the task unless changed= names the step"
+                )
             nested = self._nested_in(step)
             for gone in (each for each in nested if each.has_effect and path.is_gone(each)):
                 self.doubt = (
@@ -278,6 +285,13 @@ class _DryLog(StepLog):
         if call in self.link.invented:
             return super()._take(call, lambda _: Placeholder(call.name, self.link.guess))
         return super()._take(call, read)
+
+
+def _may_repeat_calls(step: Call, record: Recorded) -> bool:
+    """Only the step's function, which a replay never runs, could show that its calls are equal."""
+    mark = step.mark or {}
+    is_edited = any(differ(record.mark.get(x, ""), mark.get(x, "")) for x in ("work", "uses"))
+    return record.is_half_done and is_edited and record.build != mark.get("build")
 
 
 def _never() -> NoReturn:
