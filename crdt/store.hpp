@@ -403,6 +403,7 @@ private:
     void confirm(const Parcel& parcel, Effects& out) const;
     BatchVerdict fork(const Parcel& parcel, const Step& step);
     void freeze(const Parcel& parcel, Effects& out);
+    void freeze(const Origin& origin, Effects& out);
     void apply(const Parcel& parcel, const Step& step);
     void keep(const Parcel& parcel, Effects& out);
     void forward(const Parcel& parcel, std::span<const NodeId> links, Effects& out);

@@ -186,8 +186,13 @@ BatchVerdict Store::fork(const Parcel& parcel, const Step& step) {
 void Store::freeze(const Parcel& parcel, Effects& out) {
     const Origin& origin = parcel.batch.origin;
     out.trace(Event::origin_forked, origin.node.prefix(), parcel.batch.first);
-    origins_.freeze(origin, out);
+    freeze(origin, out);
     out.persist(Table::forks, key_of(parcel.batch.dot_of(0)), parcel.sealed());
+}
+
+// The caller wakes the batches that wait for this origin.
+void Store::freeze(const Origin& origin, Effects& out) {
+    origins_.freeze(origin, out);
     waiting_.drop(origin);
     applied_lately_.clear();  // what comes again of a frozen origin is no duplicate
     pulls_.forget(origin);

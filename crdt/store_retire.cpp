@@ -48,9 +48,7 @@ void Store::end_origins(const Batch& batch, Effects& out) {
     for (const Origin& stray : origins_.strays(batch)) {
         if (origins_.is_frozen(stray)) continue;
         out.trace(Event::origin_forked, stray.node.prefix(), origins_.counter_of(stray));
-        origins_.freeze(stray, out);
-        waiting_.drop(stray);
-        pulls_.forget(stray);
+        freeze(stray, out);
     }
     const HeadEntry& last = batch.retired.back();
     retire(batch.origin, {last.origin.boot, last.counter}, out);

@@ -86,7 +86,10 @@ void Store::take_over(const Step& step) {
     std::vector<Origin> moved;
     for (const auto& [origin, head] : heads) {
         if (origins_.is_retired(origin)) continue;
-        if (head.frozen && !origins_.is_frozen(origin)) origins_.freeze(origin, step.out);
+        if (head.frozen && !origins_.is_frozen(origin)) {
+            freeze(origin, step.out);
+            moved.push_back(origin);
+        }
         if (origins_.is_frozen(origin)) continue;  // each keeps the branch that it has
         if (head.counter <= origins_.counter_of(origin)) continue;
         if (origin == own_) origin_reused_ = true;  // we did not write that

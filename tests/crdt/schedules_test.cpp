@@ -185,6 +185,36 @@ TEST_CASE("what waits for a batch of an origin goes on when that origin forks",
     CHECK(value_at(world, eve, "later") == text("bob"));
 }
 
+TEST_CASE("a snapshot that freezes an origin drops the batches of it that wait",
+          "[crdt][schedule]") {
+    World world(3, 8 * 1024);
+    world.cut(ann, bob);
+    world.cut(ann, eve);
+    world.cut(bob, eve);
+    const auto tell = [&](std::size_t node, const char* value, std::vector<Dot> deps) {
+        Batch batch;
+        batch.origin = {world.id(ann), Boot{77}};
+        batch.deps = std::move(deps);
+        batch.sections = {{}};
+        batch.sections[0].operations = {Operation::assign("k", text(value))};
+        const Bytes body = encoded(batch);
+        return world.receive(node, ann,
+                             {Freshness::stored, {sealed(world.key(ann), body, chain_of(body))}});
+    };
+    const Dot before = world.must_write(bob, Operation::assign("before", text("bob")));
+    REQUIRE(tell(bob, "one", {before}) == BatchVerdict::applied);
+    REQUIRE(tell(bob, "other", {before}) == BatchVerdict::forked);
+    REQUIRE(tell(eve, "one", {before}) == BatchVerdict::waiting);
+    for (int i = 0; i < 200; ++i) world.must_write(bob, Operation::assign("later", number(i)));
+    world.heal();
+    world.cut(ann, bob);
+    world.cut(ann, eve);
+    world.settle();
+    REQUIRE(world.traced(eve, Event::snapshot_begun) > 0);
+    CHECK(world.store(eve).waiting() == 0);
+    CHECK(value_at(world, eve, "later") == number(199));
+}
+
 TEST_CASE("a node whose origin forked is heard again after its next start", "[crdt][schedule]") {
     World world(2);
     const Dot dot = world.must_write(ann, Operation::assign("k", text("here")));
