@@ -286,4 +286,23 @@ void Origins::store(const Origin& origin, const Head& head, Effects& out) const 
         out.persist(Table::heads, key_of(origin), HeadRecord{origin, head});
 }
 
+void Origins::check(Invariants& found) const {
+    std::uint64_t root = 0;
+    std::uint64_t log_bytes = 0;
+    for (const auto& [origin, head] : heads_) {
+        found.require(find(origin) == &head, "Store: the index of origins leads to each head");
+        found.require(head.from <= head.counter + 1, "Store: no log begins beyond its head");
+        found.require(head.told <= told_, "Store: no head moved after this node's next batch");
+        root += share_of(origin, head);
+        log_bytes += head.bytes;
+    }
+    found.require(index_.size() == heads_.size(), "Store: the index of origins has only heads");
+    found.require(root_ == root, "Store: the root is the sum of the heads' hashes (I2)");
+    found.require(log_bytes_ == log_bytes,
+                  "Store: the size of the log is the sum over its origins");
+    for (const Origin& origin : untold_) {
+        found.require(counter_of(origin) > 0, "Store: the next batch depends only on applied ones");
+    }
+}
+
 }  // namespace starling::crdt

@@ -18,6 +18,7 @@
 #include "base/effects.hpp"
 #include "base/hash_index.hpp"
 #include "base/hlc.hpp"
+#include "base/invariants.hpp"
 #include "base/records.hpp"
 #include "crdt/batch.hpp"
 #include "crdt/dot.hpp"
@@ -117,6 +118,8 @@ public:
 
     // The newest origin of this node before the present one, and where it ended.
     [[nodiscard]] std::optional<Dot> lineage() const;
+
+    void check(Invariants& found) const;
 
 private:
     void store(const Origin& origin, const Head& head, Effects& out) const;

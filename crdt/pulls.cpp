@@ -122,4 +122,18 @@ Pulls::Goals::iterator Pulls::erase(Goals::iterator goal) {
     return goals_.erase(goal);
 }
 
+void Pulls::check(Invariants& found) const {
+    for (const auto& [origin, goal] : goals_) {
+        const auto idle = idle_.find(goal.turn);
+        found.require(goal.expires ? asked_.contains(origin) != resting_.contains(origin)
+                                   : idle != idle_.end() && idle->second == origin,
+                      "Store: a missing range is queued, or has been requested with a deadline");
+    }
+    found.require(idle_.size() + asked_.size() + resting_.size() == goals_.size(),
+                  "Store: each missing range is in one stage");
+    std::size_t asked = 0;
+    for (const auto& [peer, count] : asked_of_) asked += count;
+    found.require(asked == asked_.size(), "Store: each request for a range counts for one peer");
+}
+
 }  // namespace starling::crdt

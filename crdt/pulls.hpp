@@ -17,6 +17,7 @@
 #pragma once
 
 #include "base/effects.hpp"
+#include "base/invariants.hpp"
 #include "base/moment.hpp"
 #include "crdt/messages.hpp"
 #include "crdt/origins.hpp"
@@ -50,6 +51,8 @@ public:
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
     [[nodiscard]] std::size_t count() const { return goals_.size(); }
+
+    void check(Invariants& found) const;
 
 private:
     struct Goal {

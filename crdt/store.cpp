@@ -239,4 +239,28 @@ std::optional<BootTime> Store::next_deadline() const {
     return earlier(next, earlier(pulls_.next_deadline(), copies_due_));
 }
 
+void Store::check(Invariants& found) const {
+    origins_.check(found);
+    waiting_.check(found);
+    pulls_.check(found);
+    values_.check(found, [&](const Dot& dot) {
+        return origins_.covers(dot) || (dot.origin == own_ && dot.counter < next_counter());
+    });
+    found.require(
+        !open_ || (open_->origin == own_ && open_->first == origins_.counter_of(own_) + 1),
+        "Store: the open batch follows this node's last one (I6)");
+    found.require(copy_waits_.count() == 0 || copies_due_.has_value(),
+                  "Store: a write that waits for replicas has a timer");
+    for (const Origin& origin : waiting_.origins()) {
+        const Parcel* next = waiting_.front(origin);
+        if (next == nullptr) continue;
+        found.require(!origins_.is_frozen(origin) && !origins_.is_retired(origin),
+                      "Store: no batch of a frozen or retired origin waits (I5)");
+        const bool is_blocked = next->batch.first > origins_.counter_of(origin) + 1 ||
+                                origins_.missing(next->batch) || next->volatile_write != 0;
+        found.require(is_blocked || has_released_,
+                      "Store: a batch waits only for something that is missing");
+    }
+}
+
 }  // namespace starling::crdt

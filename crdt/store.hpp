@@ -24,6 +24,7 @@
 #include "base/crypto.hpp"
 #include "base/effects.hpp"
 #include "base/hlc.hpp"
+#include "base/invariants.hpp"
 #include "base/limits.hpp"
 #include "base/moment.hpp"
 #include "base/records.hpp"
@@ -371,7 +372,11 @@ public:
     // Somebody else writes under this origin: a copied or rolled-back disk.  Only a start helps.
     [[nodiscard]] bool origin_reused() const;
 
+    void check(Invariants& found) const;
+
 private:
+    friend struct Tamper<Store>;
+
     // Where effects of a step go.
     struct Step {
         std::span<const NodeId> links;

@@ -1,4 +1,5 @@
 // Store: what other nodes changed.
+#include "base/assert.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
 #include "crdt/history.hpp"
@@ -199,6 +200,7 @@ void Store::freeze(const Origin& origin, Effects& out) {
 }
 
 void Store::apply(const Parcel& parcel, const Step& step) {
+    STARLING_ASSERT(!open_);  // I6: the open batch would be stored without this dependency
     const Batch& batch = parcel.batch;
     const std::uint64_t origin = batch.origin.node.prefix();
     if (clock_.observe(batch.time, step.now.wall) == Observed::too_far_ahead) {

@@ -342,4 +342,35 @@ void Values::replace(const SlotKey& key, Slot next, const Stamp& stamp, Effects&
     edit.close();
 }
 
+void Values::check(Invariants& found, const std::function<bool(const Dot&)>& is_covered) const {
+    std::size_t rows = 0;
+    std::size_t contested = 0;
+    Deadlines deadlines;
+    PackedSlot slot;
+    for (auto place = slots_.at_least({}); place; place.next()) {
+        const Type type = type_in(place.key());
+        unpack(place.value(), type, names_, slot);
+        if (!found.require(!slot.empty(), "Store: no slot is empty")) continue;
+        found.require(
+            std::ranges::adjacent_find(slot, std::greater_equal(), origin_of) == slot.end(),
+            "Store: a slot has one row for each origin, in their order");
+        for (const PackedRow& row : slot) {
+            found.require(is_covered(row.dot), "Store: each value is from an applied batch (I1)");
+        }
+        rows += slot.size();
+        deadlines.add(place.key(), slot);
+        if (!is_register(type) || slot.size() == 1) continue;
+        ++contested;
+        found.require(contested_.contains({std::string(name_in(place.key())), type}),
+                      "Store: a register with concurrent values is listed as contested");
+    }
+    found.require(rows_ == rows, "Store: it counts its rows");
+    found.require(contested_.size() == contested, "Store: no other key is listed as contested");
+    found.require(deadlines_.size() == deadlines.size(), "Store: it indexes each deadline once");
+    if (!asked_version_) return;
+    const PackedSlot copies = find({asked_key_, Type::agreed, {}});
+    found.require(*asked_version_ == time_of(copies).packed,
+                  "Store: the cached version of a strict key is current");
+}
+
 }  // namespace starling::crdt

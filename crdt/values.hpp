@@ -23,6 +23,7 @@
 
 #include "base/effects.hpp"
 #include "base/hlc.hpp"
+#include "base/invariants.hpp"
 #include "base/records.hpp"
 #include "crdt/deadlines.hpp"
 #include "crdt/dot.hpp"
@@ -219,7 +220,12 @@ public:
     // Concurrent writes of last-writer-wins keys that lost, since the start.
     [[nodiscard]] std::uint64_t losses() const { return losses_; }
 
+    // `is_covered`: whether the operation with this dot has taken effect on this node.
+    void check(Invariants& found, const std::function<bool(const Dot&)>& is_covered) const;
+
 private:
+    friend struct Tamper<Values>;
+
     class Edit;
     struct Deed;  // an operation with all that applying it takes
 

@@ -78,4 +78,20 @@ std::vector<Origin> Waiting::candidates(const Origin& advanced) {
     return origins;
 }
 
+void Waiting::check(Invariants& found) const {
+    std::size_t count = 0;
+    std::size_t bytes = 0;
+    for (const auto& [origin, queue] : queues_) {
+        found.require(!queue.empty(), "Store: no queue of waiting batches is empty");
+        for (const auto& [first, parcel] : queue) {
+            found.require(parcel.batch.origin == origin && parcel.batch.first == first,
+                          "Store: a waiting batch is filed under its first dot");
+            bytes += parcel.whole_size();
+        }
+        count += queue.size();
+    }
+    found.require(count_ == count && bytes_ == bytes,
+                  "Store: it counts the waiting batches and their bytes");
+}
+
 }  // namespace starling::crdt

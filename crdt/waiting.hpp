@@ -12,6 +12,7 @@
 #pragma once
 
 #include "base/ids.hpp"
+#include "base/invariants.hpp"
 #include "base/moment.hpp"
 #include "crdt/batch.hpp"
 #include "crdt/messages.hpp"
@@ -84,6 +85,8 @@ public:
     [[nodiscard]] std::size_t count() const { return count_; }
 
     [[nodiscard]] std::size_t bytes() const { return bytes_; }
+
+    void check(Invariants& found) const;
 
 private:
     using Queue = std::map<std::uint64_t, Parcel>;

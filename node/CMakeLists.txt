@@ -295,6 +295,7 @@ target_sources(starling_node PRIVATE
   services/steps/step_waits.cpp
   services/steps/suspension.cpp
   services/steps/voter_duties.cpp
+  services/steps/wait_opening.cpp
   services/steps/wait_probes.cpp
   services/steps/wait_release.cpp
   services/steps/wake_service.cpp

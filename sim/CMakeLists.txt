@@ -78,6 +78,7 @@ target_sources(starling_sim PRIVATE
   shrink/smaller_plan.cpp
   checks/serial_history.cpp
   checks/spin_check.cpp
+  checks/state_check.cpp
   clients/removal_load.cpp
   clients/retry_load.cpp
   clients/state_load.cpp

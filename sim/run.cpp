@@ -357,6 +357,7 @@ struct Scene {
     // One step, at most to `end`.  False: somebody spins, and the end may never come.
     bool step(Duration end) {
         world.run_until(std::min(world.now() + trial_step, end));
+        findings.set(StateCheck::invariant, world.states());
         for (std::uint32_t number = 0; number < world.plan().nodes; ++number) {
             spins.look(number, world.host(number).counts(), world.now());
             if (!world.host(number).is_stalled()) continue;
@@ -367,6 +368,8 @@ struct Scene {
     }
 
     void conclude() {
+        world.check_states();
+        findings.set(StateCheck::invariant, world.states());
         sim::conclude(world, programs, findings);
         if (removals) removals->load.conclude(world.now());
         if (upgrade) upgrade->load.conclude(world.now());

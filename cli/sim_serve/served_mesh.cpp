@@ -72,6 +72,10 @@ void ServedMesh::act(Duration now, sim::Clients& clients) {
 }
 
 Result<std::optional<Duration>> ServedMesh::serve_all(Duration now, sim::Clients& clients) {
+    if (const auto& broken = world_.states().first) {
+        return failure(ErrorCode::failed, "invariant_broken", sim::bug_in_node(*broken),
+                       "report it with the test and its seed");
+    }
     while (true) {
         Duration next = limit_;
         for (std::uint32_t host = 0; host < stations_.size(); ++host) {

@@ -18,11 +18,13 @@
 #include "base/crypto.hpp"
 #include "base/effects.hpp"
 #include "base/ids.hpp"
+#include "base/invariants.hpp"
 #include "base/moment.hpp"
 #include "base/records.hpp"
 #include "node/kit/inputs.hpp"
 #include <starling/error.hpp>
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -54,6 +56,13 @@ enum class FrameVerdict : std::uint8_t {
     over_quota,
     refused,  // by the core; its own verdict is in the trace
 };
+
+// The parts of a node that check their invariants. Each has its own schedule in the simulator, so
+// that a large store does not make the checks of small, short-lived state rare.
+enum class CheckedPart : std::uint8_t { store, tasks, services };
+
+inline constexpr std::array checked_parts{CheckedPart::store, CheckedPart::tasks,
+                                          CheckedPart::services};
 
 class NodeCore {
 public:
@@ -122,7 +131,12 @@ public:
     // deadline. No call returns this; the simulator checks watches with it.
     [[nodiscard]] ValueDeadlines sibling_deadlines(const std::string& key) const;
 
+    // For the simulator and tests, between inputs. It may visit all of the part's state.
+    void check(CheckedPart part, Invariants& found) const;
+
 private:
+    friend struct Tamper<NodeCore>;
+
     FrameVerdict open(const NodeId& from, const FrameHeader& header, ByteView body, Moment now,
                       Effects& out);
     FrameVerdict check_link(const NodeId& from, const FrameHeader& header, Moment now,

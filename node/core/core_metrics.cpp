@@ -1,4 +1,4 @@
-// The metrics of the cores and the services.
+// The metrics of the cores and the services, and the checks of their invariants.
 #include "node/core/parts.hpp"
 #include "node/kit/latency.hpp"
 #include "node/services/agreement/agreement_service.hpp"
@@ -70,6 +70,17 @@ void NodeCore::Parts::fill_metrics(Metrics& answer) const {
                          histogram_of("auction", the<TaskService>().auction_counts())};
     decisions.measure(answer, done.reassigned);
     for (const auto& service : services) service->measure(answer);
+}
+
+void NodeCore::check(CheckedPart part, Invariants& found) const {
+    switch (part) {
+        case CheckedPart::store:
+            return parts_->store.check(found);
+        case CheckedPart::tasks:
+            return parts_->auctions.check(found);
+        case CheckedPart::services:
+            for (const auto& service : parts_->services) service->check(found);
+    }
 }
 
 }  // namespace starling::node

@@ -3,7 +3,7 @@
 //   frame ─ frames.cpp ─> one handler of one core         call ─ requests.cpp ─> one service
 //                              └── settle(): news of each core to the others, once per step
 //
-// Included in node/core only.  Not thread safe.
+// Included only in node/core, and by tests that corrupt a part.  Not thread safe.
 #pragma once
 
 #include "auction/auctions.hpp"

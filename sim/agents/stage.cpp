@@ -100,6 +100,9 @@ Performance perform(const Stage& stage) {
     for (Duration until{}; until < stage.plan.duration && (whole || rules.breaches().empty());) {
         until = std::min(until + slice, stage.plan.duration);
         world.run_until(until);
+        if (const auto& broken = world.states().first) {
+            rules.report(StateCheck::invariant, broken->at, bug_in_node(*broken));
+        }
     }
     if (whole || rules.breaches().empty()) load.conclude(world.now());
     Performance performance{rules.breaches(),       hash_of(world, ground), ground.counts,

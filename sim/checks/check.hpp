@@ -60,6 +60,11 @@ public:
         if (result.violations++ == 0) result.first = std::move(violation);
     }
 
+    // For a check that keeps its own count.
+    void set(std::string_view invariant, const InvariantResult& result) {
+        result_of(invariant) = result;
+    }
+
     [[nodiscard]] const Results& results() const { return results_; }
 
     [[nodiscard]] bool clean() const {

@@ -231,6 +231,7 @@ Duration Host::begin_turn(Duration now) {
     counts_.inputs += taken.inputs;
     const auto backlog = inbox_.empty() ? node::Backlog::drained : node::Backlog::left;
     core_->on_tick(moment(now), backlog, effects_);  // I1
+    around_.states.after_turn(setup_.number, *core_, now);
     last_turn_ = time_of(taken, around_.verifier.asked() - verified);
     return last_turn_;
 }

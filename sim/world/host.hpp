@@ -32,6 +32,7 @@
 #include "node/core/core.hpp"
 #include "node/core/stall_guard.hpp"
 #include "sim/checks/check.hpp"
+#include "sim/checks/state_check.hpp"
 #include "sim/disk/disk.hpp"
 #include "sim/disk/outbox.hpp"
 #include "sim/network/bodies.hpp"
@@ -106,6 +107,7 @@ struct Surroundings {
     std::shared_ptr<DiskCommons> disks;
     Effects& effects;  // of one turn at a time, empty between two; not used with a machine
     Watcher& watcher;
+    StateCheck& states;
     Machine* machine = nullptr;  // or nobody waits for a core
     ProcessModel process;
 };
@@ -217,6 +219,9 @@ public:
     [[nodiscard]] node::ValueDeadlines sibling_deadlines(const std::string& key) const {
         return core_ ? core_->sibling_deadlines(key) : node::ValueDeadlines();
     }
+
+    // Null if it is down.
+    [[nodiscard]] const node::NodeCore* core() const { return core_.get(); }
 
     [[nodiscard]] Moment moment(Duration now) const { return clock_.at(now); }
 

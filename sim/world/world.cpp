@@ -87,6 +87,12 @@ void World::run_until(Duration until) {
     now_ = std::max(now_, until);
 }
 
+void World::check_states() {
+    for (std::uint32_t host = 0; host < hosts(); ++host) {
+        if (const auto* core = hosts_[host]->core()) states_.check_all(host, *core, now_);
+    }
+}
+
 std::string World::trace_hash() const {
     TraceHash hash = hash_;
     const std::array<std::uint64_t, 2> numbers = {network_.draws(), timetable_.pushed()};
@@ -187,7 +193,7 @@ void World::make_hosts(BootClocks clocks) {
     const auto disks = std::make_shared<DiskCommons>();
     surroundings_ = std::make_unique<const Surroundings>(
         Surroundings{timetable_, network_, bodies_, hash_, verifier_, identities_, commons, disks,
-                     effects_, *this, machine_ ? &*machine_ : nullptr, process});
+                     effects_, *this, states_, machine_ ? &*machine_ : nullptr, process});
     for (std::uint32_t number = 0; number < plan_.nodes; ++number) {
         HostSetup setup;
         setup.number = number;

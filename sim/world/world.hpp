@@ -69,6 +69,12 @@ public:
     // Carries out everything that is due up to and including this time.
     void run_until(Duration until);
 
+    // At the end of a run, checks the state of every live node, whether that is due or not.
+    void check_states();
+
+    // What the nodes' checks of their own state have found so far.
+    [[nodiscard]] const InvariantResult& states() const { return states_.result(); }
+
     // ---- For a workload's act(), if an operator outside the world decides what happens.
 
     // Adds the fault to the plan, and begins it. It lasts until lift() gets the returned number.
@@ -182,6 +188,7 @@ private:
     Electorates electorates_;
     Releases releases_;
     Network network_;
+    StateCheck states_{plan_.nodes};
     std::optional<Machine> machine_;
     std::unique_ptr<const Surroundings> surroundings_;
     std::vector<std::unique_ptr<Host>> hosts_;

@@ -2,6 +2,7 @@
 
 #include "base/assert.hpp"
 #include "base/value_codec.hpp"
+#include "tests/support/checks.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -168,6 +169,7 @@ void World::step(std::size_t node, const std::function<void(Store&, Effects&)>& 
     Effects out;
     act(store(node), out);
     if (ticks) store(node).on_tick(links_of(node), now(node), out);
+    check_if_due(nodes_[node].checks, store(node));
     carry_out(node, out);
 }
 

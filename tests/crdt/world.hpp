@@ -139,6 +139,7 @@ private:
         Boot boot;
         MemoryDisk disk;
         std::unique_ptr<Store> store;
+        CheckSchedule checks;
         Duration skew{};
         std::map<Event, std::uint64_t> traced;
     };

@@ -3,6 +3,7 @@
 #include "crdt/messages.hpp"
 #include "node/links/envelope.hpp"
 #include "node/links/rollback_marks.hpp"
+#include "tests/support/checks.hpp"
 
 #include <algorithm>
 #include <array>
@@ -236,9 +237,20 @@ void Village::step() {
         for (const auto& [tag, records] : std::exchange(houses_[i].read, {})) {
             houses_[i].core->on_fetched(tag, records, now_at(i), effects[i]);
         }
-        houses_[i].core->on_tick(now_at(i), Backlog::drained, effects[i]);
-        carry_out(i, effects[i]);
+        end_turn(i, effects[i]);
     }
+}
+
+// Most turns are idle. They pay for no check, so that long waits stay cheap.
+void Village::end_turn(std::size_t index, Effects& out) {
+    House& house = houses_[index];
+    house.core->on_tick(now_at(index), Backlog::drained, out);
+    if (!out.empty()) {
+        for (const CheckedPart part : checked_parts) {
+            check_if_due(house.checks[static_cast<std::size_t>(part)], *house.core, part);
+        }
+    }
+    carry_out(index, out);
 }
 
 void Village::carry_out(std::size_t index, Effects& out) {
@@ -331,8 +343,7 @@ CallId Village::call_bytes(std::size_t index, ByteView request) {
     const CallId call{++last_call_};
     Effects out;
     node(index).on_call(call, request, now_at(index), out);
-    node(index).on_tick(now_at(index), Backlog::drained, out);
-    carry_out(index, out);
+    end_turn(index, out);
     return call;
 }
 

@@ -5,6 +5,7 @@
 #include "node/calls/members.hpp"
 #include "node/core/core.hpp"
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -166,6 +167,7 @@ private:
         Boot boot;
         std::map<NodeId, LinkId> links;  // outgoing, by peer
         std::vector<std::pair<std::uint64_t, std::vector<FetchedRecord>>> read;  // by tag
+        std::array<CheckSchedule, checked_parts.size()> checks;
     };
 
     struct Travelling {
@@ -179,6 +181,7 @@ private:
     [[nodiscard]] Setup setup_of(std::size_t index) const;
     [[nodiscard]] Moment now_at(std::size_t index) const;
     void step();
+    void end_turn(std::size_t index, Effects& out);
     void carry_out(std::size_t index, Effects& out);
     void carry_out_links(std::size_t index, const Effects& out);
 

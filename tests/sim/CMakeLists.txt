@@ -52,6 +52,7 @@ starling_test(sim_world PROGRAM sim_test LABELS sim COST 240 SOURCES
   newcomers_test.cpp
   report_page_test.cpp
   run_test.cpp
+  state_check_test.cpp
   upgrade_test.cpp
   world_test.cpp)
 

@@ -88,6 +88,10 @@ public:
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
     void measure(Metrics& metrics) const override;
 
+    void check(Invariants& found) const override {
+        for (const auto& [name, share] : shares_.all()) share.check(found);
+    }
+
 private:
     // A call that waits until groups have acknowledged an event.
     struct Seeing {

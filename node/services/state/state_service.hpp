@@ -83,6 +83,8 @@ public:
 
     [[nodiscard]] bool is_busy() const override { return transactions_.is_busy(); }
 
+    void check(Invariants& found) const override { transactions_.check(found); }
+
     template <class Frame>
     void on(const NodeId& from, const Frame& frame, const Turn& turn) {
         (void)policy(turn);  // the newest counts
@@ -116,6 +118,8 @@ public:
     [[nodiscard]] const std::vector<std::uint64_t>& staleness_counts() const { return staleness_; }
 
 private:
+    friend struct Tamper<StateService>;
+
     struct Waiting {
         CallId call;
         std::string version;

@@ -156,6 +156,7 @@ void Transactions::read(CallId call, const GetManyAsk& ask, Read local, const Tu
     }
     const auto on_read = [this, run, copies, page = run->local(turn), since = turn.now.boot_time](
                              const Ends& ends, const Turn& later) {
+        --unlocked_reads_;
         // A name that is free now was absent at the start, unless it had time to come free.
         const bool is_quick = later.now.boot_time < since + limits::ended_name_kept / 5;
         const auto is_current = [&](const quorum::CallEnded& key, const auto& copy) {
@@ -171,6 +172,7 @@ void Transactions::read(CallId call, const GetManyAsk& ask, Read local, const Tu
         begin(run, later);
     };
     unanswered_.insert(call);
+    ++unlocked_reads_;
     calls_.ask(std::move(reads), run->deadline, on_read, turn);
 }
 
@@ -413,6 +415,41 @@ void Transactions::give_up(const RunPtr& run, const std::optional<Slot>& slot, c
                     [this, run](bool /*is_over*/, const Turn& at) { line_up(run, at); });
     };
     commits_.release(dropped, {}, on_released, turn);
+}
+
+// ---------------------------------------------------------------------------------------- checks
+
+void Transactions::check(Invariants& found) const {
+    std::map<CallId, bool> is_running;  // of each call that is in the line of a key
+    for (const auto& [key, line] : lines_) {
+        found.require(!line.empty(), "Transactions: no line is empty");
+        if (key.starts_with(quorum::slot_prefix)) continue;  // a line of retries
+        std::size_t running = 0;
+        for (const auto& [since_ms, call] : line) {
+            if (since_ms == 0) {
+                ++running;
+                continue;
+            }
+            const bool runs = line.contains({0, call});
+            found.require(is_running.try_emplace(call, runs).first->second == runs,
+                          "Transactions: a transaction is first in all of its lines, or in none");
+        }
+        found.require(running <= 1, "Transactions: those that share a key run one at a time");
+    }
+    found.require(runs_ == is_running.size(), "Transactions: it counts those that are in line");
+    for (const auto& [key, line] : lines_) {
+        found.require(line.empty() || is_running.contains(line.begin()->second),
+                      "Transactions: no line waits for a transaction that has ended");
+    }
+    const auto is_outside = [&](CallId call) { return !is_running.contains(call); };
+    found.require(
+        std::cmp_less_equal(std::ranges::count_if(unanswered_, is_outside), unlocked_reads_),
+        "Transactions: an unanswered call is in line, or reads without locks (I4)");
+    std::set<std::string_view> names;
+    for (const Slot& slot : slots_) {
+        found.require(names.insert(slot.last.slot).second,
+                      "Transactions: no slot is listed as free twice (I2)");
+    }
 }
 
 }  // namespace starling::node

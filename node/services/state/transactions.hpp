@@ -14,6 +14,7 @@
 // Not thread safe.
 #pragma once
 
+#include "base/invariants.hpp"
 #include "node/services/state/abandoned_intents.hpp"
 #include "node/services/state/strict_keys.hpp"
 
@@ -48,7 +49,11 @@ public:
 
     [[nodiscard]] bool is_busy() const { return runs_ > 0; }
 
+    void check(Invariants& found) const;
+
 private:
+    friend struct Tamper<Transactions>;
+
     using Ends = IntentCalls::Ends;
     using Place = std::pair<std::uint64_t, CallId>;  // the oldest first; 0 while it runs
 
@@ -107,6 +112,7 @@ private:
     std::vector<Slot> slots_;  // that are free
     std::uint64_t last_slot_ = 0;
     std::size_t runs_ = 0;
+    std::size_t unlocked_reads_ = 0;  // snapshots that are not in line, and may never need to be
 };
 
 }  // namespace starling::node

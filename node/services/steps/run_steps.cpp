@@ -274,4 +274,31 @@ auction::Wait RunSteps::wait_of(const NamedStep& step) const {
     return wait;
 }
 
+void RunSteps::check(Invariants& found) const {
+    std::set<std::uint64_t> events;
+    for (const auto& [name, step] : steps) {
+        const auto& result = step.result;
+        found.require(!result || (result->name == name && result->kind == step.kind),
+                      "StepService: a result has the name and the kind of its step");
+        found.require(!result || result->event == 0 ||
+                          (has_taken(result->event) && events.insert(result->event).second),
+                      "StepService: an event ends only one wait, and later waits skip it");
+        found.require(step.kind != TaskStepKind::step || !(step.wait || step.request),
+                      "StepService: a plain step has no wait");
+        found.require(step.wait || !(step.is_open || step.follower),
+                      "StepService: a wait is recorded before it is open or followed (I2)");
+        found.require(!step.request || (!step.is_open && !step.openers.empty()),
+                      "StepService: a wait that is being opened has a caller, and is not open");
+    }
+    found.require(waiting.empty() || waiting.begin()->first > confirmed,
+                  "StepService: nothing waits for a change that is confirmed (I4)");
+    found.require(after_releases.empty() || !releasing.empty(),
+                  "StepService: a call waits for releases only while there are some (I5)");
+    for (const auto& [name, wait] : releasing) {
+        found.require(steps.contains(name), "StepService: a wait stays known until it is released");
+    }
+    found.require(unwritten.choices.empty() == (unwritten_bytes_ == 0),
+                  "StepService: it counts the bytes of unwritten choices");
+}
+
 }  // namespace starling::node

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "auction/news.hpp"
+#include "base/invariants.hpp"
 #include "node/calls/steps.hpp"
 #include "node/kit/turn.hpp"
 #include "node/services/tasks/call_history.hpp"
@@ -106,6 +107,8 @@ public:
     [[nodiscard]] bool is_confirmed(const NamedStep& step) const {
         return step.result && step.change <= confirmed;
     }
+
+    void check(Invariants& found) const;
 
     auction::Award award;
     auction::Epoch epoch;  // when the run was first followed

@@ -87,8 +87,11 @@ public:
 
     void on_tick(const Turn& turn) override;
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
+    void check(Invariants& found) const override;
 
 private:
+    friend struct Tamper<StepService>;
+
     // A step of a run, which may be over by the time this is used.
     struct Place {
         auction::Award award;

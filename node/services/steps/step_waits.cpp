@@ -1,10 +1,9 @@
 // Step service: opening the waits of a handler, and following them until they end.
-#include "base/hash.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/mesh_level.hpp"
-#include "node/kit/reserved.hpp"
 #include "node/kit/voter_clock.hpp"
 #include "node/services/steps/step_service.hpp"
+#include "node/services/steps/wait_opening.hpp"
 #include "node/services/steps/wait_release.hpp"
 #include "node/services/tasks/task_values.hpp"
 
@@ -35,38 +34,6 @@ void lend_until_opened(NamedStep& step, const TaskId& parent, ServiceCalls& call
     };
     if (step.openers.empty() || std::ranges::any_of(step.openers, is_loan)) return;
     step.openers.emplace_back(LoanUntilOpened{&calls, calls.ask(SlotLendAsk{parent.hex()})});
-}
-
-// Whether a later run needs to know how the wait began.
-bool needs_opening(const TaskWait& wait) {
-    return wait.kind != TaskStepKind::event || wait.duration.has_value() || wait.since_ms != 0;
-}
-
-// `subject` holds the key of a subtask. The epoch makes its key and the id of a question unique.
-auction::Wait first_wait_of(const TaskWait& request, const RunSteps& run, std::uint64_t now_ms) {
-    auction::Wait wait{.name = request.name, .kind = request.kind, .since_ms = request.since_ms};
-    if (request.duration) {
-        const auto length = std::chrono::ceil<std::chrono::milliseconds>(*request.duration);
-        // The current millisecond has already begun.
-        wait.until_ms =
-            now_ms + (length.count() > 0 ? static_cast<std::uint64_t>(length.count()) + 1 : 0);
-    }
-    const auction::Parent parent{run.award.task, run.epoch.life()};
-    const std::string suffix = Hasher("starling/v1/wait")
-                                   .add(encoded(run.epoch))
-                                   .add(request.name)
-                                   .add(std::uint64_t{run.steps.at(request.name).openings})
-                                   .finish()
-                                   .hex()
-                                   .substr(0, wait_suffix_digits);
-    if (request.question) wait.subject = question_prefix_of(parent) + suffix;
-    if (request.kind == TaskStepKind::owned)
-        describe_owned(wait, request, question_prefix_of(parent) + suffix);
-    if (request.task) {
-        wait.subject = auction::subtask_key(parent, suffix);
-        wait.task = auction::keyed_id(wait.subject);
-    }
-    return wait;
 }
 
 }  // namespace
@@ -493,6 +460,34 @@ void StepService::release(const Place& place, const Turn& turn) {
     const auction::Wait wait = find(place.award)->releasing.at(place.name);
     if (wait.kind != TaskStepKind::owned) return release_wait(calls_, wait, done);
     owned_.abandon(wait, owned_.run_of(*find(place.award)), done, turn);
+}
+
+void StepService::check(Invariants& found) const {
+    std::size_t timers = 0;
+    std::size_t listeners = 0;
+    std::set<CallId> awaiting = answerable_;
+    for (const auto& [task, run] : runs_) {
+        run.check(found);
+        for (const auto& [name, step] : run.steps) {
+            if (timers_.has({task, name})) ++timers;
+            const auto topics = step.wait ? step.wait->topics() : std::vector<std::uint64_t>();
+            for (const std::uint64_t topic : std::set(topics.begin(), topics.end()))
+                listeners += listeners_.count({topic, {task, name}});
+            for (const CallId call : step.awaits) {
+                found.require(awaits_.contains(call) && awaits_.at(call).award == run.award,
+                              "StepService: a wait lists only open calls of its run");
+                awaiting.insert(call);
+            }
+        }
+    }
+    found.require(timers_.size() == timers && listeners_.size() == listeners,
+                  "StepService: each timer and listener belongs to a wait of a current run");
+    std::size_t timeouts = 0;
+    for (const auto& [call, await] : awaits_) {
+        found.require(awaiting.contains(call), "StepService: each call will be answered (I4)");
+        if (timeouts_.has(call)) ++timeouts;
+    }
+    found.require(timeouts_.size() == timeouts, "StepService: only an open call has a timeout");
 }
 
 }  // namespace starling::node

@@ -74,6 +74,10 @@ public:
 
     [[nodiscard]] const GroupDeliveries& deliveries() const { return deliveries_; }
 
+    void check(Invariants& found) const {
+        for (const GroupPartition& slot : slots_) slot.queue.check(found);
+    }
+
 private:
     [[nodiscard]] GroupConsumer* consumer_of(const GroupMember& member);
     [[nodiscard]] bool is_listed(const GroupMember& member) const;

@@ -383,4 +383,45 @@ void SlotQueue::pass_departed(Checkpoint& next, const DepartedFloors& departed,
     std::erase_if(seen_, [&](const auto& each) { return next.is_departed(each.second); });
 }
 
+// ---------------------------------------------------------------------------------------- checks
+
+void SlotQueue::check(Invariants& found) const {
+    std::size_t in_hand = 0;
+    std::size_t taken = 0;
+    std::size_t parked_waiting = 0;
+    std::size_t in_lanes = 0;
+    for (const auto& [key, event] : events_) {
+        found.require(event.key == key, "SlotQueue: an event is filed under its key");
+        const bool waits = event.state == QueuedEvent::State::waits;
+        const bool is_in_hand = event.state == QueuedEvent::State::in_hand;
+        if (!waits) ++taken;
+        if (is_in_hand) ++in_hand;
+        if (waits && parked_.contains(event.subject)) ++parked_waiting;
+        if (!waits && !is_in_hand && !event.holds_subject) continue;
+        ++in_lanes;
+        const auto lane = lanes_.find(event.subject);
+        found.require(lane != lanes_.end() &&
+                          (waits ? lane->second.waiting : lane->second.busy).contains(key),
+                      "SlotQueue: an event that waits or blocks its subject is in its lane");
+    }
+    found.require(in_hand_ == in_hand && taken_ == taken && parked_waiting_ == parked_waiting,
+                  "SlotQueue: it counts the events in each state");
+    std::size_t listed = 0;
+    std::size_t heads = 0;
+    for (const auto& [subject, lane] : lanes_) {
+        found.require(!lane.waiting.empty() || !lane.busy.empty(), "SlotQueue: no lane is empty");
+        listed += lane.waiting.size() + lane.busy.size();
+        const bool is_free = lane.busy.empty() && !lane.waiting.empty();
+        const QueuedEvent* first = is_free ? find(*lane.waiting.begin()) : nullptr;
+        found.require(
+            first == nullptr ? !lane.head : lane.head == Head{first->not_before, first->key},
+            "SlotQueue: only the first event of a subject that is not busy can go (I4)");
+        if (!lane.head) continue;
+        ++heads;
+        found.require(heads_.contains(*lane.head), "SlotQueue: the head of each lane is indexed");
+    }
+    found.require(listed == in_lanes && heads_.size() == heads,
+                  "SlotQueue: the lanes and their index have no other events");
+}
+
 }  // namespace starling::node

@@ -21,6 +21,7 @@
 #pragma once
 
 #include "base/hlc.hpp"
+#include "base/invariants.hpp"
 #include "base/moment.hpp"
 #include "node/services/groups/delivery/kept_event.hpp"
 #include "node/services/groups/records/group_records.hpp"
@@ -144,7 +145,11 @@ public:
     // When the next event that was put back may be taken, after this time.
     [[nodiscard]] std::optional<BootTime> next_due(BootTime after) const;
 
+    void check(Invariants& found) const;
+
 private:
+    friend struct Tamper<SlotQueue>;
+
     using Origin = std::pair<std::uint64_t, Boot>;
     using Head = std::pair<BootTime, QueueKey>;  // with QueuedEvent::not_before
 
