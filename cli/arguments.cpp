@@ -1,5 +1,6 @@
 #include "cli/arguments.hpp"
 
+#include "base/field_error.hpp"
 #include "cli/config_file.hpp"
 #include "cli/guesses.hpp"
 #include "cli/option_rules.hpp"
@@ -133,8 +134,8 @@ Error unknown_option(const Command& command, std::span<const Option> options,
 }
 
 Error bad_option(const Command& command, std::string_view option, std::string_view why) {
-    return Error{ErrorCode::invalid, "bad_option", fmt::format("--{}: {}", option, why),
-                 help_hint(command), Changed::no};
+    return field_error("bad_option", std::string(option), fmt::format("--{}: {}", option, why),
+                       help_hint(command));
 }
 
 // What program_options throws, in our words.
@@ -303,15 +304,15 @@ std::optional<Error> wrong_count(const Invocation& call) {
         help_hint(command), Changed::no};
 }
 
-// The message names an option as the user has written it.
+// Names the option as the user has written it. The message of an ineffective option begins with it.
 Error as_written(Error error, const Command& command, std::span<const std::string> arguments) {
     for (const std::string& argument : arguments) {
         const Option* option =
             argument.starts_with("--") ? option_written(command.options, argument) : nullptr;
-        if (option == nullptr) continue;
-        const std::string name = fmt::format("--{} ", option->name);
-        if (!error.message.starts_with(name)) continue;
-        error.message.replace(0, name.size() - 1, argument.substr(0, argument.find('=')));
+        if (option == nullptr || option->name != error.field) continue;
+        const std::size_t name_size = fmt::formatted_size("--{}", option->name);
+        error.message.replace(0, name_size, argument.substr(0, argument.find('=')));
+        break;
     }
     return error;
 }

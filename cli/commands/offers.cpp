@@ -247,8 +247,7 @@ Result<Exit> offer(const Invocation& call, Terminal& terminal) {
                               "/v1/tasks/" + percent_encoded(key), terminal);
     };
     auto answer = send();
-    if (!answer && !call.has("source") &&
-        answer.error().message.starts_with("unknown field source")) {
+    if (!answer && !call.has("source") && answer.error().field == "source") {
         body->erase("source");  // the node is of an earlier release
         answer = send();
     }

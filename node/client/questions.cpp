@@ -1,5 +1,6 @@
 #include "node/client/questions.hpp"
 
+#include "base/field_error.hpp"
 #include "base/limits.hpp"
 
 #include <algorithm>
@@ -17,8 +18,7 @@ std::optional<Error> fault_in(const ServeOptions& options) {
                      "a worker needs 1 to 64 skills, each of 1 to 256 bytes", "", Changed::no};
     }
     if (options.slots >= 1 && options.slots <= limits::list_entries) return std::nullopt;
-    return Error{ErrorCode::invalid, "worker_refused", "a worker needs 1 to 256 slots", "",
-                 Changed::no};
+    return field_error("worker_refused", "slots", "a worker needs 1 to 256 slots");
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 #include "auction/bidding/bid_values.hpp"
 #include "auction/task/retry.hpp"
 #include "base/durations.hpp"
+#include "base/field_error.hpp"
 #include "base/nearest.hpp"
 #include "crdt/operation.hpp"
 #include "node/kit/reserved.hpp"
@@ -17,8 +18,8 @@ constexpr std::size_t rules_max = 4096;
 constexpr Duration notice_max = std::chrono::seconds{3};  // clients give up a little later
 
 tl::unexpected<Error> wrong(const std::string& field, const std::string& what) {
-    return failure(ErrorCode::invalid, "policy_malformed", field + ": " + what,
-                   "see starling help apply");
+    return tl::unexpected(
+        field_error("policy_malformed", field, field + ": " + what, "see starling help apply"));
 }
 
 // Whether it begins keys: a key, or one that ends with '/'.

@@ -1,5 +1,6 @@
 #include "node/policy/vector_rule.hpp"
 
+#include "base/field_error.hpp"
 #include "base/nearest.hpp"
 #include "base/packed_vectors.hpp"
 #include "crdt/operation.hpp"
@@ -82,10 +83,10 @@ Value VectorRule::value() const {
 
 Result<VectorRule> VectorRule::parse(const std::string& prefix, const Value& rule) {
     const auto malformed = [&](const std::string& field, const std::string& what) {
-        return failure(
-            ErrorCode::invalid, "policy_malformed",
-            "records." + prefix + ".vector" + (field.empty() ? "" : ".") + field + ": " + what,
-            "see starling help search");
+        const std::string path =
+            "records." + prefix + ".vector" + (field.empty() ? "" : ".") + field;
+        return tl::unexpected(
+            field_error("policy_malformed", path, path + ": " + what, "see starling help search"));
     };
     const auto* fields = rule.as<Value::Map>();
     if (fields == nullptr)

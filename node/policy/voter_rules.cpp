@@ -1,6 +1,7 @@
 #include "node/policy/voter_rules.hpp"
 
 #include "base/durations.hpp"
+#include "base/field_error.hpp"
 #include "base/nearest.hpp"
 
 #include <optional>
@@ -14,8 +15,9 @@ namespace {
 constexpr Duration replace_after_min = std::chrono::seconds{1};
 
 tl::unexpected<Error> bad_voter_rule(const std::string& field, const std::string& what) {
-    return failure(ErrorCode::invalid, "policy_malformed", "voters" + field + ": " + what,
-                   "see starling help apply");
+    const std::string path = "voters" + field;
+    return tl::unexpected(
+        field_error("policy_malformed", path, path + ": " + what, "see starling help apply"));
 }
 
 std::optional<std::size_t> voter_count_of(const Value& value) {

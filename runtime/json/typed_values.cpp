@@ -1,5 +1,6 @@
 // The parts of starling/typed.hpp that need no template: numbers, and the texts of mismatches.
 #include "base/characters.hpp"
+#include "base/field_error.hpp"
 #include <starling/typed.hpp>
 
 #include <fmt/format.h>
@@ -23,9 +24,9 @@ std::string described(const Value& value) {
     return fmt::format("a string of {} bytes", text->size());
 }
 
-tl::unexpected<Error> value_mismatch(std::string message) {
-    return failure(ErrorCode::invalid, "value_mismatch", std::move(message),
-                   "correct the value, or read it as another type");
+tl::unexpected<Error> value_mismatch(const std::string& path, const std::string& what) {
+    return tl::unexpected(field_error("value_mismatch", path, path + ": " + what,
+                                      "correct the value, or read it as another type"));
 }
 
 std::optional<std::int64_t> exact_integer(const Value& value) {
@@ -44,11 +45,11 @@ std::string Path::text() const {
 }
 
 tl::unexpected<Error> Path::mismatch(std::string_view expected, const Value& got) const {
-    return value_mismatch(fmt::format("{}: expected {}, got {}", text(), expected, described(got)));
+    return value_mismatch(text(), fmt::format("expected {}, got {}", expected, described(got)));
 }
 
 tl::unexpected<Error> Path::missing() const {
-    return value_mismatch(text() + ": the field is missing");
+    return value_mismatch(text(), "the field is missing");
 }
 
 Result<std::int64_t> integer_in(const Value& value, const Path& path, std::int64_t min,

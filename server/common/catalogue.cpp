@@ -814,6 +814,7 @@ Value::Map document_of(const Error& error) {
                         {"changed", std::string(name_of(error.changed))}};
     if (!error.agent.empty()) document["agent"] = harmless(error.agent);
     if (!error.rule.empty()) document["rule"] = harmless(error.rule);
+    if (!error.field.empty()) document["field"] = harmless(error.field);
     if (!error.cycle.empty()) {
         document["cycle"] = Value::List(error.cycle.begin(), error.cycle.end());
     }

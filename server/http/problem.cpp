@@ -35,6 +35,14 @@ unsigned status_of(const Error& error) {
     return 500;
 }
 
+// A node of release 0.2.0 or earlier names a field that it does not know only in the message.
+std::string field_in_released_text(const Error& error) {
+    constexpr std::string_view unknown = "unknown field ";
+    if (error.name != "query_malformed" || !error.message.starts_with(unknown)) return {};
+    return error.message.substr(unknown.size(),
+                                error.message.find(' ', unknown.size()) - unknown.size());
+}
+
 }  // namespace
 
 HttpResponse problem(const Error& error) {
@@ -54,6 +62,8 @@ Error error_of_problem(std::string_view body) {
                 Changed::no,
                 text_at(*document, "agent"),
                 text_at(*document, "rule")};
+    error.field = text_at(*document, "field");
+    if (error.field.empty()) error.field = field_in_released_text(error);
     const std::string changed = text_at(*document, "changed");
     if (changed == "yes") error.changed = Changed::yes;
     if (changed == "unknown") error.changed = Changed::unknown;

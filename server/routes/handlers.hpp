@@ -74,7 +74,7 @@ template <class T>
     const auto* list = field.as<Value::List>();
     std::vector<T> all;
     if (list == nullptr) {
-        in.fault(std::string(key) + " must be a list");
+        in.fault(key, std::string(key) + " must be a list");
         return all;
     }
     for (const Value& each : *list) {
@@ -82,6 +82,7 @@ template <class T>
         Fields object(map == nullptr ? Value::Map{} : *map);
         all.push_back(read(object));
         if (auto error = object.error()) {
+            error->field = field_path(key, error->field);
             error->message +=
                 " (item " + std::to_string(all.size()) + " of " + std::string(key) + ")";
             return tl::unexpected(*error);

@@ -1,5 +1,6 @@
 #include "server/routes/routes.hpp"
 
+#include "base/field_error.hpp"
 #include "server/common/moments.hpp"
 #include "server/common/words.hpp"
 #include "server/http/headers.hpp"
@@ -114,8 +115,8 @@ HttpResponse refusal(std::span<const Route> rows, const HttpRequest& request) {
     return response;
 }
 
-Error malformed(std::string message) {
-    return {ErrorCode::invalid, "query_malformed", std::move(message), "", Changed::no};
+Error malformed(const std::string& field, std::string message) {
+    return field_error("query_malformed", printable(field), std::move(message));
 }
 
 // What nobody would read: a field that the row does not have, or that stands in the wrong place.
@@ -130,14 +131,15 @@ std::optional<Error> stray_field(const Route& route, const HttpRequest& request)
                               field->kind != Field::texts;  // skill=a&skill=b is skill=a,b
         if (is_known && has_query && !is_twice) continue;
         if (takes_cloud_events(route) && content_mode(request) != ContentMode::none) {
-            return malformed(name != "agent"
+            return malformed(name,
+                             name != "agent"
                                  ? "a CloudEvent takes no query; remove " + printable(name)
                                  : "a CloudEvent takes no query; send agent as an attribute (in "
                                    "binary mode, the header ce-agent)");
         }
-        return malformed(!is_known    ? "unknown field " + printable(name)
-                         : !has_query ? printable(name) + " belongs in the body"
-                                      : printable(name) + " appears twice");
+        return malformed(name, !is_known    ? "unknown field " + printable(name)
+                               : !has_query ? printable(name) + " belongs in the body"
+                                            : printable(name) + " appears twice");
     }
     const bool is_read = !is_get && !route.fields.empty();
     return is_read ? std::nullopt : Fields::of_body(request).error();
@@ -190,7 +192,7 @@ std::optional<std::uint64_t> moment_in(Fields& in, std::string_view key) {
     if (from == "start") return 0;
     const auto moment = parse_moment(from, wall_clock_ms());
     if (!moment) {
-        in.fault(fmt::format("{} must be start, now or a time such as {}", key, moment_forms));
+        in.fault(key, fmt::format("{} must be start, now or a time such as {}", key, moment_forms));
     }
     return moment;
 }
@@ -205,8 +207,8 @@ std::uint64_t time_ms_in(Fields& in, std::string_view key, Tense tense) {
     const bool is_past = tense == Tense::past;
     const auto moment = is_past ? parse_moment(*text, now) : parse_coming_moment(*text, now);
     if (!moment) {
-        in.fault(fmt::format("{} must be milliseconds since 1970, now or a time such as {}", key,
-                             is_past ? moment_forms : coming_moment_forms));
+        in.fault(key, fmt::format("{} must be milliseconds since 1970, now or a time such as {}",
+                                  key, is_past ? moment_forms : coming_moment_forms));
     }
     return moment.value_or(0);
 }

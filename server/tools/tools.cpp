@@ -259,7 +259,7 @@ double ToolCall::real(std::string_view name) {
     if (const auto* text = given.as<std::string>()) given = json_value(*text).value_or(Value());
     if (const auto* whole = given.as<std::int64_t>()) return static_cast<double>(*whole);
     if (const auto* fraction = given.as<double>()) return *fraction;
-    arguments.fault(fmt::format("{} must be a number", name));
+    arguments.fault(name, fmt::format("{} must be a number", name));
     return 0;
 }
 

@@ -168,7 +168,8 @@ void acquire_model_claim(ToolCall& call) {
     Claim wish{random_name(), call.agent, in.texts("patterns"), in.text("reason"),
                in.text("project")};
     const std::string folder = in.text("folder");
-    if (!folder.empty() && !folder.starts_with('/')) in.fault("folder must be an absolute path");
+    if (!folder.empty() && !folder.starts_with('/'))
+        in.fault("folder", "folder must be an absolute path");
     if (const auto error = in.error()) return call.answer.refuse(*error);
     wish.patterns = claim_paths(wish.patterns, folder);
     hold_for_model(call, wish.id, {}, calls::claim(wish));

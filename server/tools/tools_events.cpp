@@ -61,8 +61,8 @@ void list_tool_events(ToolCall& call) {
     if (in.has("type")) query.type = in.text("type");
     query.after = in.text("after");
     if (query.after.find_first_not_of("0123456789") != std::string::npos) {
-        in.fault("after must be the after of an earlier event_list result, not " +
-                 printable(query.after));
+        in.fault("after", "after must be the after of an earlier event_list result, not " +
+                              printable(query.after));
     }
     if (in.has("from") && !query.after.empty()) in.fault("give either from or after");
     if (query.after.empty()) query.since_ms = in.has("from") ? moment_in(in, "from") : 0;

@@ -144,7 +144,7 @@ void renew(ToolCall& call) {
     Fields& in = call.arguments;
     const std::string name = in.required("name");
     const std::uint64_t fence = in.number("fence", 0);
-    if (!in.has("fence")) in.fault("the field fence is missing");
+    if (!in.has("fence")) in.fault("fence", "the field fence is missing");
     const auto term = call.seconds("seconds");
     if (const auto error = in.error()) return call.answer.refuse(*error);
     answer_lease_call(call.answer, name, call.node.lease_renew(name, fence, term));
@@ -154,7 +154,7 @@ void release(ToolCall& call) {
     Fields& in = call.arguments;
     const std::string name = in.required("name");
     const std::uint64_t fence = in.number("fence", 0);
-    if (!in.has("fence")) in.fault("the field fence is missing");
+    if (!in.has("fence")) in.fault("fence", "the field fence is missing");
     if (const auto error = in.error()) return call.answer.refuse(*error);
     answer_lease_call(call.answer, name, call.node.lease_release(name, fence));
 }

@@ -349,7 +349,7 @@ void fail_work(ToolCall& call) {
     const std::string reason = call.arguments.required("reason");
     const bool retry = call.arguments.flag("retry");
     const bool decline = call.arguments.flag("decline");
-    if (decline && !retry) call.arguments.fault("decline contradicts retry: false");
+    if (decline && !retry) call.arguments.fault("decline", "decline contradicts retry: false");
     if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
     answer_report(call, award,
                   decline ? call.node.ask(calls::decline_task(award, reason))

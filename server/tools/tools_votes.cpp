@@ -102,7 +102,7 @@ void propose_as_model(ToolCall& call) {
     const Proposal proposal{in.required("id"),    in.required("question"),
                             in.texts("options"),  in.required("status_quo"),
                             in.texts("electors"), call.seconds("within_seconds")};
-    if (proposal.electors.empty()) in.fault("the field electors is missing");
+    if (proposal.electors.empty()) in.fault("electors", "the field electors is missing");
     if (const auto error = in.error()) return call.answer.refuse(*error);
     answer_decision_change(call.answer, call.node.propose(proposal), "a vote with this id exists");
 }

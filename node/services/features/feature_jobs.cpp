@@ -135,7 +135,7 @@ FeatureJobs::Job& FeatureJobs::begin(const NodeId& from, const FeatureWanted& wa
 }
 
 void FeatureJobs::on_checked(Job& job, const Result<Value>& latest, const Turn& turn) {
-    if (!latest) return end(job, feature_unserved_news(feature_trouble(latest.error())), turn);
+    if (!latest) return end(job, feature_unserved_news(latest.error().message), turn);
     job.base = feature_id_in(*latest);
     std::erase_if(job.askers, [&](const auto& each) {
         const auto& [node, asker] = each;
@@ -233,7 +233,7 @@ void FeatureJobs::write(Job& job, const Turn& turn) {
 void FeatureJobs::on_written(Job& job, const Result<Value>& written, const Turn& turn) {
     if (written) return end(job, feature_stored_news(feature_id_in(*written)), turn);
     job.is_writing = false;
-    job.trouble = "its value cannot be stored: " + feature_trouble(written.error());
+    job.trouble = "its value cannot be stored: " + written.error().message;
     tell(job, progress_of(job), turn);
     if (turn.now.boot_time >= job.since + feature_result_lasts) end(job, progress_of(job), turn);
 }

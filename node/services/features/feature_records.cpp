@@ -87,13 +87,6 @@ Error feature_missing(const std::string& name) {
             "starling feature ls lists the features", Changed::no};
 }
 
-std::string feature_trouble(const Error& error) {
-    const std::size_t colon = error.message.find(": ");
-    const bool names_key =
-        error.message.starts_with(feature_value_prefix) && colon != std::string::npos;
-    return names_key ? error.message.substr(colon + 2) : error.message;
-}
-
 std::optional<Error> conflict_with(const FeatureDefinition& definition,
                                    const FeatureServer& server) {
     const bool is_same = definition.fingerprint == server.fingerprint;

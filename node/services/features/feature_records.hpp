@@ -82,9 +82,6 @@ struct StoredFeature {
 
 [[nodiscard]] Error feature_missing(const std::string& name);
 
-// Why a value cannot be read or stored, without the internal key that the error names.
-[[nodiscard]] std::string feature_trouble(const Error& error);
-
 // feature_outdated or feature_taken; nothing if the server has this definition or a later version.
 [[nodiscard]] std::optional<Error> conflict_with(const FeatureDefinition& definition,
                                                  const FeatureServer& server);

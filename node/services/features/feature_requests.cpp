@@ -256,7 +256,7 @@ void FeatureRequests::on_stored(Demand& demand, const FeatureTold& told, const T
         const auto found = demands_.find(topic);
         if (found == demands_.end() || found->second.round.wanted.round != round) return;
         found->second.is_reading = false;
-        drop_target(found->second, latest ? "" : feature_trouble(latest.error()), at.now.boot_time);
+        drop_target(found->second, latest ? "" : latest.error().message, at.now.boot_time);
         if (latest) found->second.round = {};
         wake(topic);
     };

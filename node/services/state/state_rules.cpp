@@ -1,4 +1,5 @@
 // State service: the rules of the mesh, as writes meet them.
+#include "base/field_error.hpp"
 #include "base/mutant.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
@@ -19,8 +20,8 @@ std::optional<Error> added_rule_without_effect(const Value& next, const Value& s
     const auto known = policy_warnings(stored);
     for (const PolicyWarning& each : policy_warnings(next)) {
         if (!each.blocks_apply || std::ranges::find(known, each) != known.end()) continue;
-        return Error{ErrorCode::invalid, "policy_malformed", each.field + ": " + each.message,
-                     "see starling help apply", Changed::no};
+        return field_error("policy_malformed", each.field, each.field + ": " + each.message,
+                           "see starling help apply");
     }
     return std::nullopt;
 }

@@ -2,6 +2,7 @@
 
 #include "auction/bidding/bid_values.hpp"
 #include "auction/task/retry.hpp"
+#include "base/field_error.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
@@ -14,25 +15,28 @@
 namespace starling::node {
 namespace {
 
-tl::unexpected<Error> refused_worker(std::string message, std::string hint) {
-    return failure(ErrorCode::invalid, "worker_refused", std::move(message), std::move(hint));
+tl::unexpected<Error> refused_worker(std::string field, std::string message, std::string hint) {
+    return tl::unexpected(
+        field_error("worker_refused", std::move(field), std::move(message), std::move(hint)));
 }
 
 Result<Value::Map> labels_in(const Value& given) {
     if (given.is_null()) return Value::Map{};
     const auto* labels = given.as<Value::Map>();
     if (labels == nullptr) {
-        return refused_worker("the worker's labels are not a map", R"(use {"region": "eu"})");
+        return refused_worker("labels", "the worker's labels are not a map",
+                              R"(use {"region": "eu"})");
     }
     const std::size_t bytes = value_bytes(given).size();
     if (labels->size() > limits::labels || bytes > limits::labels_bytes) {
-        return refused_worker("the worker has " + std::to_string(labels->size()) + " labels of " +
+        return refused_worker("labels",
+                              "the worker has " + std::to_string(labels->size()) + " labels of " +
                                   std::to_string(bytes) + " bytes",
                               "use at most 16 labels and 1,024 bytes");
     }
     for (const std::string name : {"agent", "node", "bid"}) {
         if (!labels->contains(name)) continue;
-        return refused_worker("the label name \"" + name + "\" is reserved",
+        return refused_worker("labels." + name, "the label name \"" + name + "\" is reserved",
                               "rename the label; require has ." + name + " for every worker");
     }
     return *labels;
@@ -55,33 +59,34 @@ std::optional<auction::BidTicket> ticket_in(const std::string& text) {
 Result<auction::Profile> worker_profile(const WorkerOptions& options,
                                         const std::string& node_name) {
     if (options.bidders > (options.bid ? 0U : 1U)) {
-        return refused_worker("the worker has more than one way to bid",
+        return refused_worker("bid", "the worker has more than one way to bid",
                               "give it either a fixed bid or one bid function");
     }
     if (options.description.size() > limits::description_bytes) {
         return refused_worker(
+            "description",
             "the description has " + std::to_string(options.description.size()) + " bytes",
             "shorten it to 1,024 bytes");
     }
     constexpr std::size_t schema_bytes = 32 * 1024;
     if (!options.schema.is_null() && (options.schema.as<Value::Map>() == nullptr ||
                                       !detail::packed(options.schema, schema_bytes))) {
-        return refused_worker("the schema is not an object of at most 32 KiB",
+        return refused_worker("schema", "the schema is not an object of at most 32 KiB",
                               "shorten it, or register it as a contract");
     }
     if (const auto fault = auction::fault_in(retries_in(options.retries)))
-        return refused_worker(*fault, "correct the retries of the skill");
+        return refused_worker("retries", *fault, "correct the retries of the skill");
     auto labels = labels_in(options.labels);
     if (!labels) return tl::unexpected(labels.error());
     auction::Profile profile{auction::cut_text(options.agent), node_name, std::move(*labels),
                              std::nullopt, options.bidders > 0};
     if (!options.bid) return profile;
     if (options.bid->declined) {
-        return refused_worker("the worker's fixed bid declines every task",
+        return refused_worker("bid", "the worker's fixed bid declines every task",
                               "decline from a bid function instead");
     }
     auto price = auction::price_of(*options.bid);
-    if (!price) return refused_worker(price.error().message, price.error().hint);
+    if (!price) return refused_worker("bid", price.error().message, price.error().hint);
     profile.fixed_bid = std::move(*price);
     return profile;
 }

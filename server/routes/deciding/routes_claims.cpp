@@ -46,7 +46,8 @@ void hold_claim(Node& node, const HttpRequest& request, const Exchange& exchange
     const std::string project_folder = in.text("project_folder");
     for (const std::string& path : {folder, project_folder}) {
         if (path.empty() || path.starts_with('/')) continue;
-        in.fault("a folder must be an absolute path, not " + printable(path));
+        in.fault(path == folder ? "folder" : "project_folder",
+                 "a folder must be an absolute path, not " + printable(path));
     }
     const ClaimOptions options{in.duration("timeout_ms", std::chrono::seconds{4}),
                                in.number("fence", 0)};

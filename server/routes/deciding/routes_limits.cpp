@@ -122,7 +122,8 @@ void post_limit(Node& node, const HttpRequest& request, const Exchange& exchange
     const bool has_period = in.has("per_ms");
     const LimitOptions options{in.text("unit"), in.duration("per_ms", {}),
                                in.duration("timeout_ms", limit_timeout)};
-    if (has_period && options.period.count() == 0) in.fault("per_ms must be at least 1000");
+    if (has_period && options.period.count() == 0)
+        in.fault("per_ms", "per_ms must be at least 1000");
     const auto amount = last_amount_in(in, "amount", exchange);
     if (!amount) return;
     answer_with(node.ask(calls::set_limit(path_rest(request, limits_path), *amount, options)),
@@ -301,7 +302,7 @@ const std::vector<Route> limit_route_table{
 
 TaskReservation task_reservation_in(Fields& in) {
     const auto amount = cost_in(in.required_value("amount"));
-    if (!amount) in.fault(amount.error().message);
+    if (!amount) in.fault("amount", amount.error().message);
     return {in.required("limit"), amount.value_or(LimitAmount{}), in.text("unit"),
             in.text("agent")};
 }

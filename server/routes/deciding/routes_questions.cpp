@@ -82,15 +82,15 @@ std::vector<Item> evidence_items(Fields& in, const std::string& name, Item (*rea
     const auto* list = given.as<Value::List>();
     std::vector<Item> items;
     if (list == nullptr) {
-        if (!given.is_null()) in.fault(name + " must be a list of objects");
+        if (!given.is_null()) in.fault(name, name + " must be a list of objects");
         return items;
     }
     for (const Value& each : *list) {
         const auto* map = each.as<Value::Map>();
-        if (map == nullptr) in.fault(name + " must be a list of objects");
+        if (map == nullptr) in.fault(name, name + " must be a list of objects");
         Fields fields(map == nullptr ? Value::Map() : *map);
         items.push_back(read(fields));
-        if (const auto error = fields.error()) in.fault(name + ": " + error->message);
+        in.fault_inside(name, fields);
     }
     return items;
 }
@@ -107,7 +107,8 @@ QuestionVote cited_vote_in(Fields& in) {
     const auto* real = vote.confidence.as<double>();
     const bool is_share = (whole != nullptr && (*whole == 0 || *whole == 1)) ||
                           (real != nullptr && *real >= 0 && *real <= 1);
-    if (!is_share && !vote.confidence.is_null()) in.fault("confidence must be from 0 to 1");
+    if (!is_share && !vote.confidence.is_null())
+        in.fault("confidence", "confidence must be from 0 to 1");
     return vote;
 }
 

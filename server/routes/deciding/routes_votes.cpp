@@ -16,7 +16,7 @@ namespace {
 double vote_number_in(Fields& in, const std::string& name, const Value& given) {
     if (const auto* whole = given.as<std::int64_t>()) return static_cast<double>(*whole);
     if (const auto* real = given.as<double>()) return *real;
-    in.fault(name + " must be a number");
+    in.fault(name, name + " must be a number");
     return 0;
 }
 
@@ -25,7 +25,8 @@ std::vector<RoleWeight> role_weights_in(Fields& in) {
     const Value given = in.value("roles");
     const auto* weights = given.as<Value::Map>();
     if (weights == nullptr) {
-        if (!given.is_null()) in.fault("roles must be an object with a weight for each elector");
+        if (!given.is_null())
+            in.fault("roles", "roles must be an object with a weight for each elector");
         return roles;
     }
     for (const auto& [elector, weight] : *weights) {
@@ -39,13 +40,13 @@ std::optional<HumanFallback> human_fallback_in(Fields& in) {
     const Value given = in.value("human");
     const auto* fields = given.as<Value::Map>();
     if (fields == nullptr) {
-        if (!given.is_null()) in.fault("human must be an object, which may be empty");
+        if (!given.is_null()) in.fault("human", "human must be an object, which may be empty");
         return std::nullopt;
     }
     Fields inner(*fields);
     HumanFallback human;
     read_into(inner, human, {{.field = "default_option", .called = "default"}});
-    if (const auto error = inner.error()) in.fault("human: " + error->message);
+    in.fault_inside("human", inner);
     return human;
 }
 

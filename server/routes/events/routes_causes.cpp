@@ -126,7 +126,8 @@ void get_why(Node& node, const HttpRequest& request, const Exchange& exchange) {
     query.limit = static_cast<std::uint32_t>(in.number("limit", query.limit, {1, 1000}));
     const std::string format = in.text("format");
     const bool is_otlp = format == "otlp";
-    if (!is_otlp && !format.empty() && format != "json") in.fault("format must be json or otlp");
+    if (!is_otlp && !format.empty() && format != "json")
+        in.fault("format", "format must be json or otlp");
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.ask(calls::why(std::move(query))), exchange,
                 [is_otlp](const Explanation& story) {

@@ -119,7 +119,7 @@ void publish_event(Node& node, const HttpRequest& request, const Exchange& excha
                {.field = "root_signature", .is_elsewhere = true},
                {.field = "seen_within", .called = "within_ms"}});
     if (in.has("within_ms") && !in.has("seen_by"))
-        in.fault("within_ms has no effect without seen_by");
+        in.fault("within_ms", "within_ms has no effect without seen_by");
     if (auto error = in.error()) {
         if (!text_at(json_value(request.body).value_or(Value()), "specversion").empty()) {
             error->hint =
@@ -146,7 +146,8 @@ void list_events(Node& node, const HttpRequest& request, const Exchange& exchang
     query.max = static_cast<std::uint32_t>(in.number("max", events_page_max, {1, events_page_max}));
     query.wait = in.duration("wait_ms", {});
     query.by_time = in.flag("by_time");
-    if (query.by_time && query.wait.count() != 0) in.fault("wait_ms has no effect with by_time");
+    if (query.by_time && query.wait.count() != 0)
+        in.fault("wait_ms", "wait_ms has no effect with by_time");
     if (const auto error = in.error()) return exchange.fail(*error);
     if (!may_change_nodes(request) || query.by_time) {
         return answer_with(node.events(query), exchange,

@@ -52,12 +52,12 @@ void report_work(Node& node, const HttpRequest& request, const Exchange& exchang
     report.group = path_rest(request, group_path, "/report");
     const auto only_with = [&](WorkEnd end, const std::string& field, bool is_given) {
         if (!is_given || report.end == end) return;
-        in.fault(field + " has no effect unless end is " + std::string(name_of(end)));
+        in.fault(field, field + " has no effect unless end is " + std::string(name_of(end)));
     };
     only_with(WorkEnd::done, "output", report.output.has_value());
     only_with(WorkEnd::done, "set", !report.set.is_null());
     if (!report.reason.empty() && report.end != WorkEnd::reject && report.end != WorkEnd::failed) {
-        in.fault("reason has no effect unless end is reject or failed");
+        in.fault("reason", "reason has no effect unless end is reject or failed");
     }
     only_with(WorkEnd::retry, "after_ms", report.after.count() != 0);
     if (const auto error = in.error()) return exchange.fail(*error);
@@ -98,7 +98,7 @@ void reset_group(Node& node, const HttpRequest& request, const Exchange& exchang
     static_cast<void>(in.required("from"));
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto since = moment_in(in, "from");
-    if (!since) in.fault("from must be start or a time in the past, such as 10:00");
+    if (!since) in.fault("from", "from must be start or a time in the past, such as 10:00");
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.reset_group(path_rest(request, group_path, "/reset"), *since), exchange,
                 shown_document);

@@ -139,7 +139,7 @@ void finish_mail(Node& node, const HttpRequest& request, const Exchange& exchang
     MailReport report{.end = in.has("again_ms") ? WorkEnd::retry : WorkEnd::done};
     read_into(in, report, {{.field = "after", .called = "again_ms"}});
     if (in.has("again_ms") && report.end != WorkEnd::retry) {
-        in.fault("again_ms has no effect unless end is retry");
+        in.fault("again_ms", "again_ms has no effect unless end is retry");
     }
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.ask(calls::report_delivery(work, report)), exchange, shown_document);

@@ -98,8 +98,8 @@ void get_overview(Node& node, const HttpRequest& request, const Exchange& exchan
     const std::string text = in.text("window");
     const auto window = parse_duration(text.empty() ? "30m" : text);
     if (!window) {
-        in.fault("window must be a duration such as 30m, not '" + printable(shortened(text, 80)) +
-                 "'");
+        in.fault("window", "window must be a duration such as 30m, not '" +
+                               printable(shortened(text, 80)) + "'");
     }
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.ask(calls::overview(window.value_or(std::chrono::milliseconds(0)))), exchange,

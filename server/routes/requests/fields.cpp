@@ -1,5 +1,6 @@
 #include "server/routes/requests/fields.hpp"
 
+#include "base/field_error.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 
@@ -30,9 +31,16 @@ Fields Fields::of_query(const HttpRequest& request) {
 }
 
 void Fields::fault(std::string message) {
-    if (!error_) {
-        error_ = Error{ErrorCode::invalid, "query_malformed", std::move(message), "", Changed::no};
-    }
+    fault({}, std::move(message));
+}
+
+void Fields::fault(std::string_view key, std::string message) {
+    if (!error_) error_ = field_error("query_malformed", std::string(key), std::move(message));
+}
+
+void Fields::fault_inside(std::string_view key, const Fields& object) {
+    if (const auto inner = object.error())
+        fault(field_path(key, inner->field), fmt::format("{}: {}", key, inner->message));
 }
 
 const Value& Fields::take(std::string_view key) {
@@ -50,13 +58,13 @@ bool Fields::has(std::string_view key) {
 std::string Fields::text(std::string_view key) {
     const Value& value = take(key);
     if (const auto* text = value.as<std::string>()) return *text;
-    if (!value.is_null()) fault(fmt::format("{} must be a string", key));
+    if (!value.is_null()) fault(key, fmt::format("{} must be a string", key));
     return {};
 }
 
 std::string Fields::required(std::string_view key) {
     std::string found = text(key);
-    if (found.empty()) fault(fmt::format("the field {} is missing", key));
+    if (found.empty()) fault(key, fmt::format("the field {} is missing", key));
     return found;
 }
 
@@ -66,11 +74,11 @@ std::vector<std::string> Fields::texts(std::string_view key) {
     std::vector<std::string> found;
     const auto* list = value.as<Value::List>();
     if (list == nullptr && !value.is_null())
-        fault(fmt::format("{} must be a list of strings", key));
+        fault(key, fmt::format("{} must be a list of strings", key));
     if (list == nullptr) return found;
     for (const Value& each : *list) {
         const auto* text = each.as<std::string>();
-        if (text == nullptr) fault(fmt::format("{} must be a list of strings", key));
+        if (text == nullptr) fault(key, fmt::format("{} must be a list of strings", key));
         if (text != nullptr) found.push_back(*text);
     }
     return found;
@@ -81,7 +89,7 @@ Value Fields::value(std::string_view key) {
 }
 
 Value Fields::required_value(std::string_view key) {
-    if (!map_.contains(key)) fault(fmt::format("the field {} is missing", key));
+    if (!map_.contains(key)) fault(key, fmt::format("the field {} is missing", key));
     return take(key);
 }
 
@@ -91,7 +99,7 @@ bool Fields::flag(std::string_view key, bool fallback) {
     const auto* text = value.as<std::string>();
     if (text != nullptr && (*text == "true" || *text == "1")) return true;
     if (text != nullptr && (*text == "false" || *text == "0")) return false;
-    if (!value.is_null()) fault(fmt::format("{} must be true or false", key));
+    if (!value.is_null()) fault(key, fmt::format("{} must be true or false", key));
     return fallback;
 }
 
@@ -105,7 +113,7 @@ std::optional<std::int64_t> Fields::whole(std::string_view key, const Value& val
         const auto [end, error] = std::from_chars(text->data(), last, number);
         if (error == std::errc{} && end == last) return number;
     }
-    fault(fmt::format("{} must be a whole number", key));
+    fault(key, fmt::format("{} must be a whole number", key));
     return std::nullopt;
 }
 
@@ -121,7 +129,7 @@ std::uint64_t Fields::number(std::string_view key, std::uint64_t fallback, Range
     if (!number) return fallback;
     const auto given = static_cast<std::uint64_t>(*number);
     if (*number >= 0 && given >= range.min && given <= range.max) return given;
-    fault(fmt::format("{} must be from {} to {}", key, range.min, range.max));
+    fault(key, fmt::format("{} must be from {} to {}", key, range.min, range.max));
     return fallback;
 }
 
@@ -136,10 +144,13 @@ std::optional<Error> Fields::error() const {
     if (error_) return error_;
     for (const auto& [key, unused] : map_) {
         if (taken_.contains(key)) continue;
-        return Error{ErrorCode::invalid, "query_malformed", "unknown field " + printable(key), "",
-                     Changed::no};
+        return field_error("query_malformed", printable(key), "unknown field " + printable(key));
     }
     return std::nullopt;
+}
+
+std::string field_path(std::string_view outer, std::string_view inner) {
+    return inner.empty() ? std::string(outer) : fmt::format("{}.{}", outer, inner);
 }
 
 }  // namespace starling::cli

@@ -55,7 +55,11 @@ public:
     [[nodiscard]] std::chrono::milliseconds duration(std::string_view key,
                                                      std::chrono::milliseconds fallback);
 
+    // The first form is for a fault that no single field causes.
     void fault(std::string message);
+    void fault(std::string_view key, std::string message);
+    // Takes over the fault of an object that is the value of `key`, if it has one.
+    void fault_inside(std::string_view key, const Fields& object);
 
     // query_malformed, json_malformed; nothing when all was well.
     [[nodiscard]] std::optional<Error> error() const;
@@ -70,5 +74,8 @@ private:
     std::set<std::string, std::less<>> taken_;
     std::optional<Error> error_;
 };
+
+// The path of the field `inner` in the object `outer`, or `outer` alone if `inner` is empty.
+[[nodiscard]] std::string field_path(std::string_view outer, std::string_view inner);
 
 }  // namespace starling::cli

@@ -40,7 +40,7 @@ template <Closed T>
         const bool is_last = each == last_of(T{});
         names += (names.empty() ? "" : is_last ? " or " : ", ") + std::string(name_of(each));
     }
-    if (!name.empty()) in.fault(std::string(key) + " must be " + names);
+    if (!name.empty()) in.fault(key, std::string(key) + " must be " + names);
     return std::nullopt;
 }
 

@@ -1,5 +1,6 @@
 #include "server/routes/requests/request_headers.hpp"
 
+#include "base/field_error.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/http/headers.hpp"
@@ -154,8 +155,9 @@ Result<Value> own_fields(const HttpRequest& request, bool is_merge_patch, bool i
     auto body = json_value(request.body);
     if (!body || !is_merge_patch) return body;
     if (fields.emplace("value", std::move(*body)).second) return Value(std::move(fields));
-    return failure(ErrorCode::invalid, "query_malformed",
-                   "the query has a value, but the body is the merge patch", "remove it");
+    return tl::unexpected(field_error("query_malformed", "value",
+                                      "the query has a value, but the body is the merge patch",
+                                      "remove it"));
 }
 
 Result<std::optional<HttpRequest>> with_fields(const HttpRequest& request,
@@ -163,8 +165,9 @@ Result<std::optional<HttpRequest>> with_fields(const HttpRequest& request,
                                                bool is_merge_patch) {
     const bool in_query = is_merge_patch || (request.method == "DELETE" && request.body.empty());
     if (in_query && !request.repeated.empty()) {
-        return failure(ErrorCode::invalid, "query_malformed",
-                       "the query has " + printable(*request.repeated.begin()) + " twice");
+        const std::string field = printable(*request.repeated.begin());
+        return tl::unexpected(
+            field_error("query_malformed", field, "the query has " + field + " twice"));
     }
     const auto own = own_fields(request, is_merge_patch, in_query);
     if (!own) return tl::unexpected(own.error());

@@ -16,8 +16,9 @@ std::uint64_t record_time_in(Fields& in, const std::string& name) {
     const std::string time = in.text(name);
     const std::uint64_t ms = ms_since_1970(time).value_or(0);
     if (ms == 0 && !time.empty()) {
-        in.fault(name + " is " + printable(shortened(time, 64)) +
-                 ", expected a time after 1970 with a zone, such as 2025-01-15T10:00:00Z");
+        in.fault(name,
+                 name + " is " + printable(shortened(time, 64)) +
+                     ", expected a time after 1970 with a zone, such as 2025-01-15T10:00:00Z");
     }
     return ms;
 }
@@ -28,7 +29,7 @@ KeyType record_type_in(Fields& in) {
                                KeyType::set, KeyType::strict}) {
         if (name.empty() || name == name_of(type)) return type;
     }
-    in.fault("type is " + printable(name) + ", expected lww, mv, counter, set or strict");
+    in.fault("type", "type is " + printable(name) + ", expected lww, mv, counter, set or strict");
     return {};
 }
 
@@ -53,7 +54,8 @@ Result<KeyRecord> key_record_in(const Value& document) {
     if (members == nullptr) in.fault("a record must be a JSON object");
     KeyRecord record{in.required("key"), record_type_in(in)};
     if (record.type == KeyType::set && in.contains("value")) {
-        in.fault("a set has one record for each element, with the field element instead of value");
+        in.fault("value",
+                 "a set has one record for each element, with the field element instead of value");
     }
     record.value = in.required_value(record.type == KeyType::set ? "element" : "value");
     record.agent = in.text("agent");

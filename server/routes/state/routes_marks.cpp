@@ -14,7 +14,7 @@ double mark_amount_in(Fields& in) {
     const Value amount = in.value("amount");
     if (const auto* whole = amount.as<std::int64_t>()) return static_cast<double>(*whole);
     if (const auto* real = amount.as<double>()) return *real;
-    in.fault("amount must be a number");
+    in.fault("amount", "amount must be a number");
     return 0;
 }
 

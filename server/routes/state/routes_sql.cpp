@@ -14,10 +14,10 @@ void post_sql_query(Node& node, const HttpRequest& request, const Exchange& exch
     const Value& given = query.parameters;
     if (!given.is_null() && given.as<Value::List>() == nullptr &&
         given.as<Value::Map>() == nullptr) {
-        in.fault("parameters must be a list or a map");
+        in.fault("parameters", "parameters must be a list or a map");
     }
     if (query.timeout.count() <= 0 || query.timeout > sql_timeout_max) {
-        in.fault("the timeout of a query must be between 1 ms and 60 s");
+        in.fault("timeout_ms", "the timeout of a query must be between 1 ms and 60 s");
     }
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_sql(node, std::move(query), exchange);

@@ -39,7 +39,7 @@ WriteOptions options_in(Fields& in) {
 KeyType type_in(Fields& in) {
     const std::string type = in.text("type");
     if (type == "mv") return KeyType::multi_value;
-    if (!type.empty() && type != "lww") in.fault("type must be lww or mv");
+    if (!type.empty() && type != "lww") in.fault("type", "type must be lww or mv");
     return KeyType::last_writer;
 }
 
@@ -82,7 +82,7 @@ WriteStep step_for(Fields& in, const std::string& key, const std::string& action
         return step;
     }
     if (action == "fail") return WriteStep::fail(key, in.required("act"));
-    in.fault("action must be set, patch, del, add, insert, remove, begin, end or fail");
+    in.fault("action", "action must be set, patch, del, add, insert, remove, begin, end or fail");
     return {};
 }
 
@@ -111,7 +111,7 @@ WriteStep transaction_step_in(Fields& in) {
     }
     if (!action.empty() && action != "set" && action != "patch" && action != "del" &&
         action != "delete") {
-        in.fault("action must be set, patch, del, check or publish");
+        in.fault("action", "action must be set, patch, del, check or publish");
     }
     return step_in(in);
 }
@@ -142,7 +142,8 @@ void get_entry(Node& node, const HttpRequest& request, const Exchange& exchange)
     Fields in = Fields::of_query(request);
     const auto type = named_in<KeyType>(in, "type");
     const bool latest = in.flag("latest");
-    if (latest && type && type != KeyType::strict) in.fault("type must be strict with latest");
+    if (latest && type && type != KeyType::strict)
+        in.fault("type", "type must be strict with latest");
     const auto timeout = in.duration("timeout_ms", std::chrono::seconds{4});
     if (const auto error = in.error()) return exchange.fail(*error);
     const std::string key = path_rest(request, state_path);
@@ -228,7 +229,7 @@ void transact(Node& node, const HttpRequest& request, const Exchange& exchange) 
 
 void get_snapshot(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
-    if (!in.has("keys")) in.fault("keys is required");
+    if (!in.has("keys")) in.fault("keys", "keys is required");
     const std::vector<std::string> keys = in.texts("keys");
     const SnapshotOptions options{in.flag("latest"),
                                   in.duration("timeout_ms", std::chrono::seconds{4})};

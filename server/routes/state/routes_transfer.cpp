@@ -34,7 +34,8 @@ ExistingKeys existing_keys_in(Fields& in) {
     const std::string name = in.text("existing");
     if (name == "keep") return ExistingKeys::keep;
     if (name == "overwrite") return ExistingKeys::overwrite;
-    if (!name.empty() && name != "fail") in.fault("existing must be fail, keep or overwrite");
+    if (!name.empty() && name != "fail")
+        in.fault("existing", "existing must be fail, keep or overwrite");
     return ExistingKeys::fail;
 }
 
@@ -51,7 +52,7 @@ void import_key_records(Node& node, const HttpRequest& request, const Exchange& 
     const ExistingKeys existing = existing_keys_in(in);
     const Value items = in.value("items");
     const auto* list = items.as<Value::List>();
-    if (list == nullptr) in.fault("items must be a list");
+    if (list == nullptr) in.fault("items", "items must be a list");
     if (const auto error = in.error()) return exchange.fail(*error);
     std::vector<KeyRecord> records;
     for (const Value& item : list == nullptr ? Value::List() : *list) {

@@ -67,7 +67,7 @@ Value object_field(Fields& in, std::string_view name) {
     const auto* text = given.as<std::string>();
     const Value parsed = text == nullptr ? Value() : json_value(*text).value_or(Value());
     if (parsed.as<Value::Map>() != nullptr) return parsed;
-    in.fault(fmt::format("{} must be a JSON object, not {}", name, brief_json(given)));
+    in.fault(name, fmt::format("{} must be a JSON object, not {}", name, brief_json(given)));
     return {};
 }
 
@@ -125,7 +125,7 @@ void read_worker_fields(Fields& in, ServeOptions& options) {
     const Value fixed = object_field(in, "bid");
     if (fixed.is_null()) return;
     const auto bid = bid_from(fixed);
-    if (!bid) return in.fault(bid.error().message);
+    if (!bid) return in.fault("bid", bid.error().message);
     options.bid = *bid;
 }
 

@@ -63,7 +63,8 @@ void ask_several_agents(Node& node, const HttpRequest& request, const Exchange& 
     AskAllOptions options;
     read_into(in, options, {{.field = "n", .min = 1}, {.field = "fallback", .is_elsewhere = true}});
     options.fallback = fallback_in(in);
-    if (in.has("agents") && options.agents.empty()) in.fault("agents is empty; omit it to ask all");
+    if (in.has("agents") && options.agents.empty())
+        in.fault("agents", "agents is empty; omit it to ask all");
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_while_connected(node, calls::ask_all(skill, payload, options), exchange,
                            answers_document);

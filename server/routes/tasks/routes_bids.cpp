@@ -62,7 +62,7 @@ void submit_bids(Node& node, const HttpRequest& request, const Exchange& exchang
     Fields in = Fields::of_body(request);
     const Value given = in.required_value("items");
     const auto* items = given.as<Value::List>();
-    if (items == nullptr) in.fault("items must be a list of objects");
+    if (items == nullptr) in.fault("items", "items must be a list of objects");
     if (items == nullptr || in.error()) return exchange.fail(*in.error());
     std::vector<BidAnswer> answers;
     for (const Value& item : *items) {

@@ -26,7 +26,7 @@ EmittedChunk emitted_chunk_in(Fields& in) {
 
 Emission emission_in(Fields& in) {
     auto chunks = objects_in(in, "chunks", emitted_chunk_in);
-    if (!chunks) in.fault(chunks.error().message);
+    if (!chunks) in.fault(chunks.error().field, chunks.error().message);
     return {{in.required("task"), in.required("epoch")},
             std::move(chunks).value_or(std::vector<EmittedChunk>()),
             in.number("number", 0)};

@@ -26,12 +26,12 @@ std::optional<T> nested_object_in(Fields& in, const std::string& key, T (*read)(
     const Value given = in.value(key);
     const auto* map = given.as<Value::Map>();
     if (map == nullptr) {
-        if (!given.is_null()) in.fault(key + " must be a JSON object");
+        if (!given.is_null()) in.fault(key, key + " must be a JSON object");
         return std::nullopt;
     }
     Fields fields(*map);
     T object = read(fields);
-    if (const auto error = fields.error()) in.fault(key + ": " + error->message);
+    in.fault_inside(key, fields);
     return object;
 }
 
@@ -46,11 +46,11 @@ std::vector<T> nested_objects_in(Fields& in, const std::string& key, T (*read)(F
             if (map == nullptr) break;
             Fields fields(*map);
             objects.push_back(read(fields));
-            if (const auto error = fields.error()) in.fault(key + ": " + error->message);
+            in.fault_inside(key, fields);
         }
         if (objects.size() == list->size()) return objects;
     }
-    if (!given.is_null()) in.fault(key + " must be a list of JSON objects");
+    if (!given.is_null()) in.fault(key, key + " must be a list of JSON objects");
     return {};
 }
 
@@ -91,9 +91,10 @@ TaskWait task_wait_in(Fields& in) {
     wait.inherits_priority = !wait.task || in.value("task")["priority"].is_null();
     if (in.has("duration_ms")) wait.duration = in.duration("duration_ms", {});
     if (wait.question && !wait.question->id.empty()) {
-        in.fault("question: the node chooses the id; remove it");
+        in.fault("question.id", "question: the node chooses the id; remove it");
     }
-    if (wait.task && !wait.task->key.empty()) in.fault("task: the node chooses the key; remove it");
+    if (wait.task && !wait.task->key.empty())
+        in.fault("task.key", "task: the node chooses the key; remove it");
     if (in.has("key")) wait.key = in.text("key");
     wait.reservation = nested_object_in(in, "reservation", task_reservation_in);
     wait.motion = nested_object_in(in, "vote", motion_in);
@@ -102,7 +103,7 @@ TaskWait task_wait_in(Fields& in) {
         const std::string field = kind == "lock" ? "key" : kind;
         const bool is_given = (kind == "lock" && wait.key) || (kind == "vote" && wait.motion) ||
                               (kind == "reservation" && wait.reservation);
-        if (!is_given) in.fault("the field " + field + " is missing");
+        if (!is_given) in.fault(field, "the field " + field + " is missing");
         wait.kind = TaskStepKind::owned;
         return wait;
     }
@@ -111,7 +112,7 @@ TaskWait task_wait_in(Fields& in) {
         if (name_of(each) == kind) wait.kind = each;
     }
     if (name_of(wait.kind) != kind && !in.error()) {
-        in.fault("kind must be sleep, event, human, subtask, lock, reservation or vote");
+        in.fault("kind", "kind must be sleep, event, human, subtask, lock, reservation or vote");
     }
     return wait;
 }
@@ -174,7 +175,7 @@ void post_task_await(Node& node, const HttpRequest& request, const Exchange& exc
     Fields in = Fields::of_body(request);
     const Award award = award_in(in, request, "/await");
     const auto choices = choices_in(in);
-    if (!in.has("names")) in.fault("the field names is missing");
+    if (!in.has("names")) in.fault("names", "the field names is missing");
     const std::vector<std::string> names = in.texts("names");
     AwaitOptions options;
     options.idle = in.flag("idle", options.idle);

@@ -25,7 +25,8 @@ void offer_task(Node& node, const HttpRequest& request, const Exchange& exchange
     const TaskOffer task = offer_in(in);
     const bool wait = in.flag("wait");
     const auto wait_for = in.duration("timeout_ms", {});
-    if (!wait && in.has("timeout_ms")) in.fault("timeout_ms has no effect without wait");
+    if (!wait && in.has("timeout_ms"))
+        in.fault("timeout_ms", "timeout_ms has no effect without wait");
     if (const auto error = in.error()) return exchange.fail(*error);
     if (!wait) return answer_with(node.offer(task), exchange, shown_document);
     if (!exchange.be_patient()) return;
@@ -80,10 +81,11 @@ void cancel_task(Node& node, const HttpRequest& request, const Exchange& exchang
 RunFailure run_failure_in(Fields& in) {
     RunFailure failed{in.text("reason"), in.flag("retry", true)};
     if (in.has("retry_after_ms")) failed.retry_after = in.duration("retry_after_ms", {});
-    if (failed.retry_after && !failed.retry) in.fault("retry_after_ms contradicts retry: false");
+    if (failed.retry_after && !failed.retry)
+        in.fault("retry_after_ms", "retry_after_ms contradicts retry: false");
     failed.pause = in.flag("pause");
     if (failed.pause && !failed.retry_after) {
-        in.fault("pause needs retry_after_ms, which is the length of the pause");
+        in.fault("pause", "pause needs retry_after_ms, which is the length of the pause");
     }
     failed.retry_for = in.duration("retry_for_ms", {});
     read_into(in, failed.trace);
