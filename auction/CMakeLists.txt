@@ -17,11 +17,7 @@ target_sources(starling_auction PRIVATE
   announcer/work.cpp
   auctions.cpp
   auctions_answers.cpp
-  auctions_bids.cpp
-  auctions_gates.cpp
-  auctions_news.cpp
-  auctions_seats.cpp
-  auctions_steps.cpp
+  auctions_frames.cpp
   bidding/bid_values.cpp
   bidding/bids.cpp
   bidding/demand.cpp
@@ -45,6 +41,9 @@ target_sources(starling_auction PRIVATE
   custodian/recovery.cpp
   custodian/subtask_index.cpp
   custodian/tombstones.cpp
+  interfaces/duties.cpp
+  interfaces/offers.cpp
+  interfaces/workers.cpp
   listing/ledger.cpp
   listing/search.cpp
   listing/tally.cpp

@@ -1,4 +1,4 @@
-// The definition of Auctions::step, for the source files of that class.
+// The definition of Auctions::step, for the source files of that class and of its interfaces.
 //
 // Not thread safe.
 #pragma once

@@ -107,7 +107,8 @@ starling_unit(gossip all HOT .)
 starling_unit(quorum all WARM .)
 starling_unit(journal all HOT .)
 
-starling_unit(auction announcing WARM announcer/ auctions "bidding/(market|quote)" listing/ledger)
+starling_unit(auction announcing WARM
+  announcer/ auctions interfaces/ "bidding/(market|quote)" listing/ledger)
 starling_unit(auction rest WARM .)
 
 starling_unit(node queues HOT services/groups/records/checkpoints

@@ -163,7 +163,7 @@ public:
     // Makes the task due as a roused one, if it is suspended under this epoch.
     void rouse(const TaskId& task, const Epoch& epoch, BootTime now);
 
-    // Up to `room` tasks to look at: see Auctions::take_due.
+    // Up to `room` tasks to look at: see Duties::take_due.
     [[nodiscard]] std::vector<Custody> take_due(std::size_t room, Moment now, Effects& out);
 
     [[nodiscard]] std::optional<BootTime> next_due(std::size_t room) const {
@@ -182,6 +182,15 @@ public:
     // Whether the task is dormant or archived, so that a message about it must wait.
     [[nodiscard]] bool is_on_disk(const TaskId& task) const {
         return dormant_.contains(task) || archive_.contains(task);
+    }
+
+    [[nodiscard]] bool has(const TaskId& task) const {
+        return entries_.contains(task) || is_on_disk(task);
+    }
+
+    // Whether this custodian will hear of the task's end.
+    [[nodiscard]] bool has_unfinished(const TaskId& task) const {
+        return dormant_.contains(task) || unfinished_.contains(task);
     }
 
     // False: the tag is not of a dormant or an archived task.

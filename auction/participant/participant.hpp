@@ -107,25 +107,34 @@ public:
     ReportVerdict fail(const Award& award, const Fault& fault, Afterwards afterwards, Moment now,
                        Effects& out);
     ReportVerdict progress(const Award& award, std::uint32_t permille, std::string note);
-    // Stops the worker, and hands the task back.
+    // Stops the worker, and hands the task back at no cost to its attempts.
     void revoke(const Award& award, Moment now, Effects& out);
 
-    // ---- steps and waits (participant_steps.cpp): see Auctions
+    // ---- steps and waits (participant_steps.cpp)
+    // Nothing: the run is over. Otherwise take_log_news() reports on it from now on.
     [[nodiscard]] std::optional<RunState> follow_run(const Award& award);
     [[nodiscard]] RunStanding standing_of(const Award& award, BootTime now);
+    // The log as it was assigned, which may be null. Nothing: the run is over.
     [[nodiscard]] std::optional<std::shared_ptr<const LogEntries>> log_of(const Award& award);
     [[nodiscard]] std::optional<DurableRun> durable_run_of(const TaskId& task) const;
     void note_activity(const Award& award);  // the handler is not stuck
     [[nodiscard]] bool has_check(const Award& award) const;
+    // Returns the number of the change, for LogNews. Zero: the run is over, or its task has no key.
     std::uint64_t write_log(const Award& award, LogChange change, BootTime now);
+    // Ends the run. A Settled says whether a majority has confirmed the waits of `change`.
+    // REQUIRES: the task has a key.
     ReportVerdict suspend(const Award& award, LogChange change, Afterwards afterwards, Moment now,
                           Effects& out);
+    // The handler has started. It is stuck if it neither waits nor makes progress for so long.
     void expect_progress(const Award& award, Duration within, BootTime now);
+    // The report of a failure carries these to the task's coordinator. REQUIRES: level 15.
     void set_retries(const Award& award, const Retries& retries);
+    // What the handler of this task waits for in one call. Without waits, that call has ended.
     void set_waits(const TaskId& task, CallId call, std::vector<Wait> waits, BootTime now);
     Verdict on_log_written(const NodeId& from, const LogWritten& message, Moment now, Effects& out);
     void on_log_read(const LogReads::Ended& read, Moment now, Effects& out);
 
+    // The runs that were told to stop, and may still record what they have done.
     [[nodiscard]] ClosingLogs& closing_logs() { return closing_; }
 
     [[nodiscard]] std::vector<LogNews> take_log_news() { return std::exchange(log_news_, {}); }

@@ -38,14 +38,15 @@ void NodeCore::Parts::fill_metrics(Metrics& answer) const {
                          {{"heartbeat_round_trip_ns", ns(heartbeat.typical)},
                           {"heartbeat_deviation_ns", ns(heartbeat.deviation)}});
     const auction::Gauges work = auctions.gauges();
-    answer.gauges.insert(answer.gauges.end(), {{"tasks_open", work.auctions_open},
-                                               {"tasks_waiting", work.tasks_waiting},
-                                               {"tasks_diverged", auctions.stopped_count()},
-                                               {"tasks_running", work.tasks_running},
-                                               {"results_offered", work.results_offered},
-                                               {"tasks_in_custody", work.custody_unfinished},
-                                               {"tasks_suspended", work.custody_dormant},
-                                               {"tasks_finished_kept", work.custody_finished}});
+    answer.gauges.insert(answer.gauges.end(),
+                         {{"tasks_open", work.auctions_open},
+                          {"tasks_waiting", work.tasks_waiting},
+                          {"tasks_diverged", auctions.announcer().stopped_count()},
+                          {"tasks_running", work.tasks_running},
+                          {"results_offered", work.results_offered},
+                          {"tasks_in_custody", work.custody_unfinished},
+                          {"tasks_suspended", work.custody_dormant},
+                          {"tasks_finished_kept", work.custody_finished}});
     answer.counters = {
         {"frames_refused", frames_refused},
         {"frames_from_removed", frames_from_removed},

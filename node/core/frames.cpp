@@ -181,10 +181,9 @@ FrameVerdict to_quorum(Parts& parts, const Arrival& arrival, const M& message, E
 }
 
 // What a conversation about a task has outlived is no fault: late answers are its daily bread.
-template <class M,
-          auction::Verdict (auction::Auctions::*Handle)(const NodeId&, const M&, Moment, Effects&)>
+template <class M>
 FrameVerdict to_auctions(Parts& parts, const Arrival& arrival, const M& message, Effects& out) {
-    const auto verdict = (parts.auctions.*Handle)(arrival.from, message, arrival.now, out);
+    const auto verdict = parts.auctions.on(arrival.from, &message, arrival.now, out);
     if (verdict == auction::Verdict::malformed) return FrameVerdict::malformed;
     return verdict == auction::Verdict::crowded ? FrameVerdict::refused : FrameVerdict::handled;
 }
@@ -205,17 +204,16 @@ void add_missing_of_head(const Parts& parts, const auction::HeadPtr& head,
 // A voter confirms a step only when it has the value.
 FrameVerdict on_log_write(Parts& parts, const Arrival& arrival, const auction::LogWrite& message,
                           Effects& out) {
-    using auction::Auctions;
     std::vector<BlobRef> missing;
     add_missing_blobs(parts, message.segment, missing);
     add_missing_of_head(parts, message.head, missing);
-    if (missing.empty()) {
-        return to_auctions<auction::LogWrite, &Auctions::on_log_write>(parts, arrival, message,
-                                                                       out);
-    }
+    if (missing.empty()) return to_auctions(parts, arrival, message, out);
     auto handle = [&parts, from = arrival.from, message](bool has_all, const Turn& turn) {
-        if (!has_all) return parts.auctions.refuse_log_write(from, message, turn.out);
-        parts.auctions.on_log_write(from, message, turn.now, turn.out);
+        if (!has_all) {
+            return parts.auctions.custodian().answer_write(from, message,
+                                                           auction::LogVerdict::lacking, turn.out);
+        }
+        parts.auctions.on(from, &message, turn.now, turn.out);
     };
     parts.blobs.hold_frame({arrival.from, Kind::log_write, message.task},
                            {std::move(missing), std::move(handle), arrival.now.boot_time});
@@ -225,17 +223,13 @@ FrameVerdict on_log_write(Parts& parts, const Arrival& arrival, const auction::L
 // A value that nobody has any more must not keep a new voter from voting.
 FrameVerdict on_log_given(Parts& parts, const Arrival& arrival, const auction::LogGiven& message,
                           Effects& out) {
-    using auction::Auctions;
     std::vector<BlobRef> missing;
     for (const Bytes& segment : message.segments) {
         if (message.wanted.stores) add_missing_blobs(parts, segment, missing);
     }
-    if (missing.empty()) {
-        return to_auctions<auction::LogGiven, &Auctions::on_log_given>(parts, arrival, message,
-                                                                       out);
-    }
+    if (missing.empty()) return to_auctions(parts, arrival, message, out);
     auto handle = [&parts, from = arrival.from, message](bool /*has_all*/, const Turn& turn) {
-        parts.auctions.on_log_given(from, message, turn.now, turn.out);
+        parts.auctions.on(from, &message, turn.now, turn.out);
     };
     parts.blobs.hold_frame({arrival.from, Kind::log_given, message.wanted.task},
                            {std::move(missing), std::move(handle), arrival.now.boot_time});
@@ -246,17 +240,14 @@ FrameVerdict on_log_given(Parts& parts, const Arrival& arrival, const auction::L
 // even if nobody has the payload now, so that the task can still end.
 FrameVerdict on_task_record(Parts& parts, const Arrival& arrival,
                             const auction::RecordTask& message, Effects& out) {
-    using auction::Auctions;
     std::vector<BlobRef> missing;
     const auction::Record& record = message.record;
     add_missing_blobs(parts, record.spec.payload, missing);
-    if (missing.empty()) {
-        return to_auctions<auction::RecordTask, &Auctions::on_record>(parts, arrival, message, out);
-    }
+    if (missing.empty()) return to_auctions(parts, arrival, message, out);
     const bool is_offer = message.epoch == record.first_epoch() && record.home.life == 0 &&
                           record.home.generation == 1 && arrival.from == record.announcer;
     auto handle = [&parts, from = arrival.from, message, is_offer](bool has_all, const Turn& turn) {
-        if (has_all || !is_offer) parts.auctions.on_record(from, message, turn.now, turn.out);
+        if (has_all || !is_offer) parts.auctions.on(from, &message, turn.now, turn.out);
     };
     parts.blobs.hold_frame({arrival.from, Kind::record, record.id},
                            {std::move(missing), std::move(handle), arrival.now.boot_time});
@@ -266,18 +257,14 @@ FrameVerdict on_task_record(Parts& parts, const Arrival& arrival,
 // A new voter has copied a task only when it has the payload too.
 FrameVerdict on_task_copies(Parts& parts, const Arrival& arrival,
                             const auction::TasksGiven& message, Effects& out) {
-    using auction::Auctions;
     std::vector<BlobRef> missing;
     for (const auction::TaskCopy& copy : message.tasks) {
         add_missing_blobs(parts, copy.record.spec.payload, missing);
         add_missing_of_head(parts, copy.head, missing);
     }
-    if (missing.empty()) {
-        return to_auctions<auction::TasksGiven, &Auctions::on_tasks_given>(parts, arrival, message,
-                                                                           out);
-    }
+    if (missing.empty()) return to_auctions(parts, arrival, message, out);
     auto handle = [&parts, from = arrival.from, message](bool /*has_all*/, const Turn& turn) {
-        parts.auctions.on_tasks_given(from, message, turn.now, turn.out);
+        parts.auctions.on(from, &message, turn.now, turn.out);
     };
     parts.blobs.hold_frame({arrival.from, Kind::tasks_given, message.tasks.front().record.id},
                            {std::move(missing), std::move(handle), arrival.now.boot_time});
@@ -314,12 +301,11 @@ constexpr FrameRow quorum_row(std::string_view name) {
     return row<M, to_quorum<M, Handle>>(name);
 }
 
-template <class M, auto Handle>
+template <class M>
 constexpr FrameRow auction_row(std::string_view name) {
-    return row<M, to_auctions<M, Handle>>(name);
+    return row<M, to_auctions<M>>(name);
 }
 
-using auction::Auctions;
 using gossip::Gossip;
 using quorum::Quorum;
 
@@ -366,40 +352,40 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     quorum_row<quorum::NamesTold, &Quorum::on_names_told>("names_told"),
     quorum_row<quorum::EditAsked, &Quorum::on_edit_asked>("edit_asked"),
     quorum_row<quorum::EditEnded, &Quorum::on_edit_ended>("edit_ended"),
-    auction_row<auction::Cfp, &Auctions::on_cfp>("cfp"),
-    auction_row<auction::Propose, &Auctions::on_propose>("propose"),
-    auction_row<auction::Refuse, &Auctions::on_refuse>("refuse"),
-    auction_row<auction::AcceptProposal, &Auctions::on_accept_proposal>("accept_proposal"),
-    auction_row<auction::RejectProposal, &Auctions::on_reject_proposal>("reject_proposal"),
-    auction_row<auction::Agree, &Auctions::on_agree>("agree"),
-    auction_row<auction::Inform, &Auctions::on_inform>("inform"),
-    auction_row<auction::Failure, &Auctions::on_failure>("failure"),
-    auction_row<auction::Cancel, &Auctions::on_cancel>("cancel"),
+    auction_row<auction::Cfp>("cfp"),
+    auction_row<auction::Propose>("propose"),
+    auction_row<auction::Refuse>("refuse"),
+    auction_row<auction::AcceptProposal>("accept_proposal"),
+    auction_row<auction::RejectProposal>("reject_proposal"),
+    auction_row<auction::Agree>("agree"),
+    auction_row<auction::Inform>("inform"),
+    auction_row<auction::Failure>("failure"),
+    auction_row<auction::Cancel>("cancel"),
     row<auction::RecordTask, on_task_record>("record"),
-    auction_row<auction::Recorded, &Auctions::on_recorded>("recorded"),
-    auction_row<auction::Grant, &Auctions::on_grant>("grant"),
-    auction_row<auction::Granted, &Auctions::on_granted>("granted"),
-    auction_row<auction::StoreResult, &Auctions::on_store_result>("store_result"),
-    auction_row<auction::StoredResult, &Auctions::on_stored_result>("stored_result"),
-    auction_row<auction::PieceWanted, &Auctions::on_piece_wanted>("piece_wanted"),
-    auction_row<auction::Piece, &Auctions::on_piece>("piece"),
-    auction_row<auction::Renew, &Auctions::on_renew>("renew"),
-    auction_row<auction::Query, &Auctions::on_query>("query"),
-    auction_row<auction::QueryAnswer, &Auctions::on_query_answer>("query_answer"),
-    auction_row<auction::DigestNews, &Auctions::on_digest>("digest"),
-    auction_row<auction::Renewed, &Auctions::on_renewed>("renewed"),
-    auction_row<auction::Informed, &Auctions::on_informed>("informed"),
-    auction_row<auction::TasksWaiting, &Auctions::on_tasks_waiting>("tasks_waiting"),
-    auction_row<auction::QuoteWanted, &Auctions::on_quote_wanted>("quote_wanted"),
-    auction_row<auction::Quotes, &Auctions::on_quotes>("quotes"),
-    auction_row<auction::TasksWanted, &Auctions::on_tasks_wanted>("tasks_wanted"),
+    auction_row<auction::Recorded>("recorded"),
+    auction_row<auction::Grant>("grant"),
+    auction_row<auction::Granted>("granted"),
+    auction_row<auction::StoreResult>("store_result"),
+    auction_row<auction::StoredResult>("stored_result"),
+    auction_row<auction::PieceWanted>("piece_wanted"),
+    auction_row<auction::Piece>("piece"),
+    auction_row<auction::Renew>("renew"),
+    auction_row<auction::Query>("query"),
+    auction_row<auction::QueryAnswer>("query_answer"),
+    auction_row<auction::DigestNews>("digest"),
+    auction_row<auction::Renewed>("renewed"),
+    auction_row<auction::Informed>("informed"),
+    auction_row<auction::TasksWaiting>("tasks_waiting"),
+    auction_row<auction::QuoteWanted>("quote_wanted"),
+    auction_row<auction::Quotes>("quotes"),
+    auction_row<auction::TasksWanted>("tasks_wanted"),
     row<auction::TasksGiven, on_task_copies>("tasks_given"),
-    auction_row<auction::TasksEnded, &Auctions::on_tasks_ended>("tasks_ended"),
-    auction_row<auction::EndsConfirmed, &Auctions::on_ends_confirmed>("ends_confirmed"),
-    auction_row<auction::Progress, &Auctions::on_progress>("progress"),
+    auction_row<auction::TasksEnded>("tasks_ended"),
+    auction_row<auction::EndsConfirmed>("ends_confirmed"),
+    auction_row<auction::Progress>("progress"),
     row<auction::LogWrite, on_log_write>("log_write"),
-    auction_row<auction::LogWritten, &Auctions::on_log_written>("log_written"),
-    auction_row<auction::LogWanted, &Auctions::on_log_wanted>("log_wanted"),
+    auction_row<auction::LogWritten>("log_written"),
+    auction_row<auction::LogWanted>("log_wanted"),
     row<auction::LogGiven, on_log_given>("log_given"),
 });
 

@@ -214,7 +214,7 @@ void on(const Serving& request, const TaskFinishAsk& ask) {
         if (workers.fault_in_result(*award, ask.result)) {
             write_receipts(request, ask.award);
             parts.the<StepService>().prepare_end(ask.award, ask.choices, FailureTrace{}, turn);
-        } else if (parts.auctions.has_check(*award)) {
+        } else if (parts.auctions.workers().has_check(*award)) {
             write_receipts(request, ask.award);
             parts.the<StepService>().prepare_end(ask.award, ask.choices, {}, turn);
         }

@@ -43,8 +43,15 @@ class Quorum;
 }
 
 namespace starling::auction {
+class Alarms;
+class Announcer;
 class Auctions;
-}
+class Custodian;
+class Duties;
+class Offers;
+class Roster;
+class Workers;
+}  // namespace starling::auction
 
 namespace starling::node {
 

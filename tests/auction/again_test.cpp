@@ -32,7 +32,7 @@ struct Workers {
 };
 
 DeadLetter letter_of(World& world, std::size_t custodian, const TaskId& task) {
-    const Custody* custody = world.core(custodian).custody(task);
+    const Custody* custody = world.core(custodian).custodian().find(task);
     REQUIRE(custody != nullptr);
     return {custody->record, custody->highest, custody->attempts, "no database"};
 }
@@ -287,12 +287,12 @@ TEST_CASE("a dead letter keeps what was to be done, and is tried again when it i
     CHECK(letter.record.spec == spec);
     workers.mended = true;
     world.step(dan, [&](Auctions& core, Moment now, Effects& out) {
-        core.retry(letter, CallId{9000}, now, out);
+        core.offers().retry(letter, CallId{9000}, now, out);
     });
     world.run(5s);
     CHECK(workers.begun.size() == 2);
     CHECK(world.outcome(task)->ending == Ending::done);
-    CHECK(world.core(custodian).custody(task)->record.spec.payload == spec.payload);
+    CHECK(world.core(custodian).custodian().find(task)->record.spec.payload == spec.payload);
 }
 
 TEST_CASE("a dropped dead letter is gone, whoever dies meanwhile", "[auction][dead]") {
@@ -305,7 +305,7 @@ TEST_CASE("a dropped dead letter is gone, whoever dies meanwhile", "[auction][de
     workers.mended = true;
     const DeadLetter letter = letter_of(world, eve, task);
     world.step(dan, [&](Auctions& core, Moment now, Effects& out) {
-        core.drop(letter, CallId{9000}, now, out);
+        core.offers().drop(letter, CallId{9000}, now, out);
     });
     world.run(GENERATE(0us, 500us, 1ms, 2ms, 5s));
     world.crash(dan);
@@ -348,8 +348,8 @@ TEST_CASE("a replaced coordinator requeues or drops the dead letter of its succe
     const DeadLetter letter = letter_of(world, eve, task);
     const bool drops = GENERATE(false, true);
     world.step(ann, [&](Auctions& core, Moment now, Effects& out) {
-        if (drops) return core.drop(letter, CallId{9000}, now, out);
-        core.retry(letter, CallId{9000}, now, out);
+        if (drops) return core.offers().drop(letter, CallId{9000}, now, out);
+        core.offers().retry(letter, CallId{9000}, now, out);
     });
     world.run(1s);
     const auto shown = world.show(eve, task);

@@ -125,7 +125,7 @@ TEST_CASE("a dead letter keeps its long payload, on the disk alone", "[auction][
     CHECK(shown.record->spec.payload == spec.payload);
     const DeadLetter letter{*shown.record, shown.view->epoch, shown.view->attempts, "never"};
     world.step(fay, [&](Auctions& core, Moment when, Effects& out) {
-        core.retry(letter, CallId{1'000'000}, when, out);
+        core.offers().retry(letter, CallId{1'000'000}, when, out);
     });
     world.run(3s);
     CHECK(given == spec.payload);

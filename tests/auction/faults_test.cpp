@@ -292,7 +292,7 @@ TEST_CASE("nobody reports under an epoch that was awarded to another", "[auction
     const auto forged = [&](std::size_t liar) {
         world.step(ann, [&](Auctions& core, Moment now, Effects& out) {
             const Inform inform{task, world.executed[0].epoch, Bytes{9}, {}};
-            CHECK(core.on_inform(world.id(liar), inform, now, out) == Verdict::not_invited);
+            CHECK(core.on(world.id(liar), &inform, now, out) == Verdict::not_invited);
         });
     };
     forged(eve);
@@ -314,7 +314,7 @@ TEST_CASE("a repeated failure of an earlier run does not end the next one", "[au
     world.run(5ms);
     world.step(ann, [&](Auctions& core, Moment now, Effects& out) {
         const Failure old{task, world.executed[0].epoch, FailureReason::failed, false, {}, {}};
-        CHECK(core.on_failure(world.id(bob), old, now, out) == Verdict::stale);
+        CHECK(core.on(world.id(bob), &old, now, out) == Verdict::stale);
     });
     world.run(1s);
     CHECK_FALSE(world.outcome(task));

@@ -83,10 +83,10 @@ TEST_CASE("a new voter does not vote before it has copied from a quorum", "[auct
     story.drop(Kind::tasks_given, ann, dan);
     story.seat({ann, bob});
     story.seat({ann, bob, dan});
-    CHECK_FALSE(story.core(dan).votes());
+    CHECK_FALSE(story.core(dan).members().votes());
     story.crash(dan);
     story.restart(dan);
-    CHECK_FALSE(story.core(dan).votes());
+    CHECK_FALSE(story.core(dan).members().votes());
     story.crash(bob);
     const TaskId task = story.offer(ann, keyed("a"));
     story.run(2s);
@@ -96,7 +96,7 @@ TEST_CASE("a new voter does not vote before it has copied from a quorum", "[auct
     story.run(15s);
     story.crash(dan);
     story.restart(dan);
-    CHECK(story.core(dan).votes());
+    CHECK(story.core(dan).members().votes());
 }
 
 TEST_CASE("a voter that has not copied the tasks does not show that one is missing",
@@ -125,9 +125,9 @@ TEST_CASE("a copy has the highest epoch of its task", "[auction][voters]") {
     REQUIRE(story.executed.size() == 2);
     story.seat({ann, bob});
     story.seat({ann, bob, dan});
-    REQUIRE(story.core(dan).custody(task) != nullptr);
-    CHECK(story.core(dan).custody(task)->highest == story.executed.back().epoch);
-    CHECK(story.core(eve).custody(task) == nullptr);
+    REQUIRE(story.core(dan).custodian().find(task) != nullptr);
+    CHECK(story.core(dan).custodian().find(task)->highest == story.executed.back().epoch);
+    CHECK(story.core(eve).custodian().find(task) == nullptr);
 }
 
 TEST_CASE("votes of two electorates make no quorum", "[auction][voters]") {
@@ -154,8 +154,8 @@ TEST_CASE("a voter that took its seat under an older release keeps its tasks and
     story.crash(eve);
     story.disk(eve).apply(Table::meta, false, bytes_of("electorate"), Bytes{2});
     story.restart(eve);
-    CHECK(story.core(eve).votes());
-    CHECK(story.core(eve).custody(task) != nullptr);
+    CHECK(story.core(eve).members().votes());
+    CHECK(story.core(eve).custodian().find(task) != nullptr);
 }
 
 // The task is offered at `runner`.  `absent` misses its end, and returns after its retention.
@@ -166,7 +166,7 @@ void miss_the_end(Story& story, std::size_t runner, std::size_t absent) {
     story.serve(gus, "quote", 1, 1ms);
     REQUIRE(story.run_until([&] { return story.is_done(task); }, 20s));
     story.run(2 * retention);
-    REQUIRE(story.core(ann).custody(task) == nullptr);
+    REQUIRE(story.core(ann).custodian().find(task) == nullptr);
 }
 
 TEST_CASE("a finished task does not run again when a voter or its runner returns",
@@ -181,7 +181,7 @@ TEST_CASE("a finished task does not run again when a voter or its runner returns
     story.run(60s);
     CHECK(story.executed.size() == 1);
     for (const std::size_t node : {ann, bob, eve, dan}) {
-        CHECK(story.core(node).tombstones() == 0);
+        CHECK(story.core(node).custodian().tombstones().size() == 0);
         CHECK(story.core(node).gauges().auctions_open == 0);
         CHECK(story.core(node).gauges().custody_unfinished == 0);
     }
@@ -196,7 +196,7 @@ TEST_CASE("a new voter copies tombstones, and not what they cover", "[auction][v
     story.seat({ann, eve, dan});
     story.crash(ann);
     story.run(60s);
-    CHECK(story.core(dan).votes());
+    CHECK(story.core(dan).members().votes());
     CHECK(story.executed.size() == 1);
 }
 
@@ -212,17 +212,17 @@ TEST_CASE("an expired key can be offered again while its tombstone waits", "[auc
     story.run(10s);
     CHECK(story.is_done(task));
     CHECK(story.executed.size() == 2);
-    CHECK(story.core(ann).tombstones() == 0);
+    CHECK(story.core(ann).custodian().tombstones().size() == 0);
 }
 
 TEST_CASE("a vacant seat holds back no tombstone", "[auction][voters]") {
     Story story(retention);
     miss_the_end(story, ann, eve);
-    CHECK(story.core(ann).tombstones() == 1);
+    CHECK(story.core(ann).custodian().tombstones().size() == 1);
     story.choose_voters({ann, bob}, 3);
     for (const std::size_t node : {ann, bob}) story.tell_voters(node);
     story.run(5s);
-    CHECK(story.core(ann).tombstones() == 0);
+    CHECK(story.core(ann).custodian().tombstones().size() == 0);
     CHECK(story.disk(ann).tables[Table::tombstones].empty());
 }
 

@@ -27,54 +27,21 @@ struct Delivery {
 
 using Deliver = std::function<bool(const Delivery&, const Bytes&)>;
 
-// One message kind: decode it, hand it to its handler; false when it does not decode.
+// Returns false if the frame does not decode.
 template <class Message>
-std::pair<const Kind, Deliver> row(Verdict (Auctions::*handler)(const NodeId&, const Message&,
-                                                                Moment, Effects&)) {
-    return {Message::kind, [handler](const Delivery& to, const Bytes& body) {
-                const auto message = decoded<Message>(to.decoder, body);
-                if (message) (to.core.*handler)(to.from, *message, to.now, to.out);
-                return message.has_value();
-            }};
+bool deliver_as(const Delivery& to, const Bytes& body) {
+    const auto message = decoded<Message>(to.decoder, body);
+    if (message) to.core.on(to.from, &*message, to.now, to.out);
+    return message.has_value();
+}
+
+template <class... Messages>
+std::map<Kind, Deliver> deliveries_of(const PointerToOneOf<Messages...>& /*frame*/) {
+    return {{Messages::kind, deliver_as<Messages>}...};
 }
 
 const std::map<Kind, Deliver>& deliveries() {
-    static const std::map<Kind, Deliver> table = {
-        row(&Auctions::on_cfp),
-        row(&Auctions::on_quote_wanted),
-        row(&Auctions::on_quotes),
-        row(&Auctions::on_propose),
-        row(&Auctions::on_refuse),
-        row(&Auctions::on_accept_proposal),
-        row(&Auctions::on_reject_proposal),
-        row(&Auctions::on_agree),
-        row(&Auctions::on_inform),
-        row(&Auctions::on_failure),
-        row(&Auctions::on_cancel),
-        row(&Auctions::on_record),
-        row(&Auctions::on_recorded),
-        row(&Auctions::on_grant),
-        row(&Auctions::on_granted),
-        row(&Auctions::on_store_result),
-        row(&Auctions::on_stored_result),
-        row(&Auctions::on_piece_wanted),
-        row(&Auctions::on_piece),
-        row(&Auctions::on_renew),
-        row(&Auctions::on_renewed),
-        row(&Auctions::on_query),
-        row(&Auctions::on_query_answer),
-        row(&Auctions::on_digest),
-        row(&Auctions::on_informed),
-        row(&Auctions::on_progress),
-        row(&Auctions::on_tasks_wanted),
-        row(&Auctions::on_tasks_given),
-        row(&Auctions::on_tasks_ended),
-        row(&Auctions::on_ends_confirmed),
-        row(&Auctions::on_log_write),
-        row(&Auctions::on_log_written),
-        row(&Auctions::on_log_wanted),
-        row(&Auctions::on_log_given),
-    };
+    static const std::map<Kind, Deliver> table = deliveries_of(AnyFrame{});
     return table;
 }
 
@@ -296,18 +263,18 @@ void World::deliver(std::size_t from, std::size_t to, Kind kind, const Bytes& bo
 
 void World::collect(std::size_t node) {
     Auctions& core = *hosts_[node].core;
-    for (const Acknowledged& each : core.take_acknowledged()) {
+    for (const Acknowledged& each : core.offers().take_acknowledged()) {
         answers.push_back(each);
         if (each.verdict == AckVerdict::recorded) acknowledged_.insert(each.task);
     }
-    for (Finished& each : core.take_finished()) finished.push_back(std::move(each));
-    for (CancelAnswer& each : core.take_cancelled()) cancelled.push_back(std::move(each));
-    for (const Settled& each : core.take_settled()) settled.push_back(each);
-    for (const Awarded& each : core.take_awarded()) awarded.push_back(each);
-    for (Shown& each : core.take_shown()) shown_[each.call.value] = std::move(each);
-    for (Listed& each : core.take_listed()) listed_[each.call.value] = std::move(each);
-    for (const Stopped& each : core.take_stopped()) stopped.push_back(each);
-    for (const Assignment& each : core.take_assignments()) start_worker(node, each);
+    for (Finished& each : core.offers().take_finished()) finished.push_back(std::move(each));
+    for (CancelAnswer& each : core.offers().take_cancelled()) cancelled.push_back(std::move(each));
+    for (const Settled& each : core.workers().take_settled()) settled.push_back(each);
+    for (const Awarded& each : core.offers().take_awarded()) awarded.push_back(each);
+    for (Shown& each : core.offers().take_shown()) shown_[each.call.value] = std::move(each);
+    for (Listed& each : core.offers().take_listed()) listed_[each.call.value] = std::move(each);
+    for (const Stopped& each : core.workers().take_stopped()) stopped.push_back(each);
+    for (const Assignment& each : core.workers().take_assignments()) start_worker(node, each);
 }
 
 void World::start_worker(std::size_t node, const Assignment& assignment) {
@@ -328,13 +295,14 @@ void World::start_worker(std::size_t node, const Assignment& assignment) {
 void World::finish(std::size_t node, const Assignment& assignment, Bytes result) {
     step(node, [&](Auctions& core, Moment when, Effects& out) {
         const Award award{assignment.record.id, assignment.epoch};
-        core.finish(award, std::move(result), Afterwards::waits, when, out);
+        core.workers().finish(award, std::move(result), Afterwards::waits, when, out);
     });
 }
 
 void World::fail(std::size_t node, const Assignment& assignment, const Fault& fault) {
     step(node, [&](Auctions& core, Moment when, Effects& out) {
-        core.fail({assignment.record.id, assignment.epoch}, fault, Afterwards::waits, when, out);
+        core.workers().fail({assignment.record.id, assignment.epoch}, fault, Afterwards::waits,
+                            when, out);
     });
 }
 
@@ -361,7 +329,7 @@ void World::serve(std::size_t node, const std::string& skill, std::size_t count,
         const std::uint64_t worker = ++workers_;
         hosts_[node].workers[worker] = skill;
         step(node, [&](Auctions& core, Moment when, Effects& out) {
-            core.worker_waiting(skill, WorkerId{worker}, when, out);
+            core.workers().worker_waiting(skill, WorkerId{worker}, when, out);
         });
     }
 }
@@ -370,15 +338,16 @@ void World::stop_serving(std::size_t node) {
     hosts_[node].serves.clear();
     for (const auto& [worker, skill] : std::exchange(hosts_[node].workers, {})) {
         const WorkerId id{worker};
-        step(node,
-             [&](Auctions& core, Moment when, Effects& out) { core.worker_gone(id, when, out); });
+        step(node, [&](Auctions& core, Moment when, Effects& out) {
+            core.workers().worker_gone(id, when, out);
+        });
     }
 }
 
 TaskId World::offer(std::size_t node, const TaskSpec& spec) {
     TaskId task;
     step(node, [&](Auctions& core, Moment when, Effects& out) {
-        const Offered offered = core.offer(spec, CallId{++calls_}, when, out);
+        const Offered offered = core.offers().offer(spec, CallId{++calls_}, when, out);
         STARLING_ASSERT(offered.verdict == OfferVerdict::taken);
         task = offered.task;
     });
@@ -387,13 +356,13 @@ TaskId World::offer(std::size_t node, const TaskSpec& spec) {
 
 void World::wait(std::size_t node, const TaskId& task) {
     step(node, [&](Auctions& core, Moment when, Effects& out) {
-        core.wait(CallId{++calls_}, task, when, out);
+        core.offers().wait(CallId{++calls_}, task, when, out);
     });
 }
 
 void World::cancel(std::size_t node, const TaskId& task) {
     step(node, [&](Auctions& core, Moment when, Effects& out) {
-        core.cancel({CallId{++calls_}, {}}, task, when, out);
+        core.offers().cancel({CallId{++calls_}, {}}, task, when, out);
     });
 }
 
@@ -404,7 +373,7 @@ std::optional<TaskView> World::show(std::size_t node, const TaskId& task) {
 Shown World::ask(std::size_t node, const TaskId& task) {
     const std::uint64_t call = ++calls_;
     step(node, [&](Auctions& core, Moment when, Effects& out) {
-        core.show(CallId{call}, task, when, out);
+        core.offers().show(CallId{call}, task, when, out);
     });
     run_until([&] { return shown_.contains(call); }, 3s);
     return shown_[call];
@@ -413,7 +382,7 @@ Shown World::ask(std::size_t node, const TaskId& task) {
 Listed World::list(std::size_t node, const ListRequest& request) {
     const std::uint64_t call = ++calls_;
     step(node, [&](Auctions& core, Moment when, Effects& out) {
-        core.list(CallId{call}, request, when, out);
+        core.offers().list(CallId{call}, request, when, out);
     });
     run_until([&] { return listed_.contains(call); }, 3s);
     return listed_[call];

@@ -204,7 +204,7 @@ void World::declare_alive(std::size_t node) {
 std::optional<Outcome> World::outcome(const TaskId& task) const {
     for (const Host& host : hosts_) {
         if (!host.core) continue;
-        const Custody* custody = host.core->custody(task);
+        const Custody* custody = host.core->custodian().find(task);
         if (custody == nullptr || !custody->accepted) continue;
         Outcome outcome = custody->held->outcome;
         if (custody->contents && custody->contents->is_result) {
@@ -217,7 +217,7 @@ std::optional<Outcome> World::outcome(const TaskId& task) const {
 }
 
 std::size_t World::remembered(std::size_t node, const TaskId& task) const {
-    const Custody* custody = hosts_[node].core->custody(task);
+    const Custody* custody = hosts_[node].core->custodian().find(task);
     if (custody == nullptr) return 0;
     const std::size_t result = custody->held ? custody->held->outcome.result.capacity() : 0;
     return result + custody->record.spec.payload.capacity();
@@ -227,7 +227,7 @@ std::size_t World::accepted_count(const TaskId& task) const {
     std::set<Epoch> origins;
     for (const Host& host : hosts_) {
         if (!host.core) continue;
-        const Custody* custody = host.core->custody(task);
+        const Custody* custody = host.core->custodian().find(task);
         if (custody != nullptr && custody->accepted) origins.insert(custody->held->outcome.origin);
     }
     const auto found = accepted_.find(task.prefix());
@@ -248,7 +248,8 @@ std::string World::describe(const TaskId& task) const {
     };
     std::string text;
     for (std::size_t node = 0; node < hosts_.size(); ++node) {
-        const Custody* custody = hosts_[node].core ? hosts_[node].core->custody(task) : nullptr;
+        const Custody* custody =
+            hosts_[node].core ? hosts_[node].core->custodian().find(task) : nullptr;
         if (custody == nullptr) continue;
         const Record& record = custody->record;
         text += "\n  at " + std::to_string(node) + " key '" + record.spec.key + "' generation " +

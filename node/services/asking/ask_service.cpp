@@ -223,7 +223,7 @@ void AskService::end_declined_parts(Asking& asking, BootTime now) {
 }
 
 std::optional<auction::TaskView> AskService::view_of(const Part& part, BootTime now) const {
-    return part.task ? auctions_.running_view(*part.task, now) : std::nullopt;
+    return part.task ? announcer_.view(*part.task, now) : std::nullopt;
 }
 
 std::size_t AskService::shortage(const Asking& asking, BootTime now) const {

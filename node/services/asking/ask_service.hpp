@@ -42,7 +42,9 @@ public:
     static constexpr std::size_t answers_bytes_max = 4 * 1024 * 1024;  // of one ask_all
 
     explicit AskService(const Cores& cores)
-        : auctions_(cores.auctions), calls_(cores.calls), decisions_(cores.decisions) {}
+        : announcer_(cores.auctions.announcer()),
+          calls_(cores.calls),
+          decisions_(cores.decisions) {}
 
     // `allowed` is the budget that the parent task can pass on; empty: it sets no limit.
     void on(CallId call, const OneAnswerAsk& ask, std::optional<Duration> allowed,
@@ -111,7 +113,7 @@ private:
     // Ends the calls of the ask, and destroys it. Without `cancels`, its tasks run to their end.
     void close(Asking& asking, bool cancels);
 
-    const auction::Auctions& auctions_;
+    const auction::Announcer& announcer_;
     ServiceCalls& calls_;
     DecisionMetrics& decisions_;
     std::map<CallId, Asking> asks_;

@@ -41,7 +41,7 @@ void HeldTasks::on_tick(const Turn& turn) {
 void HeldTasks::on_held(const TaskId& task, const Turn& turn) {
     using auction::WaitReason;
     release(task);
-    const auction::Work* work = auctions_.work_of(task);
+    const auction::Work* work = auctions_.announcer().work_of(task);
     if (work == nullptr || !work->awaits_permit()) return;
     const std::string& skill = work->record.spec.skill;
     if (permits_.is_paused(skill)) {
@@ -49,7 +49,7 @@ void HeldTasks::on_held(const TaskId& task, const Turn& turn) {
     }
     const SkillLimits* rules = rules_.policy().limits_of(skill);
     if (rules == nullptr) return;  // on_skill_changed() follows
-    if (!auctions_.has_workers(skill)) {
+    if (!auctions_.digests().anybody(skill)) {
         return auctions_.set_permit(task, auction::Permit::waived, turn.now, turn.out);  // I1
     }
     const std::uint64_t lane = rules->lane_of(work->record.spec.payload);
@@ -79,7 +79,7 @@ void HeldTasks::on_verdict(const Permits::ReservationNews& news, const Turn& tur
 }
 
 void HeldTasks::check(const TaskId& task, const Turn& turn) {
-    const auto view = auctions_.running_view(task, turn.now.boot_time);
+    const auto view = auctions_.announcer().view(task, turn.now.boot_time);
     // A distant worker's bid arrives after its round, and must still find the reservation.
     const bool expects_bid = view && view->reason == auction::WaitReason::no_bid &&
                              tickets_.at(task).check_after < permit_renewal;

@@ -63,7 +63,10 @@ bool AgentsTold::decode(Reader& in, AgentsTold& told) {
 }
 
 AgentService::AgentService(const Cores& cores)
-    : gossip_(cores.gossip), auctions_(cores.auctions), rules_(cores.rules), level_(cores.level) {
+    : gossip_(cores.gossip),
+      roster_(cores.auctions.workers().roster()),
+      rules_(cores.rules),
+      level_(cores.level) {
     cores.decisions.activity().list_presence_with([this](auto& all) { list_presence(all); });
 }
 
@@ -72,8 +75,7 @@ void AgentService::list_presence(std::vector<AgentPresence>& all) const {
     for (const auto& [call, attached] : attached_) {
         all.push_back({attached.agent, attached.session, 0, 0, attached.is_handler});
         if (attached.skills.empty()) continue;
-        const auto* worker =
-            auctions_.roster().find(attached.skills.front(), auction::AgentId{call.value});
+        const auto* worker = roster_.find(attached.skills.front(), auction::AgentId{call.value});
         if (worker == nullptr) continue;
         all.back().slots = worker->slots.total;
         all.back().busy = worker->slots.running;
@@ -106,7 +108,7 @@ void AgentService::add_workers(AttachedAgent& agent, CallId call, const Attached
         return name == nullptr ? std::string() : *name;
     };
     for (const std::string& skill : std::set(attached.skills.begin(), attached.skills.end())) {
-        const auto* worker = auctions_.roster().find(skill, auction::AgentId{call.value});
+        const auto* worker = roster_.find(skill, auction::AgentId{call.value});
         if (worker == nullptr) continue;
         const auction::Profile& profile = worker->profile;
         const auto& fixed = profile.fixed_bid;

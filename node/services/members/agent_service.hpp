@@ -113,7 +113,7 @@ private:
     [[nodiscard]] static AgentPage page_of(const Survey& survey);
 
     const gossip::Gossip& gossip_;
-    const auction::Auctions& auctions_;
+    const auction::Roster& roster_;
     const StandingRules& rules_;
     const MeshLevel& level_;
     std::map<CallId, Attached> attached_;

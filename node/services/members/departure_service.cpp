@@ -181,7 +181,7 @@ void DepartureService::hand_over_vote(const Turn& turn) {
         has_handed_values_ = are_values_held();
     }
     const bool has_seat = quorum_.registers().electorate().seat_of(gossip_.id()) != nullptr;
-    const bool is_free = !has_seat && !auctions_.keeps_local_tasks();
+    const bool is_free = !has_seat && !auctions_.custodian().keeps_local_tasks();
     if (is_free && has_handed_values_) {
         stage_ = Stage::work;
         draining_ = calls_.ask(DrainAsk{}, [this](const Result<Done>&, const Turn& at) {

@@ -93,7 +93,7 @@ PoolUse StorageService::open_tasks() const {
 }
 
 PoolUse StorageService::dead_letters() const {
-    const auction::DeadLetterOrder& dead = auctions_.dead_letters();
+    const auction::DeadLetterOrder& dead = auctions_.custodian().dead_letters();
     PoolUse pool{"dead_letters", dead.size(), rules_.policy().storage().dead_letters,
                  "requeue or drop dead letters, or raise storage.dead_letters in the policy", true};
     for (const auto& [skill, count] : dead.counts()) pool.add_user(skill, count);
@@ -101,7 +101,7 @@ PoolUse StorageService::dead_letters() const {
 }
 
 PoolUse StorageService::finished_tasks() const {
-    const auction::FinishedUse use = auctions_.finished_use();
+    const auction::FinishedUse use = auctions_.custodian().finished_use();
     PoolUse pool{"finished_tasks", use.tasks.size(), rules_.policy().storage().finished_tasks,
                  "raise storage.finished_tasks in the policy, or shorten a skill's keep", true};
     for (const auto& [skill, tasks] : use.tasks.skills()) pool.add_user(skill, tasks.size());
@@ -110,14 +110,14 @@ PoolUse StorageService::finished_tasks() const {
 }
 
 PoolUse StorageService::results() const {
-    const auction::FinishedUse use = auctions_.finished_use();
+    const auction::FinishedUse use = auctions_.custodian().finished_use();
     return with_losses({"results", use.result_bytes, rules_.policy().storage().results,
                         "raise storage.results in the policy, or shorten a skill's keep"},
                        use.evicted.results, "results of tasks before their time");
 }
 
 PoolUse StorageService::steps() const {
-    const auction::FinishedUse use = auctions_.finished_use();
+    const auction::FinishedUse use = auctions_.custodian().finished_use();
     return with_losses({"steps", use.step_bytes, rules_.policy().storage().steps,
                         "raise storage.steps in the policy, or drop dead letters"},
                        use.evicted.step_logs, "step logs of finished tasks before their time");

@@ -49,10 +49,10 @@ std::optional<Error> add_emitted(RunOutput& output, const EmittedChunk& chunk,
 }  // namespace
 
 EmitService::EmitService(const Cores& cores)
-    : auctions_(cores.auctions), level_(cores.level), gossip_(cores.gossip) {
+    : workers_(cores.auctions.workers()), level_(cores.level), gossip_(cores.gossip) {
     cores.hooks.output_of = [this](const TaskId& task) {
         const auto run = runs_.find(task);
-        const bool is_current = run != runs_.end() && auctions_.log_of(run->second.award);
+        const bool is_current = run != runs_.end() && workers_.log_of(run->second.award);
         return is_current ? run->second.output.output().mark().bytes() : Bytes();
     };
 }
@@ -60,8 +60,8 @@ EmitService::EmitService(const Cores& cores)
 // ------------------------------------------------------------------------------------------- runs
 
 EmitService::Run* EmitService::run_of(const auction::Award& award, const Turn& turn) {
-    const auto closing = auctions_.closing_logs().state_of(award);
-    const auto log = closing ? std::optional(closing->log) : auctions_.log_of(award);
+    const auto closing = workers_.closing_logs().state_of(award);
+    const auto log = closing ? std::optional(closing->log) : workers_.log_of(award);
     if (!log) return nullptr;
     const auto found = runs_.find(award.task);
     if (found != runs_.end() && found->second.award == award) return &found->second;
@@ -76,12 +76,12 @@ EmitService::Run* EmitService::run_with_output(const Award& named, const Turn& t
     const auto award = award_of(named);
     if (!award) return nullptr;
     if (wishes_.contains(award->task)) changed_.insert(award->task);
-    if (auctions_.closing_logs().state_of(*award)) {  // I3. Its choices no longer void chunks.
+    if (workers_.closing_logs().state_of(*award)) {  // I3. Its choices no longer void chunks.
         const auto run = runs_.find(award->task);
         if (run != runs_.end()) write(run->second, turn);
         return nullptr;
     }
-    const bool has_log = auctions_.log_of(*award).value_or(nullptr) != nullptr;
+    const bool has_log = workers_.log_of(*award).value_or(nullptr) != nullptr;
     const bool may_have = has_log || runs_.contains(award->task) || wishes_.contains(award->task);
     return may_have ? run_of(*award, turn) : nullptr;
 }
@@ -95,8 +95,8 @@ void EmitService::on(CallId call, const EmitAsk& ask, const Turn& turn) {
 EmitReport EmitService::take(const Emission& emission, const Turn& turn) {
     const auto award = award_of(emission.award);
     if (!award) return {false, award.error()};
-    const auto live = auctions_.follow_run(*award);
-    const auto state = live ? live : auctions_.closing_logs().state_of(*award);
+    const auto live = workers_.follow_run(*award);
+    const auto state = live ? live : workers_.closing_logs().state_of(*award);
     if (!state) return {};
     if (auto fault = level_.refusal(level_14, gossip_)) return {true, std::move(fault)};
     if (state->record->spec.key.empty() || state->record->spec.local_key) {
@@ -115,7 +115,7 @@ EmitReport EmitService::take(const Emission& emission, const Turn& turn) {
         if (!run.report.error) run.report.error = add_emitted(run.output, chunk, around);
     }
     run.output.move_restarted();
-    auctions_.note_activity(*award);
+    workers_.note_activity(*award);
     changed_.insert(award->task);
     if (run.output.unwritten_bytes() > limits::value_bytes) write(run, turn);
     return live ? run.report : EmitReport{};
@@ -125,23 +125,23 @@ void EmitService::write(Run& run, const Turn& turn) {
     run.written = turn.now.boot_time;
     if (run.output.unwritten_bytes() == 0) return;
     // The auctions refuse the result of a followed run that could not write.
-    const bool is_live = auctions_.follow_run(run.award).has_value();
-    if (!is_live && !auctions_.closing_logs().state_of(run.award)) return;
+    const bool is_live = workers_.follow_run(run.award).has_value();
+    if (!is_live && !workers_.closing_logs().state_of(run.award)) return;
     auto entries = run.output.take_unwritten(wall_ms(turn.now.wall), level_.current() >= level_15);
     for (auction::LogEntry& entry : entries) {
         if (!is_live) {
-            auctions_.closing_logs().add(run.award, std::move(entry));
+            workers_.closing_logs().add(run.award, std::move(entry));
             continue;
         }
-        auctions_.write_log(run.award,
-                            {.position = {}, .entry = std::move(entry), .is_progress = false},
-                            run.written);
+        workers_.write_log(run.award,
+                           {.position = {}, .entry = std::move(entry), .is_progress = false},
+                           run.written);
     }
 }
 
 // I3
 void EmitService::write_stopped(const Turn& turn) {
-    for (const auction::Award& award : auctions_.closing_logs().open_awards()) {
+    for (const auction::Award& award : workers_.closing_logs().open_awards()) {
         const auto run = runs_.find(award.task);
         if (run == runs_.end() || run->second.award != award) continue;
         if (!std::exchange(run->second.is_closing, true)) write(run->second, turn);
@@ -152,10 +152,10 @@ void EmitService::sweep(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     sweeps_at_ = now + runs_swept_every;
     std::erase_if(runs_, [&](const auto& each) {
-        return each.second.is_over && !auctions_.closing_logs().state_of(each.second.award);
+        return each.second.is_over && !workers_.closing_logs().state_of(each.second.award);
     });
     for (auto& [task, run] : runs_) {
-        run.is_over = !auctions_.log_of(run.award);
+        run.is_over = !workers_.log_of(run.award);
         if (run.is_over) changed_.insert(task);
         // The interval grows, so that a long run does not push its steps out of `task show`.
         const Duration interval = std::max(output_written_after, (now - run.began) / 8);
@@ -182,7 +182,7 @@ std::optional<OutputSlice> EmitService::slice_for(const OutputWish& wish) {
     if (run == runs_.end()) return wish.at_once ? std::optional(slice) : std::nullopt;
     const Output& output = run->second.output.output();
     slice.has_run = true;
-    slice.is_over = !auctions_.log_of(run->second.award);
+    slice.is_over = !workers_.log_of(run->second.award);
     if (output.mark() == wish.after && !slice.is_over && !wish.at_once) return std::nullopt;
     const std::size_t first =
         output.has(wish.after) ? wish.after.count : std::min(wish.after.count, output.last_cut());

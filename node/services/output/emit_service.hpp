@@ -75,7 +75,7 @@ private:
     void write_stopped(const Turn& turn);
     void sweep(const Turn& turn);
 
-    auction::Auctions& auctions_;
+    auction::Workers& workers_;
     const MeshLevel& level_;
     const gossip::Gossip& gossip_;
     std::map<TaskId, Run> runs_;

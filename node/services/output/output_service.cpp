@@ -38,7 +38,10 @@ std::optional<Error> error_at_end(const OutputPlace& place) {
 }  // namespace
 
 OutputService::OutputService(const Cores& cores)
-    : auctions_(cores.auctions), quorum_(cores.quorum), calls_(cores.calls), level_(cores.level) {}
+    : tasks_(cores.auctions.offers()),
+      quorum_(cores.quorum),
+      calls_(cores.calls),
+      level_(cores.level) {}
 
 bool OutputService::has_quorum() const {
     return quorum_.registers().reachable() >= quorum_.registers().needed();
@@ -131,7 +134,7 @@ void OutputService::on_place(std::uint64_t number, const Result<OutputPlace>& pl
     } else if (place->segments > 0 &&
                (is_done || (!task.is_live && place->hash != task.log_hash))) {
         const auction::LogTip tip{.segments = place->segments, .hash = place->hash};
-        reads_[auctions_.read_last_steps(place->task, tip, tip.segments)] = number;
+        reads_[tasks_.read_last_steps(place->task, tip, tip.segments)] = number;
         return timers_.set(number, now);
     } else {
         on_log(task, {});
@@ -254,7 +257,7 @@ void OutputService::advance(std::uint64_t number, Followed& task, const Turn& tu
 void OutputService::on_tick(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     std::erase_if(reads_, [&](const auto& read) {
-        const auto log = auctions_.take_steps_read(read.first);
+        const auto log = tasks_.take_steps_read(read.first);
         if (!log) return false;
         on_log(followed_[read.second], *log);
         end_look(read.second, now);

@@ -88,7 +88,7 @@ private:
                                                        const Waiter& waiter, const Turn& turn);
     [[nodiscard]] bool has_quorum() const;
 
-    auction::Auctions& auctions_;
+    auction::Offers& tasks_;
     const quorum::Quorum& quorum_;
     ServiceCalls& calls_;
     const MeshLevel& level_;

@@ -17,14 +17,14 @@ constexpr int owners_checked_per_turn = 256;
 }  // namespace
 
 Owners::Owners(const Cores& cores, Visit visit)
-    : auctions_(cores.auctions),
+    : duties_(cores.auctions.duties()),
       store_(cores.store),
       calls_(cores.calls),
       visit_(std::move(visit)) {}
 
 void Owners::add(const Possession& owned, BootTime now) {
     owned_[owned.task].insert(owned);
-    auctions_.watch_end(owned.task, true);
+    duties_.alarms().watch_end(owned.task, true);
     looks_.bring_forward(owned.task, now + owner_checked_soon);  // it may have ended before
 }
 
@@ -33,7 +33,7 @@ void Owners::remove(const Possession& owned) {
     if (owner == owned_.end()) return;
     owner->second.erase(owned);
     if (!owner->second.empty()) return;
-    auctions_.watch_end(owned.task, false);
+    duties_.alarms().watch_end(owned.task, false);
     looks_.clear(owned.task);
     owned_.erase(owner);
 }
@@ -54,14 +54,15 @@ void Owners::look(const TaskId& task, const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     if (!store_.has_caught_up()) return looks_.set(task, now + owner_checked_soon);
     looks_.set(task, now + owner_checked_every);
-    if (!auctions_.votes()) return;
-    if (auctions_.has_ended({task}).has_value()) return visit_all(task, false, turn);
+    if (!duties_.votes()) return;
+    if (duties_.custodian().subtasks().has_ended({task}).has_value())
+        return visit_all(task, false, turn);
     calls_.ask(TaskPeekAsk{task}, [this, task](const Result<TaskInfo>& shown, const Turn& later) {
         const bool is_missing = !shown && shown.error().code == ErrorCode::not_found;  // I2
         if (is_missing || (shown && shown->state == TaskState::done)) {
             return visit_all(task, true, later);
         }
-        if (shown) auctions_.copy_task(task, later.now, later.out);
+        if (shown) duties_.copy_task(task, later.now, later.out);
     });
 }
 
@@ -76,10 +77,11 @@ void Owners::visit_all(const TaskId& task, bool is_gone, const Turn& turn) {
 }
 
 OwnerState Owners::owner_of(const Possession& owned) const {
-    OwnerState owner{auctions_.has_ended({owned.task, owned.life}).value_or(false), false,
-                     UINT32_MAX};
-    owner.is_final = owner.has_ended && auctions_.is_archived(owned.task);
-    const auction::Custody* task = auctions_.custody(owned.task);
+    OwnerState owner{
+        duties_.custodian().subtasks().has_ended({owned.task, owned.life}).value_or(false), false,
+        UINT32_MAX};
+    owner.is_final = owner.has_ended && duties_.custodian().archive().contains(owned.task);
+    const auction::Custody* task = duties_.custodian().find(owned.task);
     if (!owner.has_ended || task == nullptr || !task->accepted || !task->held) return owner;
     const auction::Outcome& outcome = task->held->outcome;
     owner.is_final = outcome.ending != auction::Ending::dead || outcome.dropped;

@@ -76,7 +76,7 @@ private:
     void visit_all(const TaskId& task, bool is_gone, const Turn& turn);
     [[nodiscard]] OwnerState owner_of(const Possession& owned) const;
 
-    auction::Auctions& auctions_;
+    auction::Duties& duties_;
     const crdt::Store& store_;
     ServiceCalls& calls_;
     Visit visit_;

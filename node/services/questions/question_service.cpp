@@ -60,7 +60,7 @@ QuestionService::QuestionService(const Cores& cores)
     : setup_(cores.setup),
       store_(cores.store),
       quorum_(cores.quorum),
-      auctions_(cores.auctions),
+      alarms_(cores.auctions.duties().alarms()),
       rules_(cores.rules),
       level_(cores.level),
       calls_(cores.calls),

@@ -84,7 +84,7 @@ private:
     const Setup& setup_;
     crdt::Store& store_;
     const quorum::Quorum& quorum_;
-    auction::Auctions& auctions_;
+    auction::Alarms& alarms_;
     const StandingRules& rules_;
     const MeshLevel& level_;
     ServiceCalls& calls_;

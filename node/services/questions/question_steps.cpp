@@ -32,7 +32,7 @@ void QuestionService::on_record(const StrictRecord& stored, bool is_live, const 
     if (!is_open) {
         if (!sweep_at_) sweep_at_ = now + QuestionIndex::least_retention;
         drafts_.remove_own(id, turn);
-        auctions_.notify(auction::topic_of_question(id), now);  // a task may be suspended on it
+        alarms_.notify(auction::topic_of_question(id), now);  // a task may be suspended on it
         const auto wait = waits_.lower_bound({id, CallId{}});
         if (wait == waits_.end() || wait->first != id) return;
         return end_waits(id, shown(std::move(*record), turn), turn);

@@ -101,7 +101,7 @@ void RecoveryService::salvage_own_votes(Effects& out) {
     if (const quorum::Acceptor* acceptor = quorum_.registers().acceptor()) {
         acceptor->store_all(votes);
     }
-    auctions_.store_keyed(ticked_, votes);
+    auctions_.custodian().store_keyed(ticked_, votes);
     Salvage::Pass pass{.is_own = true};
     for (const Stored& each : votes.stored()) {
         salvage_.add(pass, each.table, votes.view(each.key), votes.view(each.value), out);
@@ -129,7 +129,7 @@ void RecoveryService::on_call_ended(CallId call) {
 
 bool RecoveryService::can_vote() const {
     const quorum::Acceptor* acceptor = quorum_.registers().acceptor();
-    return acceptor != nullptr && !acceptor->is_damaged() && auctions_.votes();
+    return acceptor != nullptr && !acceptor->is_damaged() && auctions_.members().votes();
 }
 
 bool RecoveryService::is_forced() const {

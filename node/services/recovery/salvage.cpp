@@ -73,7 +73,7 @@ bool Salvage::merge_task(Pass& pass, ByteView key, ByteView value) {
     auto task = auction::SalvagedTask::of(pass.task_record, value);
     if (!task) return false;
     const TaskId id = task->copy.record.id;
-    if (!pass.is_own && !auctions_.is_behind(*task)) return false;  // I2
+    if (!pass.is_own && !auctions_.custodian().is_behind(*task)) return false;  // I2
     if (const auto known = tasks_.tasks.find(id); known != tasks_.tasks.end()) {
         if (!task->is_ahead_of(known->second.copy)) return false;
         lacking_.erase(contents_key_of(known->second));

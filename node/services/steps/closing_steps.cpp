@@ -9,7 +9,7 @@
 namespace starling::node {
 
 ClosingSteps::ClosingSteps(const Cores& cores)
-    : logs_(cores.auctions.closing_logs()), blobs_(cores.blobs) {}
+    : logs_(cores.auctions.workers().closing_logs()), blobs_(cores.blobs) {}
 
 void ClosingSteps::keep(RunSteps run, const Turn& turn) {
     if (!logs_.state_of(run.award)) return;

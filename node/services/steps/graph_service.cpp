@@ -13,8 +13,8 @@ namespace starling::node {
 // ----------------------------------------------------------------------------------- predecessors
 
 bool GraphService::is_here_with_key(const TaskId& task) const {
-    const auction::Custody* kept = auctions_.custody(task);
-    const auction::Work* work = auctions_.work_of(task);
+    const auction::Custody* kept = auctions_.custodian().find(task);
+    const auction::Work* work = auctions_.announcer().work_of(task);
     return auctions_.is_on_disk_with_key(task) ||
            (kept != nullptr && !kept->record.spec.key.empty()) ||
            (work != nullptr && !work->record.spec.key.empty());

@@ -75,7 +75,8 @@ void describe_owned(auction::Wait& wait, const TaskWait& request, std::string id
 }
 
 OwnedWaits::OwnedWaits(const Cores& cores)
-    : auctions_(cores.auctions),
+    : workers_(cores.auctions.workers()),
+      custodian_(cores.auctions.custodian()),
       calls_(cores.calls),
       gossip_(cores.gossip),
       level_(cores.level),
@@ -89,7 +90,7 @@ OwnedWaits::OwnedWaits(const Cores& cores)
 
 // A run may have continued under a later epoch.
 OwningRun OwnedWaits::run_of(const RunSteps& run) {
-    const auto state = auctions_.follow_run(run.award);
+    const auto state = workers_.follow_run(run.award);
     return {run.award.task, state ? state->epoch.round : run.epoch.round};
 }
 
@@ -177,7 +178,7 @@ void OwnedWaits::pursue(const RunSteps& run, const NamedStep& step, const Starte
 
 void OwnedWaits::join(const RunSteps& run, const auction::Wait& wait, const OwnedThen& then,
                       const Turn& turn) {
-    const auto state = auctions_.follow_run(run.award);
+    const auto state = workers_.follow_run(run.award);
     const auto above = state ? auction::lineage_of(state->record->spec) : std::vector<TaskId>();
     locks_.join(wait.subject, lock_request(wait, run_of(run)), above, then, turn);
 }
@@ -272,7 +273,7 @@ bool OwnedWaits::visit(const Possession& owned, OwnerState owner, const Turn& tu
     if (owned.kind == Owned::order) return orders_.visit(owned, owner, turn);
     if (owned.kind == Owned::vote) return votes_.visit(owned, owner, turn);
     if (owned.kind == Owned::reservation) return holds_.visit(owned, owner, turn);
-    const bool was_requeued = auctions_.has_unfinished(owned.task);
+    const bool was_requeued = custodian_.has_unfinished(owned.task);
     if (!owner.has_ended || was_requeued || !locks_.is_held_by(owned, turn)) {
         return locks_.visit(owned, owner, turn);
     }

@@ -73,7 +73,8 @@ private:
     [[nodiscard]] OwnedThen as_probed(const auction::Wait& wait, Started then);
     bool visit(const Possession& owned, OwnerState owner, const Turn& turn);
 
-    auction::Auctions& auctions_;
+    auction::Workers& workers_;
+    const auction::Custodian& custodian_;
     ServiceCalls& calls_;
     const gossip::Gossip& gossip_;
     const MeshLevel& level_;

@@ -43,7 +43,7 @@ Error error_for_doubt(const std::string& key, const Receipt& call, const Receipt
 }  // namespace
 
 StepReceipts::StepReceipts(const Cores& cores)
-    : auctions_(cores.auctions),
+    : workers_(cores.auctions.workers()),
       level_(cores.level),
       node_(cores.setup.key.id().hex().substr(0, receipt_node_digits)),
       here_(cores.store) {
@@ -55,7 +55,7 @@ StepReceipts::StepReceipts(const Cores& cores)
 // The task decides, and not the epoch in a step's context, because a run can get a new award.
 StepReceipts::Run* StepReceipts::run_of(const TaskId& task) {
     if (level_.current() < level_15) return nullptr;
-    const auto local = auctions_.durable_run_of(task);
+    const auto local = workers_.durable_run_of(task);
     if (!local) return nullptr;
     const auto known = runs_.find(task);
     if (known != runs_.end() && known->second.award == local->award) return &known->second;
@@ -203,7 +203,7 @@ Error StepReceipts::stop(Run& run, const std::string& key, const Receipt& call,
     write(run, key, run.steps.at(key),
           here_.here(turn));  // a requeue withdraws the gap before this entry
     const auction::LoggedChoices logged{.life = run.award.epoch.life(), .gap = key};
-    auctions_.write_log(
+    workers_.write_log(
         run.award,
         {.position = {}, .entry = logged.entry(wall_ms(turn.now.wall)), .is_progress = false},
         turn.now.boot_time);
@@ -291,12 +291,12 @@ void StepReceipts::write(Run& run, const std::string& key, Step& step, const Byt
         auction::LogEntry entry =
             auction::LoggedChoices{.receipts = encoded(part)}.entry(wall_ms(now_.wall));
         run.logged_bytes += entry.whole_bytes();
-        auctions_.write_log(run.award,
-                            {.position = position,
-                             .entry = std::move(entry),
-                             .is_progress = false,
-                             .awaits_disk = true},  // I2
-                            now_.boot_time);
+        workers_.write_log(run.award,
+                           {.position = position,
+                            .entry = std::move(entry),
+                            .is_progress = false,
+                            .awaits_disk = true},  // I2
+                           now_.boot_time);
     }
 }
 
@@ -314,7 +314,7 @@ void StepReceipts::on_tick(const Turn& turn) {
     now_ = turn.now;
     if (runs_.empty() || now_.boot_time < sweeps_at_) return;
     sweeps_at_ = now_.boot_time + receipts_swept_every;
-    std::erase_if(runs_, [&](const auto& each) { return !auctions_.log_of(each.second.award); });
+    std::erase_if(runs_, [&](const auto& each) { return !workers_.log_of(each.second.award); });
     for (auto& [task, run] : runs_) {
         const bool ends_soon = is_draining_ || sweeps_at_ + receipts_written_after >= run.until;
         for (auto& [key, step] : run.steps) {

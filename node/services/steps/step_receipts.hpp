@@ -97,7 +97,7 @@ private:
     void on_answer(const OpenCall& call, ByteView body, Decoder& decoder);
     void write(Run& run, const std::string& key, Step& step, const Bytes& position);
 
-    auction::Auctions& auctions_;
+    auction::Workers& workers_;
     const MeshLevel& level_;
     std::string node_;  // the start of its id
     Position here_;

@@ -19,7 +19,8 @@ constexpr std::size_t awaited_bytes_max = 1024 * 1024;  // of one answer, and on
 }  // namespace
 
 StepService::StepService(const Cores& cores)
-    : auctions_(cores.auctions),
+    : workers_(cores.auctions.workers()),
+      alarms_(cores.auctions.duties().alarms()),
       calls_(cores.calls),
       hooks_(cores.hooks),
       blobs_(cores.blobs),
@@ -47,7 +48,7 @@ NamedStep* StepService::find(const Place& place) {
 }
 
 Result<RunSteps*> StepService::run_for(const auction::Award& award, const Turn& turn) {
-    const auto state = auctions_.follow_run(award);
+    const auto state = workers_.follow_run(award);
     if (!state) return nullptr;
     if (state->record->spec.local_key) {
         return failure(ErrorCode::invalid, "needs_key",
@@ -87,11 +88,11 @@ std::uint64_t StepService::write(RunSteps& run, auction::LogChange change, const
     change.position = here_.here(turn);
     change.is_progress = run.makes_progress;
     if (auto choices = run.take_unwritten(wall_ms(turn.now.wall))) {
-        auctions_.write_log(
+        workers_.write_log(
             run.award,
             {.position = change.position, .entry = std::move(choices), .is_progress = false}, now);
     }
-    const std::uint64_t number = auctions_.write_log(run.award, std::move(change), now);
+    const std::uint64_t number = workers_.write_log(run.award, std::move(change), now);
     return number == 0 ? UINT64_MAX : number;
 }
 
@@ -204,9 +205,9 @@ void StepService::on(CallId call, const CallsBeginAsk& ask, const Turn& turn) {
     const bool is_in_doubt =
         run->holds_lock() ||
         (ask.steps.empty() ? !hooks_.output_of(run->award.task).empty()
-                           : !auctions_.standing_of(run->award, turn.now.boot_time).has_lease);
+                           : !workers_.standing_of(run->award, turn.now.boot_time).has_lease);
     if (is_in_doubt && (!ask.steps.empty() || ask.waits.empty())) {
-        run->urgent = auctions_.write_log(run->award, {}, turn.now.boot_time);  // tests the epoch
+        run->urgent = workers_.write_log(run->award, {}, turn.now.boot_time);  // tests the epoch
     }
     const auto begun = std::make_shared<Beginning>(Beginning{ask, ask.waits.size() + 1});
     const auto count_down = [this, call, award = run->award, begun](const Turn& later) {
@@ -229,10 +230,10 @@ void StepService::on(CallId call, const CallsBeginAsk& ask, const Turn& turn) {
 
 void StepService::answer_begin(CallId call, const auction::Award& award,
                                const std::shared_ptr<Beginning>& begun, const Turn& turn) {
-    RunSteps* run = auctions_.follow_run(award) ? find(award) : nullptr;
+    RunSteps* run = workers_.follow_run(award) ? find(award) : nullptr;
     if (run == nullptr) return turn.out.answer(call, Ok{BeginReport{}});
     BeginReport report = run->report_on(begun->ask, begun->refused);
-    report.suspend = auctions_.standing_of(award, turn.now.boot_time).is_draining;
+    report.suspend = workers_.standing_of(award, turn.now.boot_time).is_draining;
     std::uint64_t change = 0;
     for (const TaskStep& step : report.steps)
         change = std::max(change, run->find(step.name)->change);
@@ -351,7 +352,7 @@ void StepService::on(CallId call, const WaitsAwaitAsk& ask, const Turn& turn) {
     if (ask.options.idle) {
         await.loan = calls_.ask(SlotLendAsk{award.task.hex()});
         permits_.lend(call, award.task);
-        auctions_.set_waits(award.task, call, std::move(shown), now);
+        workers_.set_waits(award.task, call, std::move(shown), now);
     }
     for (const std::string& name : ask.names) {
         NamedStep& step = *run->find(name);
@@ -381,7 +382,7 @@ void StepService::answer_await(CallId call, const Turn& turn) {
     if (needs_permit && !permits_.reclaim(call)) {
         // Without its waits, a handler that cannot return is reported as stuck.
         if (!std::exchange(await.is_rejoining, true)) {
-            auctions_.set_waits(await.award.task, call, {}, turn.now.boot_time);
+            workers_.set_waits(await.award.task, call, {}, turn.now.boot_time);
         }
         return;
     }
@@ -416,7 +417,7 @@ void StepService::end_await(CallId call) {
     if (!await.loan) return;
     calls_.end(*await.loan);
     permits_.end_loan(call);
-    auctions_.set_waits(await.award.task, call, {}, ticked_);
+    workers_.set_waits(await.award.task, call, {}, ticked_);
 }
 
 void StepService::on_call_ended(CallId call) {
@@ -454,7 +455,7 @@ void StepService::prepare(CallId call, const TaskSuspendAsk& ask, const Suspend&
 
 void StepService::on_tick(const Turn& turn) {
     const BootTime now = ticked_ = turn.now.boot_time;
-    for (const auction::LogNews& news : auctions_.take_log_news()) {
+    for (const auction::LogNews& news : workers_.take_log_news()) {
         RunSteps* run = find(news.award);
         if (run != nullptr && !news.confirmed) end_run(news.award.task, turn);
         if (run == nullptr || !news.confirmed) continue;
@@ -466,7 +467,7 @@ void StepService::on_tick(const Turn& turn) {
     std::vector<std::uint64_t> topics = owned_.take_news();
     for (const std::uint64_t topic : probes_.events.take_news()) topics.push_back(topic);
     for (const std::uint64_t topic : topics) {
-        auctions_.notify(topic, now);
+        alarms_.notify(topic, now);
         auto each = listeners_.lower_bound({topic, {}});
         for (; each != listeners_.end() && each->first == topic; ++each)
             timers_.set(each->second, now);
@@ -487,7 +488,7 @@ void StepService::on_tick(const Turn& turn) {
 }
 
 std::optional<BootTime> StepService::next_deadline() const {
-    if (has_new_answers_ || auctions_.has_log_news() || probes_.events.is_due()) return BootTime{};
+    if (has_new_answers_ || workers_.has_log_news() || probes_.events.is_due()) return BootTime{};
     const auto owned = earlier(owned_.next_deadline(), blocks_.next_deadline());
     return earlier(earlier(timers_.next(), timeouts_.next()),
                    earlier(earlier(duties_.next_deadline(), receipts_.next_deadline()), owned));

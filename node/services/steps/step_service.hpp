@@ -162,7 +162,8 @@ private:
     void release(const Place& place, const Turn& turn);
     void on_timer(const StepKey& key, const Turn& turn);
 
-    auction::Auctions& auctions_;
+    auction::Workers& workers_;
+    auction::Alarms& alarms_;
     ServiceCalls& calls_;
     const WriteHooks& hooks_;
     Blobs& blobs_;

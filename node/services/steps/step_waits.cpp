@@ -219,7 +219,7 @@ void StepService::offer_subtask(const Place& place) {
     TaskOffer offer = *step.request->task;
     offer.key = step.wait->subject;
     offer.within = place.award.task.hex();
-    const auto parent = auctions_.follow_run(place.award);
+    const auto parent = workers_.follow_run(place.award);
     if (parent && offer.priority == 0 && step.request->inherits_priority)
         offer.priority = parent->record->spec.priority;
     const auto on_news = [this, place](const Result<TaskInfo>& task, const Turn& later) {

@@ -16,12 +16,12 @@ constexpr Duration duty_retried_after = std::chrono::seconds{1};
 
 // A voter that is still copying tasks or catching up could miss what has already happened.
 std::size_t VoterDuties::room() const {
-    const bool is_ready = auctions_.votes() && store_.has_caught_up();
+    const bool is_ready = duties_.votes() && store_.has_caught_up();
     return is_ready ? voter_looks_max - std::min(looks_, voter_looks_max) : 0;
 }
 
 void VoterDuties::on_tick(const Turn& turn) {
-    for (auction::Custody& task : auctions_.take_due(room(), turn.now, turn.out)) {
+    for (auction::Custody& task : duties_.take_due(room(), turn.now, turn.out)) {
         const auto look = std::make_shared<Look>(Look{std::move(task)});
         ++looks_;
         owned_.look_at(look->task.record.id, turn.now.boot_time);
@@ -33,29 +33,29 @@ void VoterDuties::on_tick(const Turn& turn) {
     }
     decided_.tell(here_, turn, [&](const LookPtr& look, bool /*behind*/) {  // I2
         look->wakeup.position = here_.here(turn);
-        auctions_.wake(look->task, std::move(look->wakeup), turn.now, turn.out);
+        duties_.wake(look->task, std::move(look->wakeup), turn.now, turn.out);
         end(*look, std::nullopt, turn);
     });
 }
 
 std::optional<BootTime> VoterDuties::next_deadline() const {
-    return earlier(auctions_.next_due(room()), decided_.next_deadline());
+    return earlier(duties_.next_due(room()), decided_.next_deadline());
 }
 
 void VoterDuties::end(const Look& look, std::optional<Duration> retry, const Turn& turn) {
     --looks_;
-    if (retry) auctions_.look_again(look.task.record.id, turn.now.boot_time + *retry);
+    if (retry) duties_.alarms().look_at(look.task.record.id, turn.now.boot_time + *retry);
 }
 
 // --------------------------------------------------------------------------------------- subtasks
 
 void VoterDuties::look_for_parent(const LookPtr& look, const Turn& turn) {
     const auto parent = auction::owner_of(look->task.record.spec);
-    const auto has_ended = parent ? auctions_.has_ended(*parent) : false;
+    const auto has_ended = parent ? duties_.custodian().subtasks().has_ended(*parent) : false;
     if (has_ended) return *has_ended ? cancel_orphan(look) : test_waits(look, turn);
     calls_.ask(TaskPeekAsk{parent->task},
                [this, look, parent](const Result<TaskInfo>& shown, const Turn& later) {
-                   if (shown) auctions_.copy_task(parent->task, later.now, later.out);
+                   if (shown) duties_.copy_task(parent->task, later.now, later.out);
                    const bool is_gone = !shown && shown.error().code == ErrorCode::not_found;
                    if (is_gone) return cancel_orphan(look);  // I3
                    test_waits(look, later);
@@ -63,7 +63,8 @@ void VoterDuties::look_for_parent(const LookPtr& look, const Turn& turn) {
 }
 
 void VoterDuties::cancel_orphan(const LookPtr& look) {
-    const bool shelves = auctions_.may_resume(*auction::parent_of(look->task.record.spec));
+    const bool shelves =
+        duties_.custodian().subtasks().may_resume(*auction::parent_of(look->task.record.spec));
     calls_.ask(TaskCancelAsk{look->task.record.id.hex(), "its parent task has ended", shelves},
                [this, look](const Result<TaskInfo>& cancelled, const Turn& turn) {
                    end(*look, cancelled ? std::nullopt : std::optional(duty_retried_after), turn);

@@ -25,7 +25,7 @@ namespace starling::node {
 class VoterDuties {
 public:
     VoterDuties(const Cores& cores, WaitProbes& probes, OwnedWaits& owned)
-        : auctions_(cores.auctions),
+        : duties_(cores.auctions.duties()),
           store_(cores.store),
           calls_(cores.calls),
           probes_(probes),
@@ -54,7 +54,7 @@ private:
     // Ends the look, and makes its task due again after `retry`.
     void end(const Look& look, std::optional<Duration> retry, const Turn& turn);
 
-    auction::Auctions& auctions_;
+    auction::Duties& duties_;
     const crdt::Store& store_;
     ServiceCalls& calls_;
     WaitProbes& probes_;

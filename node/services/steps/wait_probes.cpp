@@ -80,7 +80,7 @@ std::string question_prefix_of(const auction::Parent& task) {
 
 WaitProbes::WaitProbes(const Cores& cores)
     : events(cores),
-      auctions_(cores.auctions),
+      duties_(cores.auctions.duties()),
       store_(cores.store),
       calls_(cores.calls),
       blobs_(cores.blobs),
@@ -121,12 +121,12 @@ void WaitProbes::probe_event(const auction::Wait& wait, std::uint64_t now_ms, co
 // A voter hears of the end of each task that it has as unfinished, so it copies the others.
 void WaitProbes::probe_task(const auction::Wait& wait, bool awaits_handlers, const Then& then,
                             const Turn& turn) {
-    if (auctions_.has_unfinished(wait.task)) return then({}, turn);
+    if (duties_.custodian().has_unfinished(wait.task)) return then({}, turn);
     calls_.ask(TaskPeekAsk{wait.task, awaits_handlers},
                [this, wait, then](const Result<TaskInfo>& task, const Turn& later) {
                    Probed probed = of_task(wait, task, later);
                    if (task && probed.state == Probed::State::pending && !probed.is_retry) {
-                       auctions_.copy_task(wait.task, later.now, later.out);
+                       duties_.copy_task(wait.task, later.now, later.out);
                        probed = probe_to_retry();
                    }
                    then(std::move(probed), later);

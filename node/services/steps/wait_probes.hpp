@@ -60,7 +60,7 @@ public:
 private:
     void probe_event(const auction::Wait& wait, std::uint64_t now_ms, const Then& then);
 
-    auction::Auctions& auctions_;
+    auction::Duties& duties_;
     const crdt::Store& store_;
     ServiceCalls& calls_;
     Blobs& blobs_;

@@ -82,7 +82,7 @@ bool WakeService::advance(Page& page, Sleeper& sleeper, const TaskInfo& task, co
     if (!has_run && is_suspended_by_handler(task)) {
         if (!sleeper.runs) sleeper.runs = task.executions;
         if (const auto award = award_of({task.id, task.epoch}))
-            auctions_.rouse(award->task, award->epoch, turn.out);
+            duties_.rouse(award->task, award->epoch, turn.out);
         return false;
     }
     if (!has_run && is_with_voters(task)) return false;  // I1

@@ -29,7 +29,7 @@ public:
     using Asks = std::tuple<TaskWakeAsk>;
 
     explicit WakeService(const Cores& cores)
-        : auctions_(cores.auctions),
+        : duties_(cores.auctions.duties()),
           quorum_(cores.quorum),
           calls_(cores.calls),
           level_(cores.level),
@@ -61,7 +61,7 @@ private:
     [[nodiscard]] bool advance(Page& page, Sleeper& sleeper, const TaskInfo& task,
                                const Turn& turn);
 
-    const auction::Auctions& auctions_;
+    const auction::Duties& duties_;
     const quorum::Quorum& quorum_;
     ServiceCalls& calls_;
     const MeshLevel& level_;

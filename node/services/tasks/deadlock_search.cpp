@@ -39,12 +39,12 @@ void DeadlockSearch::walk(CallId call, const Turn& turn) {
     while (!search.unvisited.empty() && !search.reached.contains(search.waiter)) {
         const TaskId task = search.unvisited.front();
         search.unvisited.pop_front();
-        if (const auto view = auctions_.running_view(task, turn.now.boot_time)) {
+        if (const auto view = announcer_.view(task, turn.now.boot_time)) {
             visit(search, *view);
             continue;
         }
         const CallId show = calls_.next_id();
-        if (auctions_.show(show, task, turn.now, turn.out) != auction::AskVerdict::asked) break;
+        if (tasks_.show(show, task, turn.now, turn.out) != auction::AskVerdict::asked) break;
         shows_[show] = call;
         return;
     }

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "auction/auctions.hpp"
+#include "node/kit/service.hpp"
 #include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
 
@@ -29,8 +30,10 @@ public:
         std::vector<TaskId> cycle;  // it begins with the task of the handler
     };
 
-    DeadlockSearch(auction::Auctions& auctions, ServiceCalls& calls)
-        : auctions_(auctions), calls_(calls) {}
+    explicit DeadlockSearch(const Cores& cores)
+        : tasks_(cores.auctions.offers()),
+          announcer_(cores.auctions.announcer()),
+          calls_(cores.calls) {}
 
     // In this call, the handler of `waiter` waits for the task of `wait`.
     void add(CallId call, const TaskId& waiter, const auction::Wait& wait, BootTime now);
@@ -63,7 +66,8 @@ private:
     static void visit(Search& search, const auction::TaskView& view);
     void end_walk(CallId call, Search& search, BootTime now);
 
-    auction::Auctions& auctions_;
+    auction::Offers& tasks_;
+    const auction::Announcer& announcer_;
     ServiceCalls& calls_;
     std::map<CallId, Search> searches_;
     Timers<CallId> walks_;

@@ -11,7 +11,8 @@
 namespace starling::node {
 
 OrderedOffers::OrderedOffers(const Cores& cores, Tell tell)
-    : auctions_(cores.auctions),
+    : workers_(cores.auctions.workers()),
+      announcer_(cores.auctions.announcer()),
       calls_(cores.calls),
       queues_(cores.hooks.orders),
       tell_(std::move(tell)) {}
@@ -22,7 +23,7 @@ std::optional<Error> OrderedOffers::refusal(const auction::TaskSpec& spec, bool 
     std::vector<TaskId> waiters = auction::lineage_of(spec);
     const auto parent = TaskId::from_hex(spec.within);
     if (parent && is_awaited && waiters.empty()) {
-        waiters = auctions_.ancestors_under(*parent);
+        waiters = workers_.ancestors_under(*parent);
         waiters.push_back(*parent);
     }
     return queues_.refusal(spec.order_key, auction::keyed_id(spec.key), waiters, turn);
@@ -33,7 +34,7 @@ std::optional<Error> OrderedOffers::refusal_of_wait(const TaskInfo& task, const 
     if (!task.offer || task.offer->order_key.empty()) return std::nullopt;
     const auto first = queues_.first(task.offer->order_key, turn);
     if (!first || first->hex() == task.id) return std::nullopt;
-    const std::vector<TaskId> ancestors = auctions_.ancestors_under(waiter);
+    const std::vector<TaskId> ancestors = workers_.ancestors_under(waiter);
     if (*first != waiter && std::ranges::find(ancestors, *first) == ancestors.end())
         return std::nullopt;
     Error error{ErrorCode::conflict, "deadlock",
@@ -59,7 +60,7 @@ bool OrderedOffers::hold(const auction::Acknowledged& acknowledged, const TaskIn
     }
     offer->second.acknowledged = acknowledged;
     offer->second.info = info;
-    const auction::Work* work = auctions_.work_of(acknowledged.task);
+    const auction::Work* work = announcer_.work_of(acknowledged.task);
     if (work != nullptr && !acknowledged.may_have_ended) {
         offer->second.life = work->record.home.life;
         advance(std::string(offer->second.key), turn);

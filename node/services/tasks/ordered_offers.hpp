@@ -69,7 +69,8 @@ private:
     void advance(const std::string& key, const Turn& turn);
     void finish(CallId call, bool is_placed, const Turn& turn);
 
-    auction::Auctions& auctions_;
+    const auction::Workers& workers_;
+    const auction::Announcer& announcer_;
     ServiceCalls& calls_;
     const OrderHook& queues_;
     Tell tell_;

@@ -36,8 +36,8 @@ void TaskService::read_details(Details details, const Turn& turn) {
     const auction::LogTip tip = details.shown.view->log;
     if (tip.segments == 0) return tell_details(details, {}, turn);
     const bool needs_all = !details.step.empty() || details.wanted == Wanted::replay;
-    const std::uint64_t read = auctions_.read_last_steps(details.shown.task, tip,
-                                                         needs_all ? tip.segments : segments_shown);
+    const std::uint64_t read =
+        tasks_.read_last_steps(details.shown.task, tip, needs_all ? tip.segments : segments_shown);
     details_.emplace(read, std::move(details));
 }
 
@@ -110,7 +110,7 @@ void TaskService::tell_details(const Details& details, const auction::LogEntries
 
 void TaskService::tell_read_details(const Turn& turn) {
     std::erase_if(details_, [&](const auto& each) {
-        const auto entries = auctions_.take_steps_read(each.first);
+        const auto entries = tasks_.take_steps_read(each.first);
         if (entries) tell_details(each.second, *entries, turn);
         return entries.has_value();
     });
@@ -121,7 +121,7 @@ void TaskService::tell_read_details(const Turn& turn) {
 
 // That a task is done is final, so a custodian that has the result need not ask the others.
 void TaskService::on(CallId call, const TaskPeekAsk& ask, const Turn& turn) {
-    const auction::Custody* kept = auctions_.custody(ask.task);
+    const auction::Custody* kept = auctions_.custodian().find(ask.task);
     if (kept == nullptr || !kept->accepted || kept->contents ||
         kept->held->outcome.result.empty()) {
         const bool seeks = ask.awaits_handlers && level_.current() >= level_14;

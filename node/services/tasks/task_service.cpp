@@ -77,12 +77,12 @@ void TaskService::on(CallId call, const BidsAsk& ask, const Turn& turn) {
     if (const auto fault = fault_of(*spec); fault != auction::SpecFault::none) {
         return turn.out.answer(call, invalid_offer(fault));
     }
-    if (!auctions_.collect_bids(call, *spec, turn.now, turn.out))
+    if (!tasks_.collect_bids(call, *spec, turn.now, turn.out))
         turn.out.answer(call, too_many_calls());
 }
 
 void TaskService::tell_bids(const Turn& turn) {
-    for (const auction::BidsCollected& collected : auctions_.take_bids_collected()) {
+    for (const auction::BidsCollected& collected : tasks_.take_bids_collected()) {
         turn.out.answer(collected.call, Ok{public_table(collected.table)});
     }
 }
@@ -107,7 +107,7 @@ void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
     const IfDead if_dead = ask.task.if_dead;
     if (level_.current() >= level_14) {
         if (const auto parent = auction::parent_in(spec->key))
-            spec->ancestors = auctions_.ancestors_under(parent->task);
+            spec->ancestors = workers_.ancestors_under(parent->task);
         if (!ask.task.source.empty()) {
             spec->sources = {{Hasher("starling/v1/offer-source").add(ask.task.source).finish64(),
                               wall_ms(turn.now.wall)}};
@@ -119,7 +119,7 @@ void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
         return turn.out.answer(call, Failed{std::move(*refusal)});
     const bool has_terms = ask.spares_steps || !spec->sources.empty() || if_dead != IfDead::restart;
     const auto offered =
-        auctions_.offer(*spec, call, turn.now, turn.out, has_terms ? 0 : auction::Epoch::last_life);
+        tasks_.offer(*spec, call, turn.now, turn.out, has_terms ? 0 : auction::Epoch::last_life);
     switch (offered.verdict) {
         case auction::OfferVerdict::taken:
             record_offer(causes_, offered.task, *spec, turn);
@@ -176,7 +176,7 @@ void TaskService::list(CallId call, const TaskQuery& query, auction::ListFilter 
     if (!after) return turn.out.answer(call, Failed{after.error()});
     const auction::ListRequest request{filter, *after,
                                        std::min<std::uint32_t>(query.max, limits::list_entries)};
-    if (auctions_.list(call, request, turn.now, turn.out) == auction::AskVerdict::overloaded) {
+    if (tasks_.list(call, request, turn.now, turn.out) == auction::AskVerdict::overloaded) {
         turn.out.answer(call, too_many_calls());
         return;
     }
@@ -221,7 +221,7 @@ void TaskService::requeue(CallId call, const auction::DeadLetter& letter, const 
     auction::DeadLetter next = letter;
     next.record.spec.is_requeued_alone =
         auction::parent_in(spec.key) && level_.current() >= level_14;
-    auctions_.retry(next, call, turn.now, turn.out);
+    tasks_.retry(next, call, turn.now, turn.out);
 }
 
 // A key can look like an id. Such a word is tried as an id first, and then as a key.
@@ -238,7 +238,7 @@ std::optional<TaskId> TaskService::begin_lookup(CallId call, const std::string& 
 
 TaskId TaskService::task_of_key(const std::string& key) const {
     const TaskId local = auction::local_id(gossip_.id(), key);
-    return auctions_.has_custody(local) ? local : auction::keyed_id(key);
+    return auctions_.custodian().has(local) ? local : auction::keyed_id(key);
 }
 
 bool TaskService::show(CallId call, const std::string& word, Wanted wanted, const Turn& turn) {
@@ -252,9 +252,9 @@ bool TaskService::ask_custodians(CallId call, const TaskId& task, Wanted wanted,
     if (wanted == Wanted::replay) purpose = Purpose::head;
     const auto verdict =
         wanted == Wanted::cancel
-            ? auctions_.cancel({call, lookups_.at(call).reason, lookups_.at(call).shelves}, task,
-                               turn.now, turn.out)
-            : auctions_.show(call, task, turn.now, turn.out, purpose);
+            ? tasks_.cancel({call, lookups_.at(call).reason, lookups_.at(call).shelves}, task,
+                            turn.now, turn.out)
+            : tasks_.show(call, task, turn.now, turn.out, purpose);
     if (verdict == auction::AskVerdict::overloaded) {
         turn.out.answer(call, too_many_calls());
         on_call_ended(call);
@@ -289,7 +289,7 @@ void TaskService::on_call_ended(CallId call) {
     if (cut_off_.erase(call) > 0) return;
     const auto offer = offers_.find(call);
     if (offer != offers_.end() && !offer->second.task.is_zero() && !shows_.contains(call)) {
-        auctions_.forget_offer(call, offer->second.task);
+        tasks_.forget_offer(call, offer->second.task);
         return end_wait(call);
     }
     // Forgetting a call scans all open tasks, and most calls are not of this service.
@@ -302,23 +302,23 @@ void TaskService::on_call_ended(CallId call) {
     shows_.erase(call);
     lists_.erase(call);
     named_steps_.erase(call);
-    auctions_.forget(call);
+    tasks_.forget(call);
 }
 
 void TaskService::on_tick(const Turn& turn) {
     ticked_ = turn.now.boot_time;
     retry_cut_off(turn);
-    for (const auction::Awarded& awarded : auctions_.take_awarded()) {
+    for (const auction::Awarded& awarded : tasks_.take_awarded()) {
         count_latency(awards_, awarded.after);
         count_latency(queue_times_, awarded.queued);
         count_latency(auction_times_, awarded.after - awarded.queued);
         decisions_.record(DecisionKind::award, awarded.agent, awarded.after);
     }
-    for (const auction::Ranked& ranked : auctions_.take_ranked())
+    for (const auction::Ranked& ranked : tasks_.take_ranked())
         record_auction(causes_, ranked, turn);
-    for (const auction::Setback& setback : auctions_.take_setbacks())
+    for (const auction::Setback& setback : tasks_.take_setbacks())
         record_setback(causes_, setback, turn);
-    for (const auction::Acknowledged& each : auctions_.take_acknowledged())
+    for (const auction::Acknowledged& each : tasks_.take_acknowledged())
         on_acknowledged(each, turn);
     tell_finished(turn);
     expire_offers(turn);
@@ -341,7 +341,7 @@ std::optional<BootTime> TaskService::next_deadline() const {
 }
 
 void TaskService::tell_finished(const Turn& turn) {
-    for (const auction::Finished& finished : auctions_.take_finished()) {
+    for (const auction::Finished& finished : tasks_.take_finished()) {
         const auction::Outcome& outcome = finished.outcome;
         // The overview shows the worker as gone if its node dies.
         if (!outcome.worker.empty()) decisions_.activity().agent(outcome.worker).has_served = true;
@@ -375,7 +375,7 @@ void TaskService::tell_end(const auction::Finished& finished, bool behind, const
 }
 
 void TaskService::tell_cancelled(const Turn& turn) {
-    for (const auction::CancelAnswer& answer : auctions_.take_cancelled()) {
+    for (const auction::CancelAnswer& answer : tasks_.take_cancelled()) {
         const bool is_unknown = answer.verdict == auction::CancelVerdict::not_found;
         if (is_unknown && continues_lookup(answer.call, Wanted::cancel, false, turn)) continue;
         lookups_.erase(answer.call);
@@ -405,7 +405,7 @@ void TaskService::tell_cancelled(const Turn& turn) {
 }
 
 void TaskService::tell_shown(const Turn& turn) {
-    for (const auction::Shown& shown : auctions_.take_shown()) {
+    for (const auction::Shown& shown : tasks_.take_shown()) {
         if (deadlocks_.on_shown(shown, turn)) continue;
         if (const auto offer = offer_lookups_.extract(shown.call)) {
             on_offer_shown(offer.mapped(), shown, turn);
@@ -425,7 +425,7 @@ void TaskService::tell_shown(const Turn& turn) {
         }
         const bool awaits_handlers = wanted == Wanted::handlers && shown.view &&
                                      shown.view->state != TaskState::done &&
-                                     auctions_.may_have_handlers(shown, turn.now);
+                                     tasks_.may_have_handlers(shown, turn.now);
         if (awaits_handlers) {
             turn.out.answer(shown.call, Ok{info_of(shown.task, TaskState::running)});
             continue;
@@ -452,7 +452,7 @@ void TaskService::tell_shown(const Turn& turn) {
             const auction::DeadLetter letter{*shown.record, shown.view->epoch, shown.view->attempts,
                                              shown.view->text};
             if (wanted == Wanted::requeue) requeue(shown.call, letter, turn);
-            if (wanted == Wanted::drop) auctions_.drop(letter, shown.call, turn.now, turn.out);
+            if (wanted == Wanted::drop) tasks_.drop(letter, shown.call, turn.now, turn.out);
             continue;
         }
         read_details({shown, wanted, step}, turn);
@@ -460,7 +460,7 @@ void TaskService::tell_shown(const Turn& turn) {
 }
 
 void TaskService::tell_listed(const Turn& turn) {
-    for (const auction::Listed& listed : auctions_.take_listed()) {
+    for (const auction::Listed& listed : tasks_.take_listed()) {
         const auto found = lists_.find(listed.call);
         if (found == lists_.end()) continue;
         TaskPage page;

@@ -48,6 +48,8 @@ public:
 
     explicit TaskService(const Cores& cores)
         : auctions_(cores.auctions),
+          tasks_(cores.auctions.offers()),
+          workers_(cores.auctions.workers()),
           rules_(cores.rules),
           calls_(cores.calls),
           decisions_(cores.decisions),
@@ -57,7 +59,7 @@ public:
           gossip_(cores.gossip),
           mesh_(cores.setup.genesis.mesh_id().hex()),
           here_(cores.store),
-          deadlocks_(cores.auctions, cores.calls),
+          deadlocks_(cores),
           ordered_(cores, std::bind_front(&TaskService::tell_acknowledged, this)) {}
 
     void on(CallId call, const TaskOfferAsk& ask, const Turn& turn);
@@ -218,7 +220,9 @@ private:
     void expire_offers(const Turn& turn);
     void tell_reason(const auction::Shown& shown, const Turn& turn);
 
-    auction::Auctions& auctions_;
+    const auction::Auctions& auctions_;
+    auction::Offers& tasks_;
+    auction::Workers& workers_;
     const StandingRules& rules_;
     ServiceCalls& calls_;
     DecisionMetrics& decisions_;

@@ -70,7 +70,7 @@ void TaskService::on_acknowledged(auction::Acknowledged acknowledged, const Turn
                              (!offer.waits || auction::parent_in(offer.key));
     if (offer.terms || needs_state) {
         const CallId lookup = calls_.next_id();
-        const auto verdict = auctions_.show(lookup, acknowledged.task, turn.now, turn.out);
+        const auto verdict = tasks_.show(lookup, acknowledged.task, turn.now, turn.out);
         if (verdict == auction::AskVerdict::asked) {
             offer_lookups_[lookup] = acknowledged.call;
             return;
@@ -124,20 +124,20 @@ void TaskService::apply_terms(CallId call, const OfferTerms& terms, const auctio
     const auction::DeadLetter letter = letter_for(terms, shown);
     ordered_.expect(call, letter.record.spec.order_key);
     if (action == OfferAction::requeue) {
-        auctions_.retry(letter, call, turn.now, turn.out);
+        tasks_.retry(letter, call, turn.now, turn.out);
     } else {
         auction::TaskSpec spec = *terms.spec;
         spec.sources = letter.record.spec.sources;
         if (action == OfferAction::restart && !shown.view->dropped)
             offers_.at(call).discarded_steps = shown.view->log.steps;
         const auto offered = action == OfferAction::restart
-                                 ? auctions_.restart(letter, spec, call, turn.now, turn.out)
-                                 : auctions_.offer(spec, call, turn.now, turn.out, 0);
+                                 ? tasks_.restart(letter, spec, call, turn.now, turn.out)
+                                 : tasks_.offer(spec, call, turn.now, turn.out, 0);
         if (offered.verdict != auction::OfferVerdict::taken) {
             on_acknowledged({call, shown.task, auction::AckVerdict::overloaded}, turn);
         }
     }
-    for (const auto& each : auctions_.take_acknowledged()) on_acknowledged(each, turn);
+    for (const auto& each : tasks_.take_acknowledged()) on_acknowledged(each, turn);
 }
 
 void TaskService::tell_acknowledged(const auction::Acknowledged& acknowledged, TaskInfo info,
@@ -151,8 +151,7 @@ void TaskService::tell_acknowledged(const auction::Acknowledged& acknowledged, T
     if (acknowledged.verdict == auction::AckVerdict::recorded && waits) {
         turn.out.stream(acknowledged.call, Ok{std::move(info)});
         found->second.acknowledged = true;
-        const auto verdict =
-            auctions_.wait(acknowledged.call, acknowledged.task, turn.now, turn.out);
+        const auto verdict = tasks_.wait(acknowledged.call, acknowledged.task, turn.now, turn.out);
         if (verdict == auction::AskVerdict::asked) return;
         Failed refusal = too_many_calls();
         refusal.error.changed = Changed::yes;
@@ -197,7 +196,7 @@ void TaskService::begin_wait(CallId call, const TaskOfferAsk& ask, const TaskId&
                              .kind = TaskStepKind::offer,
                              .task = task,
                              .since_ms = wall_ms(turn.now.wall)};
-    auctions_.set_waits(*parent, call, {wait}, turn.now.boot_time);
+    workers_.set_waits(*parent, call, {wait}, turn.now.boot_time);
     // An ask must end within its budget, so it could not wait to get the permit back.
     if (ask.transient) return;
     permits_.lend(call, *parent);
@@ -232,7 +231,7 @@ void TaskService::end_wait(CallId call) {
     permits_.end_loan(call);
     deadlocks_.remove(call);
     if (!offer.mapped().waiter.is_zero())
-        auctions_.set_waits(offer.mapped().waiter, call, {}, ticked_);
+        workers_.set_waits(offer.mapped().waiter, call, {}, ticked_);
 }
 
 void TaskService::expire_offers(const Turn& turn) {
@@ -243,7 +242,7 @@ void TaskService::expire_offers(const Turn& turn) {
         offers_.at(call).until.reset();
         // The reason why it has not ended is with whoever runs it.
         shows_[call] = Wanted::reason;
-        if (auctions_.show(call, task, turn.now, turn.out) == auction::AskVerdict::overloaded) {
+        if (tasks_.show(call, task, turn.now, turn.out) == auction::AskVerdict::overloaded) {
             shows_.erase(call);
             turn.out.answer(call, too_many_calls());
             end_wait(call);
@@ -259,9 +258,9 @@ void TaskService::tell_reason(const auction::Shown& shown, const Turn& turn) {
         view.skill = offers_.at(shown.call).skill;
         view.reason = auction::WaitReason::recording;
     }
-    turn.out.answer(shown.call, not_ended(view, auctions_.skills()));
+    turn.out.answer(shown.call, not_ended(view, auctions_.digests().skills()));
     end_wait(shown.call);
-    auctions_.forget(shown.call);
+    tasks_.forget(shown.call);
 }
 
 }  // namespace starling::node

@@ -55,7 +55,7 @@ void TaskService::poll_watches(const Turn& turn) {
         const TaskId& task = watches_.at(*call).task;
         if (task.is_zero()) {
             show(*call, std::string(watches_.at(*call).word), Wanted::watch, turn);
-        } else if (auctions_.show(*call, task, turn.now, turn.out) ==
+        } else if (tasks_.show(*call, task, turn.now, turn.out) ==
                    auction::AskVerdict::overloaded) {
             polls_.set(*call, turn.now.boot_time + shortest_poll);
         } else {
@@ -78,7 +78,7 @@ void TaskService::tell_watched(const auction::Shown& shown, const Turn& turn) {
     const auto answer = [&](const auto& last) {
         turn.out.answer(shown.call, last);
         end_watch(shown.call);
-        auctions_.forget(shown.call);
+        tasks_.forget(shown.call);
     };
     const bool is_overdue = watch.until && now >= *watch.until;
     if (!shown.view) {
@@ -96,10 +96,10 @@ void TaskService::tell_watched(const auction::Shown& shown, const Turn& turn) {
             watch.waiter ? ordered_.refusal_of_wait(info, *watch.waiter, turn) : std::nullopt) {
         return answer(Failed{std::move(*refusal)});
     }
-    if (is_overdue) return answer(not_ended(*shown.view, auctions_.skills()));
+    if (is_overdue) return answer(not_ended(*shown.view, auctions_.digests().skills()));
     if (!watch.awaits_end) {
-        watch.awaits_end = auctions_.wait(shown.call, shown.task, turn.now, turn.out) ==
-                           auction::AskVerdict::asked;
+        watch.awaits_end =
+            tasks_.wait(shown.call, shown.task, turn.now, turn.out) == auction::AskVerdict::asked;
     }
     watch.pause = std::clamp(2 * watch.pause, shortest_poll, longest_poll);
     if (Bytes part = changing_part(info); watch.streams && part != watch.last_sent) {

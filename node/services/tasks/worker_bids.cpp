@@ -91,10 +91,10 @@ Result<auction::Profile> worker_profile(const WorkerOptions& options,
     return profile;
 }
 
-void send_bid_requests(auction::Auctions& auctions, const WorkerSlots& slots, const Turn& turn) {
+void send_bid_requests(auction::Workers& workers, const WorkerSlots& slots, const Turn& turn) {
     const auction::QuoteWanted* unpacked_for = nullptr;
     AssignmentNews told;
-    for (const auction::BidWanted& wanted : auctions.take_bids_wanted()) {
+    for (const auction::BidWanted& wanted : workers.take_bids_wanted()) {
         const CallId server{wanted.ticket.worker.value};
         if (!slots.is_serving(server)) continue;
         const auction::QuoteWanted& request = *wanted.request;
@@ -122,7 +122,7 @@ std::optional<CallId> bidder_of(const std::string& request) {
     return ticket ? std::optional(CallId{ticket->worker.value}) : std::nullopt;
 }
 
-Result<TaskReport> submit_worker_bid(auction::Auctions& auctions, const BidAnswer& answer,
+Result<TaskReport> submit_worker_bid(auction::Workers& workers, const BidAnswer& answer,
                                      const Turn& turn) {
     const auto ticket = ticket_in(answer.request);
     if (!ticket) {
@@ -132,7 +132,7 @@ Result<TaskReport> submit_worker_bid(auction::Auctions& auctions, const BidAnswe
             "use the id that came with the request");
     }
     const auto submit = [&](auction::BidOutcome outcome, const auction::Price& price) {
-        return TaskReport{auctions.bid(*ticket, outcome, price, turn.now, turn.out)};
+        return TaskReport{workers.bid(*ticket, outcome, price, turn.now, turn.out)};
     };
     if (answer.failed || answer.bid.declined) {
         return submit(answer.failed ? auction::BidOutcome::failed : auction::BidOutcome::declined,

@@ -4,7 +4,7 @@
 // These functions keep no state.
 #pragma once
 
-#include "auction/auctions.hpp"
+#include "auction/interfaces/workers.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/turn.hpp"
 #include "node/services/tasks/worker_slots.hpp"
@@ -18,10 +18,10 @@ namespace starling::node {
                                                       const std::string& node_name);
 
 // Streams each new bid request to its serve call, unless that call has ended.
-void send_bid_requests(auction::Auctions& auctions, const WorkerSlots& slots, const Turn& turn);
+void send_bid_requests(auction::Workers& workers, const WorkerSlots& slots, const Turn& turn);
 
 // Returns whether the answer was in time. Errors: bid_malformed.
-[[nodiscard]] Result<TaskReport> submit_worker_bid(auction::Auctions& auctions,
+[[nodiscard]] Result<TaskReport> submit_worker_bid(auction::Workers& workers,
                                                    const BidAnswer& answer, const Turn& turn);
 
 // The serve call that the bid request with this id was sent to; nothing if the id is malformed.

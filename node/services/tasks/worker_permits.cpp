@@ -36,8 +36,8 @@ bool WorkerService::is_gated(const std::string& skill) const {
 }
 
 void WorkerService::turn_back(const auction::Award& award, std::string reason, const Turn& turn) {
-    auctions_.fail(award, {std::move(reason), true, held_task_returns_after}, slots_.release(award),
-                   turn.now, turn.out);
+    workers_.fail(award, {std::move(reason), true, held_task_returns_after}, slots_.release(award),
+                  turn.now, turn.out);
 }
 
 bool WorkerService::withdraws_unstarted(const auction::Stopped& stopped, const Turn& turn) {
@@ -62,7 +62,7 @@ void WorkerService::follow_permits(const Turn& turn) {
         Permitted& run = permitted_.at(news.id);
         const std::optional<Arrival> arrival = std::exchange(run.unstarted, std::nullopt);
         if (!arrival) {
-            auctions_.revoke(run.award, turn.now, turn.out);
+            workers_.revoke(run.award, turn.now, turn.out);
         } else if (!news.may_start) {
             turn_back(run.award, "it got no permit in time", turn);
         } else if (permits_.is_paused(arrival->assignment.record.spec.skill)) {
@@ -125,7 +125,7 @@ void WorkerService::on(CallId call, const TaskFailAndPauseAsk& ask, const Turn& 
             return end_attempt(call, text, {reason, true, rest}, at);
         }
         record_failure(held, reason, at);
-        auctions_.fail(held, {reason, true, length}, slots_.release(held), at.now, at.out);
+        workers_.fail(held, {reason, true, length}, slots_.release(held), at.now, at.out);
         Error error = paused.error();
         error.message =
             "the task is retried later, but its skill may not be paused: " + error.message;

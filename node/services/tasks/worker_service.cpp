@@ -127,7 +127,7 @@ void WorkerService::await_report(const Award& award, BootTime now) {
 }
 
 void WorkerService::on(CallId call, const BidAnswerAsk& ask, const Turn& turn) {
-    const auto submitted = submit_worker_bid(auctions_, {ask.request, ask.bid, ask.failed}, turn);
+    const auto submitted = submit_worker_bid(workers_, {ask.request, ask.bid, ask.failed}, turn);
     if (!submitted) return turn.out.answer(call, Failed{submitted.error()});
     turn.out.answer(call, Ok{*submitted});
 }
@@ -135,7 +135,7 @@ void WorkerService::on(CallId call, const BidAnswerAsk& ask, const Turn& turn) {
 void WorkerService::on(CallId call, const BidAnswersAsk& ask, const Turn& turn) {
     BidReceipts receipts;
     for (const BidAnswer& answer : ask.answers) {
-        const auto submitted = submit_worker_bid(auctions_, answer, turn);
+        const auto submitted = submit_worker_bid(workers_, answer, turn);
         receipts.items.push_back(submitted ? BidReceipt{submitted->counts}
                                            : BidReceipt{false, submitted.error().message});
     }
@@ -152,7 +152,7 @@ void WorkerService::on(CallId call, const TaskFinishAsk& ask, const Turn& turn) 
     count_run(*award, false, turn.now.boot_time);
     AttemptStep attempt = record_result(*award, ask.result, result->size(), turn);
     if (begins_review(call, *award, ask.result, turn)) return;
-    const auto verdict = auctions_.finish(
+    const auto verdict = workers_.finish(
         *award, with_position(*result, here_.here(turn), hooks_.output_of(award->task)),
         slots_.release(*award), turn.now, turn.out);
     if (verdict != auction::ReportVerdict::taken) return report(call, verdict, turn);
@@ -192,13 +192,13 @@ void WorkerService::end_attempt(CallId call, const Award& text, const auction::F
     if (fault.kind == auction::FailureReason::failed) count_run(*award, true, turn.now.boot_time);
     record_failure(*award, fault.reason, turn);
     if (fault.kind == auction::FailureReason::stopped) slots_.drain_worker_of(*award, turn.now);
-    report(call, auctions_.fail(*award, fault, slots_.release(*award), turn.now, turn.out), turn);
+    report(call, workers_.fail(*award, fault, slots_.release(*award), turn.now, turn.out), turn);
 }
 
 void WorkerService::on(CallId call, const TaskProgressAsk& ask, const Turn& turn) {
     const auto award = award_of(ask.award);
     if (!award) return turn.out.answer(call, Failed{award.error()});
-    report(call, auctions_.progress(*award, 0, ask.note), turn);
+    report(call, workers_.progress(*award, 0, ask.note), turn);
 }
 
 void WorkerService::count_run(const auction::Award& award, bool has_failed, BootTime now) {
@@ -252,7 +252,7 @@ void WorkerService::on_tick(const Turn& turn) {
     slots_.yield_reporting(turn);
     fail_without_payload(turn);
     tell_assignments(turn);
-    send_bid_requests(auctions_, slots_, turn);
+    send_bid_requests(workers_, slots_, turn);
     tell_settled(turn);
     tell_stopped(turn);
     read_for_reviews(turn);
@@ -282,7 +282,7 @@ std::optional<Duration> WorkerService::budget_under(const std::string& task, Boo
 }
 
 void WorkerService::tell_settled(const Turn& turn) {
-    for (const auction::Settled& settled : auctions_.take_settled()) {
+    for (const auction::Settled& settled : workers_.take_settled()) {
         const auction::Award award{settled.task, settled.epoch};
         const auto finish = std::find_if(finishes_.begin(), finishes_.end(),
                                          [&](const Finish& each) { return each.award == award; });
@@ -310,7 +310,7 @@ void WorkerService::tell_settled(const Turn& turn) {
 }
 
 void WorkerService::tell_assignments(const Turn& turn) {
-    for (const auction::Assignment& assignment : auctions_.take_assignments()) {
+    for (const auction::Assignment& assignment : workers_.take_assignments()) {
         assignments_.add({assignment, turn.now.boot_time},
                          position_for(assignment.record, assignment.head),
                          assignment.record.announcer, turn.now.boot_time);
@@ -337,12 +337,12 @@ void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const T
     const auction::Retries retries =
         auction::preferred(rules_.policy().retries_of(task.spec.skill), slots_.retries_of(*server));
     if (retries != auction::Retries{} && level_.current() >= level_15)
-        auctions_.set_retries({task.id, assignment.epoch}, retries);
+        workers_.set_retries({task.id, assignment.epoch}, retries);
     slots_.start_timing({task.id, assignment.epoch}, turn.now.boot_time);
     if (refuses_assignment(assignment, turn)) return;
     hint_blobs(blobs_, assignment);
-    auctions_.expect_progress({task.id, assignment.epoch},
-                              rules_.policy().stuck_after(task.spec.skill), turn.now.boot_time);
+    workers_.expect_progress({task.id, assignment.epoch},
+                             rules_.policy().stuck_after(task.spec.skill), turn.now.boot_time);
     AssignmentNews told;
     told.assignment = plain_assignment(assignment);
     told.assignment.behind = behind;
@@ -364,7 +364,7 @@ void WorkerService::add_history(Assignment& told, const auction::Assignment& awa
     add_log(told, awarded, history);
     if (history.has_releases()) {
         calls_.ask(CallsBeginAsk{told.award});  // the first request of a run repeats them
-    } else if (auctions_.standing_of({task.id, awarded.epoch}, now.boot_time).has_lease) {
+    } else if (workers_.standing_of({task.id, awarded.epoch}, now.boot_time).has_lease) {
         told.replay->sent_ms = wall_ms(now.wall);
     }
 }
@@ -380,8 +380,8 @@ void WorkerService::fail_without_payload(const Turn& turn) {
         if (!award) continue;
         const std::string reason = "the worker's node could not fetch the payload or a step";
         record_failure(*award, reason, turn);
-        auctions_.fail(*award, {reason, true, std::nullopt}, slots_.release(*award), turn.now,
-                       turn.out);
+        workers_.fail(*award, {reason, true, std::nullopt}, slots_.release(*award), turn.now,
+                      turn.out);
     }
 }
 
@@ -396,8 +396,8 @@ bool WorkerService::refuses_assignment(const auction::Assignment& assignment, co
     record_failure({task.id, assignment.epoch}, fault->message, turn);
     auction::Fault why{fault->message, false, std::nullopt};
     if (fault->name == "contract_missing") why.retry_after = contract_comes_within;
-    auctions_.fail({task.id, assignment.epoch}, why, slots_.release({task.id, assignment.epoch}),
-                   turn.now, turn.out);
+    workers_.fail({task.id, assignment.epoch}, why, slots_.release({task.id, assignment.epoch}),
+                  turn.now, turn.out);
     return true;
 }
 
@@ -414,15 +414,15 @@ bool WorkerService::refuses_result(CallId call, const auction::Award& award, con
     if (!fault) return false;
     count_run(award, true, turn.now.boot_time);
     record_failure(award, fault->message, turn);
-    auctions_.fail(award, {fault->message, true, std::nullopt}, slots_.release(award), turn.now,
-                   turn.out);
+    workers_.fail(award, {fault->message, true, std::nullopt}, slots_.release(award), turn.now,
+                  turn.out);
     fault->changed = Changed::yes;
     turn.out.answer(call, Failed{std::move(*fault)});
     return true;
 }
 
 void WorkerService::tell_stopped(const Turn& turn) {
-    for (const auction::Stopped& stopped : auctions_.take_stopped()) {
+    for (const auction::Stopped& stopped : workers_.take_stopped()) {
         const auto server = slots_.server_of(stopped.worker);
         if (!server || withdraws_unstarted(stopped, turn)) continue;
         const auto early = assignments_.take(

@@ -46,6 +46,7 @@ public:
 
     explicit WorkerService(const Cores& cores)
         : auctions_(cores.auctions),
+          workers_(cores.auctions.workers()),
           rules_(cores.rules),
           causes_(cores.causes),
           activity_(cores.decisions.activity()),
@@ -57,7 +58,7 @@ public:
           mesh_(cores.setup.genesis.mesh_id().hex()),
           hooks_(cores.hooks),
           here_(cores.store),
-          slots_(cores.auctions) {}
+          slots_(workers_) {}
 
     void on(CallId call, const TaskServeAsk& ask, const Turn& turn);
     void on(CallId call, const BidAnswerAsk& ask, const Turn& turn);
@@ -179,7 +180,8 @@ private:
     [[nodiscard]] bool refuses_result(CallId call, const auction::Award& award, const Value& result,
                                       const Turn& turn);
 
-    auction::Auctions& auctions_;
+    const auction::Auctions& auctions_;
+    auction::Workers& workers_;
     const StandingRules& rules_;
     CauseLog& causes_;
     Activity& activity_;

@@ -34,7 +34,7 @@ std::optional<WorkerSlots::Slot> WorkerSlots::add_slot(CallId server, const Turn
     const Server& serving = servers_.at(server);
     for (const std::string& skill : serving.skills) {
         const auto verdict =
-            auctions_.worker_waiting(skill, slot, turn.now, turn.out, serving.owner);
+            workers_.worker_waiting(skill, slot, turn.now, turn.out, serving.owner);
         if (verdict == auction::WorkerVerdict::waiting) continue;
         gone_.push_back(slot);
         return std::nullopt;
@@ -57,11 +57,11 @@ void WorkerSlots::remove_server(CallId call) {
 
 void WorkerSlots::report_removed(const Turn& turn) {
     for (const Slot slot : std::exchange(gone_, {})) {
-        auctions_.worker_gone(slot, turn.now, turn.out);
+        workers_.worker_gone(slot, turn.now, turn.out);
     }
     for (const Slot slot : std::exchange(resumed_, {})) {
         const auto busy = busy_.find(slot);
-        if (busy != busy_.end()) auctions_.set_lent(slot, busy->second.lends(), turn.now.boot_time);
+        if (busy != busy_.end()) workers_.set_lent(slot, busy->second.lends(), turn.now.boot_time);
     }
 }
 
@@ -86,7 +86,7 @@ bool WorkerSlots::drain_session(const WorkersDrainAsk& ask, Moment now) {
     for (const auto& [call, server] : servers_) {
         if (ask.session.empty() || server.session != ask.session) continue;
         if (!ask.skill.empty() && std::ranges::count(server.skills, ask.skill) == 0) continue;
-        auctions_.drain_agent(server.owner.id, now);
+        workers_.drain_agent(server.owner.id, now.boot_time);
         found = true;
     }
     return found;
@@ -95,7 +95,7 @@ bool WorkerSlots::drain_session(const WorkersDrainAsk& ask, Moment now) {
 void WorkerSlots::drain_worker_of(const auction::Award& award, Moment now) {
     const auto busy = slot_of(award);
     if (busy == busy_.end()) return;
-    auctions_.drain_agent(servers_.at(slots_.at(busy->first)).owner.id, now);
+    workers_.drain_agent(servers_.at(slots_.at(busy->first)).owner.id, now.boot_time);
 }
 
 const AttemptStep& WorkerSlots::occupy(Slot slot, const auction::Award& award,
@@ -149,7 +149,7 @@ bool WorkerSlots::lend(CallId wait, const TaskId& task, const Turn& turn) {
 
 void WorkerSlots::begin_loan(Slot lender, const Turn& turn) {
     Busy& busy = busy_.at(lender);
-    auctions_.set_lent(lender, true, turn.now.boot_time);
+    workers_.set_lent(lender, true, turn.now.boot_time);
     // The slot of its previous wait may still be busy, and then it serves this wait too.
     if (busy.lent && slots_.contains(*busy.lent)) {
         returning_.erase(*busy.lent);

@@ -15,7 +15,7 @@
 // Not thread safe.
 #pragma once
 
-#include "auction/auctions.hpp"
+#include "auction/interfaces/workers.hpp"
 #include "base/timers.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/turn.hpp"
@@ -34,7 +34,7 @@ class WorkerSlots {
 public:
     using Slot = auction::WorkerId;
 
-    explicit WorkerSlots(auction::Auctions& auctions) : auctions_(auctions) {}
+    explicit WorkerSlots(auction::Workers& workers) : workers_(workers) {}
 
     // Returns false, and keeps nothing of the call, if the auctions refuse its skills or slots.
     [[nodiscard]] bool add_server(CallId call, const WorkerOptions& options,
@@ -120,7 +120,7 @@ private:
     [[nodiscard]] bool replaces_returning(Slot freed);
     [[nodiscard]] std::map<Slot, Busy>::const_iterator slot_of(const auction::Award& award) const;
 
-    auction::Auctions& auctions_;
+    auction::Workers& workers_;
     std::map<CallId, Server> servers_;
     std::map<Slot, CallId> slots_;
     std::map<Slot, Busy> busy_;

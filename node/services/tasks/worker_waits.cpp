@@ -53,7 +53,7 @@ void WorkerService::suspend(CallId call, const auction::Award& award,
     auction::LogChange change{.position = here_.here(turn), .waits = std::move(waits)};
     if (stops && server && builds_.contains(*server)) change.stopped_by = builds_.at(*server);
     const auto verdict =
-        auctions_.suspend(award, std::move(change), slots_.release(award), turn.now, turn.out);
+        workers_.suspend(award, std::move(change), slots_.release(award), turn.now, turn.out);
     if (verdict != auction::ReportVerdict::taken) return report(call, verdict, turn);
     await_settlement(
         {call, award, turn.now.boot_time + suspension_settles_within, {}, true, is_review});
@@ -67,7 +67,7 @@ void WorkerService::refuse_run(CallId call, const auction::Award& award, Error e
     if (may_pass(error)) fault.retry_after = review_retried_after;
     count_run(award, true, turn.now.boot_time);
     record_failure(award, error.message, turn);
-    auctions_.fail(award, fault, slots_.release(award), turn.now, turn.out);
+    workers_.fail(award, fault, slots_.release(award), turn.now, turn.out);
     error.changed = Changed::yes;
     turn.out.answer(call, Failed{std::move(error)});
 }
@@ -76,8 +76,8 @@ void WorkerService::refuse_run(CallId call, const auction::Award& award, Error e
 
 bool WorkerService::begins_review(CallId call, const auction::Award& award, const Value& result,
                                   const Turn& turn) {
-    if (!auctions_.has_check(award)) return false;
-    const auto run = auctions_.follow_run(award);
+    if (!workers_.has_check(award)) return false;
+    const auto run = workers_.follow_run(award);
     if (!run || slots_.attempt_of(award) == nullptr) {
         end_attempt_late(call, award, turn);
         return true;
@@ -124,7 +124,7 @@ void WorkerService::read_for_reviews(const Turn& turn) {
 }
 
 void WorkerService::offer_review(const Review& review, Value payload, const Turn& turn) {
-    const auto run = auctions_.follow_run(review.award);
+    const auto run = workers_.follow_run(review.award);
     const AttemptStep* attempt = slots_.attempt_of(review.award);
     if (!run || attempt == nullptr) return end_attempt_late(review.call, review.award, turn);
     const auction::TaskSpec& spec = run->record->spec;
@@ -170,15 +170,15 @@ void WorkerService::refuse_check(CallId call, const auction::Award& award, Error
 
 // It frees the slot of a run that no longer counts.
 void WorkerService::end_attempt_late(CallId call, const auction::Award& award, const Turn& turn) {
-    auctions_.fail(award, {.reason = "the award was lost", .kind = auction::FailureReason::stopped},
-                   slots_.release(award), turn.now, turn.out);
+    workers_.fail(award, {.reason = "the award was lost", .kind = auction::FailureReason::stopped},
+                  slots_.release(award), turn.now, turn.out);
     turn.out.answer(call, Ok{TaskReport{false}});
 }
 
 // ------------------------------------------------------------------------------------------ events
 
 void WorkerService::publish_stuck() {
-    for (const auction::StuckRun& run : auctions_.take_stuck()) {
+    for (const auction::StuckRun& run : workers_.take_stuck()) {
         const Value data = Value::Map{{"task", run.award.task.hex()},
                                       {"key", run.key},
                                       {"skill", run.skill},
@@ -190,7 +190,7 @@ void WorkerService::publish_stuck() {
 
 // Below level 15 the log does not remember a divergence, and each decline would repeat the event.
 void WorkerService::publish_diverged(const auction::Award& award, const Divergence& divergence) {
-    const auto run = auctions_.follow_run(award);
+    const auto run = workers_.follow_run(award);
     const AttemptStep* attempt = slots_.attempt_of(award);
     if (!run || attempt == nullptr) return;
     if (level_.current() < level_15) {

@@ -48,7 +48,8 @@ VoterService::VoterService(const Cores& cores)
       began_(cores.now.boot_time),
       search_at_(began_),
       compared_(began_) {
-    if (quorum_.registers().own_memory() != nullptr && !auctions_.votes()) report_at_ = began_;
+    if (quorum_.registers().own_memory() != nullptr && !auctions_.members().votes())
+        report_at_ = began_;
 }
 
 // Before seats are removed, each voter copies what only the vacated one may have shared with it.
@@ -59,7 +60,7 @@ std::uint64_t VoterService::copy_in() const {
 
 bool VoterService::share_electorate(const Turn& turn) {
     const quorum::Registers& registers = quorum_.registers();
-    const auction::Seats& known = auctions_.seats();
+    const auction::Seats& known = auctions_.members().seats();
     const bool is_new = known.number != registers.electorate().epoch();
     const bool has_changed =
         is_new || known.memory != memory_of(registers) || known.copy_in != copy_in();
@@ -72,8 +73,9 @@ bool VoterService::share_electorate(const Turn& turn) {
         auctions_.on_seats(std::move(seats), turn.now, turn.out);
         search_at_ = turn.now.boot_time;
     }
-    quorum_.on_task_replica({auctions_.votes(), auctions_.copied_in()});
-    if (has_changed && !auctions_.seats().memory.is_zero()) report_at_ = turn.now.boot_time;
+    quorum_.on_task_replica({auctions_.members().votes(), auctions_.copied_in()});
+    if (has_changed && !auctions_.members().seats().memory.is_zero())
+        report_at_ = turn.now.boot_time;
     report_copy(turn);
     return has_changed;
 }
@@ -173,7 +175,7 @@ void VoterService::update_wishes(const Turn& turn) {
     }
     if (departures_.seats != 0) wishes_.count = departures_.seats;
     wishes_.replace_after = rules.replace_after;
-    wishes_.is_urgent = auctions_.tombstones() >= limits::task_tombstones;
+    wishes_.is_urgent = auctions_.custodian().tombstones().size() >= limits::task_tombstones;
     quorum::Wishes wishes = wishes_;
     if (stopping_) stopping_->on_tick(wishes, turn);
     quorum_.wish(std::move(wishes));
@@ -225,9 +227,10 @@ std::optional<BootTime> VoterService::next_search() const {
 
 void VoterService::measure(Metrics& metrics) const {
     const quorum::Registers& registers = quorum_.registers();
-    metrics.gauges.insert(metrics.gauges.end(), {{"voters", registers.voters()},
-                                                 {"voters_needed", registers.needed()},
-                                                 {"task_tombstones", auctions_.tombstones()}});
+    metrics.gauges.insert(metrics.gauges.end(),
+                          {{"voters", registers.voters()},
+                           {"voters_needed", registers.needed()},
+                           {"task_tombstones", auctions_.custodian().tombstones().size()}});
 }
 
 STARLING_REGISTER_SERVICE(VoterService)
