@@ -11,6 +11,7 @@ target_sources(starling_auction PRIVATE
   announcer/backlog.cpp
   announcer/concluded_tasks.cpp
   announcer/custodian_requests.cpp
+  announcer/proposer.cpp
   announcer/replies.cpp
   announcer/round.cpp
   announcer/waiting_lines.cpp

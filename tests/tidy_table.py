@@ -57,7 +57,6 @@ LARGE_CLASSES = [
     "search.Search",
     "starling::Node",
     "starling::auction::Announcer",
-    "starling::auction::Auctions",
     "starling::auction::Custodian",
     "starling::auction::Participant",
     "starling::auction::test::World",

@@ -63,12 +63,12 @@ bool may_be_over(const Work& work) {
 }
 
 TaskView show(const Work& work) {
-    TaskView view = view_of(work.record, work.epoch, work.attempts);
+    TaskView view = view_of(work.record, work.epoch(), work.attempts);
     view.source = Source::runner;
     view.state = state_of(work);
     view.reason = reason_of(work);
     if (work.winner) view.winner = work.winner->node;
-    const Attempt* attempt = work.winner ? find_attempt(work.attempts, work.epoch) : nullptr;
+    const Attempt* attempt = work.winner ? find_attempt(work.attempts, work.epoch()) : nullptr;
     if (attempt != nullptr) view.worker = attempt->worker.agent;
     view.permille = work.permille;
     view.text = work.note;
@@ -121,7 +121,7 @@ Offered Announcer::offer(const TaskSpec& spec, CallId call, Moment now, Effects&
     Work& work = begin(record, now);
     // Offers of one turn keep their order.
     work.rank.offered = last_offered_ = std::max(now.boot_time, last_offered_ + Duration{1});
-    work.epoch = record.first_epoch();
+    work.proposer.adopt(record.first_epoch());
     work.life_max = life_max;
     work.offers.push_back(call);
     if (spec.deadline > Duration{0}) work.deadline = now.boot_time + spec.deadline;
@@ -202,7 +202,7 @@ void Announcer::forget(CallId call, const TaskId& task) {
 
 Work& Announcer::take_over(const Custody& custody, Moment now) {
     Work& work = claim(custody.record, now);
-    work.epoch = custody.highest;
+    work.proposer.adopt(custody.highest);
     work.attempts = custody.attempts;
     work.deadline = custody.deadline;
     work.rest_until = rest_left(attempts_since(custody.attempts, custody.record.home.life), now);
@@ -218,8 +218,8 @@ void Announcer::adopt(const Custody& custody, Moment now, Effects& out) {
     if (!open_.count(spec.skill).leaves_room(limits::auctions_open, spec)) return;
     Work& work = take_over(custody, now);
     ++shared_.counters.adopted;
-    out.trace(Event::task_adopted, work.record.id.prefix(), work.epoch.round,
-              work.epoch.granter.prefix());
+    out.trace(Event::task_adopted, work.record.id.prefix(), work.epoch().round,
+              work.epoch().granter.prefix());
     ask(work, Intent::resume, now, out);
 }
 
@@ -256,15 +256,7 @@ void Announcer::enter(Work& work, Stage stage, BootTime now) {
     work.stage = stage;
     work.since = now;
     work.repetitions = 0;
-    forget_answers(work);
-}
-
-void Announcer::forget_answers(Work& work) {
-    work.acks.clear();
-    work.refusals.clear();
-    work.strangers.clear();
-    work.rivals.clear();
-    work.rival_at.reset();
+    work.proposer.forget_answers();
 }
 
 // The earliest of the stage's own time, the task's deadline, and the end of the patience with
@@ -303,7 +295,7 @@ void Announcer::act(Work& work, Moment now, Effects& out) {
         case Stage::writing:
         case Stage::storing:
             send_ledger(work, now, out);
-            if (!work.rivals.empty()) judge_rivals(work, now, out);
+            if (work.proposer.has_rivals()) judge_rivals(work, now, out);
             break;
         case Stage::open:
             open(work, now, out);
@@ -379,7 +371,7 @@ void Announcer::on_member_alive(const NodeId& node, Boot boot, Moment now, Effec
         if (was_cut_off && (work.stage == Stage::open || work.stage == Stage::collecting)) {
             ask(work, work.intent, now, out);  // the others may have finished it meanwhile
         } else if (talks_to_ledger(work.stage) && work.record.rank_of(node) &&
-                   !work.acks.contains(node)) {
+                   !work.proposer.has_acked(node)) {
             requests_.send_one(work, node, now.boot_time, out);
         }
         arm(work);
@@ -428,7 +420,7 @@ std::optional<TaskView> Announcer::view(const TaskId& task, BootTime now) const 
     const auto* ended = concluded_.find(task);
     // A repeated offer of a task that has just ended does not open it again.
     if (found != works_.end() && found->second.stage != Stage::joining &&
-        (ended == nullptr || found->second.epoch.life() > ended->view.epoch.life())) {
+        (ended == nullptr || found->second.epoch().life() > ended->view.epoch.life())) {
         TaskView view = show(found->second);
         market_.describe(view);
         view.deadline_left = left_until(found->second.deadline, now);

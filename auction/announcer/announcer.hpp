@@ -1,5 +1,5 @@
-// Runs auctions: of tasks offered here, and of tasks adopted from runners that are gone.  It is the
-// proposer of the single-decree Paxos whose acceptors are the task's custodians.
+// Runs auctions: of tasks offered here, and of tasks adopted from runners that are gone.  Each
+// task has a Proposer, for the single-decree Paxos whose acceptors are the task's custodians.
 //
 //   offer, adopt ─> ledger (record, grant) ─> rounds and awards ─> ledger (store) ─> told, gone
 //
@@ -209,7 +209,6 @@ private:
     Work& begin_again(const DeadLetter& letter, Moment now);
     void join_calls(Work& work, CallId call, BootTime now);
     void enter(Work& work, Stage stage, BootTime now);
-    static void forget_answers(Work& work);
     void arm(const Work& work);
     void act(Work& work, Moment now, Effects& out);
     void conclude(Work& work, const Outcome& outcome, Moment now, Effects& out);
@@ -224,7 +223,6 @@ private:
 
     // announcer_ledger.cpp
     [[nodiscard]] bool is_own(const Epoch& epoch) const;
-    [[nodiscard]] Epoch next_epoch(const Work& work) const;
     void ask(Work& work, Intent intent, Moment now, Effects& out);
     void confirm_epoch(Work& work, BootTime now, Effects& out);
     void take_next_epoch(Work& work, Intent intent, BootTime now, Effects& out);

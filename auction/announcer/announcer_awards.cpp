@@ -38,7 +38,7 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
     work.handler_waits.clear();
     end_earlier_attempts(work, now);
     const Attempts earlier = counted_attempts(work);
-    Attempt& attempt = attempt_of(work.attempts, work.epoch, bid.node);
+    Attempt& attempt = attempt_of(work.attempts, work.epoch(), bid.node);
     inherit(attempt, earlier);
     attempt.started_ms = wall_ms(now.wall);
     if (bid.standing != Standing::able) attempt.run = last_run_at(work.attempts, bid.node);
@@ -49,7 +49,7 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
         awarded_.push_back(
             {work.record.id, after, work.record.spec.agent, std::min(work.queued, after)});
     }
-    out.trace(Event::task_awarded, work.record.id.prefix(), work.epoch.round, bid.node.prefix(),
+    out.trace(Event::task_awarded, work.record.id.prefix(), work.epoch().round, bid.node.prefix(),
               bid.cost);
     send_award(work, now.boot_time, out);
     work.act_at = now.boot_time + shared_.timing.agree_within / 2;
@@ -58,16 +58,16 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
 
 void Announcer::send_award(const Work& work, BootTime now, Effects& out) const {
     const Duration alone_for =
-        shared_.members.has_level_15() ? time_alone(work.attempts, work.epoch) : Duration{0};
+        shared_.members.has_level_15() ? time_alone(work.attempts, work.epoch()) : Duration{0};
     out.send(work.winner->node,
-             AcceptProposal{work.record, work.epoch, work.winner->boot, shared_.timing.lease,
+             AcceptProposal{work.record, work.epoch(), work.winner->boot, shared_.timing.lease,
                             work.winner->task, left_until(work.deadline, now),
                             runs_in(work.attempts) + 1, work.winner->chosen, work.head, alone_for});
 }
 
 bool Announcer::is_winner(const Work& work, const NodeId& from, const Epoch& epoch) {
     return work.winner && STARLING_MUTANT(75, work.winner->node == from, true) &&
-           STARLING_MUTANT(57, work.epoch == epoch, true) &&
+           STARLING_MUTANT(57, work.epoch() == epoch, true) &&
            (work.stage == Stage::awarded || work.stage == Stage::running);
 }
 
@@ -76,7 +76,7 @@ Verdict Announcer::on_agree(const NodeId& from, const Agree& message, Moment now
     if (work == nullptr) return Verdict::unknown_task;
     shared_.digests.on_told(from, work->record.spec.skill, message.free);
     if (!is_winner(*work, from, message.epoch)) return Verdict::stale;
-    attempt_of(work->attempts, work->epoch, from).worker = message.worker;
+    attempt_of(work->attempts, work->epoch(), from).worker = message.worker;
     if (work->stage == Stage::running) return Verdict::repeated;
     run(*work, now, out);
     return Verdict::done;
@@ -84,13 +84,13 @@ Verdict Announcer::on_agree(const NodeId& from, const Agree& message, Moment now
 
 void Announcer::run(Work& work, Moment now, Effects& out) {
     enter(work, Stage::running, now.boot_time);
-    note_run(work.attempts, work.epoch, work.winner->node);
+    note_run(work.attempts, work.epoch(), work.winner->node);
     work.runners_up.clear();
     work.lease_until = now.boot_time + shared_.timing.lease_judged();
     // The winner stops itself at the limit; this is for one that does not.
     work.run_until = now.boot_time + work.record.spec.run_limit + shared_.timing.lease;
-    if (time_alone(work.attempts, work.epoch) > Duration{0}) work.run_until += suspect_patience;
-    out.trace(Event::task_agreed, work.record.id.prefix(), work.epoch.round,
+    if (time_alone(work.attempts, work.epoch()) > Duration{0}) work.run_until += suspect_patience;
+    out.trace(Event::task_agreed, work.record.id.prefix(), work.epoch().round,
               work.winner->node.prefix());
     work.confirm_at = now.boot_time + run_told_after;
     // One crash would erase every trace of a local run, so a few of them a second do not wait.
@@ -112,7 +112,7 @@ void Announcer::confirm_epoch(Work& work, BootTime now, Effects& out) {
         const auto turn = (now - work.acknowledged.value_or(now)) / shared_.timing.duty;
         if (work.waits.empty() && work.empty_rounds == 0 && turn % 6 != 0) return;
     }
-    const Grant grant{work.record.id, work.record.home, work.epoch, work.attempts};
+    const Grant grant{work.record.id, work.record.home, work.epoch(), work.attempts};
     for (const NodeId& node : work.record.custodians) {
         if (!shared_.members.is_away(node, now)) out.send(node, grant);
     }
@@ -121,7 +121,7 @@ void Announcer::confirm_epoch(Work& work, BootTime now, Effects& out) {
 // An earlier coordinator has reported the start of these attempts, but not their end.
 void Announcer::end_earlier_attempts(Work& work, Moment now) const {
     for (Attempt& attempt : work.attempts) {
-        if (attempt.end != AttemptEnd::running || attempt.epoch >= work.epoch) continue;
+        if (attempt.end != AttemptEnd::running || attempt.epoch >= work.epoch()) continue;
         if (work.outcome && work.outcome->origin == attempt.epoch) continue;
         const bool has_crashed =
             attempt.node == attempt.epoch.granter &&
@@ -134,7 +134,7 @@ void Announcer::end_earlier_attempts(Work& work, Moment now) const {
 // Another node agreed to run it, or it ends otherwise.  Before that the earlier winner may still be
 // the one whose result is taken.
 bool Announcer::is_over(const Work& work, const NodeId& from, const Epoch& epoch) {
-    if (epoch >= work.epoch) return false;
+    if (epoch >= work.epoch()) return false;
     if (work.stage == Stage::running) return work.winner->node != from;
     return work.stage == Stage::storing && work.outcome->origin != epoch;
 }
@@ -153,7 +153,7 @@ std::optional<Verdict> Announcer::on_renew(const NodeId& from, const Renew& mess
         work->lease_until = now.boot_time + shared_.timing.lease_judged();
         work->act_at = std::min(work->lease_until, work->run_until);
         arm(*work);
-    } else if (message.epoch != work->epoch) {
+    } else if (message.epoch != work->epoch()) {
         const bool over = is_over(*work, from, message.epoch);
         verdict = over ? RenewVerdict::over : RenewVerdict::stale;
     }
@@ -177,7 +177,7 @@ void Announcer::next_award(Work& work, Moment now, Effects& out) {
 }
 
 void Announcer::end_attempt(Work& work, AttemptEnd end, const std::string& reason, Moment now) {
-    Attempt& attempt = attempt_of(work.attempts, work.epoch, work.winner->node);
+    Attempt& attempt = attempt_of(work.attempts, work.epoch(), work.winner->node);
     attempt.end = end;
     attempt.ended_ms = wall_ms(now.wall);
     attempt.reason = reason;
@@ -189,17 +189,17 @@ void Announcer::end_attempt(Work& work, AttemptEnd end, const std::string& reaso
 // The winner is gone, silent or too slow.
 void Announcer::lose(Work& work, AttemptEnd end, Moment now, Effects& out) {
     STARLING_PROBE(winner_lost);
-    out.trace(Event::task_reassigned, work.record.id.prefix(), work.epoch.round,
+    out.trace(Event::task_reassigned, work.record.id.prefix(), work.epoch().round,
               static_cast<unsigned>(end));
     if (end == AttemptEnd::run_limit) {
-        out.send(work.winner->node, Cancel{work.record.id, work.epoch, CancelPurpose::stop});
+        out.send(work.winner->node, Cancel{work.record.id, work.epoch(), CancelPurpose::stop});
         ++shared_.counters.retried;
     } else {
         ++shared_.counters.reassigned;
     }
     const NodeId node = work.winner->node;
     end_attempt(work, end, std::string(name_of(end)), now);
-    replies_.report_lost(work, attempt_of(work.attempts, work.epoch, node));
+    replies_.report_lost(work, attempt_of(work.attempts, work.epoch(), node));
     try_again(work, now, out);
 }
 
@@ -224,11 +224,11 @@ Verdict Announcer::on_failure(const NodeId& from, const Failure& message, Moment
     }
     if (!is_winner(*work, from, message.epoch)) return Verdict::stale;
     if (message.reason != FailureReason::declined) {
-        attempt_of(work->attempts, work->epoch, from).worker = message.worker;
+        attempt_of(work->attempts, work->epoch(), from).worker = message.worker;
     }
     switch (message.reason) {
         case FailureReason::unwanted:
-            note_run(work->attempts, work->epoch, from);
+            note_run(work->attempts, work->epoch(), from);
             work->runners_up.clear();
             end_attempt(*work, AttemptEnd::unwanted, message.text, now);
             ask(*work, Intent::award, now, out);
@@ -254,13 +254,13 @@ Verdict Announcer::on_failure(const NodeId& from, const Failure& message, Moment
             end_attempt(*work, AttemptEnd::run_limit, message.text, now);
             break;
     }
-    note_run(work->attempts, work->epoch, from);
+    note_run(work->attempts, work->epoch(), from);
     if (!message.retryable && !message.retry_after) {
         bury(*work, reason_for(TaskCause::failed, message.text), now, out);
         return Verdict::done;
     }
     ++shared_.counters.retried;
-    rest(*work, attempt_of(work->attempts, work->epoch, from), message, now.boot_time);
+    rest(*work, attempt_of(work->attempts, work->epoch(), from), message, now.boot_time);
     try_again(*work, now, out);
     return Verdict::done;
 }
@@ -304,8 +304,8 @@ std::optional<Verdict> Announcer::on_inform(const NodeId& from, const Inform& me
         return Verdict::repeated;
     }
     if (is_winner(*work, from, message.epoch)) {
-        note_run(work->attempts, work->epoch, from);
-        out.trace(Event::task_reported, work->record.id.prefix(), work->epoch.round, 0);
+        note_run(work->attempts, work->epoch(), from);
+        out.trace(Event::task_reported, work->record.id.prefix(), work->epoch().round, 0);
         work->winner.reset();
         store(*work, outcome, now, out);
         return Verdict::done;
@@ -314,7 +314,7 @@ std::optional<Verdict> Announcer::on_inform(const NodeId& from, const Inform& me
     const bool unawarded = work->stage == Stage::open || work->stage == Stage::collecting;
     const bool is_asked = work->stage == Stage::granting || work->stage == Stage::writing;
     const bool asking = is_asked && !work->outcome;
-    if (message.epoch < work->epoch && work->intent != Intent::cancel && (unawarded || asking)) {
+    if (message.epoch < work->epoch() && work->intent != Intent::cancel && (unawarded || asking)) {
         note_run(work->attempts, message.epoch, from);
         leave_round(*work, out);
         STARLING_PROBE(late_result_taken);
@@ -328,7 +328,7 @@ std::optional<Verdict> Announcer::on_inform(const NodeId& from, const Inform& me
     STARLING_PROBE(late_result_refused);
     if (attempt.end == AttemptEnd::running) attempt.end = AttemptEnd::superseded;
     out.trace(Event::result_stale, work->record.id.prefix(), message.epoch.round,
-              work->epoch.round);
+              work->epoch().round);
     answer(InformVerdict::stale);
     return Verdict::stale;
 }
@@ -338,7 +338,7 @@ Verdict Announcer::on_stop(const Cancel& message, Effects& out) {
     backlog_.on_epoch(message.task, message.epoch);
     Work* work = find(message.task);
     if (work == nullptr) return Verdict::unknown_task;
-    if (message.epoch <= work->epoch) return Verdict::stale;
+    if (message.epoch <= work->epoch()) return Verdict::stale;
     leave_round(*work, out);
     if (work->winner) out.send(work->winner->node, message);
     ++shared_.counters.superseded;
@@ -353,8 +353,8 @@ Duty Announcer::duty_of(const Duty& asked) const {
     }
     const auto found = works_.find(asked.task);
     const bool mine = found != works_.end() && found->second.stage != Stage::joining &&
-                      found->second.epoch >= asked.epoch;
-    return {asked.task, mine ? found->second.epoch : asked.epoch,
+                      found->second.epoch() >= asked.epoch;
+    return {asked.task, mine ? found->second.epoch() : asked.epoch,
             mine ? DutyNote::active : DutyNote::unknown};
 }
 

@@ -63,7 +63,7 @@ void Announcer::check(Invariants& invariants) const {
     CountsBySkill rounds;
     for (const auto& [task, work] : works_) {
         work.check(invariants);
-        const Epoch& epoch = work.epoch;
+        const Epoch& epoch = work.epoch();
         invariants.require(task == work.record.id, "Announcer: a task is listed under its id");
         invariants.require(timers_.has(task), "Announcer: every task has a timer");
         invariants.require(

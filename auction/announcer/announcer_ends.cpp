@@ -55,7 +55,7 @@ void Announcer::tell_participants(const Work& work, const Outcome& outcome, Effe
     if (done) runners.erase(outcome.executor);
     for (const NodeId& node : runners) {
         if (!shared_.members.is_alive(node)) continue;
-        out.send(node, Cancel{task, work.epoch, CancelPurpose::stop});
+        out.send(node, Cancel{task, work.epoch(), CancelPurpose::stop});
     }
 }
 
@@ -108,7 +108,7 @@ void Announcer::bury(Work& work, std::string reason, Moment now, Effects& out) {
 
 // The asker of a transient task needs to know which agent it should not ask again.
 Outcome Announcer::given_up_outcome(const Work& work) const {
-    Outcome outcome{Ending::dead, {}, work.reason_given, shared_.members.self(), work.epoch};
+    Outcome outcome{Ending::dead, {}, work.reason_given, shared_.members.self(), work.epoch()};
     if (work.intent == Intent::cancel) {
         outcome.is_shelved = work.shelves && parent_in(work.record.spec.key);
         if (!outcome.is_shelved) outcome.ending = Ending::cancelled;
@@ -150,12 +150,8 @@ void Announcer::drop(const DeadLetter& letter, CallId call, Moment now, Effects&
     if (cancel(letter.record.id, {call, "dropped"}, now, out)) return;
     Work& work = begin_again(letter, now);
     work.cancels.push_back(call);
-    work.found = Held{work.epoch, Outcome{Ending::dead,
-                                          {},
-                                          cut_text("dropped: " + letter.reason),
-                                          shared_.members.self(),
-                                          work.epoch,
-                                          true}};
+    const std::string reason = cut_text("dropped: " + letter.reason);
+    work.proposer.carry({Ending::dead, {}, reason, shared_.members.self(), work.epoch(), true});
     enter(work, Stage::recording, now.boot_time);
     send_ledger(work, now, out);
 }
@@ -167,7 +163,7 @@ Work& Announcer::begin_again(const DeadLetter& letter, Moment now) {
     record.before.clear();
     Work& work = claim(record, now);
     work.rank.offered = now.boot_time;
-    work.epoch = record.first_epoch();
+    work.proposer.adopt(record.first_epoch());
     work.attempts = letter.attempts;
     work.life_max = record.home.life;  // a late requeue must not restart a later dead letter
     return work;

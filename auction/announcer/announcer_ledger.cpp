@@ -26,11 +26,6 @@ bool Announcer::may_report(const Work& work, const NodeId& from, const Epoch& ep
     return !was_another(work.attempts, epoch, from);
 }
 
-Epoch Announcer::next_epoch(const Work& work) const {
-    return {work.epoch.round + STARLING_MUTANT(55, 1U, 0U), shared_.members.self(),
-            shared_.members.boot(), work.term};
-}
-
 // A fresh epoch, above every one seen: whatever was awarded before counts no longer.
 void Announcer::ask(Work& work, Intent intent, Moment now, Effects& out) {
     take_next_epoch(work, intent, now.boot_time, out);
@@ -41,12 +36,11 @@ void Announcer::take_next_epoch(Work& work, Intent intent, BootTime now, Effects
     leave_round(work, out);
     const bool ends = intent == Intent::cancel || intent == Intent::bury;
     if (ends && work.winner && work.intent == Intent::award) {
-        Attempt& attempt = attempt_of(work.attempts, work.epoch, work.winner->node);
+        Attempt& attempt = attempt_of(work.attempts, work.epoch(), work.winner->node);
         attempt.end = AttemptEnd::superseded;  // the winner is told when it is certain
     }
     work.intent = intent;
-    work.epoch = next_epoch(work);
-    work.found.reset();
+    work.proposer.prepare(shared_.members.self(), shared_.members.boot(), work.term);
     work.head.reset();
     enter(work, Stage::granting, now);
 }
@@ -84,7 +78,7 @@ Verdict Announcer::on_granted(const NodeId& from, const GrantAnswer& message, Mo
     const bool is_displaced = (work->stage == Stage::open || work->stage == Stage::collecting) &&
                               (message.accepted || message.verdict == GrantVerdict::lower ||
                                message.verdict == GrantVerdict::superseded);  // I11
-    if (!(talks_to_ledger(work->stage) || is_displaced) || message.epoch != work->epoch)
+    if (!(talks_to_ledger(work->stage) || is_displaced) || message.epoch != work->epoch())
         return Verdict::stale;
     merge(work->attempts, message.attempts);
     // A custodian that missed the last retry shows how the life before that ended.
@@ -96,11 +90,8 @@ Verdict Announcer::on_granted(const NodeId& from, const GrantAnswer& message, Mo
         return Verdict::done;
     }
     if (work->stage == Stage::writing) return Verdict::too_late;
-    if (message.verdict == GrantVerdict::granted) {
-        // Whoever held a rival holds it no more.
-        work->rivals.erase(from);
-        if (work->rivals.empty()) work->rival_at.reset();
-    }
+    // Whoever held a rival holds it no more.
+    if (message.verdict == GrantVerdict::granted) work->proposer.forget_rival(from);
     return on_grant_verdict(*work, from, message, now, out);
 }
 
@@ -141,17 +132,14 @@ Verdict Announcer::on_grant_verdict(Work& work, const NodeId& from, const GrantA
                 requests_.send_one(work, from, now.boot_time, out);
                 break;
             }
-            work.acks.insert(from);
+            work.proposer.on_ack(from);
             note_head(work, message.head);
-            if (message.held && message.held->epoch.life() >= work.record.home.life &&
-                (!work.found || work.found->epoch < message.held->epoch)) {
-                work.found = message.held;
-            }
+            if (message.held) work.proposer.on_outcome(*message.held, work.record);
             on_majority(work, now, out);
             break;
         case GrantVerdict::lower:
             if (work.stage == Stage::joining) {
-                work.acks.insert(from);
+                work.proposer.on_ack(from);
                 on_majority(work, now, out);
             } else {
                 outbid(work, message.highest, now, out);
@@ -186,8 +174,7 @@ Verdict Announcer::on_grant_verdict(Work& work, const NodeId& from, const GrantA
 }
 
 void Announcer::on_majority(Work& work, Moment now, Effects& out) {
-    if (work.acks.size() + STARLING_MUTANT(54, 0U, 1U) < shared_.members.majority_of(work.record))
-        return;
+    if (!work.proposer.has_majority(shared_.members.majority_of(work.record))) return;
     work.is_held = true;
     if (work.acknowledged) replies_.answer_offers(work);  // of a task that was adopted
     if (work.stage == Stage::storing) {
@@ -203,9 +190,9 @@ void Announcer::on_majority(Work& work, Moment now, Effects& out) {
         hand_over(work);
         return;
     }
-    if (STARLING_MUTANT(56, work.found.has_value(), false)) {
+    if (STARLING_MUTANT(56, work.proposer.found().has_value(), false)) {
         STARLING_PROBE(found_result_taken_up);
-        store(work, work.found->outcome, now, out);  // never another one
+        store(work, work.proposer.found()->outcome, now, out);  // never another one
     } else if (work.outcome) {
         store(work, *work.outcome, now, out);
     } else if (work.stage == Stage::writing) {
@@ -244,10 +231,9 @@ void Announcer::follow_intent(Work& work, Moment now, Effects& out) {
 
 void Announcer::acknowledge(Work& work, BootTime now, Effects& out) {
     work.acknowledged = now;
-    work.rivals.clear();
-    work.rival_at.reset();
+    work.proposer.forget_rivals();
     if (work.stage == Stage::recording) ++shared_.counters.offered;
-    out.trace(Event::task_recorded, work.record.id.prefix(), work.acks.size());
+    out.trace(Event::task_recorded, work.record.id.prefix(), work.proposer.ack_count());
     replies_.answer_offers(work);
 }
 
@@ -255,13 +241,13 @@ void Announcer::acknowledge(Work& work, BootTime now, Effects& out) {
 // gone, and for a cancellation, it is taken.  A rival that recorded the key at a few custodians has
 // no majority, as this node has it: its epoch, of round 1, is gone beyond.
 void Announcer::outbid(Work& work, const Epoch& highest, Moment now, Effects& out) {
-    if (highest <= work.epoch) return;
+    if (highest <= work.epoch()) return;
     STARLING_PROBE(announcer_outbid);
-    out.trace(Event::task_superseded, work.record.id.prefix(), work.epoch.round, highest.round);
+    out.trace(Event::task_superseded, work.record.id.prefix(), work.epoch().round, highest.round);
     const bool own = is_own(highest);
     const bool gone = shared_.members.is_gone(highest.granter, highest.boot, now.boot_time);
     const Epoch first = work.record.first_epoch();
-    const bool late = highest.round == first.round && work.epoch == first;
+    const bool late = highest.round == first.round && work.epoch() == first;
     if (work.stage == Stage::recording && !work.acknowledged) {
         join(work, work.record, now, out);
         return;
@@ -280,11 +266,12 @@ void Announcer::outbid(Work& work, const Epoch& highest, Moment now, Effects& ou
         return;
     }
     if (!own && !late) work.previous = highest;
-    work.epoch = highest;
-    if (gone || own || late || work.contests++ == 0) return ask(work, work.intent, now, out);
+    work.proposer.adopt(highest);
+    const std::size_t contests = gone || own || late ? 0 : work.proposer.count_contest();
+    if (contests == 0) return ask(work, work.intent, now, out);
     // The other node may be cancelling too. Without a pause, neither could store its outcome.
     take_next_epoch(work, work.intent, now.boot_time, out);
-    const Duration longest = resend_after(rng_, shared_.timing, work.contests - 2);
+    const Duration longest = resend_after(rng_, shared_.timing, contests - 1);
     work.act_at = now.boot_time + rng_.between(longest / 4, longest);
     arm(work);
 }
@@ -297,40 +284,22 @@ void Announcer::meet_rival(Work& work, const NodeId& from, const Record& record,
     if (record.home.replaces(work.record.home)) {
         join(work, record, now, out);
     } else if (work.stage == Stage::joining) {
-        work.acks.insert(from);  // any record of the task will do
+        work.proposer.on_ack(from);  // any record of the task will do
         on_majority(work, now, out);
     } else {
         STARLING_PROBE(key_met_rival);
-        work.rivals.insert_or_assign(from, record);
-        if (!work.rival_at) work.rival_at = now.boot_time;
+        work.proposer.on_rival(from, record, now.boot_time);
         judge_rivals(work, now, out);
     }
 }
 
-// Whose record a majority of the custodians has goes on.  Where none has, it is the one whose home
-// orders last: the others give in to it, and it waits for that, but not for long.
 void Announcer::judge_rivals(Work& work, Moment now, Effects& out) {
-    std::map<HomeTag, std::size_t> holders;
-    for (const auto& [node, record] : work.rivals) ++holders[record.home];
-    const auto most = std::ranges::max_element(holders, {}, [](const auto& e) { return e.second; });
-    const HomeTag last = holders.rbegin()->first;
-    const bool won = most->second >= shared_.members.majority_of(work.record);
-    const bool waits = last < work.record.home;
-    const BootTime until = *work.rival_at + shared_.timing.joint_within * (waits ? 2 : 1);
-    const std::size_t answered = work.acks.size() + work.rivals.size() + work.refusals.size();
-    const bool split = !waits && answered >= work.record.custodians.size();
-    if (!won && !split && now.boot_time < until) {
-        const BootTime again = now.boot_time + shared_.timing.resend_base;
-        work.act_at = std::min({work.act_at, until, again});
-        arm(work);
-        return;
-    }
-    const HomeTag chosen = won ? most->first : last;
-    for (const auto& [node, record] : work.rivals) {
-        if (record.home != chosen) continue;
-        join(work, record, now, out);
-        return;
-    }
+    const auto [winner, until] =
+        work.proposer.judge_rivals(work.record, shared_.members.majority_of(work.record),
+                                   shared_.timing.joint_within, now.boot_time);
+    if (winner != nullptr) return join(work, *winner, now, out);
+    work.act_at = std::min({work.act_at, until, now.boot_time + shared_.timing.resend_base});
+    arm(work);
 }
 
 // The task is on record already: this node only makes sure that a majority has it.
@@ -341,16 +310,15 @@ void Announcer::join(Work& work, const Record& record, Moment now, Effects& out)
         replies_.answer_offers(work, AckVerdict::other_work);
     take_record(work, record, now.boot_time);  // one of the rivals, which go away, or its own
     // What storing a record grants: anybody may pass it on.
-    work.epoch = work.record.first_epoch();
+    work.proposer.adopt(work.record.first_epoch());
     enter(work, Stage::joining, now.boot_time);
     send_ledger(work, now, out);
 }
 
 void Announcer::count_refusal(Work& work, const NodeId& from, Effects& out) {
-    work.refusals.insert(from);
-    const std::size_t left = work.record.custodians.size() - work.refusals.size();
-    if (left >= shared_.members.majority_of(work.record) || work.acknowledged ||
-        !work.rivals.empty())
+    work.proposer.on_refusal(from);
+    if (work.proposer.can_reach(shared_.members.majority_of(work.record), work.record) ||
+        work.acknowledged || work.proposer.has_rivals())
         return;
     replies_.answer_offers(work, AckVerdict::overloaded);
     requests_.withdraw(work, out);
@@ -369,11 +337,10 @@ Verdict Announcer::on_stored(const NodeId& from, const StoredResult& message, Mo
     Work* work = find(message.task);
     if (work == nullptr) return Verdict::unknown_task;
     if (!counts_vote(*work, from, message.electorate, now, out)) return Verdict::not_invited;
-    if (work->stage != Stage::storing || message.epoch != work->epoch) return Verdict::stale;
+    if (work->stage != Stage::storing || message.epoch != work->epoch()) return Verdict::stale;
     switch (message.verdict) {
         case StoreVerdict::stored:
-            work->acks.insert(from);
-            work->refusals.erase(from);
+            work->proposer.on_stored(from);
             work->is_awaited = work->is_awaited || message.is_awaited;
             on_majority(*work, now, out);
             break;
@@ -400,9 +367,9 @@ Verdict Announcer::on_stored(const NodeId& from, const StoredResult& message, Mo
 
 // I8.  Its winner is gone, and took the pieces along.
 void Announcer::lose_result(Work& work, const NodeId& from, Moment now, Effects& out) {
-    work.refusals.insert(from);
-    const std::size_t left = work.record.custodians.size() - work.refusals.size();
-    if (STARLING_MUTANT(163, left >= shared_.members.majority_of(work.record), true)) return;
+    work.proposer.on_refusal(from);
+    const std::size_t majority = shared_.members.majority_of(work.record);
+    if (STARLING_MUTANT(163, work.proposer.can_reach(majority, work.record), true)) return;
     const Outcome& lost = *work.outcome;
     out.trace(Event::task_reassigned, work.record.id.prefix(), lost.origin.round,
               static_cast<unsigned>(AttemptEnd::left));
@@ -438,7 +405,7 @@ void Announcer::rehome(Work& work, Moment now, Effects& out) {
     record.custodians = custodians_for(record.id);
     record.home = {record.home.generation + 1, shared_.members.self(), shared_.members.boot(),
                    work.term, record.home.life};
-    work.epoch = next_epoch(work);
+    work.proposer.advance(shared_.members.self(), shared_.members.boot(), work.term);
     work.homeless_since.reset();
     STARLING_PROBE(task_rehomed);
     ++shared_.counters.rehomed;

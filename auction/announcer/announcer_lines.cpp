@@ -126,7 +126,7 @@ void Announcer::tend_lines(Moment now, Effects& out) {
             open(*work, now, out);
             continue;
         }
-        TaskView shown = view_of(work->record, work->epoch, work->attempts);
+        TaskView shown = view_of(work->record, work->epoch(), work->attempts);
         shown.reason = work->stopped_by().empty() ? work->reason : WaitReason::diverged;
         if (work->head != nullptr) shown.log = work->head->tip();
         backlog_.store(*work, shown, *work->line);
@@ -158,7 +158,7 @@ void Announcer::on_backlog_answer(const QueryAnswer& message, Moment now, Effect
     if (!loaded) return;
     Work& work = begin(*message.record, now);
     const Backlog::Stub& stub = loaded->stub;
-    work.epoch = loaded->epoch;
+    work.proposer.adopt(loaded->epoch);
     work.deadline = loaded->deadline;
     work.waits = std::move(loaded->waits);
     if (!message.views.empty()) work.attempts = message.views.front().attempts;

@@ -87,14 +87,14 @@ void Announcer::try_round(Work& work, Busy busy, Moment now, Effects& out) {
     const Duration within = shared_.timing.reply_within;
     enter(work, Stage::collecting, now.boot_time);
     const Haste haste = busy == Busy::included ? Haste::none : Haste::after_a_bid;
-    work.round.emplace(task, work.epoch, invited,
+    work.round.emplace(task, work.epoch(), invited,
                        Opening{now.boot_time, now.boot_time + within, haste});
     ++collecting_[spec.skill];
     const Duration left = left_until(work.deadline, now.boot_time);
-    Cfp call{task, work.epoch, spec.skill, spec.estimate, within, left};
+    Cfp call{task, work.epoch(), spec.skill, spec.estimate, within, left};
     if (shared_.members.has_level_14()) call.priority = work.rank.priority();
     out.send_all(invited, call);
-    out.trace(Event::task_called, task.prefix(), work.epoch.round, invited.size());
+    out.trace(Event::task_called, task.prefix(), work.epoch().round, invited.size());
     work.act_at = work.round->deadline();
     arm(work);
 }
@@ -132,7 +132,7 @@ void Announcer::leave_queue(const Work& work) {
 void Announcer::leave_round(Work& work, Effects& out) {
     if (!work.round) return;
     for (const Bid& bid : work.round->ranking()) {
-        out.send(bid.node, RejectProposal{work.record.id, work.epoch});
+        out.send(bid.node, RejectProposal{work.record.id, work.epoch()});
     }
     close_round(work);
 }
@@ -141,7 +141,7 @@ Verdict Announcer::on_propose(const NodeId& from, const Propose& message, Moment
                               Effects& out) {
     if (shared_.digests.on_answered(from)) look_everywhere_ = true;
     Work* work = find(message.task);
-    const bool open = work != nullptr && work->round && message.epoch == work->epoch;
+    const bool open = work != nullptr && work->round && message.epoch == work->epoch();
     if (work != nullptr && shared_.digests.on_told(from, work->record.spec.skill, message.free)) {
         look_everywhere_ = true;
     }
@@ -242,7 +242,7 @@ Verdict Announcer::on_refuse(const NodeId& from, const Refuse& message, Moment n
     if (shared_.digests.on_told(from, work->record.spec.skill, message.free)) {
         look_everywhere_ = true;
     }
-    if (!work->round || message.epoch != work->epoch) return Verdict::too_late;
+    if (!work->round || message.epoch != work->epoch()) return Verdict::too_late;
     if (work->round->on_refuse(from, message, now.boot_time) != BidVerdict::taken) {
         return Verdict::not_invited;
     }
@@ -265,7 +265,7 @@ void Announcer::decide(Work& work, Moment now, Effects& out) {
     close_round(work);
     work.empty_rounds = 0;
     for (std::size_t i = 1; i < bids.size(); ++i) {
-        out.send(bids[i].node, RejectProposal{work.record.id, work.epoch});
+        out.send(bids[i].node, RejectProposal{work.record.id, work.epoch()});
     }
     const auto kept = std::min(bids.size(), runners_up_kept + 1);
     work.runners_up.assign(bids.begin() + 1, bids.begin() + static_cast<std::ptrdiff_t>(kept));
@@ -335,13 +335,13 @@ void Announcer::award_sales(Moment now, Effects& out) {
         work.excluded.reset();
         work.runners_up.clear();
         award(work, bid, now, out);
-        attempt_of(work.attempts, work.epoch, winner.node).worker = winner.worker;
+        attempt_of(work.attempts, work.epoch(), winner.node).worker = winner.worker;
         // A round that only looked for a healthy worker has no bids to show.
         const TaskSpec& spec = work.record.spec;
         if (spec.has_terms() || shared_.digests.asks_for_quotes(spec.skill)) {
-            ranked_.push_back({work.record.id, work.epoch.round, spec.skill, spec.trace,
+            ranked_.push_back({work.record.id, work.epoch().round, spec.skill, spec.trace,
                                spec.prefer, winner.worker.agent, sale.table});
-            set_table(work.attempts, work.epoch, std::move(sale.table));
+            set_table(work.attempts, work.epoch(), std::move(sale.table));
         }
     }
 }

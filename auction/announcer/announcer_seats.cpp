@@ -17,7 +17,7 @@ void Announcer::on_seats(Moment now, Effects& out) {
         if (work.record.spec.key.empty()) continue;
         take_record(work, work.record, now.boot_time);
         if (!talks_to_ledger(work.stage)) continue;
-        forget_answers(work);
+        work.proposer.forget_answers();
         work.repetitions = std::min<std::size_t>(work.repetitions, 1);
         send_ledger(work, now, out);
     }
@@ -35,10 +35,8 @@ bool Announcer::counts_vote(Work& work, const NodeId& from, std::uint64_t electo
 void Announcer::on_unknown(Work& work, const NodeId& from, BootTime now, Effects& out) {
     // Its only replica has found its disk rolled back, so the task may have finished since.
     if (work.record.spec.local_key) return hand_over(work);
-    if (!work.record.spec.key.empty()) work.strangers.insert(from);
-    if (work.strangers.size() == work.record.custodians.size() && work.acks.empty()) {
-        return hand_over(work);
-    }
+    if (!work.record.spec.key.empty()) work.proposer.on_unknown(from);
+    if (work.proposer.is_unknown_to_all(work.record)) return hand_over(work);
     requests_.send_record(work, from, now, out);
 }
 
@@ -57,7 +55,7 @@ void Announcer::begin_next_life(Work& work, const Epoch& ended, Moment now, Effe
     work.record.first_life = work.record.home.life;
     work.head.reset();
     work.has_seen_outcome = false;
-    work.epoch = work.record.first_epoch();
+    work.proposer.adopt(work.record.first_epoch());
     enter(work, Stage::recording, now.boot_time);
     send_ledger(work, now, out);
 }

@@ -54,16 +54,16 @@ bool Announcer::wake(const Custody& custody, Wakeup wakeup, Moment now, Effects&
     } else if (work->winner && is_winner(*work, work->winner->node, custody.highest)) {
         merge(work->attempts, custody.attempts);  // its winner's report is still on the way
         end_attempt(*work, AttemptEnd::suspended, "", now);
-    } else if (work->epoch < custody.highest && !talks_to_ledger(work->stage)) {
+    } else if (work->epoch() < custody.highest && !talks_to_ledger(work->stage)) {
         leave_round(*work, out);  // it has not noticed that another node took the task over
         merge(work->attempts, custody.attempts);
         work->winner.reset();
         work->runners_up.clear();
-        work->epoch = custody.highest;
+        work->proposer.adopt(custody.highest);
     } else {
         return false;
     }
-    out.trace(Event::task_woken, work->record.id.prefix(), work->epoch.round);
+    out.trace(Event::task_woken, work->record.id.prefix(), work->epoch().round);
     work->excluded.reset();
     work->wakeup = std::make_shared<Wakeup>(std::move(wakeup));
     ask(*work, Intent::award, now, out);
@@ -84,8 +84,8 @@ Attempts Announcer::counted_attempts(const Work& work) {
 bool Announcer::store_head(Work& work, Moment now, Effects& out) {
     const TaskSpec& spec = work.record.spec;
     if (work.head == nullptr && !spec.has_preconditions()) return false;
-    if (work.head != nullptr && work.head->epoch == work.epoch) return false;
-    const bool is_of_life = work.head != nullptr && work.head->epoch.life() == work.epoch.life();
+    if (work.head != nullptr && work.head->epoch == work.epoch()) return false;
+    const bool is_of_life = work.head != nullptr && work.head->epoch.life() == work.epoch().life();
     const Restart& restart = work.record.restart;
     const bool restarts = work.head != nullptr && work.head->epoch.life() < restart.life;
     if (work.wakeup != nullptr && (restarts || !is_same_version(work.wakeup->seen, work.head))) {
@@ -93,12 +93,12 @@ bool Announcer::store_head(Work& work, Moment now, Effects& out) {
     }
     if (STARLING_MUTANT(482, false, is_of_life && work.head->waits.empty())) return false;
     LogHead head = is_of_life ? *work.head : first_head_of(work);
-    head.epoch = work.epoch;
+    head.epoch = work.epoch();
     head.written_ms = wall_ms(now.wall);
     if (!is_of_life && !spec.order_key.empty()) {
         std::erase_if(head.waits, [](const Wait& wait) { return wait.owned == Owned::order; });
         head.waits.push_back(
-            wait_for_order(spec.order_key, {work.record.id, work.epoch.life()}, head.written_ms));
+            wait_for_order(spec.order_key, {work.record.id, work.epoch().life()}, head.written_ms));
     }
     work.segment = work.wakeup == nullptr ? Bytes() : apply_wakeup(*work.wakeup, head);
     if (restarts) {
@@ -119,7 +119,7 @@ void Announcer::on_head_stored(Work& work, Moment now, Effects& out) {
         Outcome outcome = *wakeup->ending;
         if (outcome.ending != Ending::done) {
             outcome.executor = shared_.members.self();
-            outcome.origin = work.epoch;
+            outcome.origin = work.epoch();
         }
         return store(work, outcome, now, out);
     }
@@ -129,7 +129,7 @@ void Announcer::on_head_stored(Work& work, Moment now, Effects& out) {
 
 // A suspended task has no coordinator.
 void Announcer::leave_suspended(Work& work, Effects& out) {
-    out.trace(Event::task_suspended, work.record.id.prefix(), work.epoch.round);
+    out.trace(Event::task_suspended, work.record.id.prefix(), work.epoch().round);
     hand_over(work);
 }
 
@@ -137,12 +137,12 @@ Verdict Announcer::on_log_written(const NodeId& from, const LogWritten& message,
                                   Effects& out) {
     Work* work = find(message.task);
     if (work == nullptr) return Verdict::unknown_task;
-    if (work->stage != Stage::writing || message.epoch != work->epoch) return Verdict::stale;
+    if (work->stage != Stage::writing || message.epoch != work->epoch()) return Verdict::stale;
     if (!counts_vote(*work, from, message.electorate, now, out)) return Verdict::not_invited;
     if (message.verdict == LogVerdict::stored) {
-        work->acks.insert(from);
+        work->proposer.on_ack(from);
         on_majority(*work, now, out);
-    } else if (message.highest > work->epoch) {
+    } else if (message.highest > work->epoch()) {
         outbid(*work, message.highest, now, out);
     } else if (message.verdict == LogVerdict::over) {
         ask(*work, work->intent, now, out);  // the grants will show how it ended

@@ -17,7 +17,7 @@ void ConcludedTasks::add(const Work& work, const Outcome& outcome, TaskView view
                          Effects& out) {
     const TaskId& task = work.record.id;
     for (const NodeId& node : work.record.custodians) {
-        notes_[node].duties.push_back({task, work.epoch, DutyNote::finished});
+        notes_[node].duties.push_back({task, work.epoch(), DutyNote::finished});
     }
     if (!notes_at_) notes_at_ = now + timing_.note_delay;
     // A client that sees the letter may try it again at once, anywhere.
@@ -27,7 +27,7 @@ void ConcludedTasks::add(const Work& work, const Outcome& outcome, TaskView view
         erase(task);
     }
     const Task& ended = tasks_[task] = {
-        std::move(view), {task, work.record.home, {work.epoch, outcome}, true, work.attempts}};
+        std::move(view), {task, work.record.home, {work.epoch(), outcome}, true, work.attempts}};
     for (const auto& [node, request] : work.watchers) {
         out.send(node,
                  QueryAnswer{.request = request, .views = {ended.with_result()}, .record = {}});

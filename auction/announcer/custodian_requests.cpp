@@ -27,7 +27,7 @@ std::vector<NodeId> CustodianRequests::audience(const Work& work, BootTime now) 
     for (const NodeId& node : work.record.custodians) {
         const bool reachable = !members_.is_away(node, now);
         const bool waits = node == self && asks_self_once_ && work.repetitions > 0;
-        if (reachable && !waits && !work.acks.contains(node)) nodes.push_back(node);
+        if (reachable && !waits && !work.proposer.has_acked(node)) nodes.push_back(node);
     }
     const std::size_t enough = std::max(members_.majority_of(work.record), limits::custodians);
     if (STARLING_BUGGIFY(custodians_in_reverse)) std::ranges::reverse(nodes);
@@ -43,12 +43,12 @@ void CustodianRequests::send_one(const Work& work, const NodeId& to, BootTime no
                                  Effects& out) const {
     const TaskId task = work.record.id;
     if (work.stage == Stage::granting) {
-        out.send(to, Grant{task, work.record.home, work.epoch, work.attempts});
+        out.send(to, Grant{task, work.record.home, work.epoch(), work.attempts});
     } else if (work.stage == Stage::writing) {
         out.send(to, LogWrite{task, work.head, work.segment});
     } else if (work.stage == Stage::storing) {
         STARLING_ASSERT(work.outcome.has_value());
-        const Held held{work.epoch, *work.outcome};
+        const Held held{work.epoch(), *work.outcome};
         out.send(to, StoreResult{task, work.record.home, held, false, work.attempts});
     } else {
         send_record(work, to, now, out);
@@ -63,12 +63,12 @@ void CustodianRequests::send_record(const Work& work, const NodeId& to, BootTime
     const bool again = !work.record.spec.is_named() && asked;
     const bool offers = work.stage == Stage::recording || work.stage == Stage::joining;
     const bool fresh = first && offers && !again;
-    out.send(to, RecordTask{work.record, work.epoch, fresh, left_until(work.deadline, now),
-                            work.found, work.attempts});
+    out.send(to, RecordTask{work.record, work.epoch(), fresh, left_until(work.deadline, now),
+                            work.proposer.found(), work.attempts});
 }
 
 void CustodianRequests::withdraw(const Work& work, Effects& out) const {
-    const Cancel cancel{work.record.id, work.epoch, CancelPurpose::withdraw};
+    const Cancel cancel{work.record.id, work.epoch(), CancelPurpose::withdraw};
     for (const NodeId& node : work.record.custodians) out.send(node, cancel);
 }
 

@@ -24,7 +24,7 @@ void check_stage(const Work& work, Invariants& invariants) {
 }
 
 void check_epoch(const Work& work, Invariants& invariants) {
-    const Epoch& epoch = work.epoch;
+    const Epoch& epoch = work.epoch();
     const bool has_current_head = work.head != nullptr && work.head->epoch == epoch;
     invariants.require(work.stage != Stage::writing || has_current_head,
                        "Work: the head that is being written has the current epoch");
@@ -43,8 +43,9 @@ void check_epoch(const Work& work, Invariants& invariants) {
     invariants.require(outcome.ending == Ending::done || outcome.origin != epoch ||
                            find_attempt(work.attempts, epoch) == nullptr,
                        "Work: the coordinator's own outcome has an epoch that was never awarded");
-    invariants.require(!work.found || work.found->outcome.origin == outcome.origin,
-                       "Work: an outcome that the grants showed is the one that is stored");
+    invariants.require(
+        !work.proposer.found() || work.proposer.found()->outcome.origin == outcome.origin,
+        "Work: an outcome that the grants showed is the one that is stored");
 }
 
 }  // namespace

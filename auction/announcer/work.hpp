@@ -15,6 +15,7 @@
 // Not thread safe.
 #pragma once
 
+#include "auction/announcer/proposer.hpp"
 #include "auction/announcer/round.hpp"
 #include "auction/announcer/waiting_lines.hpp"
 #include "auction/news.hpp"
@@ -22,7 +23,6 @@
 #include "auction/task/task.hpp"
 #include "base/invariants.hpp"
 
-#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -68,24 +68,17 @@ struct Work {
     Record record;
     Stage stage{};
     Intent intent{};
-    Epoch epoch;
     std::uint64_t term = 0;
     std::optional<BootTime> deadline;
 
     // Custodians
-    std::set<NodeId> acks;               // of this stage
-    std::set<NodeId> refusals;           // overloaded
-    std::set<NodeId> strangers;          // they said that they do not know the task
-    std::map<NodeId, Record> rivals;     // the same key, offered elsewhere, by who keeps it
-    std::optional<Held> found;           // the latest outcome seen among grants
+    Proposer proposer;
     std::optional<Outcome> outcome;      // to be stored, unless another was found
     std::string reason_given;            // why it is being buried or cancelled
     bool shelves = false;                // its cancellation does
     bool has_seen_outcome = false;       // at a custodian
     std::optional<BootTime> confirm_at;  // when it repeats the grant of its epoch
     std::size_t repetitions = 0;
-    std::size_t contests = 0;          // how often a live node outbid its cancellation
-    std::optional<BootTime> rival_at;  // since when one is known
     std::optional<BootTime> acknowledged;
     bool is_held = false;         // by a majority of the custodians, as they told this runner
     bool lacks_majority = false;  // too many of the custodians are away
@@ -132,6 +125,8 @@ struct Work {
     std::vector<CallId> cancels;
     std::set<std::pair<NodeId, std::uint64_t>>
         watchers;  // nodes whose programs wait; their queries
+
+    [[nodiscard]] const Epoch& epoch() const { return proposer.epoch(); }
 
     // The task goes to no worker of these.
     [[nodiscard]] Builds stopped_by() const {

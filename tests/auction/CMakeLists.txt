@@ -15,6 +15,7 @@ starling_test(auction PROGRAM auction SOURCES
   messages_test.cpp
   participant_test.cpp
   parts_test.cpp
+  proposer_test.cpp
   busy_digests_test.cpp
   step_log_test.cpp
   swarm_test.cpp
