@@ -92,6 +92,7 @@ target_sources(starling_runtime PRIVATE
   os/thread.cpp
   os/zmq_socket.cpp
   transport/allow_list.cpp
+  transport/bundle.cpp
   transport/disturbances.cpp
   transport/door_keeper.cpp
   transport/inlet.cpp

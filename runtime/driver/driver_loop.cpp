@@ -282,6 +282,7 @@ void DriverLoop::carry_out(TurnStore::Turn turn, Moment now) {
         transport_->run(command, starling::text_of(wanted.view(command.address)), now);
     }
     send(wanted, Gate::open, now);
+    transport_->flush();
     answer(wanted, Gate::open);
     const auto waits = [](const auto& each) { return each.gate == Gate::durable; };
     const bool promises = std::ranges::any_of(wanted.outgoing(), waits) ||
@@ -341,6 +342,7 @@ void DriverLoop::release(Moment now) {
         answer(*due, Gate::durable);
         turns_.recycle(std::move(due));
     }
+    transport_->flush();
     log_.write(transport_->take_traced());
 }
 

@@ -2,6 +2,7 @@
 
 #include "runtime/os/address.hpp"
 #include "runtime/os/tcp_stream.hpp"
+#include "runtime/transport/bundle.hpp"
 
 #include <array>
 #include <cerrno>
@@ -109,10 +110,12 @@ Result<void> Inlet::bind(const CurvePair& own, const std::string& address) {
 
 node::Backlog Inlet::collect(std::size_t frames_max) {
     std::size_t bytes = 0;
-    while (collected_.size() < frames_max && bytes < inlet_turn_bytes) {
+    std::size_t frames = collected_.size();
+    while (frames < frames_max && bytes < inlet_turn_bytes) {
         Message message;
         if (socket_.receive(message)) {
             bytes += message.view().size();
+            frames += frames_in(message.view());
             collected_.push_back(std::move(message));
         } else if ((socket_.events() & ZMQ_POLLIN) == 0) {  // also silences the descriptor
             ready_ = false;
@@ -137,7 +140,7 @@ void Inlet::hand_out(Message& message, const OnFrame& on_frame) {
         ++ignored_;
         return;
     }
-    on_frame(*from, message.view());
+    for_each_frame(message.view(), [&](ByteView frame) { on_frame(*from, frame); });
 }
 
 }  // namespace starling::io

@@ -94,8 +94,8 @@ std::size_t Link::flush() {
     std::size_t count = 0;
     while (QueuedFrame* frame = queue_.front()) {
         if (socket_->send(frame->message)) {
+            count += frame->frames;
             queue_.pop();
-            ++count;
         } else {
             socket_->watch_room(true);
             if (!socket_->has_room()) return count;  // asked in the same turn: no wake-up is lost

@@ -15,6 +15,7 @@
 #include "base/moment.hpp"
 #include "node/core/core.hpp"
 #include "runtime/os/poller.hpp"
+#include "runtime/transport/bundle.hpp"
 #include "runtime/transport/link_queue.hpp"
 #include "runtime/transport/probe.hpp"
 #include "runtime/transport/push_socket.hpp"
@@ -53,6 +54,9 @@ public:
 
     // The question to the resolver that this link waits for; zero is none.
     std::uint64_t ticket = 0;
+
+    // The frames that wait for Transport::flush().
+    Bundle bundle;
 
     // Where to dial.
     Ways ways;

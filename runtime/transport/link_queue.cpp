@@ -5,13 +5,15 @@
 #include <utility>
 
 namespace starling::io {
-namespace {
 
-bool is_urgent(Kind kind) {
-    return kind < Kind::batches;
+QueuedFrame framed(const node::FrameHeader& header, ByteView body) {
+    QueuedFrame frame{header.kind, limits::frame_header_bytes + body.size(),
+                      Message(limits::frame_header_bytes + body.size())};
+    const std::span room(frame.message.data(), frame.message.size());
+    copy_into(room, node::header_bytes(header));
+    copy_into(room.subspan(limits::frame_header_bytes), body);
+    return frame;
 }
-
-}  // namespace
 
 bool LinkQueue::push(QueuedFrame& frame) {
     if (frames() >= limits::link_queue_frames) return false;

@@ -9,6 +9,7 @@
 
 #include "base/kinds.hpp"
 #include "base/limits.hpp"
+#include "node/links/envelope.hpp"
 #include "runtime/os/zmq_socket.hpp"
 
 #include <cstddef>
@@ -21,7 +22,14 @@ struct QueuedFrame {
     Kind kind{};
     std::size_t size = 0;  // of the message, which is empty once a socket took it
     Message message;
+    std::size_t frames = 1;  // It is more in a bundle.
 };
+
+[[nodiscard]] QueuedFrame framed(const node::FrameHeader& header, ByteView body);
+
+[[nodiscard]] constexpr bool is_urgent(Kind kind) {
+    return kind >= Kind::hello && kind < Kind::batches;
+}
 
 class LinkQueue {
 public:

@@ -17,15 +17,6 @@ constexpr Duration names_reviewed_every = std::chrono::milliseconds{250};
 constexpr Duration names_retried_every = std::chrono::seconds{3};
 constexpr std::uint64_t never_answered = UINT64_MAX;  // a ticket that no resolver gave
 
-QueuedFrame framed(const node::FrameHeader& header, ByteView body) {
-    QueuedFrame frame{header.kind, limits::frame_header_bytes + body.size(),
-                      Message(limits::frame_header_bytes + body.size())};
-    const std::span room(frame.message.data(), frame.message.size());
-    copy_into(room, node::header_bytes(header));
-    copy_into(room.subspan(limits::frame_header_bytes), body);
-    return frame;
-}
-
 bool is_hello(ByteView frame) {
     const auto header = node::read_header(frame);
     return header && header->kind == Kind::hello;
@@ -177,7 +168,16 @@ SendVerdict Transport::send(const NodeId& to, Kind kind, ByteView body, Moment n
         drop(to, kind, DropReason::cut);
         return SendVerdict::no_link;
     }
-    QueuedFrame frame = framed({level_, kind, link.id(), node::sent_ms_of(now.boot_time)}, body);
+    const node::FrameHeader header{level_, kind, link.id(), node::sent_ms_of(now.boot_time)};
+    const bool is_bundled =
+        level_ >= level_15 && rule.delay <= Duration{0} && Bundle::may_hold(kind, body.size());
+    if (!is_bundled || !link.bundle.has_room_for(body.size())) put_bundle(link);  // I10
+    if (is_bundled) {
+        link.bundle.add(node::header_bytes(header), body);
+        bundling_.insert(to);
+        return SendVerdict::queued;
+    }
+    QueuedFrame frame = framed(header, body);
     if (rule.delay <= Duration{0}) return put(link, frame);
     if (late_.size() >= late_frames_max) {
         drop(to, kind, DropReason::all_full);
@@ -187,21 +187,33 @@ SendVerdict Transport::send(const NodeId& to, Kind kind, ByteView body, Moment n
     return SendVerdict::queued;
 }
 
+void Transport::flush() {
+    for (const NodeId& peer : std::exchange(bundling_, {})) {
+        if (const auto link = links_.find(peer); link != links_.end()) put_bundle(*link->second);
+    }
+}
+
+void Transport::put_bundle(Link& link) {
+    if (link.bundle.empty()) return;
+    QueuedFrame message = link.bundle.take();
+    put(link, message);
+}
+
 SendVerdict Transport::put(Link& link, QueuedFrame& frame) {
     const NodeId to = link.peer();
     const Kind kind = frame.kind;
     const std::size_t size = frame.size;
     if (link.send_at_once(frame)) {
-        ++frames_sent_;
+        frames_sent_ += frame.frames;
         return SendVerdict::sent;
     }
     if (queued_bytes_ + size > limits::all_queues_bytes) {
-        drop(to, kind, DropReason::all_full);
+        drop(to, frame, DropReason::all_full);
         return SendVerdict::all_full;
     }
     const bool greeted = kind == Kind::hello && link.greet(frame);  // I2
     if (!greeted && !link.queue().push(frame)) {
-        drop(to, kind, DropReason::queue_full);
+        drop(to, frame, DropReason::queue_full);
         return SendVerdict::queue_full;
     }
     const std::size_t before = link.queue().bytes();
@@ -342,11 +354,21 @@ void Transport::end(Link& link, Link::End end) {
 }
 
 void Transport::drop_queue(Link& link, DropReason reason) {
+    if (!link.bundle.empty()) {
+        QueuedFrame unsent = link.bundle.take();
+        drop(link.peer(), unsent, reason);
+    }
     queued_bytes_ -= link.queue().bytes();
-    while (const QueuedFrame* frame = link.queue().front()) {
-        drop(link.peer(), frame->kind, reason);
+    while (QueuedFrame* frame = link.queue().front()) {
+        drop(link.peer(), *frame, reason);
         link.queue().pop();
     }
+}
+
+void Transport::drop(const NodeId& to, QueuedFrame& queued, DropReason reason) {
+    for_each_frame(queued.message.view(), [&](ByteView frame) {
+        if (const auto header = node::read_header(frame)) drop(to, header->kind, reason);
+    });
 }
 
 void Transport::drop(const NodeId& to, Kind kind, DropReason reason) {

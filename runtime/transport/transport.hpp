@@ -9,7 +9,8 @@
 //   I1  A peer has at most one link; a link is never reused after its end.
 //   I2  HELLO is the first frame on every link: until it is sent the others wait.
 //   I3  Frames for a peer wait from dial() on, at most limits::link_queue_frames and _bytes for
-//       each link and limits::all_queues_bytes in all; what is dropped is traced and counted.
+//       each link and limits::all_queues_bytes in all; what is dropped is traced and counted. A
+//       bundle takes the place of one frame.
 //   I4  Every dial ends in exactly one event, and a connected one in a second: lost.  Only
 //       hang_up() and a newer dial() end a link without an event.
 //   I5  Nothing here blocks: names are looked up elsewhere, sends that find no room wait their
@@ -21,6 +22,7 @@
 //   I8  A peer behind a relay is never reported as refused: the relay's death is not the peer's.
 //   I9  A name that does not resolve is dialled at its last addresses, and is looked up again
 //       every few seconds for as long as a link uses it.
+//  I10  Bundling never changes the order of the frames for a peer.
 //
 // Not thread safe: everything happens in the driver's thread; ZeroMQ's I/O thread, the handler of
 // its authentication and the resolver share nothing else with it.
@@ -95,7 +97,9 @@ public:
     // One of the commands that a core made.  `address` is only looked at by dial and probe.
     void run(const LinkCommand& command, std::string_view address, Moment now);
 
+    // From level 15 on, a small frame waits in a bundle until flush().
     SendVerdict send(const NodeId& to, Kind kind, ByteView body, Moment now);
+    void flush();
 
     // Sets the first byte of the frames that are sent from now on.
     void set_level(std::uint8_t level) { level_ = level; }
@@ -156,6 +160,7 @@ private:
     [[nodiscard]] std::optional<Endpoint> door_to_guest(const Endpoint& relay, const NodeId& guest);
     void probe_next(NamedProbe& probe, Moment now);
     SendVerdict put(Link& link, QueuedFrame& frame);
+    void put_bundle(Link& link);
     void deliver_late(Moment now);
     void end_lossy(Moment now);
     void take_names(Moment now);
@@ -166,6 +171,7 @@ private:
     void step_links(Moment now);
     void end(Link& link, Link::End end);
     void drop_queue(Link& link, DropReason reason);
+    void drop(const NodeId& to, QueuedFrame& queued, DropReason reason);
     void drop(const NodeId& to, Kind kind, DropReason reason);
     void tell(const NodeId& peer, LinkId link, node::LinkNews news, std::uint32_t detail);
     void trace_denials();
@@ -189,7 +195,8 @@ private:
     std::vector<TraceRecord> traced_;
     std::shared_ptr<Disturbances> disturbances_ = std::make_shared<Disturbances>();
     std::multimap<BootTime, LateFrame> late_;
-    std::set<NodeId> lossy_;  // peers whose links lost frames to a cut
+    std::set<NodeId> bundling_;  // peers whose bundles may hold frames
+    std::set<NodeId> lossy_;     // peers whose links lost frames to a cut
     std::map<NodeId, Bytes> held_hellos_;
     std::size_t queued_bytes_ = 0;
     std::uint64_t frames_sent_ = 0;

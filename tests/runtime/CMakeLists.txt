@@ -1,5 +1,5 @@
 starling_test(transport PROGRAM runtime_test LABELS io
-  SOURCES disturbances_test.cpp transport_test.cpp)
+  SOURCES bundle_test.cpp disturbances_test.cpp transport_test.cpp)
 starling_test(io PROGRAM runtime_test LABELS io SOURCES
   address_test.cpp
   identity_test.cpp

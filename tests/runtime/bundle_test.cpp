@@ -1,0 +1,84 @@
+#include "runtime/transport/bundle.hpp"
+
+#include "tests/runtime/station.hpp"
+
+#include <catch2/catch.hpp>
+
+#include <string>
+#include <vector>
+
+namespace starling::io::bundle_test {
+namespace {
+
+using tests::linked;
+using tests::Station;
+using tests::until;
+
+Bytes bundle_of(std::size_t frames) {
+    Bundle bundle;
+    const auto header = node::header_bytes({level_15, Kind::grant, LinkId{7}, 0});
+    for (std::size_t i = 0; i < frames; ++i) bundle.add(header, view_of("body"));
+    return copy_of(bundle.take().message.view());
+}
+
+TEST_CASE("a bundle of one frame is that frame", "[io][bundle]") {
+    CHECK(node::read_header(bundle_of(1))->kind == Kind::grant);
+    CHECK(frames_in(bundle_of(Bundle::frames_max)) == Bundle::frames_max);
+}
+
+TEST_CASE("a bundle that is cut inside a frame gives none of its frames", "[io][bundle]") {
+    const Bytes whole = bundle_of(3);
+    for (std::size_t size = bundle_of(2).size() + 1; size < whole.size(); ++size) {
+        std::vector<std::size_t> sizes;
+        for_each_frame(ByteView(whole).first(size),
+                       [&](ByteView frame) { sizes.push_back(frame.size()); });
+        CHECK(sizes == std::vector{size});
+    }
+}
+
+TEST_CASE("bundled frames keep their order among large and urgent ones", "[io][bundle]") {
+    Station ann(1);
+    Station bob(2);
+    REQUIRE(linked(ann, bob));
+    bob.frames.clear();
+    ann.transport->set_level(level_15);
+    const auto sent_before = ann.transport->numbers().frames_sent;
+    std::vector<std::string> sent;
+    for (std::size_t i = 0; i < 300; ++i) {
+        const std::size_t padding = i % 100 == 99 ? 50'000 : i < 100 ? 0 : 1'000;
+        sent.push_back(std::to_string(i) + std::string(padding, '.'));
+        ann.send(bob, i == 150 ? Kind::ping : Kind::batches, sent.back());
+    }
+    ann.transport->flush();
+    REQUIRE(until({&ann, &bob}, [&] { return bob.frames.size() == sent.size(); }));
+    for (std::size_t i = 0; i < sent.size(); ++i) REQUIRE(bob.frames[i].text() == sent[i]);
+    CHECK(ann.transport->numbers().frames_sent - sent_before == sent.size());
+}
+
+TEST_CASE("frames wait for a bundle only from level 15 on", "[io][bundle]") {
+    Station ann(1);
+    Station bob(2);
+    REQUIRE(linked(ann, bob));
+    const auto sent = [&] { return ann.transport->numbers().frames_sent; };
+    const auto before = sent();
+    ann.transport->set_level(level_14);
+    ann.send(bob, Kind::grant, "one");
+    CHECK(sent() == before + 1);
+    ann.transport->set_level(level_15);
+    ann.send(bob, Kind::grant, "two");
+    ann.send(bob, Kind::grant, "three");
+    CHECK(sent() == before + 1);
+
+    SECTION("and leave at a flush") {
+        ann.transport->flush();
+        CHECK(sent() == before + 3);
+    }
+    SECTION("and each counts as dropped if the link ends first") {
+        ann.transport->run({LinkAction::hang_up, bob.id, {}, {}, {}}, "", read_clocks());
+        ann.transport->flush();
+        CHECK(ann.transport->numbers().frames_dropped == 2);
+    }
+}
+
+}  // namespace
+}  // namespace starling::io::bundle_test
