@@ -74,7 +74,7 @@ Market::OpenRound* Market::ask(QuoteWanted wanted, bool needs_bids, Moment now, 
 bool Market::ask_for(Entry& entry, Moment now, Effects& out) {
     const Record& record = entry.work->record;
     Lane& lane = lanes_.at(entry.lane);
-    QuoteWanted wanted{.task = record.id, .epoch = entry.work->epoch, .spec = record.spec};
+    QuoteWanted wanted{.task = record.id, .epoch = entry.work->epoch(), .spec = record.spec};
     wanted.stopped_by = lane.stopped_by;
     wanted.spec.priority = entry.work->rank.priority();
     if (ask(std::move(wanted), record.spec.has_terms(), now, out) == nullptr) {
