@@ -1,11 +1,13 @@
-// Every error a user can meet: its code, its name, the exit code, what it means and what to do.
+// Every error a user can meet: its code, its name, its ErrorCode, the exit code, what it means and
+// what to do.
 //
 //   E1  use of the program      E4  agreement                  E7  limits and the machine
 //   E2  reaching a node         E5  work                       E8  local interface
 //   E3  state                   E6  identity, mesh, files      E9  simulator
 //
-// A code is never reused.  tests/cli checks that every name given to failure() in the tree stands
-// here.  Thread safe: constants.
+// A code is never reused.  tests/cli checks every pair of an ErrorCode and a name in the tree
+// against this table, and scripts/named_errors generates Python's classes from it.
+// Thread safe: constants.
 #pragma once
 
 #include <starling/error.hpp>
@@ -35,12 +37,21 @@ enum class Exit : int {
 struct CatalogueEntry {
     std::string_view code;  // "E201"
     std::string_view name;  // Error::name
+    ErrorCode kind{};       // Error::code
     Exit exit{};
     std::string_view meaning;
     std::string_view next;  // what to do
 };
 
 [[nodiscard]] std::span<const CatalogueEntry> catalogue();
+
+// A further ErrorCode with which a released program gives a name.
+struct ReleasedKind {
+    std::string_view name;
+    ErrorCode kind{};
+};
+
+[[nodiscard]] std::span<const ReleasedKind> released_kinds();
 
 // By code, in any case, or by name; null when there is no such entry.
 [[nodiscard]] const CatalogueEntry* entry_of(std::string_view code_or_name);

@@ -27,7 +27,8 @@ std::string step_in_words(const std::string& key) {
 Error error_for_doubt(const std::string& key, const Receipt& call, const Receipt& earlier) {
     const bool is_changed = is_other_code(earlier.code, call.code);
     if (earlier.is_gap()) {
-        return {ErrorCode::conflict, is_changed ? "call_changed" : "steps_full",
+        return {is_changed ? ErrorCode::conflict : ErrorCode::invalid,
+                is_changed ? "call_changed" : "steps_full",
                 step_in_words(key) + " made more calls than a task has receipts for, and its " +
                     "next try could repeat them",
                 is_changed ? "roll back, or deploy changed={STEP: \"repeat\"}"
