@@ -62,6 +62,7 @@ Error error_of_problem(std::string_view body) {
                 Changed::no,
                 text_at(*document, "agent"),
                 text_at(*document, "rule")};
+    error.code = entry_of(error).kind;  // the document has only the name
     error.field = text_at(*document, "field");
     if (error.field.empty()) error.field = field_in_released_text(error);
     const std::string changed = text_at(*document, "changed");

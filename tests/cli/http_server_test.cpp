@@ -359,11 +359,13 @@ TEST_CASE("a web page is refused", "[cli][server]") {
 TEST_CASE("an error crosses the local interface whole", "[cli][routes]") {
     const Error sent{ErrorCode::overloaded, "disk_low", "12 MiB free", "free space", Changed::no};
     const Error got = error_of_problem(problem(sent).body);
+    CHECK(got.code == sent.code);
     CHECK(got.name == sent.name);
     CHECK(got.message == sent.message);
     CHECK(got.hint == sent.hint);
     CHECK(problem(sent).status == 503);
     CHECK(error_of_problem("<html>").name == "answer_malformed");
+    CHECK(error_of_problem(R"({"name": "of_a_later_release"})").code == ErrorCode::failed);
 }
 
 TEST_CASE("a list of tasks is partial when one of its pages is", "[cli][client]") {
