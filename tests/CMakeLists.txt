@@ -34,6 +34,8 @@ starling_script_test(publish LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/publish_test.py)
 starling_script_test(launcher LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/support/launch_test.py)
+starling_script_test(named_errors LABELS tree
+  COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/scripts/named_errors --check)
 starling_script_test(vocabulary LABELS cluster
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/vocabulary_test.py)
 set(snippet_folders "$<TARGET_PROPERTY:Catch2::Catch2,INTERFACE_INCLUDE_DIRECTORIES>"

@@ -3,33 +3,39 @@
 from __future__ import annotations
 
 import pickle
-import re
+import runpy
 from pathlib import Path
 
 import pytest
 
 import starling
 
-CATALOGUE = Path(__file__).parents[2] / "server" / "common" / "catalogue.cpp"
-# Of commands alone: no answer of a node has these names.
-ONLY_COMMANDS = {
-    "history_malformed",
-    "output_void",
-    "program_failed",
-    "program_missing",
-    "source_unknown",
-    "trace_malformed",
-}
+ROOT = Path(__file__).parents[2]
+GENERATOR = runpy.run_path(str(ROOT / "scripts/named_errors"))
+ENTRIES = GENERATOR["entries_in"](GENERATOR["CATALOGUE"].read_text())
 
 
-def test_each_error_of_the_catalogue_has_a_class() -> None:
-    names = dict(re.findall(r'\{"(E\d+)", "(\w+)"', CATALOGUE.read_text()))
-    of_calls = {name for code, name in names.items() if code[1] in "345"} - ONLY_COMMANDS
-    missing = [
-        f"class {''.join(word.capitalize() for word in name.split('_'))}(..)"
-        for name in sorted(of_calls - set(starling.Error._classes))
-    ]
-    assert not missing, f"add to python/starling/named_errors.py: {missing}"
+def test_each_error_of_the_catalogue_has_a_class_below_that_of_its_code() -> None:
+    """This also checks the classes that are written by hand."""
+    classes = starling.Error._classes
+    contradictions = set()
+    for entry in filter(GENERATOR["has_class"], ENTRIES):
+        assert getattr(starling, classes[entry.name].__name__) is classes[entry.name]
+        if not issubclass(classes[entry.name], classes[entry.kind]):
+            contradictions.add(entry.name)
+    assert contradictions == set().union(*GENERATOR["RELEASED_BASES"].values())
+
+
+def test_a_new_row_of_the_catalogue_gets_a_class() -> None:
+    row = r"""{"E399", "key_sour", Kind::not_found, Exit::failed, "It is "
+        "\"sour\" at --node.", "wait"},"""
+    module = GENERATOR["module_text"](ENTRIES + GENERATOR["entries_in"](row))
+    assert module.endswith('class KeySour(NotFound):\n    """It is "sour" at node=."""\n')
+
+
+def test_the_generator_refuses_a_row_that_it_cannot_read() -> None:
+    with pytest.raises(SystemExit, match="cannot read E399"):
+        GENERATOR["entries_in"]('{"E399", "key_sour", Exit::failed, "It is sour.", "wait"},')
 
 
 def test_an_error_reads_well() -> None:
