@@ -11,19 +11,22 @@ import re
 from typing import Any, ClassVar, TypeVar, cast
 
 from .durations import Duration, in_seconds
+from .released_texts import field_in_released_text
 
 
 class Error(Exception):
     """A request was rejected by the node or this package, or it failed.
 
     `name` identifies the error in every interface; `starling explain NAME` describes it. `changed`
-    says whether the request took effect: "no", "yes" or "unknown". `current` is the current state,
+    says whether the request took effect: "no", "yes" or "unknown". `field` is the field of the
+    request that the node refused, as the HTTP API names it, or "". `current` is the current state,
     if the node returned it. Its fields, and any others that the node returned, are also attributes
     of the error.
     """
 
     __module__ = "starling"
     name: str = "error"
+    field: str
     _classes: ClassVar[dict[str, type[Error]]] = {}
 
     def __init_subclass__(cls) -> None:
@@ -52,6 +55,8 @@ class Error(Exception):
         for said in ("document", "current"):
             if name in self.__dict__.get(said, ()):
                 return self.__dict__[said][name]
+        if name == "field":
+            return ""
         raise AttributeError(f"{type(self).__name__} has no {name}", name=name, obj=self)
 
     def __str__(self) -> str:
@@ -256,9 +261,11 @@ def error_of(status: int, document: Any) -> Error:
             document = {"name": "body_too_large", "message": said, "hint": hint, "changed": "no"}
     details = dict(document)
     message, hint = str(details.pop("message", "")), str(details.pop("hint", ""))
-    field, must, rest = message.partition(" must ")
-    if details["name"] == "query_malformed" and field in _KEYWORDS:
-        message = f"{_KEYWORDS[field]}{must}{rest}"
+    if field := str(details.get("field") or field_in_released_text(details["name"], message)):
+        details["field"] = field
+    is_renamed = details["name"] == "query_malformed" and field in _KEYWORDS
+    if is_renamed and message.startswith(f"{field} "):  # only the wording depends on the text
+        message = _KEYWORDS[field] + message.removeprefix(field)
         hint = f"correct that argument; in the HTTP API it is the field `{field}`"
     known = Error._classes.get(details["name"]) or _BY_CODE.get(str(details.get("code")))
     return (known or _BY_STATUS.get(status, Failed))(message, hint, **details)

@@ -310,7 +310,7 @@ class Work(TaskCalls):
             try:
                 return await self._node.call("POST", "/v1/tasks", fields, safe=True, waits=waits)
             except Invalid as refusal:
-                if not refusal.message.startswith("unknown field source"):
+                if refusal.field != "source":
                     raise
                 self._sources_from = now + SOURCES_TRIED_AFTER
         older = {name: value for name, value in fields.items() if name != "source"}

@@ -85,6 +85,17 @@ TEST_CASE("an error crosses with its name, hint and what changed", "[api][calls]
     CHECK(answer.error().changed == Changed::unknown);
 }
 
+TEST_CASE("an error crosses with its field, with and without a cycle", "[api][calls]") {
+    Decoder decoder;
+    Error sent{ErrorCode::invalid, "worker_refused", "too many", "", Changed::no};
+    sent.cycle = GENERATE(std::vector<std::string>{}, std::vector<std::string>{"a", "b"});
+    sent.field = GENERATE("", "labels.agent");
+    const auto answer = answer_from<Status>(decoder, encoded(Failed{sent}));
+    REQUIRE_FALSE(answer);
+    CHECK(answer.error().field == sent.field);
+    CHECK(answer.error().cycle == sent.cycle);
+}
+
 TEST_CASE("fields that a later version appends are ignored", "[api][calls]") {
     Decoder decoder;
     Bytes request{MeshAsk::call.number};

@@ -160,6 +160,23 @@ TEST_CASE("the cycle of a deadlock survives the error document", "[cli][routes]"
     CHECK(error_of_problem(problem(error).body).cycle == error.cycle);
 }
 
+TEST_CASE("the error document names the refused field in a member", "[cli][routes]") {
+    const ServedAlone served;
+    CHECK(served.ask("GET", "/v1/serve?skill=a&slots=x").field == "slots");
+    CHECK(served.ask("POST", "/v1/registers/a", "{}").field == "value");
+    const Error whole = served.ask("POST", "/v1/registers/a", "[]");
+    CHECK(whole.name == "query_malformed");
+    CHECK_FALSE(document_of(whole).contains("field"));
+}
+
+TEST_CASE("the field that a released node does not know is read from its text", "[cli][routes]") {
+    const auto field_of = [](const std::string& name, const std::string& message) {
+        return error_of_problem(json_text(Value::Map{{"name", name}, {"message", message}})).field;
+    };
+    CHECK(field_of("query_malformed", "unknown field source") == "source");
+    CHECK(field_of("dead_lettered", "unknown field source").empty());
+}
+
 TEST_CASE("HEAD of a stream needs what GET needs", "[cli][routes]") {
     const ServedAlone served;
     CHECK(served.ask("GET", "/v1/inbox").message == "the field agent is missing");

@@ -72,7 +72,7 @@ class TaskCalls(Session):
         try:
             ended = await self._node.call("GET", path + query_of(query | waiter), waits=waits)
         except Invalid as error:
-            if "within" not in error.message:
+            if error.field != "within":
                 raise
             # An older node does not know that field, and has no order keys either.
             ended = await self._node.call("GET", path + query_of(query), waits=waits)

@@ -63,7 +63,7 @@ class Rollout:
 
     def gives_way(self, refusal: Invalid) -> bool:
         """Whether to serve without the labels, because the user's own leave no room for them."""
-        if not (self._is_published and " labels of " in refusal.message):
+        if not (self._is_published and refusal.field == "labels"):
             return False
         self._is_published = False
         log.warning("the labels of %s leave no room for those of a rolling deploy", self._skill)

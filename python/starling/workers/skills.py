@@ -172,8 +172,8 @@ class Skill(Serving):
                 try:
                     return await self._read_events(self._path + "".join(newer.values()))
                 except Invalid as error:
-                    if unknown := [name for name in newer if name in error.message]:
-                        del newer[unknown[0]]  # an older node does not know that field
+                    if error.field in newer:
+                        del newer[error.field]  # an older node does not know that field
                     elif self._rollout.gives_way(error):
                         self._path = f"/v1/serve{self._query}"
                     else:
