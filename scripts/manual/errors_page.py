@@ -9,9 +9,14 @@ reports whether the request took effect: `changed` is `no`, `yes` or `unknown`. 
 [exit codes](cli.md#exit-codes), the [Python exceptions](python.md#exceptions) and
 [Troubleshooting](../operations/troubleshooting.md)."""
 
+FIELD = """An error about one field of a request names it in `field`: a member of the JSON document,
+of the Python exception and of `Error` in C++. A nested field has a path, such as `task.skill`. For
+other errors, and from nodes of release 0.2.0 or earlier, the document has no such member. Branch on
+`name` and `field`, because the wording of `message` and `hint` may change."""
+
 
 def render(program: Program) -> str:
-    blocks = [md.wrap(INTRODUCTION)]
+    blocks = [md.wrap(INTRODUCTION), md.wrap(FIELD)]
     for error in sorted(program.json("explain", "--json")["items"], key=lambda each: each["code"]):
         blocks += [
             f"## {error['name']}",
