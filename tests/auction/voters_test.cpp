@@ -65,7 +65,7 @@ TEST_CASE("tasks with a key outlive all of the first voters", "[auction][voters]
         story.crash(order[i]);
         story.seat({order[i + 1], order[i + 2]});
         story.seat({order[i + 1], order[i + 2], order[i + 3]});
-        REQUIRE(story.core(order[i + 3]).votes());
+        REQUIRE(story.core(order[i + 3]).duties().votes());
     }
     for (const std::string& key : keys) story.offer(dan, keyed(key));
     story.run(5s);
