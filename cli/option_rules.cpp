@@ -1,5 +1,7 @@
 #include "cli/option_rules.hpp"
 
+#include "base/field_error.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -205,9 +207,10 @@ std::string violation_of(const OptionRule& rule, const Invocation& call) {
 
 Error no_effect(const Invocation& call, std::string_view option, std::string_view where,
                 std::string_view why = {}) {
-    return {ErrorCode::invalid, "bad_option",
-            fmt::format("--{} has no effect {}{}{}", option, where, why.empty() ? "" : "; ", why),
-            fmt::format("starling help {}", call.command->name), Changed::no};
+    return field_error(
+        "bad_option", std::string(option),
+        fmt::format("--{} has no effect {}{}{}", option, where, why.empty() ? "" : "; ", why),
+        fmt::format("starling help {}", call.command->name));
 }
 
 }  // namespace
