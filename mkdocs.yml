@@ -69,6 +69,7 @@ nav:
       - guides/embedding.md
       - guides/coroutines.md
       - guides/simulation.md
+      - guides/experiments.md
   - Models and frameworks:
       - guides/mcp.md
       - guides/frameworks.md

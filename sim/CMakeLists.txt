@@ -64,6 +64,7 @@ target_sources(starling_sim PRIVATE
   clients/record_load.cpp
   clients/recovery_load.cpp
   clients/register_load.cpp
+  report/lanes.cpp
   report/page.cpp
   report/sheet.cpp
   report/text.cpp

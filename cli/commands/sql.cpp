@@ -1,4 +1,5 @@
 // Read-only SQL: sql and sql --schema.
+#include "base/csv.hpp"
 #include "cli/client/asking.hpp"
 #include "cli/commands.hpp"
 #include "cli/typed.hpp"
@@ -10,7 +11,6 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <array>
 #include <iterator>
 
 namespace starling::cli {
@@ -24,27 +24,11 @@ std::string sql_cell_text(const Value& cell) {
     return cell.is_null() ? "NULL" : json_text(cell);
 }
 
-// Spreadsheets skip leading blanks, and some accept the full-width signs.
-bool looks_like_formula(std::string_view text) {
-    constexpr auto signs = std::to_array<std::string_view>(
-        {"=", "+", "-", "@", "\uff1d", "\uff0b", "\uff0d", "\uff20"});
-    if (text.starts_with('\t') || text.starts_with('\r')) return true;
-    const bool is_number = text.size() > 1 && text.front() == '-' &&
-                           text.find_first_not_of("0123456789.", 1) == std::string_view::npos;
-    text.remove_prefix(std::min(text.find_first_not_of(" \t\r\n"), text.size()));
-    return !is_number && std::ranges::any_of(
-                             signs, [&](std::string_view sign) { return text.starts_with(sign); });
-}
-
-// RFC 4180. NULL is an empty field, and an empty string is "".
+// NULL is an empty field, and an empty string is "".
 std::string csv_field(const Value& cell) {
     if (cell.is_null()) return {};
-    std::string text = sql_cell_text(cell);
-    if (cell.as<std::string>() != nullptr && looks_like_formula(text)) text.insert(0, 1, '\'');
-    if (!text.empty() && text.find_first_of("\",;\t\r\n") == std::string::npos) return text;
-    std::string quoted = "\"";
-    for (const char letter : text) quoted.append(letter == '"' ? 2 : 1, letter);
-    return quoted + '"';
+    const auto* text = cell.as<std::string>();
+    return text != nullptr ? csv_text(*text) : csv_quoted(sql_cell_text(cell));
 }
 
 // The head and the rows, with each cell as `show` writes it.

@@ -7,8 +7,9 @@
 //     }
 //     const auto found = starling::sim::explore(shop, {.seeds = 200});
 //
-//   Scenario(nodes, seed, faults) ──> World ──run()──> Report: rules broken, trace hash, plan
+//   Scenario(nodes, seed, faults) ──> World ──run()──> Report: rules broken, figures, plan
 //   explore: seeds until one breaks a rule ──> the smallest plan that still breaks it
+//   sweep (sim_sweep.hpp): seeds for each value of a parameter ──> CSV
 //
 // Equal scenarios and equal agents give equal reports, bit by bit, in every build.  For this the
 // agents must be deterministic: draw from Ctx::random, tell time by Ctx::now, keep nothing in
@@ -20,6 +21,8 @@
 #include <starling/agent.hpp>
 #include <starling/cassette.hpp>
 #include <starling/error.hpp>
+#include <starling/sim_figures.hpp>
+#include <starling/sim_links.hpp>
 #include <starling/sim_models.hpp>
 #include <starling/sim_view.hpp>
 
@@ -74,6 +77,7 @@ struct Report {
     std::vector<Note> notes;
     // The failures that no callback or coroutine received, by the name of their error.
     std::map<std::string, std::uint64_t> unhandled{};
+    Figures figures{};  // explore() leaves them empty
 
     [[nodiscard]] bool ok() const { return broken.empty(); }
 
@@ -128,15 +132,23 @@ public:
     // The condition must hold from `within` after the last repair of a fault until the end.
     void eventually(const std::string& rule, std::chrono::nanoseconds within, Condition condition);
 
-    // These add to the page of write_report(). A figure is computed at the end of the run.
+    // Calls `step` at the start and then after each period of at least 1 ms, to cut and heal links.
+    // A cut link is a fault: `eventually` waits until none is left, but must hold at the end.
+    void every(std::chrono::nanoseconds period,
+               std::function<void(const View& view, Links& links)> step);
+
+    // These add to Report::figures and to the page of write_report(). A figure is computed at the
+    // end of the run.
     void figure(const std::string& name, std::function<Value(const View& view)> compute);
     // Each note of this name is the time that something took until then, in whole milliseconds. The
     // page shows healthy and faulty periods apart, and compares the healthy p95 with a `target`.
+    // run() and replay() count any other note of this name as an unhandled value_mismatch.
     void latency(const std::string& note, std::chrono::nanoseconds target = {});
 
     // Runs the world, once.  Besides the rules given, no agent may throw (agents_do_not_throw).
     // Errors: plan_invalid and those of an option, such as nodes_out_of_range, name the flaw;
-    // rule_too_late: `within` ends after the run; ran_before.
+    // rule_too_late: `within` ends after the run; ran_before. From every():
+    // duration_out_of_range for its period, and nodes_out_of_range for a link.
     [[nodiscard]] Result<Report> run();
 
 private:

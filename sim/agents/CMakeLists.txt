@@ -5,10 +5,13 @@ target_sources(starling_agents PRIVATE
   agent_process.cpp
   answer_time.cpp
   explore.cpp
+  figures.cpp
   outside.cpp
   public_world.cpp
   rules.cpp
   stage.cpp
+  steering.cpp
+  sweep.cpp
   view.cpp
   witness.cpp)
 

@@ -14,16 +14,9 @@ bool may_go_on(const Exploration& exploration) {
     return !exploration.go_on || exploration.go_on();
 }
 
-Result<Performance> perform(const Setup& setup, const Plan& plan, Length length) {
-    auto stage = Explorer::stage_of(setup, plan);
-    if (!stage) return tl::unexpected<Error>(std::move(stage.error()));
-    stage->length = length;
-    return sim::perform(*stage);
-}
-
 // A candidate in which the rule would come too late does not break it.
 Broke broke_in(const Setup& setup, const Plan& plan, const std::string& rule) {
-    const auto performance = perform(setup, plan, Length::to_first_breach);
+    const auto performance = Explorer::perform(setup, plan, Length::to_first_breach);
     if (!performance) return std::nullopt;
     const auto breach = std::ranges::find(performance->breaches, rule, &Breach::rule);
     if (breach == performance->breaches.end()) return std::nullopt;
@@ -50,7 +43,7 @@ Result<Explored> examine(const Setup& setup, const Exploration& exploration, con
     Explored explored;
     explored.seed = plan.seed;
     explored.plan = text_of(plan) + agents_mark;
-    const auto again = perform(setup, plan, Length::to_first_breach);
+    const auto again = Explorer::perform(setup, plan, Length::to_first_breach);
     explored.repeatable = again && again->trace_hash == performance.trace_hash;
     Shrunk least{plan, 0, true};
     if (explored.repeatable && exploration.trials_max > 0) {
@@ -58,7 +51,7 @@ Result<Explored> examine(const Setup& setup, const Exploration& exploration, con
     }
     explored.trials = least.trials;
     explored.finished = least.finished;
-    const auto run = perform(setup, least.plan, Length::whole);
+    const auto run = Explorer::perform(setup, least.plan, Length::whole);
     if (!run) return tl::unexpected<Error>(run.error());
     explored.report = report_of(least.plan, *run);
     return explored;
@@ -95,7 +88,7 @@ Result<Explored> explore(const Setup& setup, const Exploration& exploration) {
         scenario.seed = exploration.first_seed + number;
         const auto plan = plan_of(scenario);
         if (!plan) return tl::unexpected<Error>(plan.error());
-        const auto performance = perform(setup, *plan, Length::to_first_breach);
+        const auto performance = Explorer::perform(setup, *plan, Length::to_first_breach);
         if (!performance) return tl::unexpected<Error>(performance.error());
         ++explored.runs;
         if (performance->breaches.empty()) {
@@ -112,20 +105,20 @@ Result<Explored> explore(const Setup& setup, const Exploration& exploration) {
 Result<Report> replay(const Setup& setup, const std::string& plan) {
     const auto parsed = plan_of({.plan = plan});
     if (!parsed) return tl::unexpected<Error>(parsed.error());
-    const auto performance = perform(setup, *parsed, Length::whole);
+    const auto performance = Explorer::perform(setup, *parsed, Length::whole, Product::figures);
     if (!performance) return tl::unexpected<Error>(performance.error());
     return report_of(*parsed, *performance);
 }
 
 Result<Report> write_report(const Setup& setup, const Scenario& scenario, const std::string& path) {
-    auto stage = plan_of(scenario).and_then(
-        [&](const Plan& plan) { return Explorer::stage_of(setup, plan); });
-    if (!stage) return tl::unexpected<Error>(stage.error());
-    stage->makes_page = true;
-    const Performance performance = sim::perform(*stage);
-    return performance.page
-        .and_then([&](const std::string& page) { return write_text_file(path, page); })
-        .map([&] { return report_of(stage->plan, performance); });
+    const auto plan = plan_of(scenario);
+    if (!plan) return tl::unexpected<Error>(plan.error());
+    const auto performance = Explorer::perform(setup, *plan, Length::whole, Product::page);
+    if (!performance) return tl::unexpected<Error>(performance.error());
+    if (performance->bad_note) return tl::unexpected<Error>(*performance->bad_note);
+    return write_text_file(path, performance->page).map([&] {
+        return report_of(*plan, *performance);
+    });
 }
 
 }  // namespace agents

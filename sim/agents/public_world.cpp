@@ -68,6 +68,7 @@ agents::Report report_of(const Plan& plan, const Performance& performance) {
     report.looks = performance.looks;
     report.notes = performance.notes;
     report.unhandled = performance.counts.unhandled;
+    report.figures = performance.figures;
     return report;
 }
 
@@ -128,6 +129,11 @@ void World::eventually(const std::string& rule, std::chrono::nanoseconds within,
     parts_->stage.rules.back().within = within;
 }
 
+void World::every(std::chrono::nanoseconds period,
+                  std::function<void(const View& view, Links& links)> step) {
+    parts_->stage.steps.push_back({period, std::move(step)});
+}
+
 void World::figure(const std::string& name, std::function<Value(const View& view)> compute) {
     parts_->stage.figures.push_back({name, [compute = std::move(compute)](const Witness& seen) {
                                          return compute(View(seen));
@@ -141,7 +147,9 @@ void World::latency(const std::string& note, std::chrono::nanoseconds target) {
 Result<Report> World::run() {
     auto stage = Explorer::stage_of(*this);
     if (!stage) return tl::unexpected<Error>(std::move(stage.error()));
-    return report_of(stage->plan, perform(*stage));
+    stage->product = Product::figures;
+    return perform(*stage).map(
+        [&](const Performance& performance) { return report_of(stage->plan, performance); });
 }
 
 Result<Stage> Explorer::stage_of(World& world) {
@@ -160,6 +168,13 @@ Result<Stage> Explorer::stage_of(World& world) {
                            " after the last repair, but the run ends after " + time_text(left),
                        "give the scenario a longer duration, or the rule a shorter time");
     }
+    for (const LinkStep& step : parts.stage.steps) {
+        if (step.period >= Steering::period_min) continue;
+        return failure(ErrorCode::invalid, "duration_out_of_range",
+                       "the period of every() is " + std::to_string(step.period.count()) +
+                           " ns, expected at least " + time_text(Steering::period_min),
+                       "pass a longer period");
+    }
     parts.stage.plan = *parts.plan;
     return parts.stage;
 }
@@ -169,6 +184,15 @@ Result<Stage> Explorer::stage_of(const Setup& setup, const Plan& plan) {
     world.parts_->plan = plan;
     setup(world);
     return stage_of(world);
+}
+
+Result<Performance> Explorer::perform(const Setup& setup, const Plan& plan, Length length,
+                                      Product product) {
+    auto stage = stage_of(setup, plan);
+    if (!stage) return tl::unexpected<Error>(std::move(stage.error()));
+    stage->length = length;
+    stage->product = product;
+    return sim::perform(*stage);
 }
 
 }  // namespace agents

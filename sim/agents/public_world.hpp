@@ -33,6 +33,10 @@ public:
     // The world that the setup makes of this plan.  rule_too_late.
     [[nodiscard]] static Result<Stage> stage_of(const Setup& setup, const Plan& plan);
     [[nodiscard]] static Result<Stage> stage_of(World& world);
+
+    [[nodiscard]] static Result<Performance> perform(const Setup& setup, const Plan& plan,
+                                                     Length length,
+                                                     Product product = Product::verdict);
 };
 
 }  // namespace agents

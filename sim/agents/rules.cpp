@@ -29,6 +29,15 @@ void Rules::look_late(const Witness& witness) {
     }
 }
 
+void Rules::set_healed_at(std::optional<Duration> healed_at) {
+    for (std::size_t place = 0; place < rules_.size(); ++place) {
+        const auto& within = rules_[place].within;
+        if (!within) continue;
+        from_[place] = healed_at ? *healed_at + *within : Duration::max();
+        begun_[place] = false;
+    }
+}
+
 void Rules::look_last(const Witness& witness) {
     for (std::size_t place = 0; place < rules_.size(); ++place) {
         look_at(place, witness, "it does not hold at the end");

@@ -1,7 +1,8 @@
 // What a world must keep to, by its user's own rules.
 //
 //   always:      whenever something was seen
-//   eventually:  from healed_at + within to the end
+//   eventually:  from healed_at + within to the end, except while a scenario's own cuts last
+//                and for `within` after them
 //
 // Invariants:
 //   I1  A rule is reported once, the first time it breaks.
@@ -42,6 +43,9 @@ public:
 
     // Time passed: of interest to rules that hold from a time on.
     void look_late(const Witness& witness);
+
+    // The last fault now ends at this time. Nothing: its end is not known yet.
+    void set_healed_at(std::optional<Duration> healed_at);
 
     // The run is over.
     void look_last(const Witness& witness);

@@ -9,7 +9,10 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
+#include <set>
 #include <span>
+#include <utility>
 #include <vector>
 
 namespace starling::sim {
@@ -23,19 +26,29 @@ public:
     // REQUIRES: `number` is not in force, no host is on both sides.
     void add(std::uint64_t number, std::span<const std::uint32_t> left,
              std::span<const std::uint32_t> right, Direction direction) {
+        if (left.size() == 1 && right.size() == 1 && direction == Direction::both) {
+            links_.emplace(number, *broken_.insert(std::minmax(left[0], right[0])));
+            return;
+        }
         cuts_.push_back({number, Border(left, right, direction, hosts_)});
     }
 
     void remove(std::uint64_t number) {
+        if (const auto link = links_.extract(number)) broken_.erase(broken_.find(link.mapped()));
         std::erase_if(cuts_, [&](const Cut& cut) { return cut.number == number; });
     }
 
-    void clear() { cuts_.clear(); }
+    void clear() {
+        cuts_.clear();
+        links_.clear();
+        broken_.clear();
+    }
 
-    [[nodiscard]] bool any() const { return !cuts_.empty(); }
+    [[nodiscard]] bool any() const { return !cuts_.empty() || !links_.empty(); }
 
     // Whether a packet from one host reaches the other.
     [[nodiscard]] bool reaches(std::uint32_t from, std::uint32_t to) const {
+        if (broken_.contains(std::minmax(from, to))) return false;
         return std::ranges::none_of(
             cuts_, [&](const Cut& cut) { return cut.border.is_crossed(from, to); });
     }
@@ -46,6 +59,8 @@ public:
     }
 
 private:
+    using Link = std::pair<std::uint32_t, std::uint32_t>;  // the lower host first
+
     struct Cut {
         std::uint64_t number = 0;
         Border border;
@@ -53,6 +68,9 @@ private:
 
     std::size_t hosts_;
     std::vector<Cut> cuts_;
+    // Cuts of one link are looked up, because a fleet that spreads out has thousands of them.
+    std::multiset<Link> broken_;
+    std::map<std::uint64_t, Link> links_;  // by the number of their cut
 };
 
 }  // namespace starling::sim

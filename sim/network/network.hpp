@@ -59,9 +59,10 @@ struct NetworkModel {
     Duration retransmit_base = std::chrono::milliseconds{200};
     Duration linger = std::chrono::milliseconds{10};  // see Network::crash()
     std::size_t pipe_bytes = 2 * 1024 * 1024;         // what both kernels take before EAGAIN
-    std::uint64_t bandwidth = 0;  // of a connection, bytes a second; 0: no limit
-    Regions regions;              // with a matrix it says the least one-way time
-    std::uint32_t loss = 0;  // of a million packets, until the plan's faults end (packet_loss.hpp)
+    std::uint64_t bandwidth = 0;            // of a connection, bytes a second; 0: no limit
+    Regions regions;                        // with a matrix it says the least one-way time
+    std::uint32_t loss = 0;                 // of a million packets (packet_loss.hpp)
+    Duration loss_until = Duration::max();  // or until the plan's faults end, if that is sooner
     std::uint32_t guests = 0;  // the last hosts, which are reached through hosts 0 and 1
 };
 

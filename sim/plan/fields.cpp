@@ -101,6 +101,16 @@ constexpr auto process = &Plan::process;
 constexpr auto load = &Plan::load;
 constexpr auto workers = &Load::workers;
 
+// It reads as the time at which the loss really ends.
+constexpr PlanField loss_until_field() {
+    PlanField field =
+        time<net, &NetworkModel::loss_until>({"network", "loss_until"}, 0s, plan_duration_max);
+    field.read = [](const Plan& plan) {
+        return static_cast<std::uint64_t>(loss_end(plan).count());
+    };
+    return field;
+}
+
 constexpr auto fields = std::to_array<PlanField>({
     number<&Plan::seed>({"run", "seed"}, 0, UINT64_MAX),
     number<&Plan::nodes>({"run", "nodes"}, plan_nodes_min, plan_nodes_max),
@@ -117,6 +127,7 @@ constexpr auto fields = std::to_array<PlanField>({
     bytes<net, &NetworkModel::pipe_bytes>({"network", "pipe"}, pipe_min, pipe_max),
     byte_rate<net, &NetworkModel::bandwidth>({"network", "bandwidth"}, bandwidth_max),
     share<net, &NetworkModel::loss>({"network", "loss"}),
+    loss_until_field(),
     number<net, &NetworkModel::guests>({"network", "relayed"}, 0, 128),
     number<disk, &DiskModel::journal>({"disk", "journal"}, 0, 1),
     time<disk, &DiskModel::sync_min>({"disk", "sync_min"}, 0s, delay_max),

@@ -165,6 +165,10 @@ Duration plan_healed_at(Duration duration) {
     return std::max(duration * 55 / 100, duration - 40s);
 }
 
+Duration loss_end(const Plan& plan) {
+    return std::min(plan.network.loss_until, plan.healed_at);
+}
+
 std::uint32_t plan_faults_max(Duration duration) {
     const std::int64_t rounds = (plan_healed_at(duration) - settle) / round_min;
     return static_cast<std::uint32_t>(std::max<std::int64_t>(1, rounds));

@@ -140,6 +140,9 @@ inline constexpr std::uint32_t plan_subjects_max = 1'000'000;
 // partition heals within one heal period and some, however short the run is.
 [[nodiscard]] Duration plan_healed_at(Duration duration);
 
+// When the network stops losing packets.
+[[nodiscard]] Duration loss_end(const Plan& plan);
+
 // The most crashes or partitions that a run of this duration has room for.
 [[nodiscard]] std::uint32_t plan_faults_max(Duration duration);
 

@@ -128,14 +128,28 @@ private:
 
     Result<Plan> finish() {
         if (const auto flaw = flaw_of(plan_.network.regions)) return failed(regions_at_, *flaw);
-        const auto healed = std::ranges::find(plan_fields(), "healed_at", &PlanField::name);
-        if (!places_.contains(static_cast<std::size_t>(healed - plan_fields().begin()))) {
-            plan_.healed_at = plan_healed_at(plan_.duration);
+        if (!place_given("healed_at")) plan_.healed_at = plan_healed_at(plan_.duration);
+        if (const auto place = place_given("loss_until")) {
+            const bool is_fixed = place_given("healed_at").has_value();
+            const Duration latest = is_fixed ? plan_.healed_at : plan_.duration;
+            const Duration until = plan_.network.loss_until;
+            if (until > latest) {
+                return failed(*place, "loss_until is " + time_text(until) + ", after " +
+                                          (is_fixed ? "healed_at=" : "duration=") +
+                                          time_text(latest));
+            }
+            plan_.healed_at = std::max(plan_.healed_at, until);
         }
         std::ranges::stable_sort(faults_, {}, [](const FaultLine& each) { return each.fault.at; });
         for (FaultLine& each : faults_) plan_.faults.push_back(std::move(each.fault));
         if (const auto flaw = flaw_of(plan_)) return failed(place_of(*flaw), flaw->what);
         return std::move(plan_);
+    }
+
+    [[nodiscard]] std::optional<Place> place_given(std::string_view name) const {
+        const auto field = std::ranges::find(plan_fields(), name, &PlanField::name);
+        const auto place = places_.find(static_cast<std::size_t>(field - plan_fields().begin()));
+        return place == places_.end() ? std::nullopt : std::optional(place->second);
     }
 
     // A field with a flaw was given: defaults fit.

@@ -59,6 +59,7 @@ std::string field_text(const Plan& plan, const PlanField& field) {
 std::vector<Line> lines_of(const Plan& plan) {
     std::vector<Line> lines;
     for (const PlanField& field : plan_fields()) {
+        if (field.name == "loss_until" && plan.network.loss == 0) continue;
         const std::string head = '[' + std::string(field.section) + ']';
         if (lines.empty() || lines.back().head != head) lines.push_back({head, ""});
         std::string& rest = lines.back().rest;

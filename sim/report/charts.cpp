@@ -1,12 +1,14 @@
 #include "sim/report/charts.hpp"
 
 #include "node/core/frames.hpp"
+#include "sim/report/lanes.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <set>
 #include <utility>
 
 namespace starling::sim {
@@ -19,7 +21,6 @@ constexpr std::int64_t half_page_width = page_width / 2 - 24;
 constexpr std::int64_t left_margin = 64;
 constexpr std::int64_t plot_width = page_width - left_margin - 24;
 constexpr std::int64_t lane = 20;
-constexpr std::size_t lanes_max = 64;
 constexpr std::size_t task_lanes_max = 40;
 
 // Virtual time along the whole width.
@@ -127,33 +128,33 @@ std::string told_of(const Strike& strike) {
     return text;
 }
 
-// Of a fault between two sides, the smaller side is the one that is away from the others.
-std::vector<std::uint32_t> struck_lanes(const Fault& fault, std::size_t lanes) {
-    std::vector<std::uint32_t> hosts{fault.host};
-    if (row_of(fault.kind).target == Target::sides) {
-        hosts = fault.left.size() <= fault.right.size() ? fault.left : fault.right;
-    }
-    std::erase_if(hosts, [lanes](std::uint32_t host) { return host >= lanes; });
-    return hosts;
+std::int64_t top_of(const NodeLanes& lanes, std::uint32_t host) {
+    return static_cast<std::int64_t>(lanes.lane_of(host)) * lane;
 }
 
-void draw_strikes(Svg& svg, const TimeAxis& axis, const Story& story, std::size_t lanes) {
+void name_lanes(Svg& svg, const NodeLanes& lanes) {
+    for (const std::uint32_t host : lanes.hosts()) {
+        svg.text(left_margin - 6, top_of(lanes, host) + 14, node_name(host), "tick", Anchor::end);
+    }
+}
+
+void draw_strikes(Svg& svg, const TimeAxis& axis, const Story& story, const NodeLanes& lanes) {
     for (const Strike& strike : story.strikes) {
         const std::int64_t from = axis.at(strike.from);
         const std::int64_t width = std::max<std::int64_t>(3, axis.at(strike.to) - from);
-        for (const std::uint32_t host : struck_lanes(strike.fault, lanes)) {
-            svg.box({from, host * lane + 2, width, lane - 4}, style_of(strike.fault.kind),
+        for (const std::uint32_t host : struck_hosts(strike.fault, story.nodes)) {
+            svg.box({from, top_of(lanes, host) + 2, width, lane - 4}, style_of(strike.fault.kind),
                     told_of(strike));
         }
     }
     // A fault gets its name unless that would overlap the name before it.
-    std::vector<std::int64_t> free_from(lanes);
+    std::vector<std::int64_t> free_from(story.nodes);
     for (const Strike& strike : story.strikes) {
         const std::int64_t x = axis.at(strike.from) + 5;
         const std::string_view word = row_of(strike.fault.kind).word;
-        for (const std::uint32_t host : struck_lanes(strike.fault, lanes)) {
+        for (const std::uint32_t host : struck_hosts(strike.fault, story.nodes)) {
             if (x < free_from[host]) continue;
-            svg.text(x, host * lane + 14, word, "label");
+            svg.text(x, top_of(lanes, host) + 14, word, "label");
             free_from[host] = x + 7 * static_cast<std::int64_t>(word.size());
         }
     }
@@ -201,19 +202,18 @@ std::optional<Duration> percentile(std::span<const Duration> samples, std::uint3
 }
 
 Picture ribbon_chart(const Story& story) {
-    const std::size_t lanes = std::min<std::size_t>(story.nodes, lanes_max);
-    const auto bottom = static_cast<std::int64_t>(lanes) * lane;
+    const NodeLanes lanes = NodeLanes::with_all_faults(story);
+    const auto bottom = std::ssize(lanes.hosts()) * lane;
     Svg svg(page_width, bottom + Legend::height, "faults over time");
     const TimeAxis axis(story.ends);
     axis.draw(svg, bottom);
-    for (std::uint32_t host = 0; host < lanes; ++host) {
-        svg.text(left_margin - 6, host * lane + 14, node_name(host), "tick", Anchor::end);
-    }
+    name_lanes(svg, lanes);
     draw_strikes(svg, axis, story, lanes);
+    std::set<std::pair<std::uint32_t, std::int64_t>> drawn;  // a partition has many at one pixel
     for (const auto& [time, host] : story.deaths) {
-        if (host >= lanes) continue;
-        svg.line({axis.at(time), host * lane + lane - 5}, {axis.at(time), host * lane + lane},
-                 "death");
+        if (!lanes.has(host) || !drawn.emplace(host, axis.at(time)).second) continue;
+        svg.line({axis.at(time), top_of(lanes, host) + lane - 5},
+                 {axis.at(time), top_of(lanes, host) + lane}, "death");
     }
     svg.line({axis.at(story.healed_at), 0}, {axis.at(story.healed_at), bottom}, "healed",
              "all faults have ended");
@@ -265,22 +265,22 @@ Picture distribution_chart(std::string_view x_axis, std::string_view y_axis,
 }
 
 Picture accuracy_chart(const Story& story) {
-    const std::size_t lanes = std::min<std::size_t>(story.nodes, lanes_max);
-    const auto bottom = static_cast<std::int64_t>(lanes) * lane;
+    const NodeLanes lanes = NodeLanes::bounded(story);
+    const auto bottom = std::ssize(lanes.hosts()) * lane;
     Svg svg(page_width, bottom + Legend::height, "membership errors over time");
     const TimeAxis axis(story.ends);
     axis.draw(svg, bottom);
-    for (std::uint32_t host = 0; host < lanes; ++host) {
-        svg.text(left_margin - 6, host * lane + 14, node_name(host), "tick", Anchor::end);
+    name_lanes(svg, lanes);
+    for (const std::uint32_t host : lanes.hosts()) {
         for (std::size_t second = 0; second < story.wrong[host].size(); ++second) {
             const std::uint32_t wrong = story.wrong[host][second];
             if (wrong == 0) continue;
             const Duration from = std::chrono::seconds{second + 1};
             const std::int64_t x = axis.at(from);
-            svg.box(
-                {x, host * lane + 1, std::max<std::int64_t>(1, axis.at(from + 1s) - x), lane - 2},
-                fmt::format("wrong{}", std::min(wrong, 3U)),
-                fmt::format("{} at {}: wrong about {}", node_name(host), brief(from), wrong));
+            svg.box({x, top_of(lanes, host) + 1, std::max<std::int64_t>(1, axis.at(from + 1s) - x),
+                     lane - 2},
+                    fmt::format("wrong{}", std::min(wrong, 3U)),
+                    fmt::format("{} at {}: wrong about {}", node_name(host), brief(from), wrong));
         }
     }
     Legend legend(svg, bottom);
@@ -370,16 +370,17 @@ Picture message_chart(const Story& story) {
 Picture traffic_chart(const Story& story, bool wide) {
     const std::int64_t page = wide ? page_width : half_page_width;
     const auto longest = static_cast<std::uint64_t>(page - left_margin - 170);
-    const std::size_t lanes = std::min<std::size_t>(story.nodes, lanes_max);
+    const NodeLanes lanes = NodeLanes::bounded(story);
     const std::uint64_t most = std::max<std::uint64_t>(1, std::ranges::max(story.bytes_sent));
-    Svg svg(page, static_cast<std::int64_t>(lanes) * lane + 4, "bytes sent by each node");
-    for (std::uint32_t host = 0; host < lanes; ++host) {
+    Svg svg(page, std::ssize(lanes.hosts()) * lane + 4, "bytes sent by each node");
+    name_lanes(svg, lanes);
+    for (const std::uint32_t host : lanes.hosts()) {
         const std::uint64_t bytes = story.bytes_sent[host];
         const auto width = static_cast<std::int64_t>(bytes * longest / most);
-        svg.text(left_margin - 6, host * lane + 14, node_name(host), "tick", Anchor::end);
-        svg.box({left_margin, host * lane + 6, std::max<std::int64_t>(1, width), lane - 12}, "bar");
+        svg.box({left_margin, top_of(lanes, host) + 6, std::max<std::int64_t>(1, width), lane - 12},
+                "bar");
         const auto seconds = static_cast<std::uint64_t>(std::max<std::int64_t>(1, story.ends / 1s));
-        svg.text(left_margin + width + 6, host * lane + 14,
+        svg.text(left_margin + width + 6, top_of(lanes, host) + 14,
                  fmt::format("{} KiB at {} B/s", with_commas(bytes / 1024),
                              with_commas(bytes / seconds)),
                  "tick");

@@ -28,8 +28,8 @@ void add_sample(std::vector<Duration>& samples, Duration sample) {
 
 void Story::add_to(PeriodSamples& samples, Duration from, Duration to) const {
     const auto overlaps = [&](const Strike& each) { return each.from <= to && from <= each.to; };
-    add_sample(std::ranges::any_of(strikes, overlaps) ? samples.faulty : samples.healthy,
-               to - from);
+    const bool is_faulty = std::any_of(strikes.rbegin(), strikes.rend(), overlaps);
+    add_sample(is_faulty ? samples.faulty : samples.healthy, to - from);
 }
 
 void PeriodSamples::sort() {
@@ -44,8 +44,10 @@ PeriodSamples Story::by_period(const std::vector<Interval>& intervals) const {
     return samples;
 }
 
-Chronicle::Chronicle(const std::vector<NodeId>& ids)
-    : up_(ids.size()), beliefs_(ids.size(), std::vector<Belief>(ids.size())) {
+Chronicle::Chronicle(const std::vector<NodeId>& ids, bool keeps_messages)
+    : up_(ids.size()),
+      beliefs_(ids.size(), std::vector<Belief>(ids.size())),
+      keeps_messages_(keeps_messages) {
     for (std::uint32_t host = 0; host < ids.size(); ++host) hosts_[ids[host].prefix()] = host;
     story_.nodes = static_cast<std::uint32_t>(ids.size());
     story_.wrong.resize(ids.size());
@@ -69,6 +71,8 @@ void Chronicle::on_frame(const FrameSeen& frame) {
     const auto from = hosts_.find(frame.from);
     if (from == hosts_.end()) return;
     story_.bytes_sent[from->second] += frame.bytes;
+    ++story_.frames;
+    if (!keeps_messages_) return;
     auto& messages = story_.messages;
     if (!hurt_) {
         const Duration oldest = frame.arrived - messages_before;

@@ -90,6 +90,7 @@ struct Story {
     // From shortly before the first node was hurt: who told whom what.
     std::vector<Message> messages;
     std::vector<std::uint64_t> bytes_sent;  // by node
+    std::uint64_t frames = 0;
 
     // Adds the length of an interval that has ended.
     void add_to(PeriodSamples& samples, Duration from, Duration to) const;
@@ -102,7 +103,8 @@ public:
     static constexpr std::size_t messages_max = 1500;
     static constexpr Duration messages_before = std::chrono::milliseconds{20};
 
-    explicit Chronicle(const std::vector<NodeId>& ids);
+    // Only a page needs the messages, and keeping them costs time.
+    explicit Chronicle(const std::vector<NodeId>& ids, bool keeps_messages = true);
 
     void on_traced(std::uint32_t host, const TraceRecord& record, Duration now) override;
     void on_started(std::uint32_t host, Boot boot, Duration now) override;
@@ -143,6 +145,7 @@ private:
     std::map<std::pair<std::uint64_t, std::uint64_t>, Update> updates_;
     std::map<std::uint64_t, std::size_t> lines_;  // task -> its line
     std::map<std::uint64_t, Duration> recorded_;
+    bool keeps_messages_;
     bool hurt_ = false;
     Duration next_look_ = std::chrono::seconds{1};  // at the beliefs of all nodes
     Story story_;

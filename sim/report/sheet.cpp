@@ -1,8 +1,10 @@
 #include "sim/report/sheet.hpp"
 
 #include "base/hash.hpp"
+#include "sim/plan/fields.hpp"
 #include "sim/plan/text.hpp"
 #include "sim/report/charts.hpp"
+#include "sim/report/lanes.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -99,22 +101,32 @@ SheetChart period_chart(const SheetTime& time) {
             distribution_chart(time.name, "Share of samples", curves, time.goal)};
 }
 
+std::string about_faults(const ToldRun& run) {
+    std::string text = "After the last fault has ended, the mesh must converge.";
+    const Plan& plan = run.report.plan;
+    if (plan.network.loss > 0) {
+        text += fmt::format(" {} of the packets are lost until {}.",
+                            amount_text(Amount::share, plan.network.loss), brief(loss_end(plan)));
+    }
+    return text + NodeLanes::with_all_faults(run.story).omissions();
+}
+
 std::vector<SheetChart> sheet_charts(const ToldRun& run, const std::vector<SheetTime>& times) {
     const Story& story = run.story;
     std::vector<SheetChart> charts;
-    charts.push_back({"Faults", "After the last fault has ended, the mesh must converge.", true,
-                      ribbon_chart(story)});
+    const std::string omissions = NodeLanes::bounded(story).omissions();
+    charts.push_back({"Faults", about_faults(run), true, ribbon_chart(story)});
     charts.push_back({"Membership errors",
-                      "How many members each node wrongly considered alive or dead.", true,
-                      accuracy_chart(story)});
+                      "How many members each node wrongly considered alive or dead." + omissions,
+                      true, accuracy_chart(story)});
     for (const SheetTime& time : times) {
         if (!time.samples.empty()) charts.push_back(period_chart(time));
     }
     if (!story.spread.times[0].empty()) charts.push_back(spread_chart(story));
     // The traffic fills the row that an odd number of narrow charts leaves half empty.
     const bool is_wide = std::ranges::count(charts, false, &SheetChart::wide) % 2 == 0;
-    charts.push_back(
-        {"Traffic", "The bytes that each node sent.", is_wide, traffic_chart(story, is_wide)});
+    charts.push_back({"Traffic", "The bytes that each node sent." + omissions, is_wide,
+                      traffic_chart(story, is_wide)});
     if (!story.tasks.empty()) {
         charts.push_back({"Tasks", "A sample of the tasks, from the offer to the accepted result.",
                           true, task_chart(story)});

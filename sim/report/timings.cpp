@@ -19,7 +19,8 @@ Duration at_percent(const std::vector<Duration>& ascending, std::size_t percent)
 Percentiles percentiles_of(std::vector<Duration> samples) {
     if (samples.empty()) return {};
     std::ranges::sort(samples);
-    return {samples.size(), at_percent(samples, 50), at_percent(samples, 95), samples.back()};
+    return {samples.size(), at_percent(samples, 50), at_percent(samples, 95), samples.back(),
+            at_percent(samples, 99)};
 }
 
 Timings::Timings(const std::vector<NodeId>& ids) : hosts_(ids) {

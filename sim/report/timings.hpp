@@ -36,6 +36,7 @@ struct Percentiles {
     Duration p50{};
     Duration p95{};
     Duration max{};
+    Duration p99{};
 };
 
 // The smallest samples that half, and 95 of 100, of all are not above.

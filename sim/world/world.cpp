@@ -38,7 +38,7 @@ World::World(Plan plan, BootClocks clocks)
       electorates_(identities_.genesis.voters),
       releases_(plan_.nodes, plan_.upgrade_from),
       network_(plan_.network, plan_.seed, timetable_, bodies_, *this) {
-    network_.end_loss_at(plan_.healed_at);
+    network_.end_loss_at(loss_end(plan_));
     network_.let_lie(adversary_);
     if (plan_.buggify) buggify_.emplace(plan_.seed);
     // Memories that voters give up and disks that are lost are more than a mesh stands together.

@@ -59,6 +59,7 @@ starling_test(sim_world PROGRAM sim_test LABELS sim COST 240 SOURCES
 # Agents, in simulated meshes and on real nodes.
 starling_test(sim_agents PROGRAM agents_test LABELS sim SOURCES
   agents_causes_test.cpp
+  agents_experiments_test.cpp
   agents_explore_test.cpp
   agents_gates_test.cpp
   agents_groups_test.cpp

@@ -105,7 +105,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     [[maybe_unused]] const auto& [seed, nodes, duration, healed, buggify, upgrade_from, network,
                                   disk, process, load, faults] = plan;
     [[maybe_unused]] const auto& [latency, spread, jitter, unacked, retransmit, linger, pipe,
-                                  bandwidth, regions, loss, guests] = network;
+                                  bandwidth, regions, loss, loss_until, guests] = network;
     [[maybe_unused]] const auto& [journal, sync_min, sync_mean, read, work, pieces, log, history,
                                   event_log] = disk;
     [[maybe_unused]] const auto& [turn, input, verify, link, exit_min, exit_mean, cores, wake, doze,
@@ -116,16 +116,19 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
                                   walls, fleet, transactions, outputs, large, schedules, limited,
                                   progress, progress_within] = load;
     [[maybe_unused]] const auto& [fail, silent, late, twice, poison] = workers;
-    CHECK(plan_fields().size() == 6 + 10 + 9 + 14 + 31 + 5);
+    CHECK(plan_fields().size() == 6 + 11 + 9 + 14 + 31 + 5);
 
     Plan before = drawn_plan(100);
     before.faults.clear();
     before.healed_at = 10s;
+    before.network.loss = 1;
     before.disk.journal = false;
     before.process.stall_guard = false;
     for (const PlanField& field : plan_fields()) {
         Plan changed = before;
-        field.write(changed, field.name == "healed_at" || field.name == "relayed" ? 1 : field.max);
+        const bool is_bounded =
+            field.name == "healed_at" || field.name == "relayed" || field.name == "loss_until";
+        field.write(changed, is_bounded ? 1 : field.max);
         INFO(field.name);
         CHECK(fields_of(changed) != fields_of(before));
         check_round_trip(changed);
@@ -159,6 +162,17 @@ TEST_CASE("a plan is laid out to be read", "[sim][plan_text]") {
     CHECK(plan->faults.at(1).right == std::vector<std::uint32_t>{2, 3, 4});
     CHECK(plan->faults.at(1).direction == Direction::one_way);
     CHECK(plan->faults.at(3).lasts == 80ms);
+}
+
+TEST_CASE("a plan with packet loss says how long it lasts", "[sim][plan_text]") {
+    CHECK_THAT(text_of(plan_from("[network] loss=5%").value()),
+               Catch::Contains("healed_at=33s") && Catch::Contains("loss=5% loss_until=33s"));
+    CHECK_THAT(text_of(plan_from("[network] loss=5% loss_until=10s").value()),
+               Catch::Contains("healed_at=33s") && Catch::Contains("loss_until=10s"));
+    CHECK(plan_from("[network] loss=5% loss_until=60s").value().healed_at == 60s);
+    CHECK(error_of("[network] loss_until=61s") == "1:22: loss_until is 61s, after duration=60s");
+    CHECK(error_of("[network] loss_until=21s\n[run] healed_at=20s") ==
+          "1:22: loss_until is 21s, after healed_at=20s");
 }
 
 TEST_CASE("what a plan leaves out is as in a run without options", "[sim][plan_text]") {
@@ -313,8 +327,9 @@ TEST_CASE("a plan that cannot be is an error where its cause stands", "[sim][pla
 
 TEST_CASE("a field at its limits makes a plan, one past them an error", "[sim][plan_text]") {
     for (const PlanField& field : plan_fields()) {
-        const std::string head = field.name == "healed_at" ? "[run] duration=24h "
-                                 : field.name == "relayed" ? "[run] nodes=133\n[network] "
+        const std::string head = field.name == "healed_at"    ? "[run] duration=24h "
+                                 : field.name == "relayed"    ? "[run] nodes=133\n[network] "
+                                 : field.name == "loss_until" ? "[run] duration=24h\n[network] "
                                  : field.name == "ephemeral"
                                      ? "[run] nodes=6\n[process] "
                                      : '[' + std::string(field.section) + "] ";

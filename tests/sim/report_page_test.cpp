@@ -91,6 +91,60 @@ TEST_CASE("the bar of a cancelled task ends when the task does", "[sim][report]"
     CHECK_FALSE(contains(chart, "to 40 s"));
 }
 
+ToldRun hundred_nodes_with(const std::vector<Fault>& faults) {
+    ToldRun told;
+    told.story.nodes = 100;
+    told.story.ends = 30s;
+    told.story.wrong.resize(100);
+    told.story.bytes_sent.resize(100);
+    for (const Fault& fault : faults) told.story.strikes.push_back({fault, 5s, 9s});
+    return told;
+}
+
+Fault crash_of(std::uint32_t host) {
+    Fault crash;
+    crash.host = host;
+    return crash;
+}
+
+TEST_CASE("the charts of a large mesh have the nodes with faults, and say what they omit",
+          "[sim][report]") {
+    Fault link;
+    link.kind = FaultKind::cut;
+    link.left = {70};
+    link.right = {98};
+    const ToldRun told = hundred_nodes_with({crash_of(89), link});
+    for (const Picture& chart :
+         {ribbon_chart(told.story), accuracy_chart(told.story), traffic_chart(told.story, true)}) {
+        for (const char* name : {">node 61<", ">node 71<", ">node 90<", ">node 99<"}) {
+            CHECK(contains(chart.svg, name));
+        }
+        CHECK_FALSE(contains(chart.svg, ">node 62<"));
+    }
+    CHECK(contains(ribbon_chart(told.story).svg, "crash at 5 s for 4 s"));
+    CHECK(contains(page_of(told, ""), "It shows 64 of the 100 nodes, including all with a fault."));
+}
+
+TEST_CASE("the chart of faults grows until it has every node with a fault", "[sim][report]") {
+    std::vector<Fault> crashes;
+    for (std::uint32_t host = 20; host < 100; ++host) crashes.push_back(crash_of(host));
+    const ToldRun told = hundred_nodes_with(crashes);
+    const std::string chart = ribbon_chart(told.story).svg;
+    for (const Fault& crash : crashes) {
+        CHECK(contains(chart, ">node " + std::to_string(crash.host + 1) + "<"));
+    }
+    const std::string page = page_of(told, "");
+    CHECK(contains(page, "It shows 80 of the 100 nodes, including all with a fault."));
+    CHECK(contains(page, "each node sent. It shows 64 of the 100 nodes.<"));
+}
+
+TEST_CASE("a page says how long packets are lost", "[sim][report]") {
+    ToldRun told = hundred_nodes_with({});
+    told.report.plan.healed_at = 20s;
+    told.report.plan.network.loss = 50'000;
+    CHECK(contains(page_of(told, ""), "5% of the packets are lost until 20 s."));
+}
+
 TEST_CASE("a time is told in three digits", "[sim][report]") {
     CHECK(brief(0s) == "0");
     CHECK(brief(1500us) == "1.5 ms");
