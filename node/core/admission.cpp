@@ -113,6 +113,16 @@ std::optional<Error> refusal_at_entry(const Serving& request, const Call& call,
     return std::nullopt;
 }
 
+void adopt_agent(const Serving& request, WriteOptions& options) {
+    const CallContext* context = request.turn.context;
+    if (!options.agent.empty() || context == nullptr || context->agent.empty()) return;
+    NodeCore::Parts& parts = request.parts;
+    parts.rules.refresh(parts.store, request.turn.out);
+    // If the policy binds the name to other nodes, it still accepts the write without a name.
+    if (!parts.rules.foreign_agent(context->agent, parts.gossip.id()))
+        options.agent = context->agent;
+}
+
 void count_action(const Serving& request, const Call& call, const Actor& actor) {
     Activity& activity = request.parts.decisions.activity();
     if (is_one_of_calls<TaskProgressAsk, DeadLetterRequeueAsk, DeadLetterDropAsk, StepRecordAsk,

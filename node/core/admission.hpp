@@ -16,6 +16,9 @@ namespace starling::node {
 [[nodiscard]] std::optional<Error> refusal_at_entry(const Serving& request, const Call& call,
                                                     const Footprint& footprint, std::size_t size);
 
+// A write that names no agent gets the name in its call's context, such as that of its handler.
+void adopt_agent(const Serving& request, WriteOptions& options);
+
 void count_action(const Serving& request, const Call& call, const Actor& actor);
 
 }  // namespace starling::node

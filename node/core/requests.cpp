@@ -131,6 +131,8 @@ void decode_and_serve(const Serving& request, ByteView bytes, Admission admissio
     LargeRequest large(request.parts, request.turn);
     auto ask = large.decode<Ask>(bytes);
     if (!ask) return refuse_as_malformed(request);
+    if constexpr (requires { adopt_agent(request, ask->options); })
+        adopt_agent(request, ask->options);
     if (const auto fault = refusal_at_entry(request, Ask::call, footprint_of(*ask), bytes.size()))
         return refuse_with(request, *fault);
     if (const auto fault = large.take(*ask, bytes)) return refuse_with(request, *fault);
