@@ -4,6 +4,7 @@ target_sources(starling_runtime PRIVATE
   api/cassette_file.cpp
   api/claim_paths.cpp
   api/claiming.cpp
+  api/coroutine_votes.cpp
   api/coroutine_worker.cpp
   api/group_consumer.cpp
   api/inbox.cpp
@@ -14,6 +15,7 @@ target_sources(starling_runtime PRIVATE
   api/node_mail.cpp
   api/node_state.cpp
   api/node_tasks.cpp
+  api/pausable.cpp
   api/pending.cpp
   api/public_backup.cpp
   api/public_journal.cpp
@@ -79,6 +81,7 @@ target_sources(starling_runtime PRIVATE
   json/json_forms.cpp
   json/json_reader.cpp
   json/json_writer.cpp
+  json/typed_durations.cpp
   json/typed_values.cpp
   os/address.cpp
   os/birthplace.cpp

@@ -9,11 +9,14 @@
 //   I1  A coroutine starts when it is awaited or spawned, and runs as a handler of its agent.
 //   I2  Cancelling destroys it where it waits. Its destructors run, and its open call is withdrawn.
 //   I3  It keeps its cause (trace.hpp) across a wait. A TraceScope ends at the next wait.
+//   I4  An error that a statement awaits, and neither tests nor stores, is logged and counted.
 //
 // An exception travels to the awaiting coroutine. Not thread safe.
 #pragma once
 
 #include <starling/agent.hpp>
+#include <starling/co_gcc12.hpp>
+#include <starling/co_result.hpp>
 #include <starling/export.hpp>
 #include <starling/pending.hpp>
 
@@ -27,10 +30,13 @@
 #include <type_traits>
 #include <utility>
 
-// The same as co_await, for every compiler. In a statement with co_await, GCC 12 destroys the
-// members of a temporary struct or lambda twice, even those of a default argument. The lambda keeps
-// the arguments out of that statement.
-#define STARLING_AWAIT(...) (co_await [&] { return ::starling::detail::awaiter(__VA_ARGS__); }())
+// The same as co_await, for every compiler: co_gcc12.hpp defines it for GCC before 13.
+#ifdef STARLING_AWAIT
+#define STARLING_AWAITS_TEMPORARIES false
+#else
+#define STARLING_AWAITS_TEMPORARIES true
+#define STARLING_AWAIT(...) (co_await (__VA_ARGS__))
+#endif
 
 namespace starling {
 namespace co {
@@ -44,11 +50,7 @@ class Job;
 
 namespace detail {
 
-#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ < 13
-inline constexpr bool awaits_temporaries = false;
-#else
-inline constexpr bool awaits_temporaries = true;
-#endif
+inline constexpr bool awaits_temporaries = STARLING_AWAITS_TEMPORARIES;
 
 struct Strand;  // a spawned coroutine, and those that it awaits
 
@@ -120,7 +122,18 @@ public:
 
     [[nodiscard]] bool is_done() const { return inner_.frame_.done(); }
 
+    [[nodiscard]] bool logs_error() const { return inner_.frame_.promise().logs_error; }
+
+    // Marks a coroutine that logs its error itself, so that an await does not count it again.
+    [[nodiscard]] co::Async<T> logging_its_error() && {
+        inner_.frame_.promise().logs_error = true;
+        return std::move(inner_);
+    }
+
+    void keep(std::shared_ptr<void> temporaries) { temporaries_ = std::move(temporaries); }
+
 private:
+    std::shared_ptr<void> temporaries_;  // of the call; they end after the coroutine
     co::Async<T> inner_;
 };
 
@@ -223,12 +236,21 @@ struct PromiseBase {
         static_assert(awaits_temporaries || std::is_lvalue_reference_v<Work> || Awaiter<Work>,
                       "GCC before 13 corrupts the arguments of `co_await call(...)`: "
                       "write STARLING_AWAIT(call(...))");
-        return awaiter(std::forward<Work>(work));
+        auto inner = awaiter(std::forward<Work>(work));
+        if constexpr (!is_watched<typename decltype(inner)::Awaited>) {
+            return inner;
+        } else if constexpr (requires { inner.logs_error(); }) {
+            Strand* const logger = inner.logs_error() ? nullptr : strand;
+            return WatchedAwaiter(std::move(inner), logger);
+        } else {
+            return WatchedAwaiter(std::move(inner), strand);
+        }
     }
 
     Strand* strand = nullptr;
     std::coroutine_handle<> outer = std::noop_coroutine();
     std::exception_ptr thrown;
+    bool logs_error = false;
 };
 
 template <class T>
@@ -251,7 +273,18 @@ struct Promise : Returning<T> {
             (!may_dangle<Parameters>() && ...),
             "a coroutine outlives temporary arguments: instead of a const reference, a "
             "const `this` or a string_view, take a value, a pointer or a plain reference");
+#if !STARLING_AWAITS_TEMPORARIES
+        if constexpr ((borrows<Parameters>() || ...)) note_borrower<T>();
+#endif
     }
+
+#if !STARLING_AWAITS_TEMPORARIES
+    // The compiler passes only an rvalue reference as an rvalue.
+    template <class... Parameters>
+    explicit Promise(Parameters&&... /*parameters*/) requires(is_rvalue<Parameters> || ...) {
+        note_borrower<T>();
+    }
+#endif
 
     co::Async<T> get_return_object() {
         return co::Async<T>(std::coroutine_handle<Promise>::from_promise(*this));

@@ -1,4 +1,4 @@
-// Workers whose handlers are coroutines (co.hpp), with typed payloads and durable steps.
+// Tasks in coroutines (co.hpp): offers and workers with typed values, and durable steps.
 //
 //   co::Async<Result<Receipt>> sell(co::Task& task, Order order) {
 //       const auto price = co_await task.step("quote", [&] { return quote(order); });
@@ -6,6 +6,7 @@
 //       ...
 //   }
 //   co_await co::serve<Order>({.skills = {"sell"}}, sell);
+//   Result<Receipt> receipt = co_await co::offer<Receipt>({"sell", Order{"o-17"}});
 //
 // Invariants:
 //   I1  The handler's result finishes the task. An error or an exception fails the attempt.
@@ -22,6 +23,7 @@
 #include <starling/task_wait.hpp>
 #include <starling/typed.hpp>
 
+#include <chrono>
 #include <functional>
 #include <string>
 #include <type_traits>
@@ -41,6 +43,7 @@ using TaskCoroutine = std::function<co::Async<Result<Value>>(co::Task& task)>;
 
 STARLING_EXPORT co::Async<Result<void>> serve_coroutines(ServeOptions options,
                                                          TaskCoroutine handler);
+STARLING_EXPORT co::Async<Result<Value>> result_of_offer(calls::Stream<TaskInfo> offer);
 
 template <class Work, class... Arguments>
 co::Async<Result<Value>> encoded_result(Work work, Arguments... arguments) {
@@ -126,13 +129,25 @@ co::Async<Result<Value>> handle_typed(Handler& handler, co::Task& task) {
 
 namespace co {
 
+// Offers the task, waits until it has ended, and converts its result to T, which may be void. A
+// `wait` of zero has no limit. Neither a timeout nor cancelling this cancels the task.
+// Errors: those of an offer, dead_lettered, task_cancelled, timed_out, value_mismatch.
+template <class T>
+[[nodiscard]] Async<Result<T>> offer(const TaskOffer& task, Time wait = std::chrono::seconds(0)) {
+    const std::chrono::nanoseconds limit = wait == Time::max() ? Time::zero() : wait;
+    auto result = detail::result_of_offer(calls::offer_and_wait(task, limit));
+    return detail::decoded_result<T>(std::move(result), "result");
+}
+
 // Runs `handler(task, payload)` for each task. Cancelling this cancels the handlers, and gives
-// their tasks to other workers. It returns only with an error, which it also logs.
+// their tasks to other workers. It returns only with an error, which it also logs. The handler's
+// writes carry ServeOptions::agent, unless they name another agent.
 template <class Payload = Value, class Handler>
 [[nodiscard]] Async<Result<void>> serve(const ServeOptions& options, Handler handler) {
-    return detail::serve_coroutines(options, [handler](Task& task) mutable {
+    auto serving = detail::serve_coroutines(options, [handler](Task& task) mutable {
         return detail::handle_typed<Payload>(handler, task);
     });
+    return detail::Nested(std::move(serving)).logging_its_error();
 }
 
 }  // namespace co

@@ -71,5 +71,6 @@
 #include <starling/transfer.hpp>
 #include <starling/upgrade.hpp>
 #include <starling/value.hpp>
+#include <starling/value_stream.hpp>
 #include <starling/version.hpp>
 #include <starling/vote.hpp>

@@ -1,4 +1,4 @@
-// Converts numbers, containers, optionals, enums and your own structs to a Value and back.
+// Converts numbers, durations, containers, optionals, enums and structs to a Value and back.
 //
 //   struct Pose { double x; double y; std::optional<std::string> dock; };
 //   STARLING_STRUCT(Pose, x, y, dock)              beside the struct, in its namespace
@@ -14,17 +14,21 @@
 // Error: value_mismatch. Pure functions, thread safe.
 #pragma once
 
+#include <starling/calls.hpp>
 #include <starling/error.hpp>
 #include <starling/export.hpp>
 #include <starling/search.hpp>
 #include <starling/value.hpp>
+#include <starling/value_stream.hpp>
 
 #include <array>
+#include <chrono>
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <limits>
 #include <optional>
+#include <ratio>
 #include <span>
 #include <string>
 #include <string_view>
@@ -55,6 +59,8 @@ template <class T> concept Custom = requires(const T& typed) { ValueCodec<T>::en
 template <class T> concept Struct = requires { starling_struct(std::type_identity<T>()); };
 template <class T> concept NamedEnum = requires { starling_enum(std::type_identity<T>()); };
 template <class T> concept Optional = std::same_as<T, std::optional<typename T::value_type>>;
+template <class T> concept Duration =
+    std::same_as<T, std::chrono::duration<typename T::rep, typename T::period>>;
 template <class T> concept Tuple = requires { std::tuple_size<T>::value; };
 template <class T> concept Array = Tuple<T> && requires { typename T::value_type; };
 template <class T> concept Text = requires { typename T::traits_type; };
@@ -71,7 +77,7 @@ template <class T> concept Native =
 
 template <class T>
 constexpr bool is_supported() {
-    if constexpr (Custom<T> || Struct<T> || std::is_enum_v<T> || Native<T>) {
+    if constexpr (Custom<T> || Struct<T> || std::is_enum_v<T> || Native<T> || Duration<T>) {
         return true;
     } else if constexpr (Dictionary<T>) {
         return is_supported<typename T::mapped_type>();
@@ -84,7 +90,7 @@ constexpr bool is_supported() {
 
 // clang-format off
 template <class T> concept Implicit =
-    Custom<T> || Struct<T> || std::is_enum_v<T> ||
+    Custom<T> || Struct<T> || std::is_enum_v<T> || Duration<T> ||
     ((Container<T> || Array<T>) && !Native<T> && is_supported<T>());
 
 // clang-format on
@@ -107,8 +113,54 @@ struct STARLING_EXPORT Path {
 // The integer that a key of a map spells, or else the key itself.
 [[nodiscard]] STARLING_EXPORT Value numeric_key(const std::string& key);
 
+// The unit of a duration has `nanoseconds / per` nanoseconds.
+struct Tick {
+    std::int64_t nanoseconds = 1;
+    std::int64_t per = 1;
+};
+
+template <class T>
+constexpr Tick tick_of() {
+    using Ratio = std::ratio_divide<typename T::period, std::nano>;
+    static_assert(Ratio::num >= Ratio::den, "a Value has no duration finer than nanoseconds");
+    return {Ratio::num, Ratio::den};
+}
+
+// A duration is written as in ISO 8601, such as "P1DT1.5S". These two throw std::out_of_range for
+// one that is not finite, or has 2^63 days or more.
+[[nodiscard]] STARLING_EXPORT Value duration_of_ticks(std::int64_t count, Tick tick);
+[[nodiscard]] STARLING_EXPORT Value duration_of_seconds(double seconds);
+[[nodiscard]] STARLING_EXPORT Result<std::int64_t> ticks_in(const Value& value, const Path& path,
+                                                            Tick tick, std::int64_t min,
+                                                            std::uint64_t max);
+[[nodiscard]] STARLING_EXPORT Result<double> seconds_in(const Value& value, const Path& path);
+
 template <class T>
 Result<T> decode(const Value& value, const Path& path);
+
+template <class T>
+Result<T> decode_duration(const Value& value, const Path& path) {
+    using Count = typename T::rep;
+    if constexpr (std::floating_point<Count>) {
+        return seconds_in(value, path).map([](double seconds) {
+            return std::chrono::duration_cast<T>(std::chrono::duration<double>(seconds));
+        });
+    } else {
+        using Range = std::numeric_limits<Count>;
+        const auto ticks = ticks_in(value, path, tick_of<T>(), Range::min(), Range::max());
+        return ticks.map([](std::int64_t count) { return T(static_cast<Count>(count)); });
+    }
+}
+
+template <class T>
+Value encode_duration(T time) {
+    if constexpr (std::floating_point<typename T::rep>) {
+        return duration_of_seconds(std::chrono::duration<double>(time).count());
+    } else {
+        const Value count = time.count();
+        return duration_of_ticks(*count.as<std::int64_t>(), tick_of<T>());
+    }
+}
 
 template <class T>
 Result<void> decode_into(T& part, const Value& value, const Path& path) {
@@ -220,6 +272,8 @@ Result<T> decode(const Value& value, const Path& path) {
         return integer_in(value, path, Range::min(), Range::max()).map(cast);
     } else if constexpr (std::floating_point<T>) {
         return number_in(value, path, std::numeric_limits<T>::max()).map(cast);
+    } else if constexpr (Duration<T>) {
+        return decode_duration<T>(value, path);
     } else if constexpr (NamedEnum<T>) {
         return decode_enum<T>(value, path);
     } else if constexpr (std::is_enum_v<T>) {
@@ -284,6 +338,8 @@ Value to_value(const T& typed) {
         return map;
     } else if constexpr (std::is_enum_v<T>) {
         return kinds::encode_enum(typed);
+    } else if constexpr (kinds::Duration<T>) {
+        return kinds::encode_duration(typed);
     } else if constexpr (kinds::Native<T> || !kinds::is_supported<T>()) {
         static_assert(std::convertible_to<const T&, Value>,
                       "declare this type with STARLING_STRUCT or ValueCodec");
@@ -317,9 +373,30 @@ Result<T> value_to_typed(IncludeTypedHpp /*tag*/, std::type_identity<T> /*type*/
     return typed::decode<T>(value, {nullptr, name});
 }
 
+// Empty if the key has no value.
+[[nodiscard]] STARLING_EXPORT calls::Request<std::optional<Value>> get_value(
+    const std::string& key, std::optional<KeyType> type);
+
 }  // namespace detail
 
 namespace calls {
+
+// Reads Entry::value() of a key as a T, or nothing if the key has no value. A name that has values
+// of several types needs `type`. Error: value_mismatch.
+template <class T>
+[[nodiscard]] Request<std::optional<T>> get(const std::string& key,
+                                            std::optional<KeyType> type = {}) {
+    auto request = detail::get_value(key, type);
+    const auto convert = [key](const std::optional<Value>& value) -> Result<std::optional<T>> {
+        if (!value) return std::optional<T>();
+        return value->to<T>(key).map([](T&& typed) { return std::optional<T>(std::move(typed)); });
+    };
+    return {std::move(request.call),
+            [read = std::move(request.read), convert](std::span<const std::uint8_t> body,
+                                                      std::chrono::nanoseconds now) {
+                return read(body, now).and_then(convert);
+            }};
+}
 
 // With this header, a container of floats would fit both overloads of search.hpp.
 template <std::convertible_to<std::span<const float>> Floats>

@@ -113,6 +113,11 @@ std::function<void(const Error&)> failure_log(Ctx& c) {
     };
 }
 
+void log_unread(Strand& strand, const Error& error) noexcept {
+    const bool was_moved = error.name.empty() && error.message.empty();
+    if (!was_moved && error.name != "coroutine_cancelled") strand.ctx->log_failure(error);
+}
+
 Wait<Ctx*> own_ctx() {
     const auto found = std::make_shared<Ctx*>();
     return {[found](Ctx& c, const Wake& wake) {

@@ -1,4 +1,5 @@
-// The worker of starling/co_task.hpp. It uses only its agent's Ctx, so it can be simulated.
+// The worker and the offer of starling/co_task.hpp. They use only a Ctx, so they can be simulated.
+#include "base/characters.hpp"
 #include "node/calls/work.hpp"
 #include "node/client/bidder.hpp"
 #include "node/client/coroutine_warnings.hpp"
@@ -210,6 +211,25 @@ co::Async<Result<void>> serve_coroutines(ServeOptions options, TaskCoroutine han
             for (CoroutineRun& run : runs) run.stop(news->assignment.award, news->stop);
         }
     }
+}
+
+co::Async<Result<Value>> result_of_offer(calls::Stream<TaskInfo> offer) {
+    Ctx* c = co_await own_ctx();
+    const co::Items states(*c, std::move(offer));
+    const auto acknowledged = co_await states.next();
+    if (!acknowledged) co_return tl::unexpected<Error>(acknowledged.error());
+    const auto task = co_await states.next();
+    if (!task) co_return tl::unexpected<Error>(task.error());
+    if (task->state == TaskState::done) co_return task->result.value_or(Value());
+    const std::string why = printable(task->why.substr(0, task->why.find('\n')));
+    if (task->state == TaskState::cancelled) {
+        co_return failure(ErrorCode::failed, "task_cancelled",
+                          "task " + task->id + " was cancelled" + (why.empty() ? "" : ": " + why),
+                          "starling task show " + task->id, Changed::yes);
+    }
+    co_return failure(ErrorCode::failed, "dead_lettered",
+                      "task " + task->id + " was dead-lettered: " + why,
+                      "starling dead requeue " + task->id, Changed::yes);
 }
 
 }  // namespace starling::detail

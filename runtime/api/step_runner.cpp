@@ -59,7 +59,8 @@ co::Async<> StepRunner::end_with(calls::Request<TaskReport> request) {
     run_.ended = true;
     has_lent_slot_ = false;
     if (inside_.empty()) run_.blocks->drop_leases();
-    STARLING_AWAIT(ask(std::move(request)));
+    // The run is over whatever the node answers.
+    [[maybe_unused]] const auto report = STARLING_AWAIT(ask(std::move(request)));
     is_over_ = true;
 }
 
@@ -129,8 +130,8 @@ co::Async<Result<std::uint64_t>> StepRunner::fence(std::string name) {
     auto ready = STARLING_AWAIT(reopen_blocks(std::string()));
     if (ready) ready = STARLING_AWAIT(take_leases());
     if (!ready) co_return tl::unexpected(ready.error());
-    const auto confirmed = STARLING_AWAIT(ask(calls::begin_calls(
-        run_.assignment.award, {}, run_.choices->take().value_or(RunChoices()))));
+    const RunChoices made = run_.choices->take().value_or(RunChoices());
+    const auto confirmed = STARLING_AWAIT(ask(calls::begin_calls(run_.assignment.award, {}, made)));
     if (!confirmed) co_return tl::unexpected(confirmed.error());
     const bool is_held = STARLING_AWAIT(keeps_leases());
     if (!is_held) co_return run_is_over();
@@ -192,7 +193,7 @@ co::Async<Result<TaskStep>> StepRunner::wait(TaskWait wait) {
         is_pinned_ = false;
         const auto reopened = STARLING_AWAIT(reopen_blocks(wait.name));
         if (!reopened) co_return tl::unexpected(reopened.error());
-        STARLING_AWAIT(sleep(std::move(wait), true));
+        [[maybe_unused]] const auto suspended = STARLING_AWAIT(sleep(std::move(wait), true));
         co_return run_is_over();
     }
     run_.blocks->note_replayed(wait.name);
@@ -230,8 +231,8 @@ co::Async<bool> StepRunner::try_once(Step& step) {
     if (ready) ready = STARLING_AWAIT(take_leases());
     choices.note({.how = ChoiceKind::began, .name = name, .inside = inside_});
     if (!ready) co_return STARLING_AWAIT(fail(failed, ready.error(), true));
-    const auto begun = STARLING_AWAIT(
-        ask(calls::begin_calls(award, {.steps = {name}}, choices.take().value_or(RunChoices()))));
+    const RunChoices made = choices.take().value_or(RunChoices());
+    const auto begun = STARLING_AWAIT(ask(calls::begin_calls(award, {.steps = {name}}, made)));
     if (!begun) co_return STARLING_AWAIT(fail(failed, begun.error(), true));
     if (!begun->refused.empty())
         co_return STARLING_AWAIT(fail(failed, begun->refused[0].error, true));
@@ -294,13 +295,13 @@ co::Async<bool> StepRunner::fail(TaskChoice choice, Error error, bool is_refused
     run_.choices->note(choice);
     choice.failures = ++tries.failures;
     const Award& award = run_.assignment.award;
-    const auto sent = STARLING_AWAIT(
-        ask(calls::begin_calls(award, {}, run_.choices->take().value_or(RunChoices()))));
+    const RunChoices made = run_.choices->take().value_or(RunChoices());
+    const auto sent = STARLING_AWAIT(ask(calls::begin_calls(award, {}, made)));
     if (sent) run_.choices->rewind(tries.passed_before, sent->struck);
     run_.choices->pass(choice);
     if (!sent && !is_over_) {  // the log is full, so no later run could repeat this one
-        STARLING_AWAIT(
-            end_with(calls::fail_run(award, {.reason = sent.error().message, .retry = false})));
+        const RunFailure full{.reason = sent.error().message, .retry = false};
+        STARLING_AWAIT(end_with(calls::fail_run(award, full)));
     }
     co_return !is_over_;
 }

@@ -1,4 +1,4 @@
-// The parts of starling/typed.hpp that need no template: numbers, and the texts of mismatches.
+// The parts of starling/typed.hpp that need no template: numbers, keys and mismatches.
 #include "base/characters.hpp"
 #include "base/field_error.hpp"
 #include <starling/typed.hpp>
@@ -81,3 +81,24 @@ Value numeric_key(const std::string& key) {
 }
 
 }  // namespace starling::detail::typed
+
+namespace starling::detail {
+
+calls::Request<std::optional<Value>> get_value(const std::string& key,
+                                               std::optional<KeyType> type) {
+    const auto only_value = [key](const EntryPage& page) -> Result<std::optional<Value>> {
+        if (page.entries.empty()) return std::optional<Value>();
+        if (page.entries.size() == 1) return std::optional(page.entries.front().value());
+        return failure(ErrorCode::invalid, "value_mismatch",
+                       printable(key) + ": the name has values of several types",
+                       "pass the KeyType of the value that you want");
+    };
+    auto request = calls::get(key, type);
+    return {std::move(request.call),
+            [read = std::move(request.read), only_value](std::span<const std::uint8_t> body,
+                                                         std::chrono::nanoseconds now) {
+                return read(body, now).and_then(only_value);
+            }};
+}
+
+}  // namespace starling::detail

@@ -5,7 +5,13 @@ starling_test(api PROGRAM runtime_test
     typed_test.cpp own_writes_test.cpp task_locks_test.cpp)
 
 starling_test(coroutines PROGRAM agents_test
-  SOURCES coroutines_test.cpp coroutine_locks_test.cpp coroutine_tasks_test.cpp)
+  SOURCES coroutines_test.cpp coroutine_locks_test.cpp coroutine_tasks_test.cpp
+    coroutine_calls_test.cpp)
+
+add_executable(await_forms await_forms.cpp ${PROJECT_SOURCE_DIR}/runtime/api/pausable.cpp)
+starling_compile(await_forms)
+target_link_libraries(await_forms PRIVATE tl::expected)
+starling_script_test(await_forms COMMAND await_forms)
 
 # Headers say what code and tests know.
 starling_script_test(header_errors

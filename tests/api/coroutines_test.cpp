@@ -228,7 +228,8 @@ TEST_CASE("a failure that nothing receives is logged", "[coroutines]") {
     const auto careless = [](Ctx& c) -> co::Async<> {
         c.put("", 1);
         const auto forgotten = co::spawn(c, co::call("model", 1, 1s));
-        for (int each = 0; each < 5; ++each) STARLING_AWAIT(calls::set("", 1));
+        for (int each = 0; each < 5; ++each) STARLING_AWAIT(calls::get("a"));
+        STARLING_AWAIT(calls::set("", 1));
         STARLING_AWAIT(calls::set("a", 1));
     };
     const cli::TestPlace place;
@@ -241,13 +242,13 @@ TEST_CASE("a failure that nothing receives is logged", "[coroutines]") {
     static_cast<void>(node.latest("a"));
     REQUIRE(co::run(node, careless));
     REQUIRE(node.close());
-    CHECK_THAT(logged,
-               Catch::UnorderedEquals(Texts{"key_invalid", "external_unknown", "key_not_strict"}));
+    CHECK_THAT(logged, Catch::UnorderedEquals(Texts{"key_invalid", "key_invalid",
+                                                    "external_unknown", "key_not_strict"}));
 
     sim::World world(calm());
     world.spawn<co::Agent>(1, careless);
     CHECK_THAT(world.run().value().text(),
-               Catch::Contains("unhandled failures with key_invalid: 1"));
+               Catch::Contains("unhandled failures with key_invalid: 2"));
 }
 
 TEST_CASE("a report has the agents' rules and figures, and the faulty periods apart",

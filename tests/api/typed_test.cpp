@@ -7,6 +7,7 @@
 #include <deque>
 #include <map>
 #include <set>
+#include <sstream>
 #include <unordered_map>
 
 template <>
@@ -116,6 +117,34 @@ TEST_CASE("an empty optional still converts to an empty optional value", "[api][
     CHECK_FALSE(absent.has_value());
     STATIC_REQUIRE(std::is_convertible_v<std::vector<double>, Value>);
     STATIC_REQUIRE(!std::is_convertible_v<std::vector<void*>, Value>);
+}
+
+TEST_CASE("a duration has the form of Python's timedelta, and is never rounded", "[typed]") {
+    using namespace std::chrono;
+    using Frames = duration<int, std::ratio<1, 60>>;
+    CHECK(Value(1500ms) == "PT1.5S");
+    CHECK(Value(0s) == "PT0S");
+    CHECK(Value(-24h - 90s - 1ns) == "-P1DT90.000000001S");
+    CHECK(Value(std::vector{0.25s}).json() == R"(["PT0.25S"])");
+    CHECK(Value("+P1Y1W1DT1H1M1.000S").to<seconds>() == 373 * 24h + 1h + 1min + 1s);
+    CHECK(Value("-PT90S").to<duration<double, std::ratio<60>>>()->count() == -1.5);
+    CHECK(Value(seconds::max()).to<seconds>() == seconds::max());
+    CHECK(Value(nanoseconds::min()).to<nanoseconds>() == nanoseconds::min());
+    CHECK(Value(Frames(-61)).to<Frames>() == Frames(-61));
+    CHECK(refusal<seconds>(R"("PT1.5S")") ==
+          R"(value: expected a multiple of "PT1S", got "PT1.5S")");
+    CHECK_THAT(refusal<nanoseconds>(R"("P293Y")"), Catch::Contains("within the range"));
+    for (const char* json : {"90", R"("P")", R"("P1DT")", R"("P1M")", R"("PT1.S")", R"("PT1S1M")",
+                             R"("PT-1S")", R"("PT0.0000000001S")", R"("P99999999999999999999D")"}) {
+        CHECK_THAT(refusal<nanoseconds>(json), Catch::Contains("expected a duration such as"));
+    }
+    CHECK_THROWS_AS(Value(duration<double>::max()), std::out_of_range);
+}
+
+TEST_CASE("a value prints to a stream as JSON", "[typed]") {
+    std::ostringstream out;
+    out << Value(Pose{1.5, 2}) << ' ' << Value("a") << ' ' << Value();
+    CHECK(out.str() == R"({"x":1.5,"y":2.0} "a" null)");
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 // Serves the socket of an embedded node, and uses it from a coroutine of a connected client.
 #include <starling/co_task.hpp>
+#include <starling/co_vote.hpp>
 #include <starling/starling.hpp>
 
 #include <sys/wait.h>
@@ -30,7 +31,14 @@ co::Async<starling::Result<int>> ask(starling::Ctx& c) {
     const auto ended = co::spawn(c, co::timeout(1min, starling::calls::task_result("k")));
     const auto task = co_await ended.join();
     if (!ended.done()) std::abort();
-    co_return task.value().result.value().to<int>();
+    const auto choose = [](const starling::VoteRequest&) { return starling::VoteChoice{"yes"}; };
+    const auto elector = co::spawn(c, co::elect("ann", choose));
+    const auto vote = STARLING_AWAIT(co::decide({"go on?", {"yes", "no"}, {"ann"}}));
+    STARLING_AWAIT(starling::calls::set("rest", 1s));
+    const auto rest = STARLING_AWAIT(starling::calls::get<std::chrono::seconds>("rest"));
+    if (vote.value().decided != "yes" || rest.value() != 1s) std::abort();
+    if (task.value().result.value().to<int>() != 42) std::abort();
+    co_return STARLING_AWAIT(co::offer<int>({"twice", starling::to_value(21), "k"}));
 }
 
 // A program serves the socket and dies. Its forked child lives until this process ends.
