@@ -16,6 +16,7 @@ validation:
 nav:
   - README.md
   - start.md
+  - start-cpp.md
   - Concepts:
       - concepts/overview.md
       - concepts/choosing.md

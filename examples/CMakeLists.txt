@@ -31,6 +31,13 @@ if(TARGET starling::sim)
     endif()
   endforeach()
 
+  starling_example(drones drones/drones.cpp starling::sim Threads::Threads)
+  if(STARLING_BUILD_TESTS AND TARGET starling_program)
+    starling_script_test(example_drones LABELS cluster
+      COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tests/cli/drones_test.py
+        $<TARGET_FILE:example_drones>)
+  endif()
+
   # bench/robots.cpp measures the same robots.
   add_library(warehouse_floor OBJECT warehouse/floor.cpp)
   target_include_directories(warehouse_floor PUBLIC ${PROJECT_SOURCE_DIR})

@@ -6,7 +6,8 @@ set(starling_gate_only
   # Packaging
   python_install python_wheel
   # Examples, and checks that take far longer to compile than to run
-  example_quote_prices example_warehouse example_warehouse_robot python_guides python_typescript
+  example_drones example_quote_prices example_warehouse example_warehouse_robot python_guides
+  python_typescript
   released_frames released_layouts
   # Random seeds, and random faults on real nodes
   nemesis rolling_upgrade swarm_20_nodes swarm_b

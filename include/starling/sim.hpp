@@ -140,9 +140,9 @@ public:
     // These add to Report::figures and to the page of write_report(). A figure is computed at the
     // end of the run.
     void figure(const std::string& name, std::function<Value(const View& view)> compute);
-    // Each note of this name is the time that something took until then, in whole milliseconds. The
+    // Each note of this name is the time that something took until then: a duration (typed.hpp), or
+    // whole milliseconds. run() and replay() count any other as an unhandled value_mismatch. The
     // page shows healthy and faulty periods apart, and compares the healthy p95 with a `target`.
-    // run() and replay() count any other note of this name as an unhandled value_mismatch.
     void latency(const std::string& note, std::chrono::nanoseconds target = {});
 
     // Runs the world, once.  Besides the rules given, no agent may throw (agents_do_not_throw).

@@ -30,6 +30,15 @@ std::string hash_of(const World& world, const AgentGround& ground) {
     return hash.digest();
 }
 
+Result<Duration> time_in(const agents::Note& note) {
+    if (note.value.as<std::string>() != nullptr) {
+        const auto time = note.value.to<Duration>();
+        if (time && *time >= Duration{}) return *time;
+    }
+    return note.value.to<std::uint32_t>("the milliseconds of the note " + note.name)
+        .map([](std::uint32_t ms) { return Duration(std::chrono::milliseconds{ms}); });
+}
+
 std::vector<SheetTime> noted_times(const Stage& stage, const Story& story,
                                    Performance& performance) {
     std::vector<SheetTime> times;
@@ -37,13 +46,13 @@ std::vector<SheetTime> noted_times(const Stage& stage, const Story& story,
         std::vector<Interval> intervals;
         for (const agents::Note& note : performance.notes) {
             if (note.name != name) continue;
-            const auto ms = note.value.to<std::uint32_t>("the milliseconds of the note " + name);
-            if (ms) {
-                intervals.push_back({note.at - std::chrono::milliseconds{*ms}, note.at});
+            const auto took = time_in(note);
+            if (took) {
+                intervals.push_back({note.at - *took, note.at});
                 continue;
             }
-            ++performance.counts.unhandled[ms.error().name];
-            if (!performance.bad_note) performance.bad_note = ms.error();
+            ++performance.counts.unhandled[took.error().name];
+            if (!performance.bad_note) performance.bad_note = took.error();
         }
         times.push_back({name, "As the agents have noted it.", story.by_period(intervals), target});
     }

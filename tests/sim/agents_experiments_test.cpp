@@ -2,6 +2,7 @@
 #include "tests/sim/agents_fixture.hpp"
 #include <starling/sim_sweep.hpp>
 #include <starling/text_file.hpp>
+#include <starling/typed.hpp>
 
 #include <catch2/catch.hpp>
 
@@ -38,7 +39,7 @@ struct Worker : Agent {
         c.serve({.skills = {"go"}});
         c.after(1s, [&c] { c.offer({.skill = "go"}); });
         c.after(2s, [&c] { c.note("trip", 10); });
-        c.after(5s, [&c] { c.note("trip", 900); });
+        c.after(5s, [&c] { c.note("trip", 900ms); });
     }
 
     void on_task(Ctx& c, const Assignment& task) override { c.finish(task.award, 1); }
