@@ -120,7 +120,8 @@ TEST_CASE("an empty optional still converts to an empty optional value", "[api][
 }
 
 TEST_CASE("a duration has the form of Python's timedelta, and is never rounded", "[typed]") {
-    using namespace std::chrono;
+    using namespace std::chrono_literals;
+    using std::chrono::duration, std::chrono::nanoseconds, std::chrono::seconds;
     using Frames = duration<int, std::ratio<1, 60>>;
     CHECK(Value(1500ms) == "PT1.5S");
     CHECK(Value(0s) == "PT0S");
