@@ -28,6 +28,7 @@ nav:
   - Core guides:
       - guides/state.md
       - guides/tasks.md
+      - guides/allocation.md
       - guides/events.md
       - guides/durable-work.md
       - guides/deploys.md

@@ -23,8 +23,13 @@ target_sources(starling_auction PRIVATE
   bidding/bids.cpp
   bidding/demand.cpp
   bidding/digests.cpp
+  bidding/joint_round.cpp
   bidding/market.cpp
+  bidding/market_check.cpp
+  bidding/market_joint.cpp
   bidding/market_rounds.cpp
+  bidding/matching.cpp
+  bidding/open_rounds.cpp
   bidding/quote_round.cpp
   custodian/alarms.cpp
   custodian/copying.cpp
@@ -60,6 +65,7 @@ target_sources(starling_auction PRIVATE
   participant/participant_workers.cpp
   participant/quoter.cpp
   participant/roster.cpp
+  participant/stale_awards.cpp
   participant/track_record.cpp
   participant/turned_away.cpp
   results/late_answers.cpp

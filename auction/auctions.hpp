@@ -135,6 +135,10 @@ public:
 
     void set_tenants(TenantOf tenant_of) { announcer_.set_tenants(std::move(tenant_of)); }
 
+    void set_joint_windows(JointWindowOf window_of) {
+        announcer_.set_joint_windows(std::move(window_of));
+    }
+
     void set_level(std::uint8_t level) { members_.set_level(level); }
 
     void set_retention(RetentionRules rules) { custodian_.set_retention(std::move(rules)); }

@@ -68,6 +68,7 @@ struct Ranked {
     std::optional<Preference> prefer;
     std::string winner;  // its agent
     Bytes table;         // see stored_table()
+    bool is_joint = false;
 };
 
 enum class SetbackKind : std::uint8_t {

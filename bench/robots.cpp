@@ -11,12 +11,18 @@
 //              robot that reaches the pickup first, which is the rule of `bids`.
 //   load       Starling without bids.
 //   idle_bids  Starling; each idle robot bids its distance.
+//   joint      The same with joint auctions, which gather orders for 50 ms.
 //   bids       Starling; each robot without a next order bids its steps until the pickup.
 //
 // With `crash`, a tenth of the nodes are down for the middle third of the orders. Their robots
 // stand still, and other robots start their orders again. The central dispatcher loses the same
 // robots; `to_central_without_crash` compares with one that loses none. The planner never
 // loses a robot.
+//
+// With 40 robots, `idle_bids` and `joint` also run with a node for each robot: at full load, and in
+// bursts of 40 orders that arrive at once. A burst counts only the steps to the pickups, and
+// compares them with the best assignment. `joint` may take 3 % more steps than the central
+// dispatcher, and 2 % more than the best assignment.
 //
 // Each line is one run. `steps` is the total travel, and `order_steps` is the length of the orders,
 // which no dispatcher can shorten. `load` is the percentage of the fleet that the orders keep
@@ -52,6 +58,7 @@ using namespace std::chrono_literals;
 using Time = std::chrono::nanoseconds;
 
 constexpr std::size_t half_load = 50;
+constexpr std::array names{"load", "idle_bids", "bids", "joint"};
 
 struct Totals {
     std::size_t steps = 0;
@@ -195,12 +202,11 @@ bool measure(const Floor& floor, const Shift& shift) {
     const std::size_t unharmed = Central(floor, {.load = shift.load}).run().steps;
     Time lead_time{};
     for (const auto& [order, time] : fleet->lead_times) lead_time += time;
-    constexpr std::array names{"load", "idle_bids", "bids"};
     std::size_t loaded = 0;
     for (const Order& order : floor.orders) loaded += floor.length(order);
     std::cout << std::boolalpha << std::fixed << std::setprecision(3) << R"({"map": ")"
-              << floor.name << R"(", "robots": )" << floor.starts.size() << R"(, "load": )"
-              << shift.load << R"(, "dispatcher": ")"
+              << floor.name << R"(", "robots": )" << floor.starts.size() << R"(, "nodes": )"
+              << shift.nodes << R"(, "load": )" << shift.load << R"(, "dispatcher": ")"
               << names.at(static_cast<std::size_t>(shift.dispatch)) << R"(", "crash": )"
               << shift.crash << R"(, "seed": )" << shift.seed << R"(, "order_steps": )" << loaded
               << R"(, "steps": )" << fleet->steps << R"(, "central_steps": )" << central
@@ -210,9 +216,70 @@ bool measure(const Floor& floor, const Shift& shift) {
               << R"(, "lead_time_to_central": )"
               << std::chrono::duration<double>(lead_time) / central_lead_time << "}\n"
               << std::flush;
+    if (shift.dispatch == Dispatch::joint) return fleet->steps * 100 <= central * 103;
     const bool has_goal =
         shift.dispatch == Dispatch::bids && shift.load < 100 && floor.starts.size() == 40;
     return !has_goal || fleet->steps * 100 <= central * 105;
+}
+
+// The fewest steps to the pickups with one order for each robot. This shares no code with the
+// nodes: it passes orders around cycles of robots while that saves steps (Klein, 1967).
+std::size_t best_approach(const Floor& floor) {
+    const std::size_t size = floor.starts.size();
+    std::vector<Order> orders = floor.orders;
+    const auto way = [&](std::size_t robot, std::size_t holder) {
+        return static_cast<std::int64_t>(floor.distance(floor.starts[robot], orders[holder][0]));
+    };
+    while (true) {
+        std::vector<std::int64_t> change(size);
+        std::vector<std::size_t> taker(size);
+        std::size_t last = size;
+        for (std::size_t pass = 0; pass <= size; ++pass) {
+            last = size;
+            for (std::size_t pair = 0; pair < size * size; ++pair) {
+                const std::size_t robot = pair / size;
+                const std::size_t holder = pair % size;
+                const auto changed = change[robot] + way(robot, holder) - way(holder, holder);
+                if (changed >= change[holder]) continue;
+                change[holder] = changed;
+                taker[last = holder] = robot;
+            }
+        }
+        if (last == size) break;
+        for (std::size_t step = 0; step < size; ++step) last = taker[last];
+        for (std::size_t robot = taker[last]; robot != last; robot = taker[robot])
+            std::swap(orders[last], orders[robot]);
+    }
+    std::int64_t steps = 0;
+    for (std::size_t robot = 0; robot < size; ++robot) steps += way(robot, robot);
+    return static_cast<std::size_t>(steps);
+}
+
+// Each burst starts with the robots at their first positions, and has one order for each.
+bool measure_bursts(const Floor& floor, Dispatch dispatch) {
+    const auto size = static_cast<std::ptrdiff_t>(floor.starts.size());
+    bool is_good = true;
+    for (auto first = floor.orders.begin(); floor.orders.end() - first >= size; first += size) {
+        Floor burst = floor;
+        burst.orders.assign(first, first + size);
+        const auto fleet = simulate(
+            burst,
+            {.dispatch = dispatch, .nodes = static_cast<std::uint32_t>(size), .burst = true});
+        if (!fleet || fleet->lead_times.size() != burst.orders.size()) {
+            std::cerr << (fleet ? "some orders were not delivered" : fleet.error().message) << '\n';
+            return false;
+        }
+        std::size_t steps = fleet->steps;
+        for (const Order& order : burst.orders) steps -= floor.length(order);
+        const std::size_t best = best_approach(burst);
+        std::cout << R"({"map": ")" << floor.name << R"(", "nodes": )" << size << R"(, "burst": )"
+                  << size << R"(, "dispatcher": ")" << names.at(static_cast<std::size_t>(dispatch))
+                  << R"(", "steps": )" << steps << R"(, "best_steps": )" << best
+                  << R"(, "to_best": )" << ratio(steps, best) << "}\n"
+                  << std::flush;
+        is_good = is_good && (dispatch != Dispatch::joint || steps * 100 <= best * 102);
+    }
+    return is_good;
 }
 
 }  // namespace
@@ -227,6 +294,11 @@ int main(int count, char** words) {
         return 2;
     }
     bool is_good = true;
+    for (const Dispatch dispatch : {Dispatch::joint, Dispatch::idle_bids}) {
+        if (!is_small) break;
+        is_good = measure(*floor, {dispatch, 40, 100}) && is_good;
+        is_good = measure_bursts(*floor, dispatch) && is_good;
+    }
     for (const std::size_t load : is_small ? std::vector<std::size_t>{half_load, 75, 100}
                                            : std::vector<std::size_t>{half_load}) {
         const Shift shift{.nodes = is_small ? 10U : 20U, .load = load};

@@ -88,6 +88,10 @@ public:
 
     void set_tenants(TenantOf tenant_of) { tenant_of_ = std::move(tenant_of); }
 
+    void set_joint_windows(JointWindowOf window_of) {
+        market_.set_joint_windows(std::move(window_of));
+    }
+
     bool collect_bids(CallId call, const TaskSpec& spec, Moment now, Effects& out) {
         return market_.collect(call, spec, now, out);
     }

@@ -76,7 +76,14 @@ Verdict Announcer::on_agree(const NodeId& from, const Agree& message, Moment now
     if (work == nullptr) return Verdict::unknown_task;
     shared_.digests.on_told(from, work->record.spec.skill, message.free);
     if (!is_winner(*work, from, message.epoch)) return Verdict::stale;
-    attempt_of(work->attempts, work->epoch(), from).worker = message.worker;
+    Attempt& attempt = attempt_of(work->attempts, work->epoch(), from);
+    attempt.worker = message.worker;
+    auto& chosen = work->winner->chosen;
+    if (message.price && chosen && chosen->price && message.price != chosen->price) {
+        attempt.bids = with_new_bid(attempt.bids, *chosen->price, *message.price,
+                                    work->record.spec.prefer.value_or(cheapest));
+        chosen->price = message.price;
+    }
     if (work->stage == Stage::running) return Verdict::repeated;
     run(*work, now, out);
     return Verdict::done;
@@ -168,6 +175,9 @@ void Announcer::next_award(Work& work, Moment now, Effects& out) {
         STARLING_PROBE(award_sent_again);
         send_award(work, now.boot_time, out);
         work.act_at = now.boot_time + shared_.timing.agree_within / 2;
+        // The winner's node may have to call the bid function again.
+        const auto& chosen = work.winner->chosen;
+        if (chosen && chosen->basis) work.act_at += bid_time(work.record.spec);
         arm(work);
         return;
     }

@@ -79,6 +79,7 @@ void Announcer::check(Invariants& invariants) const {
     check_tickets(works_, open_, invariants);
     check_queues(invariants);
     check_places(works_, lines_, backlog_, invariants);
+    market_.check(invariants);
     lines_.check(invariants);
     backlog_.check(invariants);
 }

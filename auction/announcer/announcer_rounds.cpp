@@ -340,7 +340,7 @@ void Announcer::award_sales(Moment now, Effects& out) {
         const TaskSpec& spec = work.record.spec;
         if (spec.has_terms() || shared_.digests.asks_for_quotes(spec.skill)) {
             ranked_.push_back({work.record.id, work.epoch().round, spec.skill, spec.trace,
-                               spec.prefer, winner.worker.agent, sale.table});
+                               spec.prefer, winner.worker.agent, sale.table, sale.is_joint});
             set_table(work.attempts, work.epoch(), std::move(sale.table));
         }
     }

@@ -1,6 +1,7 @@
 #include "auction/bidding/bids.hpp"
 
 #include "auction/messages/encoding.hpp"
+#include "auction/task/task.hpp"
 #include "base/limits.hpp"
 
 #include <array>
@@ -34,6 +35,10 @@ std::optional<std::int64_t> take_number(Reader& in, std::int64_t least, std::int
 // The product of two numbers in millionths. Splitting the value avoids an overflow.
 std::int64_t weighted(std::int64_t weight, std::int64_t value) {
     return weight * (value / one_whole) + weight * (value % one_whole) / one_whole;
+}
+
+std::string noted(const std::string& note, const std::string& reason) {
+    return cut_text(note.empty() || reason.empty() ? note + reason : note + "; " + reason);
 }
 
 void put_row(Writer& out, const Quote& row) {
@@ -125,7 +130,7 @@ std::string_view name_of(Breaker breaker) {
 }
 
 void Quote::encode(Writer& out) const {
-    out.list(9);
+    out.list(workload == 0 ? 9 : 10);
     worker.encode(out);
     put_enum(out, outcome);
     price.encode(out);
@@ -135,6 +140,7 @@ void Quote::encode(Writer& out) const {
     out.sint(reliability);
     out.uint(free);
     out.uint(slots);
+    if (workload != 0) out.uint(workload);
 }
 
 bool Quote::decode(Reader& in, Quote& quote) {
@@ -147,22 +153,52 @@ bool Quote::decode(Reader& in, Quote& quote) {
     quote.reliability = take_between(in, 0, one_whole);
     quote.free = static_cast<std::uint32_t>(in.uint(limits::workers));
     quote.slots = static_cast<std::uint32_t>(in.uint(limits::workers));
+    if (in.remaining() > 0) quote.workload = in.uint();
     if (quote.outcome == BidOutcome::won) in.fail();
     return in.ok();
 }
 
-void Chosen::encode(Writer& out) const {
+void BidBasis::encode(Writer& out) const {
     out.list(3);
+    out.uint(workload);
+    out.sint(reliability);
+    put_number(out, ceiling);
+}
+
+bool BidBasis::decode(Reader& in, BidBasis& basis) {
+    basis.workload = in.uint();
+    basis.reliability = take_between(in, 0, one_whole);
+    basis.ceiling = take_number(in, INT64_MIN, INT64_MAX);
+    return in.ok();
+}
+
+void Chosen::encode(Writer& out) const {
+    out.list(basis ? 4 : 3);
     out.ordinal(worker);
     put_optional(out, price);
     out.boolean(despite_breaker);
+    if (basis) basis->encode(out);
 }
 
 bool Chosen::decode(Reader& in, Chosen& chosen) {
     chosen.worker = in.ordinal<AgentId>();
     take_optional(in, chosen.price);
     chosen.despite_breaker = in.boolean();
+    if (in.remaining() > 0) take(in, chosen.basis.emplace());
     return in.ok();
+}
+
+void merge_notes(QuoteTable& table) {
+    for (Quote& row : table.rows) {
+        if (!row.note.empty())
+            row.price.reason = noted(std::exchange(row.note, {}), row.price.reason);
+    }
+    if (table.nodes_unasked == 0 || table.rows.empty()) return;
+    std::string& reason = table.rows.front().price.reason;
+    reason =
+        noted(std::to_string(table.nodes_asked) + " of " +
+                  std::to_string(table.nodes_asked + table.nodes_unasked) + " nodes were asked",
+              reason);
 }
 
 Bytes stored_table(const QuoteTable& table) {
@@ -197,6 +233,19 @@ QuoteTable table_from(ByteView stored) {
     Reader rows = in.list();
     while (rows.remaining() > 0) table.rows.push_back(take_row(rows.list()));
     return in.ok() ? table : QuoteTable{};
+}
+
+Bytes with_new_bid(ByteView stored, const Price& before, const Price& price,
+                   const Preference& preference) {
+    QuoteTable table = table_from(stored);
+    if (table.rows.empty()) return {};
+    Quote& winner = table.rows.front();
+    const std::string& shown = winner.price.reason;
+    const std::string note = shown == before.reason ? "" : shown.substr(0, shown.find("; "));
+    winner.price = price;
+    winner.price.reason = noted(note, price.reason);
+    winner.score = score_of(price, winner.reliability, preference);
+    return stored_table(table);
 }
 
 }  // namespace starling::auction

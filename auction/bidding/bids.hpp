@@ -103,9 +103,13 @@ struct Quote {
     std::int64_t reliability = one_whole;
     std::uint32_t free = 0;  // slots, when the request arrived
     std::uint32_t slots = 0;
+    // From level 15, of a bid function: RosterEntry::workload when it was called. Otherwise zero.
+    std::uint64_t workload = 0;
     // The runner fills these in. They are not sent.
     NodeId node{};
+    Boot boot{};
     std::optional<std::int64_t> score{};
+    std::string note{};  // why it did not win
 
     [[nodiscard]] WorkerKey key() const { return {node, worker.id}; }
 
@@ -113,11 +117,22 @@ struct Quote {
     static bool decode(Reader& in, Quote& quote);
 };
 
+// What the winner's node needs to tell whether a bid is stale, and whether a new one still wins.
+struct BidBasis {
+    std::uint64_t workload = 0;
+    std::int64_t reliability = one_whole;
+    std::optional<std::int64_t> ceiling{};  // the highest score that wins; empty: any bid does
+
+    void encode(Writer& out) const;
+    static bool decode(Reader& in, BidBasis& basis);
+};
+
 // The worker that an award names.
 struct Chosen {
     AgentId worker;
-    std::optional<Price> price{};  // empty: the worker does not bid
-    bool despite_breaker = false;  // no matching worker has a closed breaker
+    std::optional<Price> price{};     // empty: the worker does not bid
+    bool despite_breaker = false;     // no matching worker has a closed breaker
+    std::optional<BidBasis> basis{};  // if its quote had a workload
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Chosen& chosen);
@@ -127,12 +142,20 @@ struct Chosen {
 struct QuoteTable {
     std::vector<Quote> rows;
     std::uint32_t omitted = 0;
+    std::size_t nodes_asked = 0;
+    std::size_t nodes_unasked = 0;  // although they have the skill
 };
+
+// Puts the notes before the workers' own reasons. If nodes were not asked, the first row says so.
+void merge_notes(QuoteTable& table);
 
 // Returns the first rows that fit into limits::bid_table_bytes, with the fields that people see.
 [[nodiscard]] Bytes stored_table(const QuoteTable& table);
 // Malformed or empty bytes give an empty table.
 [[nodiscard]] QuoteTable table_from(ByteView stored);
+// The stored table after its winner has replaced the bid `before` with `price`.
+[[nodiscard]] Bytes with_new_bid(ByteView stored, const Price& before, const Price& price,
+                                 const Preference& preference);
 
 // A digest's summary of the workers of one skill at one node, apart from their slots.
 struct WorkerMarks {

@@ -1,20 +1,17 @@
 // The market's queues: which task is asked about next.
 #include "auction/bidding/market.hpp"
 
-#include "base/limits.hpp"
-
 #include <algorithm>
 
 namespace starling::auction {
 namespace {
 
-constexpr std::size_t rounds_per_lane = 64;
 constexpr Duration parked_probe = std::chrono::seconds{5};
 
 }  // namespace
 
 Market::Market(const Shared& shared, std::uint64_t seed)
-    : shared_(shared), rng_(seed, 6), last_request_(draw(seed, 7, 0) >> 16U) {}
+    : shared_(shared), rng_(seed, 8), rounds_(shared, seed) {}
 
 Market::LaneId Market::lane_for(const Work& work) {
     const TaskSpec& spec = work.record.spec;
@@ -33,7 +30,12 @@ void Market::add(const Work& work, Moment now, Effects& out) {
     // A busy worker may be running this task already, so it does not wait for a free slot.
     const bool may_run =
         work.awarded_before && (work.intent == Intent::resume || work.stopped_by().empty());
-    if (may_run && rounds_.size() < limits::quote_rounds) ask_for(entry, now, out);
+    if (!may_run || !rounds_.has_room()) return;
+    if (!window_of_(work.record.spec.skill)) {
+        ask_for(entry, RoundUse::single, now, out);
+    } else if (work.intent == Intent::resume || rounds_allowed(lanes_.at(entry.lane)) == 0) {
+        ask_for(entry, RoundUse::scout, now, out);
+    }
 }
 
 void Market::withdraw(const TaskId& task) {
@@ -44,11 +46,7 @@ void Market::withdraw(const TaskId& task) {
     Lane& lane = lanes_.at(id);
     unpark(entry);
     lane.queue.erase(entry.place());
-    if (entry.request != 0) {
-        rounds_.erase(entry.request);
-        round_ends_.clear(entry.request);
-        --lane.asking;
-    }
+    if (entry.request != 0) leave_round(entry);
     tasks_.erase(known);
     startable_.insert(id);
     if (!lane.queue.empty() || !lane.parked.empty() || lane.asking > 0) return;
@@ -115,7 +113,7 @@ void Market::on_notice(const NodeId& from, const Quotes& notice) {
     if (skill == skills_.end()) return;
     for (const Quote& quote : notice.quotes) {
         const WorkerKey worker{from, quote.worker.id};
-        for (auto& [request, open] : rounds_) open.freed[worker] = quote.free;
+        rounds_.on_freed(worker, quote.free);
         for (const auto& [require, id] : skill->second.by_require) {
             Lane& lane = lanes_.at(id);
             if (!lane.room || !lane.room->contains(worker)) continue;
@@ -133,19 +131,22 @@ std::size_t Market::rounds_allowed(const Lane& lane) const {
     } else {
         free = std::max<std::uint64_t>(1, shared_.digests.free_workers(lane.skill));
     }
-    return std::min<std::uint64_t>(free, rounds_per_lane);
+    return std::min<std::uint64_t>(free, lane.rounds_max);
 }
 
-void Market::start_lane(LaneId id, Moment now, Effects& out) {
+// In a joint auction, a lane only scouts by itself, and only while it knows of no free slot.
+void Market::start_lane(LaneId id, bool is_joint, Moment now, Effects& out) {
     Lane& lane = lanes_.at(id);
     const std::size_t allowed = rounds_allowed(lane);
+    const RoundUse use = is_joint ? RoundUse::scout : RoundUse::single;
     while (!lane.queue.empty() && (lane.asking < allowed || lane.may_probe)) {
-        if (rounds_.size() >= limits::quote_rounds) {
+        if (!rounds_.has_room()) {
             startable_.insert(id);
             return;
         }
+        if (is_joint && allowed > 0) break;
         lane.may_probe = false;
-        if (!ask_for(tasks_.at(lane.queue.begin()->second), now, out)) break;
+        if (!ask_for(tasks_.at(lane.queue.begin()->second), use, now, out)) break;
     }
     if (lane.queue.empty() || lane.unmatched_rounds > 0) return;
     probes_.bring_forward(id, now.boot_time + shared_.timing.idle_look);  // I3
@@ -153,7 +154,7 @@ void Market::start_lane(LaneId id, Moment now, Effects& out) {
 
 // Lanes may compete for a worker, so the one with the most urgent task asks first.
 void Market::start_rounds(Moment now, Effects& out) {
-    if (rounds_.size() >= limits::quote_rounds) return;
+    if (!rounds_.has_room()) return;
     std::vector<std::pair<Place, LaneId>> lanes;
     for (const LaneId id : std::exchange(startable_, {})) {
         const Lane& lane = lanes_.at(id);
@@ -162,17 +163,20 @@ void Market::start_rounds(Moment now, Effects& out) {
             probes_.bring_forward(id, now.boot_time + parked_probe);  // I3
     }
     std::sort(lanes.begin(), lanes.end());
-    for (const auto& [place, id] : lanes) start_lane(id, now, out);
+    std::set<std::string> joined;
+    for (const auto& [place, id] : lanes) {
+        const std::string& skill = lanes_.at(id).skill;
+        const auto window = window_of_(skill);
+        if (window && joined.insert(skill).second) start_joint(skill, *window, now, out);
+        start_lane(id, window.has_value(), now, out);
+    }
 }
 
 void Market::on_tick(Moment now, Effects& out) {
     review_workers();
-    while (const auto request = round_ends_.take_due(now.boot_time)) {
-        for (const NodeId& node : rounds_.at(*request).round.silent()) {
-            shared_.digests.on_missed(node, now.boot_time);
-        }
-        close(*request, now, out);
-    }
+    while (const auto request = rounds_.next_overdue(now.boot_time)) close(*request, now, out);
+    while (const auto skill = joint_reviews_.take_due(now.boot_time))
+        review_joint(*skill, now, out);
     while (const auto task = pauses_.take_due(now.boot_time)) unpark(tasks_.at(*task));
     while (const auto id = probes_.take_due(now.boot_time)) {
         Lane& lane = lanes_.at(*id);
@@ -185,7 +189,8 @@ void Market::on_tick(Moment now, Effects& out) {
 }
 
 std::optional<BootTime> Market::next_deadline() const {
-    return earlier(round_ends_.next(), earlier(probes_.next(), pauses_.next()));
+    return earlier(earlier(rounds_.next_deadline(), joint_reviews_.next()),
+                   earlier(probes_.next(), pauses_.next()));
 }
 
 // A quote reserves nothing, so a task also needs a worker while its round is open.
@@ -195,7 +200,7 @@ void Market::add_needs(NeedsBySkill& needs) const {
         if (!lane.queue.empty() && lane.unmatched_rounds == 0)
             highest[id] = lane.queue.begin()->first.priority();
     }
-    for (const auto& [request, open] : rounds_) {
+    for (const auto& [request, open] : rounds_.all()) {
         if (open.task.is_zero()) continue;
         const Entry& entry = tasks_.at(open.task);
         highest[entry.lane] = std::max(highest[entry.lane], entry.work->rank.priority());

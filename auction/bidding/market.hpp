@@ -12,21 +12,24 @@
 //   I2  A parked task is queued again when the skill's workers change, when a worker that was busy
 //       has a free slot, or after a pause of 5 s that doubles to 1 min.
 //   I3  A lane that waits for a busy worker asks again without news, because a notice can be lost.
-//   I4  A round serves one task.
+//   I4  A skill with joint auctions has one joint round at a time. That consists of one round for
+//       each of its tasks, which are decided together (joint_round.hpp).
 //   I5  A round asks silent nodes (digests.hpp), but does not wait for them once it has a bid.
+//   I6  A task that many younger ones have overtaken in joint rounds goes before them.
 //
 // Not thread safe.
 #pragma once
 
 #include "auction/announcer/work.hpp"
 #include "auction/bidding/demand.hpp"
-#include "auction/bidding/quote_round.hpp"
+#include "auction/bidding/open_rounds.hpp"
 #include "auction/messages/verdict.hpp"
 #include "auction/shared.hpp"
 #include "base/effects.hpp"
 #include "base/rng.hpp"
 #include "base/timers.hpp"
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -40,7 +43,11 @@ struct Sale {
     TaskId task;
     QuoteWinner winner;
     Bytes table;
+    bool is_joint = false;
 };
+
+// How long the joint rounds of a skill gather tasks. Nothing: the skill has no joint auctions.
+using JointWindowOf = std::function<std::optional<Duration>(const std::string& skill)>;
 
 // The bids that a program asked for without a task.
 struct BidsCollected {
@@ -51,6 +58,8 @@ struct BidsCollected {
 class Market {
 public:
     Market(const Shared& shared, std::uint64_t seed);
+
+    void set_joint_windows(JointWindowOf window_of) { window_of_ = std::move(window_of); }
 
     // `work` must stay where it is until it is sold or withdrawn.
     void add(const Work& work, Moment now, Effects& out);
@@ -84,8 +93,13 @@ public:
     // Starts the rounds that the lanes have room for.
     void start_rounds(Moment now, Effects& out);
 
+    void check(Invariants& invariants) const;
+
 private:
+    static constexpr std::size_t rounds_per_lane = 64;
+
     using LaneId = std::uint64_t;
+    using Request = OpenRounds::Request;
     using Place = std::pair<Rank, TaskId>;  // in a queue
 
     struct Lane {
@@ -96,6 +110,7 @@ private:
         std::set<Place> parked{};
         std::map<WorkerKey, std::set<Place>> parked_for{};  // by a worker that was busy
         std::size_t asking = 0;
+        std::size_t rounds_max = rounds_per_lane;  // fewer while rounds make each other stale
         // The free slots of the matching workers. Empty until the first round has ended.
         std::optional<std::map<WorkerKey, std::uint32_t>> room{};
         bool may_probe = false;  // one round may start without room
@@ -107,8 +122,10 @@ private:
     struct Entry {
         const Work* work = nullptr;
         LaneId lane = 0;
-        std::uint64_t request = 0;  // of its open round
+        Request request = 0;  // of its open round
         std::size_t refusals = 0;
+        std::size_t stale_rounds = 0;
+        std::size_t overtaken = 0;  // by younger tasks in its joint rounds
         std::vector<WorkerKey> awaited{};
         WaitReason reason{};  // none: that of its lane
         Bytes table{};
@@ -116,18 +133,10 @@ private:
         [[nodiscard]] Place place() const { return {work->rank, work->record.id}; }
     };
 
-    struct OpenRound {
-        QuoteRound round;
-        TaskId task{};  // zero: for `call`
-        CallId call{};
-        std::uint64_t version = 0;                   // of the skill's workers
-        bool asks_everybody = true;                  // no more than 64 nodes have the skill
-        std::map<WorkerKey, std::uint32_t> freed{};  // notices since it began
-    };
-
     struct SkillLanes {
         std::uint64_t version = 0;
         std::map<std::pair<std::string, Builds>, LaneId> by_require;
+        std::set<Request> joint;  // the parts of its joint round, most urgent first
     };
 
     // market.cpp
@@ -135,31 +144,36 @@ private:
     void review_workers();
     void on_notice(const NodeId& from, const Quotes& notice);
     [[nodiscard]] std::size_t rounds_allowed(const Lane& lane) const;
-    void start_lane(LaneId id, Moment now, Effects& out);
+    void start_lane(LaneId id, bool is_joint, Moment now, Effects& out);
     void park(Entry& entry, std::vector<WorkerKey> awaited, BootTime until);
     void unpark(Entry& entry);
     void wake_parked(Lane& lane);
 
     // market_rounds.cpp
-    [[nodiscard]] std::vector<NodeId> nodes_for(const std::string& skill);
-    OpenRound* ask(QuoteWanted wanted, bool needs_bids, Moment now, Effects& out);
-    bool ask_for(Entry& entry, Moment now, Effects& out);
+    bool ask_for(Entry& entry, RoundUse use, Moment now, Effects& out);
     [[nodiscard]] bool is_complete(const OpenRound& open) const;
-    void close(std::uint64_t request, Moment now, Effects& out);
-    void sell(const TaskId& task, const Ranking& ranking);
+    void close(Request request, Moment now, Effects& out);
+    OpenRound leave_round(Entry& entry);
+    void conclude(const OpenRound& open, Ranking& ranking, const std::set<WorkerKey>& winners,
+                  Moment now, Effects& out);
+    void sell(const OpenRound& open, Ranking& ranking);
     void keep_waiting(Entry& entry, const OpenRound& open, const Ranking& ranking, Moment now,
                       Effects& out);
 
+    // market_joint.cpp
+    void start_joint(const std::string& name, Duration window, Moment now, Effects& out);
+    void review_joint(const std::string& name, Moment now, Effects& out);
+
     Shared shared_;
     Rng rng_;
-    std::uint64_t last_request_;
+    JointWindowOf window_of_ = [](const std::string&) { return std::nullopt; };
     LaneId last_lane_ = 0;
     std::map<TaskId, Entry> tasks_;
     std::map<LaneId, Lane> lanes_;
     std::map<std::string, SkillLanes> skills_;
-    std::map<std::uint64_t, OpenRound> rounds_;
-    std::set<LaneId> startable_;  // may have room for a round
-    Timers<std::uint64_t> round_ends_;
+    OpenRounds rounds_;
+    std::set<LaneId> startable_;         // may have room for a round
+    Timers<std::string> joint_reviews_;  // by skill
     Timers<LaneId> probes_;
     Timers<TaskId> pauses_;
     std::vector<Sale> sales_;

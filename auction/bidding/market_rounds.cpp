@@ -1,7 +1,6 @@
-// The market's rounds: whom it asks, and what follows from the answers.
+// The market's rounds: what follows from their answers.
 #include "auction/bidding/market.hpp"
 #include "auction/task/retry.hpp"
-#include "base/limits.hpp"
 
 #include <algorithm>
 
@@ -11,6 +10,7 @@ namespace {
 constexpr Duration first_refusal_pause = std::chrono::seconds{5};
 constexpr Duration longest_refusal_pause = std::chrono::minutes{1};
 constexpr std::size_t busy_workers_awaited = 16;  // by a parked task; its pause covers the others
+constexpr std::size_t stale_rounds_max = 4;       // then the winner's node decides again
 
 Duration pause_after(std::size_t refusals) {
     return doubled(first_refusal_pause, refusals - 1, longest_refusal_pause);
@@ -18,6 +18,14 @@ Duration pause_after(std::size_t refusals) {
 
 std::uint32_t usable_slots(const Quote& quote) {
     return quote.is_candidate && quote.outcome != BidOutcome::breaker_open ? quote.free : 0;
+}
+
+// The winner has got another task since it bid, and this task has lost an award before, perhaps for
+// the same reason. Another round costs less than another refusal.
+bool expects_refusal(const Work& work, const OpenRound& open, const Ranking& ranking) {
+    return ranking.winner && ranking.winner->chosen.basis &&
+           open.round.has_awarded(ranking.table.rows.front().key()) && !work.attempts.empty() &&
+           work.attempts.back().end == AttemptEnd::declined;
 }
 
 WaitReason reason_for(const std::vector<Quote>& rows) {
@@ -31,53 +39,15 @@ WaitReason reason_for(const std::vector<Quote>& rows) {
 
 }  // namespace
 
-// Nodes with a free slot come first.
-std::vector<NodeId> Market::nodes_for(const std::string& skill) {
-    constexpr std::size_t most = limits::bids_per_auction;
-    std::vector<NodeId> any = shared_.digests.candidates(skill, most, Busy::included, rng_);
-    if (any.size() < most) return any;
-    std::vector<NodeId> nodes = shared_.digests.candidates(skill, most, Busy::left_out, rng_);
-    for (const NodeId& node : any) {
-        if (nodes.size() < most && std::ranges::find(nodes, node) == nodes.end()) {
-            nodes.push_back(node);
-        }
-    }
-    return nodes;
-}
-
-// Returns null if no node can be asked. Without bids the round only looks for a healthy worker, so
-// it sends no payload and does not wait long.
-Market::OpenRound* Market::ask(QuoteWanted wanted, bool needs_bids, Moment now, Effects& out) {
-    TaskSpec& spec = wanted.spec;
-    const std::vector<NodeId> nodes = nodes_for(spec.skill);
-    if (nodes.empty()) return nullptr;
-    const WorkerMarks marks = shared_.digests.marks(spec.skill);
-    if (needs_bids || marks.has_bids) {
-        wanted.within =
-            spec.bid_within > Duration{0} ? spec.bid_within : limits::bid_within_default;
-    } else {
-        spec.payload = Bytes();
-    }
-    spec.position = Bytes();
-    wanted.request = ++last_request_;
-    out.send_all(nodes, wanted);
-    out.trace(Event::task_quoted, wanted.task.prefix(), wanted.epoch.round, nodes.size());
-    round_ends_.set(wanted.request,
-                    now.boot_time + wanted.within + shared_.timing.agree_within / 2);
-    OpenRound open{QuoteRound(nodes, spec.prefer.value_or(cheapest), rng_.next()), wanted.task};
-    open.version = marks.version;
-    open.asks_everybody = nodes.size() < limits::bids_per_auction ||
-                          shared_.digests.able_count(spec.skill) == nodes.size();
-    return &rounds_.emplace(wanted.request, std::move(open)).first->second;
-}
-
-bool Market::ask_for(Entry& entry, Moment now, Effects& out) {
+bool Market::ask_for(Entry& entry, RoundUse use, Moment now, Effects& out) {
     const Record& record = entry.work->record;
     Lane& lane = lanes_.at(entry.lane);
     QuoteWanted wanted{.task = record.id, .epoch = entry.work->epoch(), .spec = record.spec};
     wanted.stopped_by = lane.stopped_by;
     wanted.spec.priority = entry.work->rank.priority();
-    if (ask(std::move(wanted), record.spec.has_terms(), now, out) == nullptr) {
+    const auto request =
+        rounds_.ask(std::move(wanted), record.spec.has_terms(), now.boot_time, out);
+    if (!request) {
         const bool anybody = shared_.digests.anybody(lane.skill);
         const WaitReason reason = anybody ? WaitReason::no_worker : WaitReason::no_agent;
         if (std::exchange(lane.reason, reason) != reason) {
@@ -87,16 +57,18 @@ bool Market::ask_for(Entry& entry, Moment now, Effects& out) {
         entry.reason = WaitReason::none;
         return false;
     }
-    entry.request = last_request_;
+    entry.request = *request;
+    rounds_.at(*request).use = use;
     lane.queue.erase(entry.place());
     ++lane.asking;
     return true;
 }
 
 bool Market::collect(CallId call, const TaskSpec& spec, Moment now, Effects& out) {
-    if (rounds_.size() >= limits::quote_rounds) return false;
-    if (OpenRound* open = ask({.task = {}, .epoch = {}, .spec = spec}, true, now, out)) {
-        open->call = call;
+    if (!rounds_.has_room()) return false;
+    const QuoteWanted wanted{.task = {}, .epoch = {}, .spec = spec};
+    if (const auto request = rounds_.ask(wanted, true, now.boot_time, out)) {
+        rounds_.at(*request).call = call;
     } else {
         collected_.push_back({call, {}});
     }
@@ -109,23 +81,22 @@ Verdict Market::on_quotes(const NodeId& from, const Quotes& message, Moment now,
         return Verdict::done;
     }
     shared_.digests.on_answered(from);
-    const auto open = rounds_.find(message.request);
-    if (open == rounds_.end()) return Verdict::too_late;
-    QuoteRound& round = open->second.round;
-    if (!round.on_quotes(from, message)) return Verdict::not_invited;
+    OpenRound* open = rounds_.find(message.request);
+    if (open == nullptr) return Verdict::too_late;
+    if (!open->round.on_quotes(from, message)) return Verdict::not_invited;
     // Nobody can beat a worker that has the task already, so slow bids need not hold it up.
     const bool is_decided = message.standing != Standing::able;
-    if (is_complete(open->second) || is_decided) close(message.request, now, out);
+    if (is_complete(*open) || is_decided) close(message.request, now, out);
     return Verdict::done;
 }
 
 void Market::on_member_gone(const NodeId& node, Moment now, Effects& out) {
-    std::vector<std::uint64_t> complete;
-    for (auto& [request, open] : rounds_) {
-        open.round.on_gone(node);
+    rounds_.on_gone(node);
+    std::vector<Request> complete;
+    for (const auto& [request, open] : rounds_.all()) {
         if (is_complete(open)) complete.push_back(request);
     }
-    for (const std::uint64_t request : complete) close(request, now, out);
+    for (const Request request : complete) close(request, now, out);
 }
 
 // After an adoption a silent node may be running the task, so it gets the whole round.
@@ -138,29 +109,56 @@ bool Market::is_complete(const OpenRound& open) const {
     return !resumes && open.round.has_taker();
 }
 
-void Market::close(std::uint64_t request, Moment now, Effects& out) {
-    auto closed = rounds_.extract(request);
-    OpenRound& open = closed.mapped();
-    round_ends_.clear(request);
-    if (open.task.is_zero()) {
+void Market::close(Request request, Moment now, Effects& out) {
+    const OpenRound& ending = rounds_.at(request);
+    if (ending.task.is_zero()) {
+        OpenRound open = rounds_.take(request);
         collected_.push_back({open.call, open.round.rank({}).table});
-        return;
+        return merge_notes(collected_.back().table);
     }
-    Entry& entry = tasks_.at(open.task);
+    Entry& entry = tasks_.at(ending.task);
     Lane& lane = lanes_.at(entry.lane);
-    entry.request = 0;
+    if (ending.use == RoundUse::joint && !ending.round.has_holder()) {
+        rounds_.end(request);
+        return joint_reviews_.set(lane.skill, BootTime{});
+    }
+    OpenRound open = leave_round(entry);
+    const Work& work = *entry.work;
+    Ranking ranking = open.round.rank(PastAttempts::of(work.record, work.attempts, now));
+    if (ranking.winner && ranking.winner->standing != Standing::able) {
+        return sell(open, ranking);  // its answers may be incomplete, so the room stays
+    }
+    if (open.use == RoundUse::scout) ranking.withhold();
+    if (entry.stale_rounds < stale_rounds_max && expects_refusal(work, open, ranking)) {
+        ranking.withhold();
+        ++entry.stale_rounds;
+        lane.rounds_max = std::max<std::size_t>(1, lane.rounds_max / 2);
+    }
+    std::set<WorkerKey> winners;
+    if (ranking.winner) rounds_.on_awarded(*winners.insert(ranking.table.rows.front().key()).first);
+    conclude(open, ranking, winners, now, out);
+}
+
+OpenRound Market::leave_round(Entry& entry) {
+    Lane& lane = lanes_.at(entry.lane);
     --lane.asking;
     startable_.insert(entry.lane);
-    const auto past = PastAttempts::of(entry.work->record, entry.work->attempts, now);
-    const Ranking ranking = open.round.rank(past);
-    if (ranking.winner && ranking.winner->standing != Standing::able) {
-        return sell(open.task, ranking);  // its answers may be incomplete, so the room stays
-    }
+    if (skills_.at(lane.skill).joint.erase(entry.request) > 0)
+        joint_reviews_.set(lane.skill, BootTime{});
+    return rounds_.take(std::exchange(entry.request, 0));
+}
+
+// `winners` have got a task each since the round was ranked.
+void Market::conclude(const OpenRound& open, Ranking& ranking, const std::set<WorkerKey>& winners,
+                      Moment now, Effects& out) {
+    Entry& entry = tasks_.at(open.task);
+    Lane& lane = lanes_.at(entry.lane);
     lane.room.emplace();
     for (const Quote& quote : ranking.table.rows) {
         if (!quote.is_candidate) continue;
         const auto freed = open.freed.find(quote.key());
-        const std::uint32_t left = usable_slots(quote) - (quote.outcome == BidOutcome::won ? 1 : 0);
+        std::uint32_t left = usable_slots(quote);
+        if (left > 0 && winners.contains(quote.key())) --left;
         (*lane.room)[quote.key()] = std::max(left, freed == open.freed.end() ? 0 : freed->second);
     }
     if (!lane.room->empty()) lane.unmatched_rounds = 0;
@@ -170,26 +168,27 @@ void Market::close(std::uint64_t request, Moment now, Effects& out) {
     if (ranking.winner) {
         lane.reason = WaitReason::no_worker;
         lane.table.clear();
+        lane.rounds_max = std::min(lane.rounds_max + 1, rounds_per_lane);
         wake_parked(lane);
-        return sell(open.task, ranking);
+        return sell(open, ranking);
     }
-    keep_waiting(entry, open, ranking, now, out);
+    merge_notes(ranking.table);
+    if (ranking.choices > 0) {
+        entry.reason = WaitReason::no_worker;
+        entry.table = stored_table(ranking.table);
+        lane.queue.insert(entry.place());
+    } else {
+        keep_waiting(entry, open, ranking, now, out);
+    }
     if (is_outdated) unpark(entry);
     wake_parked(lane);
 }
 
-void Market::sell(const TaskId& task, const Ranking& ranking) {
-    const QuoteWinner& winner = *ranking.winner;
-    if (winner.standing == Standing::able) {
-        const WorkerKey worker{winner.node, winner.worker.id};
-        for (auto& [request, open] : rounds_) {
-            open.round.on_awarded(worker);
-            const auto freed = open.freed.find(worker);
-            if (freed != open.freed.end() && freed->second > 0) --freed->second;
-        }
-    }
-    sales_.push_back({task, winner, stored_table(ranking.table)});
-    withdraw(task);
+void Market::sell(const OpenRound& open, Ranking& ranking) {
+    merge_notes(ranking.table);
+    const bool is_joint = open.use == RoundUse::joint && !open.round.has_holder();
+    sales_.push_back({open.task, *ranking.winner, stored_table(ranking.table), is_joint});
+    withdraw(open.task);
 }
 
 void Market::keep_waiting(Entry& entry, const OpenRound& open, const Ranking& ranking, Moment now,
@@ -210,7 +209,10 @@ void Market::keep_waiting(Entry& entry, const OpenRound& open, const Ranking& ra
         lane.table = stored_table(ranking.table);
         lane.queue.insert(entry.place());
         entry.reason = WaitReason::none;
-        if (lane.room->empty()) {
+        // A joint round counts once, however many of the lane's tasks it has.
+        const bool counts = open.use != RoundUse::joint || *lane.queue.begin() == entry.place() ||
+                            lane.unmatched_rounds == 0;
+        if (lane.room->empty() && counts) {
             probes_.set(entry.lane, now.boot_time + pause(++lane.unmatched_rounds));
         }
         return;

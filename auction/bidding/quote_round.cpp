@@ -52,21 +52,50 @@ PastAttempts PastAttempts::of(const Record& record, const Attempts& attempts, Mo
     return past;
 }
 
-QuoteRound::QuoteRound(std::span<const NodeId> asked, const Preference& preference,
-                       std::uint64_t tie_seed)
-    : preference_(preference), tie_seed_(tie_seed), silent_(asked.begin(), asked.end()) {}
+void Ranking::choose(std::size_t row, std::optional<std::int64_t> ceiling) {
+    const auto chosen = table.rows.begin() + static_cast<std::ptrdiff_t>(row);
+    std::rotate(table.rows.begin(), chosen, chosen + 1);
+    Quote& best = table.rows.front();
+    best.outcome = BidOutcome::won;
+    best.note.clear();
+    const auto price = best.bids ? std::optional(best.price) : std::nullopt;
+    winner = {best.node, best.boot, Standing::able, best.worker,
+              Chosen{best.worker.id, price, despite_breaker}};
+    if (best.workload != 0) winner->chosen.basis = {best.workload, best.reliability, ceiling};
+}
+
+void Ranking::withhold() {
+    if (winner) table.rows.front().outcome = BidOutcome::lost;
+    winner.reset();
+}
+
+QuoteRound::QuoteRound(std::span<const NodeId> asked, std::size_t unasked,
+                       const Preference& preference, std::uint64_t tie_seed)
+    : preference_(preference),
+      tie_seed_(tie_seed),
+      silent_(asked.begin(), asked.end()),
+      table_{{}, 0, asked.size(), unasked} {}
 
 bool QuoteRound::on_quotes(const NodeId& from, const Quotes& answer) {
     if (silent_.erase(from) == 0) return false;
-    answers_[from] = {answer.boot, STARLING_MUTANT(273, answer.standing, Standing::able)};
+    if (STARLING_MUTANT(273, answer.standing != Standing::able, false))
+        holders_[from] = answer.standing;
     table_.omitted += answer.omitted;
-    for (const Quote& quote : answer.quotes) table_.rows.emplace_back(quote).node = from;
+    for (const Quote& quote : answer.quotes) {
+        Quote& row = table_.rows.emplace_back(quote);
+        row.node = from;
+        row.boot = answer.boot;
+    }
     return true;
+}
+
+bool QuoteRound::has_holder() const {
+    return !holders_.empty();
 }
 
 void QuoteRound::on_gone(const NodeId& node) {
     if (silent_.erase(node) > 0) table_.rows.push_back({.worker = {}, .node = node});
-    answers_.erase(node);
+    holders_.erase(node);
     for (Quote& quote : table_.rows) {
         if (quote.node != node) continue;
         quote = {.worker = quote.worker,
@@ -89,8 +118,7 @@ void QuoteRound::adjust(Quote& quote, const PastAttempts& past) const {
     if (quote.outcome == BidOutcome::lost) {
         quote.score = score_of(quote.price, quote.reliability, preference_);
     }
-    const auto answer = answers_.find(quote.node);
-    if (answer != answers_.end() && answer->second.standing != Standing::able) {
+    if (holders_.contains(quote.node)) {
         quote.outcome = BidOutcome::lost;
         quote.breaker = Breaker::closed;
         return;
@@ -105,9 +133,8 @@ void QuoteRound::adjust(Quote& quote, const PastAttempts& past) const {
 
 void QuoteRound::sort(const PastAttempts& past) {
     const auto key_of = [&](const Quote& quote) {
-        const auto answer = answers_.find(quote.node);
-        const Standing standing =
-            answer == answers_.end() ? Standing::able : answer->second.standing;
+        const auto holder = holders_.find(quote.node);
+        const Standing standing = holder == holders_.end() ? Standing::able : holder->second;
         const std::int64_t used = quote.slots - std::min(quote.free, quote.slots);
         return std::tuple(-static_cast<int>(standing), quote.outcome,
                           past.failed.contains(quote.key()), !quote.score, quote.score.value_or(0),
@@ -128,10 +155,8 @@ Ranking QuoteRound::rank(const PastAttempts& past) {
     std::vector<Quote>& rows = table_.rows;
     for (Quote& quote : rows) adjust(quote, past);
     // A round ends early for a worker that has the task already, and then nobody is late.
-    const bool ended_early = std::ranges::any_of(
-        answers_, [](const auto& answer) { return answer.second.standing != Standing::able; });
     for (const NodeId& node : silent_) {
-        if (ended_early) break;
+        if (has_holder()) break;
         rows.push_back({.worker = {},
                         .outcome = BidOutcome::late,
                         .price = {.reason = "the node did not answer"},
@@ -150,27 +175,36 @@ Ranking QuoteRound::rank(const PastAttempts& past) {
         }
     }
     sort(past);
-    Ranking ranking;
-    if (!rows.empty() && rows.front().outcome == BidOutcome::lost) {
-        Quote& best = rows.front();
-        const Answer& answer = answers_.at(best.node);
-        const bool waits = answer.standing == Standing::able && has_another &&
-                           past.waits_for_another > Duration{0} && past.failed.contains(best.key());
-        if (waits) {
-            ranking.waits = past.waits_for_another;
-        } else {
-            best.outcome = BidOutcome::won;
-            const auto price = best.bids ? std::optional(best.price) : std::nullopt;
-            ranking.winner = {best.node, answer.boot, answer.standing, best.worker,
-                              Chosen{best.worker.id, price, !has_healthy}};
-        }
-    }
-    for (Quote& quote : rows) {
+    Ranking ranking{std::move(table_), std::nullopt};
+    ranking.despite_breaker = !has_healthy;
+    pick_winner(ranking, past, has_another);
+    for (Quote& quote : ranking.table.rows) {
         if (quote.outcome != BidOutcome::lost || !past.failed.contains(quote.key())) continue;
-        quote.price.reason = "it has failed this task before";
+        quote.note = "it has failed this task before";
     }
-    ranking.table = std::move(table_);
     return ranking;
+}
+
+void QuoteRound::pick_winner(Ranking& ranking, const PastAttempts& past, bool has_another) const {
+    const std::vector<Quote>& rows = ranking.table.rows;
+    if (rows.empty() || rows.front().outcome != BidOutcome::lost) return;
+    if (const auto holder = holders_.find(rows.front().node); holder != holders_.end()) {
+        ranking.choose(0, std::nullopt);
+        ranking.winner->standing = holder->second;
+        return;
+    }
+    const bool has_failed = past.failed.contains(rows.front().key());
+    if (has_failed && has_another && past.waits_for_another > Duration{0}) {
+        ranking.waits = past.waits_for_another;
+        return;
+    }
+    const auto others = std::ranges::find_if(rows, [&](const Quote& quote) {
+        return quote.outcome != BidOutcome::lost || past.failed.contains(quote.key()) != has_failed;
+    });
+    ranking.choices = static_cast<std::size_t>(others - rows.begin());
+    const bool has_rival = ranking.choices > 1 && rows[0].score && rows[1].score;
+    ranking.choose(
+        0, has_rival ? std::optional(std::max(*rows[0].score, *rows[1].score - 1)) : std::nullopt);
 }
 
 }  // namespace starling::auction

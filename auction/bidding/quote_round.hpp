@@ -45,17 +45,32 @@ struct Ranking {
     QuoteTable table;
     std::optional<QuoteWinner> winner;
     std::optional<Duration> waits{};  // at most so long, for a worker that has not failed the task
+    std::size_t choices = 0;          // so many of the first rows could win
+    bool despite_breaker = false;
+
+    // Makes one of the choices the winner and the first row. See BidBasis for `ceiling`.
+    void choose(std::size_t row, std::optional<std::int64_t> ceiling);
+    // Takes the win back.
+    void withhold();
 };
 
 class QuoteRound {
 public:
-    QuoteRound(std::span<const NodeId> asked, const Preference& preference, std::uint64_t tie_seed);
+    QuoteRound(std::span<const NodeId> asked, std::size_t unasked, const Preference& preference,
+               std::uint64_t tie_seed);
 
     // Returns false if the node was not asked, or has answered before.
     bool on_quotes(const NodeId& from, const Quotes& answer);
     void on_gone(const NodeId& node);
 
     void on_awarded(const WorkerKey& worker) { ++awarded_[worker]; }
+
+    [[nodiscard]] bool has_awarded(const WorkerKey& worker) const {
+        return awarded_.contains(worker);
+    }
+
+    // Whether a node runs the task already, or has its result.
+    [[nodiscard]] bool has_holder() const;
 
     [[nodiscard]] bool has_all_answers() const { return silent_.empty(); }
 
@@ -68,18 +83,14 @@ public:
     [[nodiscard]] Ranking rank(const PastAttempts& past);
 
 private:
-    struct Answer {
-        Boot boot;
-        Standing standing{};
-    };
-
     void adjust(Quote& quote, const PastAttempts& past) const;
     void sort(const PastAttempts& past);
+    void pick_winner(Ranking& ranking, const PastAttempts& past, bool has_another) const;
 
     Preference preference_;
     std::uint64_t tie_seed_;
     std::set<NodeId> silent_;
-    std::map<NodeId, Answer> answers_;
+    std::map<NodeId, Standing> holders_;
     QuoteTable table_;
     std::map<WorkerKey, std::uint32_t> awarded_;
 };

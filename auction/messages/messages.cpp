@@ -272,23 +272,6 @@ bool RejectProposal::decode(Reader& in, RejectProposal& message) {
     return in.ok();
 }
 
-void Agree::encode(Writer& out) const {
-    const bool is_named = worker != WorkerName{};
-    out.list(is_named ? 4 : 3);
-    out.id(task);
-    epoch.encode(out);
-    free.encode(out);
-    if (is_named) worker.encode(out);
-}
-
-bool Agree::decode(Reader& in, Agree& message) {
-    message.task = in.id<TaskId>();
-    take(in, message.epoch);
-    take(in, message.free);
-    if (in.remaining() > 0) take(in, message.worker);
-    return in.ok();
-}
-
 void Failure::encode(Writer& out) const {
     const bool has_retries = retries != Retries{} || outage_for != Duration{0};
     const bool is_named = worker != WorkerName{} || has_retries;

@@ -250,6 +250,7 @@ struct Agree {
     Epoch epoch;
     FreeWorkers free;
     WorkerName worker{};
+    std::optional<Price> price{};  // level 15: the awarded bid was stale, and this one replaced it
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Agree& message);

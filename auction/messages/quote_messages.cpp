@@ -1,3 +1,4 @@
+// The frames that carry bids.
 #include "auction/messages/quote_messages.hpp"
 
 #include "auction/messages/encoding.hpp"
@@ -45,6 +46,25 @@ bool Quotes::decode(Reader& in, Quotes& message) {
     take_list(in, message.quotes, limits::quotes_per_node);
     message.omitted = static_cast<std::uint32_t>(in.uint(limits::workers));
     if (message.standing != Standing::able && message.quotes.size() != 1) in.fail();
+    return in.ok();
+}
+
+void Agree::encode(Writer& out) const {
+    const bool is_named = worker != WorkerName{} || price;
+    out.list(3U + (is_named ? 1U : 0U) + (price ? 1U : 0U));
+    out.id(task);
+    epoch.encode(out);
+    free.encode(out);
+    if (is_named) worker.encode(out);
+    if (price) price->encode(out);
+}
+
+bool Agree::decode(Reader& in, Agree& message) {
+    message.task = in.id<TaskId>();
+    take(in, message.epoch);
+    take(in, message.free);
+    if (in.remaining() > 0) take(in, message.worker);
+    if (in.remaining() > 0) take(in, message.price.emplace());
     return in.ok();
 }
 

@@ -10,8 +10,14 @@
 
 #include "auction/bidding/bids.hpp"
 #include "auction/messages/messages.hpp"
+#include "base/limits.hpp"
 
 namespace starling::auction {
+
+// How long a bid function may take for this task.
+[[nodiscard]] inline Duration bid_time(const TaskSpec& spec) {
+    return spec.bid_within > Duration{0} ? spec.bid_within : limits::bid_within_default;
+}
 
 struct QuoteWanted {
     static constexpr Kind kind = Kind::quote_wanted;

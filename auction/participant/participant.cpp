@@ -95,6 +95,7 @@ void Participant::set_state(WorkerId worker, WorkerState state, BootTime now) {
 Verdict Participant::on_cfp(const NodeId& from, const Cfp& message, Moment now, Effects& out) {
     if (from != message.epoch.granter) return Verdict::malformed;
     make_way(message.task, message.epoch, out);
+    drop_stale_award(message.task, message.epoch, now.boot_time);
     const auto job = jobs_.find(message.task);
     if (job != jobs_.end() && message.epoch > job->second.epoch) {
         const auto& report = job->second.report;
@@ -225,15 +226,31 @@ Verdict Participant::on_accept(const NodeId& from, const AcceptProposal& message
     make_way(task, message.epoch, out);
     const auto job = jobs_.find(task);
     if (job != jobs_.end()) return accept_again(job->second, from, message, now, out);
-    if (ended(task, message.epoch)) return Verdict::repeated;  // I1
+    drop_stale_award(task, message.epoch, now.boot_time);
+    if (ended(task, message.epoch) || stale_.epoch_of(task)) return Verdict::repeated;  // I1
+    return take_award(message, false, now, out);
+}
+
+// `has_waited`: the award was stale, and now has a fresh bid.
+Verdict Participant::take_award(const AcceptProposal& message, bool has_waited, Moment now,
+                                Effects& out) {
     const auto worker = worker_for(message, now.boot_time);
     const bool full = running_count() >= limits::assignments;
     if (!worker || message.boot != members_.boot() || refuses_new_ || full) {
         STARLING_PROBE(award_refused);
-        decline(from, message, out);
+        decline(message.epoch.granter, message, out);
         return Verdict::refused;
     }
-    assign(message, *worker, now, out);
+    if (!has_waited && stale_.is_stale(message)) {
+        const TaskSpec& spec = message.record.spec;
+        hold({message.record.id, message.epoch, spec.skill, {}, bid_time(spec)}, *worker,
+             now.boot_time);
+        stale_.add(message, now.boot_time);
+        return Verdict::done;
+    }
+    Job& job = assign(message, *worker, now, out);
+    job.has_bid_again = has_waited;
+    agree(job, out);
     return Verdict::done;
 }
 
@@ -251,9 +268,10 @@ std::optional<WorkerId> Participant::worker_for(const AcceptProposal& message, B
                                                          : pick(skill, message.record.id, {}, now);
 }
 
-void Participant::decline(const NodeId& to, const AcceptProposal& message, Effects& out) {
-    out.send(to, Failure{message.record.id, message.epoch, FailureReason::declined, true,
-                         "no worker", digests_.tell_own(to, message.record.spec.skill)});
+void Participant::decline(const NodeId& to, const AcceptProposal& message, Effects& out,
+                          const std::string& why) {
+    out.send(to, Failure{message.record.id, message.epoch, FailureReason::declined, true, why,
+                         digests_.tell_own(to, message.record.spec.skill)});
 }
 
 // An award of what runs here already: it goes on under the new epoch.
@@ -290,7 +308,8 @@ Verdict Participant::accept_again(Job& job, const NodeId& from, const AcceptProp
     return later ? Verdict::done : Verdict::repeated;
 }
 
-void Participant::assign(const AcceptProposal& message, WorkerId worker, Moment now, Effects& out) {
+Participant::Job& Participant::assign(const AcceptProposal& message, WorkerId worker, Moment now,
+                                      Effects& out) {
     STARLING_ASSERT(workers_.at(worker).state == WorkerState::waiting);  // I1
     const auto held_for = workers_.at(worker).held_for;  // by another granter, for this task
     if (held_for) release(*held_for, now.boot_time);
@@ -335,18 +354,27 @@ void Participant::assign(const AcceptProposal& message, WorkerId worker, Moment 
     if (!suspects_.empty()) isolate_suspects(now.boot_time);
     ++counters_.executed;
     out.trace(Event::task_started, task.prefix(), message.epoch.round);
-    agree(kept, out);
     arm(kept);
+    return kept;
 }
 
 void Participant::agree(const Job& job, Effects& out) {
-    out.send(job.runner, Agree{job.record.id, job.epoch,
-                               digests_.tell_own(job.runner, job.record.spec.skill), job.name});
+    out.send(job.runner,
+             Agree{job.record.id, job.epoch, digests_.tell_own(job.runner, job.record.spec.skill),
+                   job.name, job.has_bid_again ? job.price : std::nullopt});
 }
 
 bool Participant::ended(const TaskId& task, const Epoch& epoch) const {
     const auto known = ended_.find(task);
     return known != ended_.end() && epoch <= known->second;
+}
+
+void Participant::remember_end(const TaskId& task, const Epoch& epoch) {
+    if (ended_.insert_or_assign(task, epoch).second) ended_order_.push_back(task);
+    if (ended_order_.size() > ended_kept) {
+        ended_.erase(ended_order_.front());
+        ended_order_.pop_front();
+    }
 }
 
 void Participant::forget_job(const TaskId& task, Effects& out) {
@@ -357,11 +385,7 @@ void Participant::forget_job(const TaskId& task, Effects& out) {
         out.erase(Table::results, task.view());
         long_results_.release(task, Need::report, out);
     }
-    if (ended_.insert_or_assign(task, job->second.epoch).second) ended_order_.push_back(task);
-    if (ended_order_.size() > ended_kept) {
-        ended_.erase(ended_order_.front());
-        ended_order_.pop_front();
-    }
+    remember_end(task, job->second.epoch);
     jobs_.erase(job);
     job_timers_.clear(task);
 }

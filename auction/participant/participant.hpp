@@ -32,6 +32,7 @@
 #include "auction/news.hpp"
 #include "auction/participant/quoter.hpp"
 #include "auction/participant/roster.hpp"
+#include "auction/participant/stale_awards.hpp"
 #include "auction/participant/turned_away.hpp"
 #include "auction/results/long_results.hpp"
 #include "auction/shared.hpp"
@@ -250,6 +251,7 @@ private:
         WorkerId worker;
         WorkerName name;
         std::optional<Price> price;
+        bool has_bid_again = false;
         std::optional<Report> report;  // nothing while it runs
         Retries retries;
         bool fenced = false;
@@ -297,8 +299,11 @@ private:
     void propose(const NodeId& to, const Cfp& message, Standing standing, Effects& out);
     Verdict accept_again(Job& job, const NodeId& from, const AcceptProposal& message, Moment now,
                          Effects& out);
-    void assign(const AcceptProposal& message, WorkerId worker, Moment now, Effects& out);
-    void decline(const NodeId& to, const AcceptProposal& message, Effects& out);
+    Verdict take_award(const AcceptProposal& message, bool has_waited, Moment now, Effects& out);
+    Job& assign(const AcceptProposal& message, WorkerId worker, Moment now, Effects& out);
+    void decline(const NodeId& to, const AcceptProposal& message, Effects& out,
+                 const std::string& why = "no worker");
+    void remember_end(const TaskId& task, const Epoch& epoch);
     void agree(const Job& job, Effects& out);
     void set_state(WorkerId worker, WorkerState state, BootTime now);
     [[nodiscard]] bool ended(const TaskId& task, const Epoch& epoch) const;
@@ -311,6 +316,10 @@ private:
     [[nodiscard]] bool takes_plain_award(const Worker& worker, const std::string& skill) const;
     [[nodiscard]] bool withholds(const Worker& worker, Urgency task, BootTime now);
     void offer_withheld(BootTime now);
+    [[nodiscard]] bool awaits_task(AgentId worker) const;
+    void count_delivery(const Job& job);
+    void drop_stale_award(const TaskId& task, const Epoch& before, BootTime now);
+    void decide_stale_awards(Moment now, Effects& out);
     void isolate_suspects(BootTime now);
     [[nodiscard]] const Worker* working_slot(const Job& job) const;
     [[nodiscard]] bool may_start(const TaskId& suspect, std::uint64_t process, BootTime now) const;
@@ -358,6 +367,7 @@ private:
     Rng rng_;
     Roster roster_;
     Quoter quoter_;
+    StaleAwards stale_{roster_, quoter_, [this](AgentId worker) { return awaits_task(worker); }};
     std::map<WorkerId, Worker> workers_;  // slots
     std::map<TaskId, Hold> holds_;
     Timers<TaskId> hold_timers_;

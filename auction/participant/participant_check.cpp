@@ -5,6 +5,7 @@ namespace starling::auction {
 
 void Participant::check(Invariants& invariants) const {
     check_slots(invariants);
+    stale_.check(invariants);
     std::set<WorkerId> working;
     std::size_t writing = 0;
     for (const auto& [task, job] : jobs_) {
@@ -12,6 +13,7 @@ void Participant::check(Invariants& invariants) const {
                            "Participant: a job has its task's id, and its epoch never falls");
         invariants.require(job_timers_.has(task),
                            "Participant: a timer renews a job or repeats its report (I3, I4)");
+        invariants.require(!stale_.epoch_of(task), "Participant: no job's award waits for a bid");
         if (job.is_writing()) ++writing;
         invariants.require(job.is_writing() == write_timers_.has(task),
                            "Participant: a timer runs exactly while steps are unconfirmed (I7)");

@@ -294,6 +294,10 @@ void Participant::settle(const TaskId& task, bool accepted, Effects& out) {
 }
 
 Verdict Participant::on_stop(const Cancel& message, Moment now, Effects& out) {
+    if (const auto epoch = stale_.epoch_of(message.task); epoch && *epoch <= message.epoch) {
+        stale_.remove(message.task);
+        remember_end(message.task, *epoch);
+    }
     const auto hold = holds_.find(message.task);
     if (hold != holds_.end() && hold->second.epoch <= message.epoch) {
         release(message.task, now.boot_time);
@@ -394,15 +398,17 @@ void Participant::on_tick(Moment now, Effects& out) {
         write_on(jobs_.at(*task), now, out);
     if (isolate_at_ && now.boot_time >= *isolate_at_) isolate_suspects(now.boot_time);
     closing_.on_tick(now, out);
+    decide_stale_awards(now, out);
     offer_withheld(now.boot_time);
     serve_turned_away(now.boot_time, out);
     quoter_.on_tick(now.boot_time, out);
 }
 
 std::optional<BootTime> Participant::next_deadline() const {
+    const auto bids = earlier(quoter_.next_deadline(), stale_.next_deadline());
     const auto writes = earlier(write_timers_.next(), closing_.next_deadline());
     return earlier(earlier(earlier(hold_timers_.next(), job_timers_.next()), isolate_at_),
-                   earlier(earlier(writes, reoffer_at_), quoter_.next_deadline()));
+                   earlier(earlier(writes, reoffer_at_), bids));
 }
 
 }  // namespace starling::auction

@@ -236,6 +236,7 @@ bool Participant::continues_log(Job& job, const AcceptProposal& message, BootTim
 void Participant::expect_progress(const Award& award, Duration within, BootTime now) {
     Job* job = running(award);
     if (job == nullptr) return;
+    count_delivery(*job);
     job->stuck_after = within;
     job->active_at = now;
     begin_run_limit(*job, now);

@@ -171,9 +171,45 @@ void Participant::offer_withheld(BootTime now) {
     }
 }
 
+bool Participant::awaits_task(AgentId worker) const {
+    return std::ranges::any_of(jobs_, [&](const auto& each) {
+        const Job& job = each.second;
+        return job.name.id == worker && !job.report && job.stuck_after == Duration{0};
+    });
+}
+
+// The skills of one serve call share its slots, so the task may change the bids for all of them.
+void Participant::count_delivery(const Job& job) {
+    const Worker& slot = workers_.at(job.worker);
+    for (const std::string& skill : slot.skills) ++roster_.find(skill, slot.owner)->workload;
+    stale_.on_delivered();
+}
+
+void Participant::drop_stale_award(const TaskId& task, const Epoch& before, BootTime now) {
+    const auto epoch = stale_.epoch_of(task);
+    if (!epoch || *epoch >= before) return;
+    stale_.remove(task);
+    remember_end(task, *epoch);
+    release(task, now);
+}
+
+void Participant::decide_stale_awards(Moment now, Effects& out) {
+    while (const auto decided = stale_.take_decided(now.boot_time)) {
+        const AcceptProposal& award = decided->award;
+        release(award.record.id, now.boot_time);
+        if (!decided->refusal.empty()) {
+            decline(award.epoch.granter, award, out, decided->refusal);
+        } else if (take_award(award, true, now, out) == Verdict::done) {
+            continue;
+        }
+        remember_end(award.record.id, award.epoch);  // a repetition may have crossed the refusal
+    }
+}
+
 Verdict Participant::on_quote_wanted(const NodeId& from, const QuoteWanted& message, Moment now,
                                      Effects& out) {
     make_way(message.task, message.epoch, out);
+    drop_stale_award(message.task, message.epoch, now.boot_time);
     const auto known = jobs_.find(message.task);
     const bool has_task = known != jobs_.end() && message.epoch > known->second.epoch &&
                           (!known->second.report || known->second.report->result);
@@ -206,6 +242,7 @@ Verdict Participant::on_quote_wanted(const NodeId& from, const QuoteWanted& mess
 
 bool Participant::on_bid(const BidTicket& ticket, BidOutcome outcome, const Price& price,
                          BootTime now, Effects& out) {
+    if (stale_.on_bid(ticket, outcome, price)) return true;
     const bool in_time = quoter_.on_bid(ticket, outcome, price, out);
     show_workers(quoter_.take_changed(), now);
     return in_time;

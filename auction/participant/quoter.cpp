@@ -87,6 +87,7 @@ void Quoter::on_wanted(const NodeId& from, const QuoteWanted& message, const Quo
         if (!shared) shared = std::make_shared<const QuoteWanted>(message);
         wanted_.push_back({{number, id}, shared});
         ++worker.open_requests;
+        if (members_.has_level_15()) quotes.back().workload = worker.workload;
         request.asked.emplace(id, quotes.size() - 1);
         if (!is_slow) request.awaited.insert(id);
     }
@@ -125,6 +126,12 @@ bool Quoter::on_bid(const BidTicket& ticket, BidOutcome outcome, const Price& pr
         requests_.erase(known);
     }
     return true;
+}
+
+std::uint64_t Quoter::call_again(AgentId worker, QuoteWanted request) {
+    wanted_.push_back(
+        {{++last_number_, worker}, std::make_shared<const QuoteWanted>(std::move(request))});
+    return last_number_;
 }
 
 // Workers may have taken tasks or left while the bid functions ran.

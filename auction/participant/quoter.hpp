@@ -57,6 +57,10 @@ public:
     // `outcome` is lost for a valid bid, else declined or failed. Returns false if it is late.
     bool on_bid(const BidTicket& ticket, BidOutcome outcome, const Price& price, Effects& out);
 
+    // Calls one bid function outside a round, and returns the number of its ticket. on_bid() does
+    // not know that ticket.
+    [[nodiscard]] std::uint64_t call_again(AgentId worker, QuoteWanted request);
+
     // Fails the open bids of a worker that disconnected.
     void on_worker_gone(const std::string& skill, AgentId id, Effects& out);
     void on_slot_freed(const std::string& skill, AgentId id, BootTime now);

@@ -50,6 +50,7 @@ struct RosterEntry {
     bool is_draining = false;
     SlotCount slots{};
     TrackRecord record{};
+    std::uint64_t workload = 1;  // rises with each task that reaches the worker
     std::uint32_t late_in_a_row = 0;
     std::uint32_t open_requests = 0;  // to its bid function
     std::deque<NodeId> askers{};      // runners to tell when it has a slot free again

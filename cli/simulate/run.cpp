@@ -134,8 +134,8 @@ Result<void> refuse(const Invocation& call, std::vector<std::string_view> option
 // A file says everything itself.
 Result<Job> job_of_file(const Invocation& call) {
     if (auto fine = refuse(call,
-                           {"nodes", "seed", "swarm", "durable", "bank", "services", "walls",
-                            "fleet", "progress", "plan-out", "duration"},
+                           {"nodes", "seed", "swarm", "durable", "bank", "services", "joint",
+                            "walls", "fleet", "progress", "plan-out", "duration"},
                            "without a scenario file, which sets everything itself");
         !fine) {
         return tl::unexpected(fine.error());
@@ -258,6 +258,7 @@ std::vector<Option> run_options() {
         {"durable", "", "use the scenario that sim sweep --durable generates for this seed"},
         {"bank", "", "use the scenario that sim sweep --bank generates for this seed"},
         {"services", "", "use the scenario that sim sweep --services generates for this seed"},
+        {"joint", "", "use the scenario that sim sweep --joint generates for this seed"},
         {"walls", "", "use the scenario that sim sweep --walls generates for this seed"},
         {"fleet", "", "use the scenario that sim sweep --fleet generates for this seed"},
         {"progress", "", "use the scenario that sim sweep --progress generates for this seed"},

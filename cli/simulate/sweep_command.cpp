@@ -333,6 +333,7 @@ const std::vector<Command> sim_sweep_table{
           {"durable", "", "like --swarm, but only tasks with steps, on 5 to 7 nodes for 48s"},
           {"bank", "", "like --swarm, but with transactions, streamed output and changing voters"},
           {"services", "", "like --swarm, but with large values, schedules and limited skills"},
+          {"joint", "", "like --swarm, but with joint auctions and changing voters"},
           {"walls", "", "like --swarm, but with tiny pools that tasks, events and keys fill"},
           {"fleet", "",
            "like --swarm, but with volatile keys, tasks without a quorum and lossy links"},

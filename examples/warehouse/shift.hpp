@@ -30,6 +30,7 @@ enum class Dispatch {
     by_load,    // the robots do not bid
     idle_bids,  // one slot per robot
     bids,       // two slots per robot
+    joint,      // one slot per robot, and waiting orders are auctioned together
 };
 
 // The key makes it safe to offer an order again.
@@ -48,7 +49,13 @@ inline co::Async<> deliver(starling::Ctx& c, Order stops, std::size_t number, Fl
 }
 
 inline co::Async<> desk(starling::Ctx& c, const Floor* floor, Fleet* fleet,
-                        std::chrono::nanoseconds interval) {
+                        std::chrono::nanoseconds interval, Dispatch dispatch) {
+    if (dispatch == Dispatch::joint) {
+        using Map = starling::Value::Map;
+        const Map carry{{"joint", true}, {"joint_window", "50ms"}};
+        const Map policy{{"skills", Map{{"carry", carry}}}};
+        c.ask(starling::calls::set("starling/policy", policy));
+    }
     std::vector<co::Job<>> orders;
     for (const Order& stops : floor->orders) {
         co_await co::sleep(orders.empty() ? opening_time : interval);
@@ -67,6 +74,7 @@ struct Shift {
     std::uint64_t seed = 1;
     std::chrono::milliseconds loading{};  // see Chassis
     std::string report{};                 // the path of an HTML report; empty: none
+    bool burst = false;                   // all orders arrive at once
 };
 
 // The time between two orders.
@@ -120,7 +128,8 @@ inline starling::Result<Fleet> simulate(const Floor& floor, const Shift& shift) 
                                 shift.dispatch != Dispatch::by_load});
     }
     const auto setup = [&](starling::sim::World& world) {
-        world.spawn_on<co::Agent>(0, desk, &floor, &fleet, interval);
+        world.spawn_on<co::Agent>(0, desk, &floor, &fleet, shift.burst ? 0s : interval,
+                                  shift.dispatch);
         std::uint32_t node = 0;
         for (Chassis& chassis : fleet.robots)
             world.spawn_on<co::Agent>(node++, robot, &floor, &chassis);

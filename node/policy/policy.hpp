@@ -156,6 +156,12 @@ public:
     // The `prefer` for tasks of this skill whose offer has none.
     [[nodiscard]] std::optional<auction::Preference> preference_of(std::string_view skill) const;
 
+    // How long the joint rounds of this skill gather tasks. Nothing: it has no joint auctions.
+    [[nodiscard]] std::optional<Duration> joint_window(std::string_view skill) const {
+        const auto found = joint_windows_.find(skill);
+        return found == joint_windows_.end() ? std::nullopt : std::optional(found->second);
+    }
+
     // A handler of the skill is stuck after so long without progress.
     [[nodiscard]] Duration stuck_after(std::string_view skill) const {
         const auto found = stuck_after_.find(skill);
@@ -245,6 +251,7 @@ private:
     std::map<std::string, Notice, std::less<>> notices_;
     std::map<std::string, bool, std::less<>> refusing_;
     std::map<std::string, auction::Preference, std::less<>> preferences_;  // by skill
+    std::map<std::string, Duration, std::less<>> joint_windows_;
     std::map<std::string, SkillLimits, std::less<>> skill_limits_;
     std::map<std::string, Duration, std::less<>> stuck_after_;  // by skill
     std::map<std::string, auction::Retries, std::less<>> retries_;

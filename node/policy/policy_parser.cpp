@@ -44,11 +44,16 @@ Result<Condition> deferral_condition(std::string_view text) {
 std::vector<std::string> fields_governing(Governed what) {
     std::vector<std::string> fields{"contract"};
     if (what == Governed::tasks)
-        fields = {"contract", "prefer",   "max_running", "rate",        "per",        "stuck_after",
-                  "keep",     "attempts", "retry_for",   "backoff_min", "backoff_max"};
+        fields = {"contract",    "prefer", "max_running", "rate",      "per",
+                  "stuck_after", "keep",   "attempts",    "retry_for", "backoff_min",
+                  "backoff_max", "joint",  "joint_window"};
     if (what == Governed::events)
         fields = {"contract", "keep", "max_lag", "notify", "within", "when_full"};
     return fields;
+}
+
+bool is_joint_field(std::string_view field) {
+    return field == "joint" || field == "joint_window";
 }
 
 bool is_retry_field(std::string_view field) {
@@ -194,6 +199,8 @@ private:
                     policy_.governed_[what][name] = contract_at(below(place, field), value);
                 } else if (field == "prefer" && what == Governed::tasks) {
                     take_preference(name, value);
+                } else if (is_joint_field(field) && what == Governed::tasks) {
+                    take_joint(name, field, rules);
                 } else if (field == "stuck_after" && what == Governed::tasks) {
                     policy_.stuck_after_[name] = time_at(below(place, field), value);
                 } else if (field == "keep" && what == Governed::tasks) {
@@ -213,6 +220,24 @@ private:
         const auto preference = auction::preference_of(value);
         if (!preference) return fault(below("skills", skill), preference.error().message);
         policy_.preferences_[skill] = *preference;
+    }
+
+    void take_joint(const std::string& skill, const std::string& field, const Value& rules) {
+        constexpr Duration window_max = std::chrono::seconds{10};
+        const std::string place = below(below("skills", skill), field);
+        const auto* is_joint = rules["joint"].as<bool>();
+        require_level(level_15);
+        if (field == "joint") {
+            if (is_joint == nullptr) return fault(place, "expected true or false");
+            if (*is_joint) policy_.joint_windows_.try_emplace(skill);
+            return;
+        }
+        if (is_joint == nullptr || !*is_joint) return fault(place, R"(it needs "joint": true)");
+        const auto* text = rules[field].as<std::string>();
+        const auto window = text == nullptr ? std::nullopt : parse_duration(*text);
+        if (!window || *window < Duration{0} || *window > window_max)
+            return fault(place, R"(expected a time of at most 10s, such as "50ms")");
+        policy_.joint_windows_[skill] = *window;
     }
 
     // A client must be able to fetch a result, and to repeat an offer whose response was lost.

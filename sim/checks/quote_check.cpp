@@ -2,6 +2,8 @@
 
 #include "base/hash.hpp"
 
+#include <algorithm>
+
 namespace starling::sim {
 namespace {
 
@@ -9,13 +11,14 @@ constexpr const char* plain_tasks_skip_quotes = "plain_tasks_skip_quotes";
 constexpr const char* running_tasks_stay = "running_tasks_stay";
 constexpr const char* quotes_are_counted_down = "quotes_are_counted_down";
 constexpr const char* best_bid_wins = "best_bid_wins";
+constexpr const char* joint_total_is_lowest = "joint_total_is_lowest";
 
 constexpr Duration excuses_come_within = std::chrono::milliseconds{1};
 
 }  // namespace
 
-QuoteCheck::QuoteCheck(std::string bidding_skill, Findings& findings)
-    : bidding_skill_(std::move(bidding_skill)), findings_(findings) {}
+QuoteCheck::QuoteCheck(std::string skill, bool is_joint, Findings& findings)
+    : bidding_skill_(std::move(skill)), is_joint_(is_joint), findings_(findings) {}
 
 void QuoteCheck::on_traced(std::uint32_t host, const TraceRecord& record, Duration now) {
     const Event event = record.event;
@@ -94,8 +97,8 @@ void QuoteCheck::judge(const Told& frame, const TaskId& task, const Round& round
         suspicions_.push_back(
             {invariant, {frame.now, frame.host, "task " + task.hex() + ": " + what}, round.began});
     };
-    std::optional<std::int64_t> winning;
-    std::optional<std::int64_t> best;
+    Sale sale{{frame.now, frame.host, "task " + task.hex()}, round.began, winner};
+    sale.has_failed = failed_tasks_.contains(task.prefix());
     bool had_slot = false;
     for (const auto& [node, answer] : round.answers) {
         if (answer.standing != auction::Standing::able) {
@@ -109,25 +112,52 @@ void QuoteCheck::judge(const Told& frame, const TaskId& task, const Round& round
             const auto score = score_of(quote.price, quote.reliability, round.preference);
             if (key == winner) {
                 had_slot = true;
-                winning = score;
+                sale.winning = score;
             }
             const bool is_healthy = quote.breaker == auction::Breaker::closed;
-            if (is_healthy && score && (!best || *score < *best)) best = score;
+            if (is_healthy && score) sale.scores[key] = *score;
         }
     }
     findings_.looked(quotes_are_counted_down);
     if (!had_slot) return suspect(quotes_are_counted_down, "its winner had no quoted slot left");
-    if (failed_tasks_.contains(task.prefix())) return;
+    sales_.push_back(std::move(sale));
+}
+
+void QuoteCheck::judge_price(const Sale& sale) {
+    const auto suspect = [&](const char* invariant, const char* what) {
+        suspicions_.push_back({invariant, sale.place, sale.began});
+        suspicions_.back().violation.what += what;
+    };
+    if (sale.has_failed) return;
     findings_.looked(best_bid_wins);
-    if (best && (!winning || *best < *winning)) suspect(best_bid_wins, "a better bid lost");
+    for (const auto& bid : sale.scores) {
+        if (sale.winning && bid.second >= *sale.winning) continue;
+        const auto rival = std::ranges::find_if(sales_, [&](const Sale& other) {
+            return other.place.host == sale.place.host && other.place.at == sale.place.at &&
+                   other.winner == bid.first;
+        });
+        if (!is_joint_ || rival == sales_.end())
+            return suspect(best_bid_wins, ": a better bid lost");
+        findings_.looked(joint_total_is_lowest);
+        const auto swapped = rival->scores.find(sale.winner);
+        if (rival->has_failed || swapped == rival->scores.end()) continue;
+        if (sale.winning && rival->winning &&
+            bid.second + swapped->second < *sale.winning + *rival->winning) {
+            return suspect(joint_total_is_lowest, ": a swap of two winners would cost less");
+        }
+    }
 }
 
 std::optional<Duration> QuoteCheck::next_time() const {
-    if (suspicions_.empty()) return std::nullopt;
-    return suspicions_.back().violation.at + excuses_come_within;
+    std::optional<Duration> last;
+    if (!suspicions_.empty()) last = suspicions_.back().violation.at;
+    if (!sales_.empty()) last = std::max(last.value_or(Duration{0}), sales_.back().place.at);
+    return last ? std::optional(*last + excuses_come_within) : std::nullopt;
 }
 
 void QuoteCheck::on_time(Duration /*now*/) {
+    for (const Sale& sale : sales_) judge_price(sale);
+    sales_.clear();
     for (Suspicion& each : std::exchange(suspicions_, {})) {
         const auto disturbed = disturbed_.find(each.violation.host);
         if (disturbed != disturbed_.end() && disturbed->second >= each.since) continue;

@@ -8,7 +8,9 @@
 //   quotes_are_counted_down  a runner awards a worker no more tasks during a round than the free
 //                            slots that the worker quoted in it
 //   best_bid_wins            no worker with a free slot and a closed breaker had a lower score than
-//                            the winner, unless a worker has failed or declined the task
+//                            the winner, unless a worker has failed or declined the task. In joint
+//                            auctions, that worker may have won another task at the same moment
+//   joint_total_is_lowest    and then a swap of their workers would not make the two tasks cheaper
 //
 // A round is not judged if its runner refused a frame or saw a member die while it was open.
 //
@@ -31,8 +33,8 @@ namespace starling::sim {
 
 class QuoteCheck final : public Check {
 public:
-    // Only workers of `bidding_skill` may bid.
-    QuoteCheck(std::string bidding_skill, Findings& findings);
+    // Only workers of `skill` may bid, and `is_joint` says whether its auctions can be joint.
+    QuoteCheck(std::string skill, bool is_joint, Findings& findings);
 
     void on_traced(std::uint32_t host, const TraceRecord& record, Duration now) override;
     void on_started(std::uint32_t host, Boot boot, Duration now) override;
@@ -58,6 +60,15 @@ private:
         std::map<auction::WorkerKey, std::uint32_t> awarded{};  // other tasks, since it began
     };
 
+    struct Sale {
+        Violation place;  // where and when it was made
+        Duration began{};
+        auction::WorkerKey winner;
+        std::map<auction::WorkerKey, std::int64_t> scores{};  // of healthy workers with a slot
+        std::optional<std::int64_t> winning{};
+        bool has_failed = false;
+    };
+
     // It counts unless a trace of the same turn excuses it.
     struct Suspicion {
         const char* invariant = nullptr;
@@ -70,13 +81,17 @@ private:
     void judge(const Told& frame, const TaskId& task, const Round& round,
                const auction::WorkerKey& winner);
 
+    void judge_price(const Sale& sale);
+
     std::string bidding_skill_;
+    bool is_joint_;
     Findings& findings_;
     Decoder decoder_;
     std::map<std::uint32_t, std::map<TaskId, Round>> rounds_;  // by runner
     std::map<std::uint32_t, Duration> disturbed_;              // when each runner last was
     std::set<std::uint64_t> failed_tasks_;
     std::set<std::uint64_t> broken_skills_;
+    std::vector<Sale> sales_;  // not yet compared with the others of their moment
     std::vector<Suspicion> suspicions_;
 };
 

@@ -1,6 +1,9 @@
 #include "sim/clients/bid_load.hpp"
 
 #include "auction/bidding/bid_values.hpp"
+#include "node/calls/state.hpp"
+#include "node/policy/policy.hpp"
+#include "sim/world/voter_policy.hpp"
 
 #include <algorithm>
 #include <array>
@@ -13,6 +16,7 @@ using namespace std::chrono_literals;
 
 constexpr const char* workers_meet_require = "workers_meet_require";
 constexpr const char* only_valid_bids_win = "only_valid_bids_win";
+constexpr const char* bids_are_fresh = "bids_are_fresh";
 constexpr const char* only_failures_cost = "only_failures_cost";
 constexpr const char* tasks_with_bids_end = "tasks_with_bids_end";
 
@@ -25,6 +29,8 @@ constexpr Duration bids_within = 100ms;
 constexpr std::uint32_t bid_attempts = 3;
 constexpr std::int64_t cost_ceiling = 50;
 constexpr std::uint64_t burst = 3;  // tasks that one node is sometimes offered at once
+constexpr std::uint64_t joint_burst = 8;
+constexpr std::size_t price_levels = 3;  // through which a worker goes as it wins tasks
 
 struct Terms {
     const char* require;
@@ -48,7 +54,7 @@ std::int64_t fixed_cost(std::uint32_t host) {
 }
 
 node::TaskServeAsk worker_on(std::uint32_t host, bool has_function) {
-    node::WorkerOptions options({BidLoad::skill}, has_function ? 1 : 4,
+    node::WorkerOptions options({bidding_skill}, has_function ? 1 + host % 3 : 4,
                                 has_function ? "thinker" : "steady");
     if (has_function) {
         options.labels = Value::Map{{"region", host % 2 == 0 ? "ch" : "us"}};
@@ -62,9 +68,12 @@ node::TaskServeAsk worker_on(std::uint32_t host, bool has_function) {
 
 }  // namespace
 
-BidLoad::BidLoad(const LoadSetup& setup, const TaskCheck& moves, Findings& findings)
+BidLoad::BidLoad(const LoadSetup& setup, const Plan& plan, const TaskCheck& moves,
+                 Findings& findings)
     : PacedLoad(setup, findings, Pace(setup, bid_pace_stream)),
       moves_(moves),
+      is_joint_(plan.load.joint),
+      expects_fresh_bids_(!has_upgrade(plan)),
       conduct_(setup.seed, bid_conduct_stream),
       next_round_(setup.from) {
     if (setup.rate > 0) expect({workers_meet_require, only_valid_bids_win, tasks_with_bids_end});
@@ -86,21 +95,32 @@ void BidLoad::work(Duration now, Clients& clients) {
     }
     if (next_round_ <= now) {
         next_round_ = now + bid_round;
+        if (is_joint_ && !has_policy_) apply_policy(now, clients);
         serve_everywhere(clients);
     }
     while (is_due(now)) offer(now, clients);
 }
 
+// If the plan changes its voters, that policy has the same rules, and replaces this one.
+void BidLoad::apply_policy(Duration now, Clients& clients) {
+    if (now >= setup_.until) return;
+    WriteStep step = WriteStep::set(std::string(node::policy_key), joint_policy());
+    step.if_version = "";
+    const auto host = static_cast<std::uint32_t>(conduct_.below(clients.hosts()));
+    const auto call = clients.call(host, node::request_bytes(node::WriteAsk{{step}}));
+    if (call) policy_writes_.emplace(host, *call);
+}
+
 void BidLoad::serve_everywhere(Clients& clients) {
     std::set<std::pair<std::uint32_t, bool>> serving;
-    for (const auto& [key, has_function] : workers_) serving.emplace(key.first, has_function);
+    for (const auto& [key, worker] : workers_) serving.emplace(key.first, worker.has_function);
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) {
         if (clients.state_of(host) != ProcessState::running) continue;
         for (const bool has_function : {false, true}) {
             if (serving.contains({host, has_function})) continue;
             const auto call =
                 clients.call(host, node::request_bytes(worker_on(host, has_function)));
-            if (call) workers_[{host, *call}] = has_function;
+            if (call) workers_[{host, *call}] = {has_function};
         }
     }
 }
@@ -108,10 +128,11 @@ void BidLoad::serve_everywhere(Clients& clients) {
 void BidLoad::offer(Duration now, Clients& clients) {
     Rng choice(setup_.seed, bid_offer_stream + pace_.take());
     const auto host = static_cast<std::uint32_t>(choice.below(clients.hosts()));
-    for (std::uint64_t left = choice.chance(1, 4) ? burst : 1; left > 0; --left) {
+    const std::uint64_t most = is_joint_ ? joint_burst : burst;
+    for (std::uint64_t left = choice.chance(1, 4) ? most : 1; left > 0; --left) {
         const std::size_t number = tasks_.size();
         const Task& task = tasks_.emplace_back(Task{choice.below(requirements.size()), now});
-        TaskOffer offer{.skill = skill, .payload = number, .attempts = bid_attempts};
+        TaskOffer offer{.skill = bidding_skill, .payload = number, .attempts = bid_attempts};
         if (choice.chance(1, 2)) offer.key = "haul-" + std::to_string(number);
         if (choice.chance(1, 3)) offer.prefer = "fastest";
         offer.require = requirements.at(task.requirement).require;
@@ -131,16 +152,19 @@ std::optional<std::size_t> BidLoad::task_in(const Value& payload) const {
     return static_cast<std::size_t>(*number);
 }
 
-std::optional<std::int64_t> BidLoad::cost_of(std::uint32_t host, std::size_t task) const {
+std::optional<std::int64_t> BidLoad::cost_of(std::uint32_t host, std::size_t task,
+                                             std::size_t assigned) const {
     const std::uint64_t drawn = draw(setup_.seed, bid_cost_stream + task, host) % 120;
     if (drawn >= 100) return std::nullopt;
-    return static_cast<std::int64_t>(drawn) + 1;
+    return static_cast<std::int64_t>((drawn + 10 * (assigned % price_levels)) % 100) + 1;
 }
 
 void BidLoad::on_bid_request(const CallKey& worker, const BidRequest& request, Duration now) {
     const auto task = task_in(request.payload);
     if (!task) return;
-    const auto cost = cost_of(worker.first, *task);
+    Worker& bidder = workers_.at(worker);
+    bidder.priced.insert(*task);
+    const auto cost = cost_of(worker.first, *task, bidder.assigned);
     node::BidAnswerAsk answer{request.id, cost ? bid_of(*cost) : Bid::decline("too far")};
     Duration at = now + conduct_.between(0ms, 5ms);
     const std::uint64_t mishap = now < setup_.healed_at ? conduct_.below(40) : 40;
@@ -156,32 +180,41 @@ void BidLoad::on_bid_request(const CallKey& worker, const BidRequest& request, D
     actions_.emplace(at, Action{worker, node::request_bytes(answer)});
 }
 
-void BidLoad::check_assignment(std::uint32_t host, bool has_function, const Assignment& assignment,
-                               Duration now) {
+void BidLoad::check_assignment(std::uint32_t host, const Worker& worker,
+                               const Assignment& assignment, Duration now) {
     const std::size_t task = *task_in(assignment.payload);
     const Violation violation{now, host, "task " + std::to_string(task)};
-    const auto cost = has_function ? cost_of(host, task) : fixed_cost(host);
+    std::optional<std::int64_t> cost;
+    for (std::size_t level = 0; level < price_levels; ++level) {
+        const auto each = worker.has_function ? cost_of(host, task, level) : fixed_cost(host);
+        if (each && assignment.bid == bid_of(*each)) cost = each;
+    }
     findings_.looked(only_valid_bids_win);
-    if (!cost || assignment.bid != bid_of(*cost)) {
-        return findings_.violated(only_valid_bids_win, violation);
+    if (!cost) return findings_.violated(only_valid_bids_win, violation);
+    if (worker.has_function && expects_fresh_bids_) {
+        findings_.looked(bids_are_fresh);
+        if (!worker.priced.contains(task) || cost != cost_of(host, task, worker.assigned))
+            findings_.violated(bids_are_fresh, violation);
     }
     findings_.looked(workers_meet_require);
-    if (has_function && !requirements.at(tasks_[task].requirement).holds(host, *cost)) {
+    if (worker.has_function && !requirements.at(tasks_[task].requirement).holds(host, *cost)) {
         findings_.violated(workers_meet_require, violation);
     }
 }
 
-void BidLoad::on_assignment(const CallKey& worker, bool has_function, const Assignment& assignment,
-                            Duration now) {
+void BidLoad::on_assignment(const CallKey& worker, const Assignment& assignment, Duration now) {
     const auto task = task_in(assignment.payload);
     if (!task) return;
-    check_assignment(worker.first, has_function, assignment, now);
+    Worker& winner = workers_.at(worker);
+    check_assignment(worker.first, winner, assignment, now);
+    ++winner.assigned;
+    winner.priced.clear();
     const bool is_faulty = now < setup_.healed_at;
     // Some runs are long, so that their runner dies meanwhile.
     const Duration longest = is_faulty && conduct_.chance(1, 4) ? Duration{3s} : Duration{50ms};
     const Award& award = assignment.award;
     Action action{worker, node::request_bytes(node::TaskFinishAsk{award, assignment.payload})};
-    const std::uint64_t mishap = is_faulty && has_function ? conduct_.below(12) : 12;
+    const std::uint64_t mishap = is_faulty && winner.has_function ? conduct_.below(12) : 12;
     if (mishap == 0 || (mishap < 12 && worker.first % 3 == 1)) {
         ++tasks_[*task].failures;
         action.request = node::request_bytes(node::TaskFailAsk{award, "broken"});
@@ -201,9 +234,12 @@ void BidLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool las
         const auto told = node::answer_from<node::AssignmentNews>(decoder_, body);
         if (told && told->bid_request) return on_bid_request(key, *told->bid_request, now);
         if (told && told->stop == TaskStop::none) {
-            on_assignment(key, worker->second, told->assignment, now);
+            on_assignment(key, told->assignment, now);
         }
         if (last) workers_.erase(worker);
+    } else if (policy_writes_.erase(key) > 0) {
+        const auto written = node::answer_from<Written>(decoder_, body);
+        has_policy_ = has_policy_ || written || written.error().name == "conflict";
     } else if (const auto offer = offers_.extract(key)) {
         const auto info = node::answer_from<TaskInfo>(decoder_, body);
         ++(info ? counts_.answered : counts_.failed);
@@ -218,6 +254,7 @@ void BidLoad::on_crash(std::uint32_t host) {
     drop_calls(workers_, host);
     counts_.lost += drop_calls(offers_, host);
     drop_calls(questions_, host);
+    drop_calls(policy_writes_, host);
 }
 
 void BidLoad::survey(Duration /*now*/, Clients& clients) {

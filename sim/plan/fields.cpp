@@ -165,6 +165,7 @@ constexpr auto fields = std::to_array<PlanField>({
     rate<load, &Load::mail>({"load", "mail"}),
     number<load, &Load::subjects>({"load", "subjects"}, 0, plan_subjects_max),
     rate<load, &Load::bids>({"load", "bids"}),
+    number<load, &Load::joint>({"load", "joint"}, 0, 1),
     rate<load, &Load::asks>({"load", "asks"}),
     rate<load, &Load::questions>({"load", "questions"}),
     rate<load, &Load::votes>({"load", "votes"}),

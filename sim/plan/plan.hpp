@@ -47,6 +47,7 @@ struct Load {
     // Not a rate: subjects and senders that all hosts share; 0: each host has its own.
     std::uint32_t subjects = 0;
     std::uint32_t bids = 0;          // tasks for workers that bid
+    bool joint = false;              // not a rate: their auctions are joint
     std::uint32_t asks = 0;          // of one agent or several
     std::uint32_t questions = 0;     // for humans, each with its answers
     std::uint32_t votes = 0;         // whose electors are asked

@@ -42,11 +42,11 @@
 namespace starling::sim {
 
 // The only load of a plan. With those before `walls`, the voters also change more often.
-enum class Focus : std::uint8_t { none, steps, bank, services, walls, fleet, progress };
+enum class Focus : std::uint8_t { none, steps, bank, services, joint, walls, fleet, progress };
 
 // The flags of `starling sim` that choose them.
-inline constexpr std::array<std::string_view, 7> focus_flags{
-    "swarm", "durable", "bank", "services", "walls", "fleet", "progress"};
+inline constexpr std::array<std::string_view, 8> focus_flags{
+    "swarm", "durable", "bank", "services", "joint", "walls", "fleet", "progress"};
 
 struct SwarmOptions {
     std::uint32_t nodes = 7;

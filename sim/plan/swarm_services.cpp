@@ -22,6 +22,9 @@ void add_services(Plan& plan, Focus focus, Rng rng) {
     if (forgets_a_disk(plan) && load.puts + load.edits > 0) load.large = 0;
     // These clients replace the policy.
     if (load.conflicts + load.expiries > 0) load.limited = 0;
+    const bool may_set_policy = load.conflicts + load.expiries + load.limited == 0 &&
+                                focus == Focus::none && !has_upgrade(plan);
+    load.joint = focus == Focus::joint || (load.bids > 0 && may_set_policy && rng.chance(1, 2));
 }
 
 }  // namespace starling::sim

@@ -12,6 +12,11 @@ Value::Map bank_policy() {
     return {{"records", Value::Map{{std::string(bank_prefix), Value::Map{{"strict", true}}}}}};
 }
 
+Value::Map joint_policy() {
+    const Value::Map rules{{"joint", true}, {"joint_window", "20ms"}};
+    return {{"skills", Value::Map{{bidding_skill, rules}}}};
+}
+
 // The long window outlasts the wait of a new gatekeeper.
 Duration rate_window_of(std::string_view skill) {
     return std::chrono::seconds{skill == long_rate_skill ? 30 : 5};

@@ -24,6 +24,10 @@ inline constexpr std::size_t starts_per_window = 2;
 [[nodiscard]] Duration rate_window_of(std::string_view skill);
 [[nodiscard]] Value::Map limited_skills_policy();
 
+// The same for the skill of sim/clients/bid_load.hpp.
+inline constexpr const char* bidding_skill = "haul";
+[[nodiscard]] Value::Map joint_policy();
+
 class VoterPolicy final : public Workload {
 public:
     // Sections that a load needs, and that every policy of this operator therefore has.

@@ -70,6 +70,7 @@ World::World(Plan plan, BootClocks clocks)
     }
     if (!newcomers_of(plan_).empty()) engage(newcomers_);
     if (plan_.load.transactions > 0) voter_policy_.keep(bank_policy());
+    if (plan_.load.joint) voter_policy_.keep(joint_policy());
     if (plan_.load.limited > 0) voter_policy_.keep(limited_skills_policy());
     if (changes_voters(plan_)) engage(voter_policy_);
 }

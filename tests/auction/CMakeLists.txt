@@ -12,7 +12,9 @@ starling_test(auction PROGRAM auction SOURCES
   late_answers_test.cpp
   life_test.cpp
   long_results_test.cpp
+  matching_test.cpp
   messages_test.cpp
+  open_rounds_test.cpp
   participant_test.cpp
   parts_test.cpp
   proposer_test.cpp

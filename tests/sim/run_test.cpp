@@ -56,6 +56,20 @@ TEST_CASE("every invariant holds with full pools, and with transactions", "[sim]
     for (const char* name : focus == Focus::walls ? of_walls : of_bank) CHECK(checks[name] > 0);
 }
 
+TEST_CASE("every invariant holds with joint auctions", "[sim][run]") {
+    std::map<std::string, std::uint64_t> checks;
+    for (std::uint64_t seed = 1; seed <= effort(10, 3); ++seed) {
+        const Report report = run(*swarm_plan(swarm_options(seed, Focus::joint)));
+        for (const auto& [name, result] : report.invariants) {
+            INFO("seed " << seed << ", " << name << ": "
+                         << (result.first ? result.first->what : ""));
+            CHECK(result.violations == 0);
+            checks[name] += result.checks;
+        }
+    }
+    for (const char* name : {"bids_are_fresh", "joint_total_is_lowest"}) CHECK(checks[name] > 0);
+}
+
 TEST_CASE("each kind of work is judged during a lasting fault, and goes on", "[sim][run]") {
     std::map<std::string, std::uint64_t> checks;
     for (std::uint64_t seed = 0; seed < effort(8, 4); ++seed) {

@@ -40,6 +40,8 @@ StorageService::StorageService(const Cores& cores)
         const SkillLimits* lanes = rules_.policy().lanes_of(spec.skill);
         return lanes == nullptr ? 0 : lanes->lane_of(spec.payload);
     });
+    auctions_.set_joint_windows(
+        [this](const std::string& skill) { return rules_.policy().joint_window(skill); });
     using Self = StorageService;
     for (const auto pool :
          {&Self::registers, &Self::coordination, &Self::open_tasks, &Self::dead_letters,

@@ -41,8 +41,8 @@ std::string why_awarded(const auction::Ranked& ranked, const auction::QuoteTable
     if (valid == 1 && table.omitted == 0) return "the only worker that could take it";
     const std::string rule =
         ranked.prefer ? value_in_brief(auction::value_of(*ranked.prefer)) : "\"cheapest\"";
-    return "the best of " + std::string(table.omitted == 0 ? "" : "at least ") +
-           std::to_string(valid) + " workers by " + rule;
+    return std::string(ranked.is_joint ? "the best for its joint round, of " : "the best of ") +
+           (table.omitted == 0 ? "" : "at least ") + std::to_string(valid) + " workers by " + rule;
 }
 
 // Clients give a random key to an offer that has none. Such a key tells a reader nothing.

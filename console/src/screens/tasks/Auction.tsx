@@ -62,15 +62,18 @@ function BidRow({ bid, highest }: { bid: Api.BidEntry; highest: number }) {
   );
 }
 
+function rule(bids: Api.BidEntry[]): string {
+  const winning = bids.find((bid) => bid.outcome === "won")?.score ?? -Infinity;
+  const isUndercut = bids.some((bid) => bid.outcome === "lost" && (bid.score ?? winning) < winning);
+  return isUndercut ? "A lower score lost, and its row says why." : "The lowest score wins.";
+}
+
 function terms(offer: Api.Offer | undefined): string {
   const prefer = offer?.prefer;
   const preference = prefer
     ? ` The task prefers ${typeof prefer === "string" ? `the ${prefer} bid` : printJson(prefer)}.`
     : "";
-  return (
-    "The lowest score wins." +
-    `${preference}${offer?.require ? ` It requires ${offer.require}.` : ""}`
-  );
+  return `${preference}${offer?.require ? ` It requires ${offer.require}.` : ""}`;
 }
 
 export function Auction({ task }: { task: Api.Task }) {
@@ -91,7 +94,7 @@ export function Auction({ task }: { task: Api.Task }) {
     <Card
       title="Auction"
       hint={`${plural(task.bids.length + task.bids_omitted, "worker")} in the latest round`}
-      note={terms(task.offer) + omitted}
+      note={rule(task.bids) + terms(task.offer) + omitted}
     >
       <Table label="Bids" head={HEAD}>
         {rows.map(({ bid, rank }) => (
