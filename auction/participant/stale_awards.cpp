@@ -1,5 +1,7 @@
 #include "auction/participant/stale_awards.hpp"
 
+#include "auction/task/timing.hpp"
+
 #include <algorithm>
 #include <utility>
 
