@@ -10,7 +10,7 @@ from .durations import Duration, in_seconds
 from .errors import Invalid
 
 NUMBERS = ("cost", "seconds", "confidence")
-# A Python worker adds these labels itself (rolling.py).
+# A Python worker adds these labels itself (deploys/rolling.py).
 BUILD_LABEL, PAYLOAD_LABEL = "starling_build", "starling_payload"
 
 

@@ -73,6 +73,27 @@ async def test_a_payload_that_no_worker_can_take_is_dead_lettered(
         await first.drop_dead_letter(skill)
 
 
+async def test_a_payload_is_not_left_to_a_handler_that_was_replaced(
+    dev: PrivateMesh, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    skill = f"rolling-{secrets.token_hex(4)}"
+    async with dev.connect("a", timeout=PATIENCE) as mesh:
+        await serve(mesh, skill, new_payload, 1)
+        earlier = [page async for page in mesh._pages("/v1/agents", "last")]
+
+        async def late_listing(*_: Any) -> Any:
+            for page in earlier:
+                yield page
+
+        # The node lists the first handler until it notices that its stream has ended.
+        monkeypatch.setattr(mesh, "_pages", late_listing)
+        await serve(mesh, skill, old_payload, 1)
+        with pytest.raises(starling.DeadLettered, match="kind"):
+            await asyncio.wait_for(mesh.offer(skill, {"kind": "gif"}, id=skill), PATIENCE / 4)
+        assert "declined" not in outcomes_of(await mesh.task(skill))
+        await mesh.drop_dead_letter(skill)
+
+
 @pytest.mark.parametrize("call", ["step", "subtask", "event"])
 async def test_a_result_that_new_code_recorded_returns_to_new_code(
     dev: PrivateMesh, call: str

@@ -97,6 +97,7 @@ class Rollout:
             _Other(agent["node"], agent["agent"], _code_in(worker["labels"] or {}))
             async for page in self._session._pages("/v1/agents", "last")
             for agent in page["items"]
+            if agent["session"] != self._session._session  # its other handler has been replaced
             for worker in agent.get("workers", ())
             if worker["skill"] == self._skill
         ]
