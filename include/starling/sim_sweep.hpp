@@ -53,7 +53,7 @@ struct Swept {
 using SweepSetup = std::function<void(World& world, const Value& value)>;
 
 // Errors: bad_option if the parameter, the values or the seeds are missing, or two columns have one
-// name; otherwise as write_report(), with the value and the seed in the message.
+// name; otherwise those of a single run, with the value and the seed in the message.
 [[nodiscard]] Result<Swept> sweep(const SweepSetup& setup, const Sweep& options);
 
 }  // namespace agents
