@@ -223,7 +223,9 @@ void Market::describe(TaskView& view) const {
     if (!has_own && view.reason == WaitReason::all_declined && view.attempts.empty()) {
         view.reason = WaitReason::no_worker;
     }
-    if (entry.request != 0 && view.bids.empty()) {
+    const bool is_gathered = view.reason == WaitReason::no_worker && rounds_allowed(lane) > 0 &&
+                             joint_reviews_.has(lane.skill);
+    if ((entry.request != 0 || is_gathered) && view.bids.empty()) {
         view.state = TaskState::open;
         view.reason = WaitReason::none;
     }

@@ -16,6 +16,7 @@
 //       each of its tasks, which are decided together (joint_round.hpp).
 //   I5  A round asks silent nodes (digests.hpp), but does not wait for them once it has a bid.
 //   I6  A task that many younger ones have overtaken in joint rounds goes before them.
+//   I7  Joint rounds shrink while a bid function cannot answer for all of their tasks in time.
 //
 // Not thread safe.
 #pragma once
@@ -137,6 +138,8 @@ private:
         std::uint64_t version = 0;
         std::map<std::pair<std::string, Builds>, LaneId> by_require;
         std::set<Request> joint;  // the parts of its joint round, most urgent first
+        BootTime joint_since{};
+        std::size_t joint_size = joint_tasks_max;  // I7
     };
 
     // market.cpp

@@ -18,6 +18,18 @@ std::int64_t joint_turn(const Work& work, std::size_t overtaken, std::size_t age
     return static_cast<std::int64_t>(age) - static_cast<std::int64_t>(joint_tasks_max);
 }
 
+// I7. A quick round without an award proves nothing, because it does not wait for a late bidder.
+std::size_t next_joint_size(std::size_t size, Duration taken, Duration allowed, bool has_awarded) {
+    if (taken >= allowed) return std::max<std::size_t>(1, size / 4);
+    return has_awarded && taken < allowed / 3 ? std::min(2 * size, joint_tasks_max) : size;
+}
+
+// A task with a deadline spends at most a quarter of its time in the window.
+BootTime end_of_window(const Work& work, Duration window) {
+    const BootTime offered = work.rank.offered;
+    return offered + (work.deadline ? std::min(window, (*work.deadline - offered) / 4) : window);
+}
+
 }  // namespace
 
 void Market::start_joint(const std::string& name, Duration window, Moment now, Effects& out) {
@@ -34,12 +46,14 @@ void Market::start_joint(const std::string& name, Duration window, Moment now, E
     std::ranges::sort(places);
     const std::uint8_t most_urgent = places.front().first.place;
     std::erase_if(places, [&](const Place& each) { return each.first.place != most_urgent; });
-    places.resize(std::min(places.size(), joint_tasks_max));
+    places.resize(std::min(places.size(), skill.joint_size));
     BootTime gathered = BootTime::max();
-    for (const auto& [rank, task] : places) gathered = std::min(gathered, rank.offered + window);
-    if (window > Duration{0} && now.boot_time < gathered && places.size() < joint_tasks_max) {
+    for (const auto& [rank, task] : places)
+        gathered = std::min(gathered, end_of_window(*tasks_.at(task).work, window));
+    if (window > Duration{0} && now.boot_time < gathered && places.size() < skill.joint_size) {
         return joint_reviews_.bring_forward(name, gathered);
     }
+    skill.joint_since = now.boot_time;
     for (const auto& [rank, task] : places) {
         Entry& entry = tasks_.at(task);
         lanes_.at(entry.lane).may_probe = false;
@@ -55,15 +69,22 @@ void Market::review_joint(const std::string& name, Moment now, Effects& out) {
     if (!std::ranges::all_of(skill->second.joint, has_ended)) return;
     for (const auto& [require, id] : skill->second.by_require) startable_.insert(id);
     std::vector<JointTask> tasks;
+    Duration allowed = Duration::max();
     for (const Request request : skill->second.joint) {
         OpenRound& open = rounds_.at(request);
         const Entry& entry = tasks_.at(open.task);
         const Work& work = *entry.work;
+        allowed = std::min(allowed, bid_time(work.record.spec));
         tasks.push_back({open.task,
                          open.round.rank(PastAttempts::of(work.record, work.attempts, now)),
                          joint_turn(work, entry.overtaken, tasks.size())});
     }
     const std::set<WorkerKey> winners = assign_jointly(tasks);
+    const Duration taken = now.boot_time - skill->second.joint_since;
+    if (!tasks.empty()) {
+        std::size_t& size = skill->second.joint_size;
+        size = next_joint_size(size, taken, allowed, !winners.empty());
+    }
     for (const WorkerKey& worker : winners) rounds_.on_awarded(worker);
     std::size_t later_awards = winners.size();
     for (JointTask& task : tasks) {

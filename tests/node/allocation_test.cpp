@@ -78,6 +78,37 @@ TEST_CASE("a burst is spread over workers whose bids count their tasks", "[node]
     }
 }
 
+TEST_CASE("joint rounds shrink for a bid function that answers few calls in time", "[node][bids]") {
+    Road road;
+    road.make_joint();
+    for (int task = 0; task < 64; ++task) road.order(task);
+    road.work(200ms);
+    Worker& worker = road.robot(0);
+    // Like one that blocks its event loop, it sends no bid for a round that takes too long.
+    std::size_t calls = 0;
+    worker.bidder = [&](const BidRequest&) -> std::optional<Bid> {
+        if (++calls <= 64) return std::nullopt;
+        return Bid{.cost = 1};
+    };
+    REQUIRE(road.work_until([&] { return !worker.tasks.empty(); }, 20s));
+    CHECK(calls <= 64 + 1 + 16);
+    road.drive(worker, 4);
+    calls = 64;
+    road.drive(worker, 5);
+    CHECK(calls > 64 + 32);
+}
+
+TEST_CASE("a task in a joint window is open, and keeps its deadline", "[node][bids]") {
+    Road road;
+    road.make_joint({{"joint_window", "10s"}});
+    const Worker& worker = road.robot(0);
+    road.order(0, {.key = "urgent", .deadline = 2s});
+    road.work(200ms);
+    CHECK(road.show("urgent", 0).state == TaskState::open);
+    road.work(600ms);
+    CHECK(worker.tasks.size() == 1);
+}
+
 TEST_CASE("a new bid that still wins needs no second award, and is shown", "[node][bids]") {
     Road road;
     const Worker& near = road.robot(0, 4, 1);
