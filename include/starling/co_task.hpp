@@ -43,7 +43,7 @@ using TaskCoroutine = std::function<co::Async<Result<Value>>(co::Task& task)>;
 
 STARLING_EXPORT co::Async<Result<void>> serve_coroutines(ServeOptions options,
                                                          TaskCoroutine handler);
-STARLING_EXPORT co::Async<Result<Value>> result_of_offer(calls::Stream<TaskInfo> offer);
+STARLING_EXPORT co::Async<Result<Value>> result_of_offer(TaskOffer offer, co::Time wait);
 
 template <class Work, class... Arguments>
 co::Async<Result<Value>> encoded_result(Work work, Arguments... arguments) {
@@ -129,14 +129,13 @@ co::Async<Result<Value>> handle_typed(Handler& handler, co::Task& task) {
 
 namespace co {
 
-// Offers the task, waits until it has ended, and converts its result to T, which may be void. A
-// `wait` of zero has no limit. Neither a timeout nor cancelling this cancels the task.
+// Offers the task, waits until it has ended, and converts its result to T, which may be void.
+// Neither a timeout nor cancelling this cancels the task. In a handler of serve(),
+// TaskOffer::within is the handler's task by default, so the handler lends its slot meanwhile.
 // Errors: those of an offer, dead_lettered, task_cancelled, timed_out, value_mismatch.
 template <class T>
-[[nodiscard]] Async<Result<T>> offer(const TaskOffer& task, Time wait = std::chrono::seconds(0)) {
-    const std::chrono::nanoseconds limit = wait == Time::max() ? Time::zero() : wait;
-    auto result = detail::result_of_offer(calls::offer_and_wait(task, limit));
-    return detail::decoded_result<T>(std::move(result), "result");
+[[nodiscard]] Async<Result<T>> offer(const TaskOffer& task, Time wait = Time::max()) {
+    return detail::decoded_result<T>(detail::result_of_offer(task, wait), "result");
 }
 
 // Runs `handler(task, payload)` for each task. Cancelling this cancels the handlers, and gives

@@ -19,6 +19,8 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
+#include <utility>
 #include <vector>
 
 namespace starling::detail {
@@ -38,6 +40,7 @@ struct Strand : std::enable_shared_from_this<Strand> {
     std::list<Wake> joiners;
     std::optional<Result<void>> end;  // it never continues once it has one
     std::exception_ptr thrown;
+    std::string task;  // the id of the task whose handler it attends, if any
 };
 
 class Scheduler {
@@ -55,6 +58,9 @@ public:
     void close();
 
     [[nodiscard]] const Strand* running() const { return running_; }
+
+    // REQUIRES: running().
+    void name_task(std::string id) { running_->task = std::move(id); }
 
     // It expires when the scheduler has closed.
     [[nodiscard]] std::weak_ptr<AgentPlace> place() const { return open_place_; }

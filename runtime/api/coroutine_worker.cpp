@@ -4,9 +4,11 @@
 #include "node/client/bidder.hpp"
 #include "node/client/coroutine_warnings.hpp"
 #include "node/client/questions.hpp"
+#include "node/client/scheduler.hpp"
 #include "runtime/api/step_runner.hpp"
 #include <starling/co_task.hpp>
 
+#include <algorithm>
 #include <list>
 #include <utility>
 
@@ -103,6 +105,13 @@ co::Async<Result<Value>> try_in_job(Ctx& c, StepCoroutine& function, StepTry att
     co_return co_await job;
 }
 
+// The id of the task whose handler runs now, or has spawned the job that does. Otherwise empty.
+std::string enclosing_task(Ctx& c) {
+    const Strand* strand = Scheduler::of(c).running();
+    while (strand != nullptr && strand->task.empty()) strand = strand->parent.get();
+    return strand == nullptr ? std::string() : strand->task;
+}
+
 }  // namespace
 
 // One assignment, from the start of its handler to its last report.
@@ -153,6 +162,7 @@ private:
     }
 
     co::Async<> attend(TaskCoroutine& handler) {
+        Scheduler::of(c_).name_task(run_.assignment.award.task);
         const auto outcome = new_outcome<Value>();
         if (!failure_) handler_ = StrandOwner(c_, perform_into<Value>(outcome, handler(task_)));
         try {
@@ -213,9 +223,14 @@ co::Async<Result<void>> serve_coroutines(ServeOptions options, TaskCoroutine han
     }
 }
 
-co::Async<Result<Value>> result_of_offer(calls::Stream<TaskInfo> offer) {
+co::Async<Result<Value>> result_of_offer(TaskOffer offer, co::Time wait) {
     Ctx* c = co_await own_ctx();
-    const co::Items states(*c, std::move(offer));
+    if (offer.within.empty()) offer.within = enclosing_task(*c);
+    // For the node, zero means no limit. Here it is a time that has passed already.
+    const Duration shortest = std::chrono::milliseconds{1};
+    const Duration limit =
+        wait == co::Time::max() ? Duration{} : std::max<Duration>(wait, shortest);
+    const co::Items states(*c, calls::offer_and_wait(offer, limit));
     const auto acknowledged = co_await states.next();
     if (!acknowledged) co_return tl::unexpected<Error>(acknowledged.error());
     const auto task = co_await states.next();

@@ -40,11 +40,27 @@ TEST_CASE("a typed offer gives the result, or says why there is none", "[corouti
         CHECK(refused.error().code == ErrorCode::invalid);
         const auto late = STARLING_AWAIT(co::offer<void>({"absent", {}, "late"}, 200ms));
         CHECK(error_of(late) == "timed_out");
+        const auto overdue = STARLING_AWAIT(co::offer<void>({"absent", {}, "late"}, -1s));
+        CHECK(error_of(overdue) == "timed_out");
         const auto waiting = co::spawn(c, co::offer<void>({"absent", {}, "late"}));
         co_await co::sleep(50ms);
         STARLING_AWAIT(calls::cancel("late"));
         const auto cancelled = co_await waiting;
         CHECK(error_of(cancelled) == "task_cancelled");
+    });
+}
+
+co::Async<Result<int>> count_down(co::Task& /*task*/, int number) {
+    if (number == 0) co_return 0;
+    const auto rest = STARLING_AWAIT(co::offer<int>({"count", number - 1}));
+    co_return rest.value() + 1;
+}
+
+TEST_CASE("a handler lends its only slot while it awaits an offer", "[coroutines]") {
+    run_in_both([](Ctx& c) -> co::Async<> {
+        const auto worker = co::spawn(c, co::serve<int>({.skills = {"count"}}, count_down));
+        const auto depth = STARLING_AWAIT(co::offer<int>({"count", 3}, 30s));
+        CHECK(depth.value() == 3);
     });
 }
 
