@@ -14,6 +14,7 @@ constexpr const char* best_bid_wins = "best_bid_wins";
 constexpr const char* joint_total_is_lowest = "joint_total_is_lowest";
 
 constexpr Duration excuses_come_within = std::chrono::milliseconds{1};
+constexpr Duration shortest_silence = std::chrono::milliseconds{100};
 
 }  // namespace
 
@@ -38,6 +39,8 @@ void QuoteCheck::on_started(std::uint32_t host, Boot /*boot*/, Duration /*now*/)
 }
 
 void QuoteCheck::on_said(const Told& frame) {
+    if (frame.kind == Kind::cfp || frame.kind == Kind::quote_wanted)
+        unanswered_.try_emplace({frame.host, frame.peer}, frame.now);
     if (frame.kind == Kind::cfp) {
         findings_.looked(plain_tasks_skip_quotes);
     } else if (frame.kind == Kind::quote_wanted) {
@@ -56,11 +59,18 @@ void QuoteCheck::on_heard(const Told& frame) {
                                            message->reason == auction::FailureReason::run_limit ||
                                            message->reason == auction::FailureReason::unwanted);
         if (by_worker) failed_tasks_.insert(message->task.prefix());
+    } else if (frame.kind == Kind::propose || frame.kind == Kind::refuse) {
+        unanswered_.erase({frame.host, frame.peer});
     } else if (frame.kind == Kind::quotes) {
         const auto message = decoded<auction::Quotes>(decoder_, frame.body);
-        if (!message) return;
+        if (!message || message->request == 0) return;
+        const auto asked = unanswered_.extract({frame.host, frame.peer});
         for (auto& [task, round] : rounds_[frame.host]) {
-            if (round.request == message->request) round.answers.emplace(frame.peer, *message);
+            if (round.request != message->request) continue;
+            round.answers.emplace(frame.peer, *message);
+            const bool was_silent = asked && asked.mapped() < round.began &&
+                                    asked.mapped() + shortest_silence <= frame.now;
+            if (was_silent) round.unawaited.emplace(frame.peer, frame.now);
         }
     }
 }
@@ -101,6 +111,9 @@ void QuoteCheck::judge(const Told& frame, const TaskId& task, const Round& round
     sale.has_failed = failed_tasks_.contains(task.prefix());
     bool had_slot = false;
     for (const auto& [node, answer] : round.answers) {
+        const auto late = round.unawaited.find(node);
+        if (late != round.unawaited.end() && late->second >= frame.made && node != winner.node)
+            continue;
         if (answer.standing != auction::Standing::able) {
             return suspect(running_tasks_stay, "it was awarded although a node had it already");
         }

@@ -13,6 +13,8 @@
 //   joint_total_is_lowest    and then a swap of their workers would not make the two tasks cheaper
 //
 // A round is not judged if its runner refused a frame or saw a member die while it was open.
+// A runner does not wait for a node that has missed earlier rounds, so that node's answer does not
+// count if it arrives in the turn of the award.
 //
 // Not thread safe.
 #pragma once
@@ -57,6 +59,7 @@ private:
         auction::Preference preference;
         Duration began{};
         std::map<NodeId, auction::Quotes> answers{};
+        std::map<NodeId, Duration> unawaited{};  // when those answered that had been silent
         std::map<auction::WorkerKey, std::uint32_t> awarded{};  // other tasks, since it began
     };
 
@@ -89,6 +92,8 @@ private:
     Decoder decoder_;
     std::map<std::uint32_t, std::map<TaskId, Round>> rounds_;  // by runner
     std::map<std::uint32_t, Duration> disturbed_;              // when each runner last was
+    // By runner and peer: when the oldest request was sent that the peer has not answered.
+    std::map<std::pair<std::uint32_t, NodeId>, Duration> unanswered_;
     std::set<std::uint64_t> failed_tasks_;
     std::set<std::uint64_t> broken_skills_;
     std::vector<Sale> sales_;  // not yet compared with the others of their moment
