@@ -240,6 +240,7 @@ struct PromiseBase {
         if constexpr (!is_watched<typename decltype(inner)::Awaited>) {
             return inner;
         } else if constexpr (requires { inner.logs_error(); }) {
+            // NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Assign): it does not model a promise
             Strand* const logger = inner.logs_error() ? nullptr : strand;
             return WatchedAwaiter(std::move(inner), logger);
         } else {

@@ -18,6 +18,7 @@
 // Not thread safe.
 #pragma once
 
+#include "auction/auctions.hpp"
 #include "auction/task/view.hpp"
 #include "base/timers.hpp"
 #include "node/calls/asking.hpp"

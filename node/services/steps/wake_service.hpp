@@ -11,6 +11,7 @@
 // Errors: invalid, task_not_found, no_quorum, upgrade_needed. Not thread safe.
 #pragma once
 
+#include "auction/auctions.hpp"
 #include "base/timers.hpp"
 #include "node/calls/steps.hpp"
 #include "node/kit/service.hpp"
