@@ -28,7 +28,8 @@ std::vector<std::smatch> matches_at(const std::string& text, const std::string& 
     std::vector<std::smatch> found;
     for (auto at = text.find(word); at != std::string::npos; at = text.find(word, at + 1)) {
         const auto begin = text.begin() + static_cast<std::ptrdiff_t>(at);
-        if (at > 0 && (begin[-1] == '_' || std::isalnum(static_cast<unsigned char>(begin[-1]))))
+        if (at > 0 &&
+            (begin[-1] == '_' || std::isalnum(static_cast<unsigned char>(begin[-1])) != 0))
             continue;
         std::smatch match;
         if (std::regex_search(begin + static_cast<std::ptrdiff_t>(word.size()), text.end(), match,
@@ -82,9 +83,8 @@ std::map<Pair, std::string> pairs_in_tree(const fs::path& root) {
         for (const auto& entry : fs::recursive_directory_iterator(root / folder)) {
             const std::string kind = entry.path().extension();
             if (kind != ".cpp" && kind != ".hpp") continue;
-            const auto text = read_text(entry.path());
-            REQUIRE(text);
-            for (const Pair& pair : pairs_in(*text)) pairs.emplace(pair, entry.path());
+            const std::string text = read_text(entry.path()).value();
+            for (const Pair& pair : pairs_in(text)) pairs.emplace(pair, entry.path());
         }
     }
     return pairs;

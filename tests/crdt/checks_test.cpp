@@ -21,7 +21,7 @@ TEST_CASE("the check of a store finds a value that no batch has brought", "[crdt
     World world(1);
     world.must_write(World::ann, Operation::assign("a", text("logged")));
     Store& store = world.store(World::ann);
-    REQUIRE(broken_in(store) == "");
+    REQUIRE_THAT(broken_in(store), Catch::Equals(""));
     Tamper<Store>::apply_without_batch(store, Operation::assign("b", text("not logged")));
     CHECK(broken_in(store) == "Store: each value is from an applied batch (I1)");
 }

@@ -48,7 +48,8 @@ struct Road : bidding::Mesh {
         while (worker.tasks.size() < tasks) {
             const std::size_t got = worker.tasks.size();
             finish(worker, worker.tasks.back());
-            REQUIRE(work_until([&] { return worker.tasks.size() > got; }, 1s));
+            const bool has_next = work_until([&] { return worker.tasks.size() > got; }, 1s);
+            REQUIRE(has_next);
         }
     }
 };

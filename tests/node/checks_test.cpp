@@ -57,7 +57,7 @@ TEST_CASE("the check of a queue finds a second event of a busy subject", "[check
         queue.look({.key = {{}, {1, Boot{1}, number}}, .number = number, .subject = 7}, false);
     }
     REQUIRE(queue.take(1, {}, BootTime{1h}).size() == 1);
-    REQUIRE(broken_in(queue) == "");
+    REQUIRE_THAT(broken_in(queue), Catch::Equals(""));
     Tamper<SlotQueue>::unblock_subject(queue, 7);
     CHECK(broken_in(queue) ==
           "SlotQueue: only the first event of a subject that is not busy can go (I4)");
@@ -70,7 +70,7 @@ TEST_CASE("the check of transactions finds one that runs without its place in a 
     const CallId first = mesh.call(3, both);
     mesh.call(3, both);
     mesh.run(1ms);
-    REQUIRE(broken_in(mesh.node(3), CheckedPart::services) == "");
+    REQUIRE_THAT(broken_in(mesh.node(3), CheckedPart::services), Catch::Equals(""));
     auto& transactions = Tamper<StateService>::transactions_of(service_of<StateService>(mesh, 3));
     Tamper<Transactions>::leave_line(transactions, "bank/b", first);
     CHECK(broken_in(mesh.node(3), CheckedPart::services) ==
@@ -83,7 +83,7 @@ TEST_CASE("the check of steps finds a call that no wait will answer", "[checks]"
     const Run task = mesh.begin(ann);
     mesh.open(task, TaskWait::sleep("nap", 1h));
     mesh.call(3, WaitsAwaitAsk{task.award, {"nap"}});
-    REQUIRE(broken_in(mesh.node(3), CheckedPart::services) == "");
+    REQUIRE_THAT(broken_in(mesh.node(3), CheckedPart::services), Catch::Equals(""));
     Tamper<StepService>::forget_calls(service_of<StepService>(mesh, 3), "nap");
     CHECK_THROWS_WITH(mesh.run(5s), "expected: StepService: each call will be answered (I4)");
 }

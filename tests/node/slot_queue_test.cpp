@@ -40,7 +40,7 @@ QueuedEvent event_at(std::uint64_t number, const QueueKey& key, std::uint64_t su
 Numbers taken(SlotQueue& queue, std::size_t most, BootTime time = now) {
     Numbers numbers;
     for (const QueueKey& key : queue.take(most, {}, time)) numbers.push_back(key.place.counter);
-    REQUIRE(broken_in(queue) == "");
+    REQUIRE_THAT(broken_in(queue), Catch::Equals(""));
     return numbers;
 }
 
@@ -155,7 +155,7 @@ struct LogReader {
             checkpoint = queue.after(checkpoint, true);
             queue.drop_done([&](const QueuedEvent& event) { return is_done(event); });
             largest = std::max(largest, queue.size());
-            REQUIRE(broken_in(queue) == "");
+            REQUIRE_THAT(broken_in(queue), Catch::Equals(""));
         }
     }
 
@@ -217,7 +217,7 @@ TEST_CASE("a full queue looks at the rest later", "[node][groups]") {
     REQUIRE(queue.left_out() == SlotQueue::room + 1);
     for (std::uint64_t i = 1; i <= all; ++i) queue.look(event_at(i, key_of(i), i), i <= early);
     CHECK(queue.size() == all - early);
-    CHECK(broken_in(queue) == "");
+    CHECK_THAT(broken_in(queue), Catch::Equals(""));
 }
 
 // Two nodes get the same events in different orders and own the slot in turns.
@@ -294,7 +294,8 @@ TEST_CASE("a checkpoint has what was finished and nothing else, wherever it is r
             turns.arrive(turns.owners.at(turns.rng.below(2)));
             turns.handle(turns.owners.at(step / 50 % 2).queue);
             REQUIRE(turns.is_exact());
-            for (const Turns::Owner& owner : turns.owners) REQUIRE(broken_in(owner.queue) == "");
+            for (const Turns::Owner& owner : turns.owners)
+                REQUIRE_THAT(broken_in(owner.queue), Catch::Equals(""));
         }
         CHECK(turns.are_over());
     }

@@ -1,5 +1,6 @@
 #include "node/services/questions/question_service.hpp"
 
+#include "auction/auctions.hpp"
 #include "base/blob_ref.hpp"
 #include "base/characters.hpp"
 #include "base/hash.hpp"
