@@ -24,9 +24,9 @@ namespace starling::io {
 namespace {
 
 constexpr std::size_t records_waiting_max = 8192;
+constexpr std::size_t records_gathered_max = records_waiting_max / 8;
 constexpr Duration ends_within = std::chrono::seconds{1};
 constexpr std::chrono::seconds log_checked_every{2};
-constexpr std::chrono::milliseconds batch_pause{2};  // a busy node wakes the thread no more often
 
 Descriptor open_log_file(const std::string& path) {
     return Descriptor(::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
@@ -55,10 +55,14 @@ void put_text(int fd, std::string_view text) {
 
 class TraceLog::Desk {
 public:
-    Desk(LogHandler handler, std::string path, Descriptor file, int fd)
-        : handler_(std::move(handler)), path_(std::move(path)), file_(std::move(file)), fd_(fd) {}
+    Desk(const LogOptions& options, std::string path, Descriptor file, int fd)
+        : handler_(options.handler),
+          gather_for_(options.gather_for),
+          path_(std::move(path)),
+          file_(std::move(file)),
+          fd_(fd) {}
 
-    void put_record(std::variant<TraceRecord, LogRecord> record) {
+    void put_record(std::variant<TraceRecord, LogRecord> record, Level level) {
         const std::scoped_lock lock(mutex_);
         if (ending_) return;
         if (waiting_.size() >= records_waiting_max) {  // I1
@@ -66,7 +70,8 @@ public:
             ++lost_;
         }
         waiting_.push_back({std::move(record), read_clocks().wall});
-        if (!is_pausing_) changed_.notify_all();
+        if (level >= Level::warn || waiting_.size() >= records_gathered_max) is_urgent_ = true;
+        if (!is_pausing_ || is_urgent_) changed_.notify_all();
     }
 
     void put(std::function<void()> last) {
@@ -97,6 +102,7 @@ public:
             await_work(lock);
             if (waiting_.empty() && !last_) break;
             const auto waiting = std::exchange(waiting_, {});
+            is_urgent_ = false;
             const auto last = waiting.empty() ? std::exchange(last_, nullptr) : nullptr;
             for (const Waiting& each : waiting) {
                 if (silent_) break;  // I2
@@ -144,10 +150,10 @@ private:
         } while (!changed_.wait_until(lock, check_at_, has_work));
     }
 
+    // I3
     void pause(std::unique_lock<std::mutex>& lock) {
-        if (waiting_.size() > records_waiting_max / 8) return;  // the thread is behind
         is_pausing_ = true;
-        changed_.wait_for(lock, batch_pause, [this] { return ending_ || last_; });
+        changed_.wait_for(lock, gather_for_, [this] { return is_urgent_ || ending_ || last_; });
         is_pausing_ = false;
     }
 
@@ -184,6 +190,7 @@ private:
     }
 
     const LogHandler handler_;
+    const Duration gather_for_;
     const std::string path_;  // absolute, because the program may change its directory
     Descriptor file_;
     int fd_;  // of the file, or standard error; -1: neither
@@ -195,6 +202,7 @@ private:
     std::deque<Waiting> waiting_;
     std::function<void()> last_;
     bool is_pausing_ = false;
+    bool is_urgent_ = false;
     bool ending_ = false;
     bool silent_ = false;  // nothing begins any more
     bool ended_ = false;
@@ -228,7 +236,7 @@ Result<std::unique_ptr<TraceLog>> TraceLog::open(const LogOptions& options) {
     }
     std::error_code ignored;
     const std::string path = std::filesystem::absolute(options.file, ignored);
-    log->desk_ = std::make_shared<Desk>(options.handler, path, std::move(file), fd);
+    log->desk_ = std::make_shared<Desk>(options, path, std::move(file), fd);
     log->thread_ = start_thread("starling-log", [desk = log->desk_] { desk->run(); });
     return log;
 }
@@ -236,7 +244,8 @@ Result<std::unique_ptr<TraceLog>> TraceLog::open(const LogOptions& options) {
 void TraceLog::write(std::span<const TraceRecord> records) {
     for (const TraceRecord& record : records) {
         counts_[static_cast<std::size_t>(record.event)].fetch_add(1, std::memory_order_relaxed);
-        if (on_ && info_of(record.event).level >= level_) desk_->put_record(record);
+        const Level level = info_of(record.event).level;
+        if (on_ && level >= level_) desk_->put_record(record, level);
     }
 }
 
@@ -244,7 +253,7 @@ LogHandler TraceLog::writer() const {
     if (!on_) return {};
     return
         [desk = std::weak_ptr(desk_), is_wanted = level_ <= Level::warn](const LogRecord& record) {
-            if (const auto open = desk.lock(); open && is_wanted) open->put_record(record);
+            if (const auto open = desk.lock(); open && is_wanted) open->put_record(record, Level::warn);
         };
 }
 

@@ -7,6 +7,8 @@
 //   I1  The thread that traces never waits for the program, a terminal or a disk: records wait in a
 //       bounded queue, the oldest give way, and lost() counts them.
 //   I2  What is told runs one after another, and nothing of it begins once end() has returned.
+//   I3  Routine records gather for a short time, because waking the thread costs more than writing
+//       a line. A warning, or a queue that is filling up, ends that wait at once.
 //
 // Thread safe.
 #pragma once
@@ -17,6 +19,7 @@
 #include <starling/log.hpp>
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -33,6 +36,7 @@ struct LogOptions {
     std::string file;           // empty: standard error, unless there is a handler
     LogHandler handler{};
     bool may_tell = false;  // tell() has something to do, whether the log is on or not
+    Duration gather_for = std::chrono::milliseconds{50};  // I3
 };
 
 [[nodiscard]] LogRecord record_of(const TraceRecord& record, WallTime time);

@@ -13,6 +13,7 @@
 #include <regex>
 #include <sstream>
 #include <string>
+#include <vector>
 
 namespace starling::io::trace_log_test {
 namespace {
@@ -115,6 +116,35 @@ TEST_CASE("a program that blocks in its log holds nobody up, and the oldest give
     goes_on.set_value();
     (*log)->end(std::chrono::seconds{10});
     CHECK(told == 1 + 8192);
+}
+
+TEST_CASE("routine lines gather until a warning or a filling queue ends the wait",
+          "[io][trace_log]") {
+    const TraceRecord routine{Event::task_offered, 0, {}};
+    REQUIRE(info_of(routine.event).level == Level::info);
+    std::atomic<std::size_t> told{0};
+    const auto log = TraceLog::open({.file = "",
+                                     .handler =
+                                         [&](const LogRecord&) {
+                                             ++told;
+                                             told.notify_all();
+                                         },
+                                     .gather_for = std::chrono::hours{1}});
+    REQUIRE(log);
+    const auto await_lines = [&](std::size_t count) {
+        for (std::size_t seen = told; seen < count; seen = told) told.wait(seen);
+    };
+    (*log)->write(std::array{routine});
+    await_lines(1);
+    (*log)->write(std::vector(1000, routine));
+    CHECK(told == 1);
+    (*log)->write(std::array{dead()});
+    await_lines(1002);
+    (*log)->write(std::vector(1024, routine));
+    await_lines(2026);
+    (*log)->write(std::array{routine});
+    (*log)->end(std::chrono::seconds{10});
+    CHECK(told == 2027);
 }
 
 TEST_CASE("nothing is told after the end, also when the program still blocks", "[io][trace_log]") {
