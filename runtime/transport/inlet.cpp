@@ -117,7 +117,8 @@ node::Backlog Inlet::collect(std::size_t frames_max) {
             bytes += message.view().size();
             frames += frames_in(message.view());
             collected_.push_back(std::move(message));
-        } else if ((socket_.events() & ZMQ_POLLIN) == 0) {  // also silences the descriptor
+        } else if (errno == EAGAIN || (socket_.events() & ZMQ_POLLIN) == 0) {
+            // Either call has silenced the descriptor, and asking again costs two system calls.
             ready_ = false;
             return node::Backlog::drained;
         }
