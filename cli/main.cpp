@@ -17,6 +17,13 @@
 #include <string>
 #include <vector>
 
+// The options of jemalloc. With a single arena, the node's loop also ages the free pages of idle
+// threads, and a simulation never creates another arena, which would read the clock.
+extern "C" {
+[[gnu::visibility("default")]] const char* malloc_conf =
+    "narenas:1,oversize_threshold:0,dirty_decay_ms:1000";
+}
+
 namespace starling::cli {
 namespace {
 

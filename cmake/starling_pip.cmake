@@ -9,7 +9,7 @@ function(starling_require_compiler)
   endif()
   set(packages
     g++ pkg-config cppzmq-dev libboost-dev libboost-program-options-dev libexpected-dev libfmt-dev
-    libhnswlib-dev
+    libhnswlib-dev libjemalloc-dev
     libmsgpack-cxx-dev libre2-dev libseccomp-dev libsodium-dev libsqlite3-dev libxxhash-dev
     libssl-dev libzmq3-dev nlohmann-json3-dev esbuild node-react node-react-dom)
   list(JOIN packages " " packages)

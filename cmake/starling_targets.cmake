@@ -183,6 +183,11 @@ function(starling_program)
   # The linker keeps the first copy of an inline function, so the fully optimized code comes first.
   target_link_libraries(starling_program PRIVATE
     ${optimized} starling_sim starling_server starling_cli starling)
+  if(NOT STARLING_SANITIZE)
+    target_link_libraries(starling_program PRIVATE PkgConfig::jemalloc)
+    # scripts/layout needs the relocations to move code. Stripping the program removes them.
+    target_link_options(starling_program PRIVATE LINKER:--emit-relocs)
+  endif()
   if(STARLING_SANITIZE MATCHES address)
     # Relocating the sanitizers' tables would double the time of each command in a test.
     target_link_options(starling_program PRIVATE -no-pie)

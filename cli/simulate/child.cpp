@@ -2,10 +2,10 @@
 
 #include "base/assert.hpp"
 #include "cli/simulate/guard.hpp"
+#include "runtime/os/memory.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <malloc.h>
 #include <poll.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -16,7 +16,6 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <climits>
 #include <csignal>
 #include <cstdint>
 #include <cstdio>
@@ -55,32 +54,24 @@ void leave_home(int errors, pid_t parent, Duration cpu) {
     limit(RLIMIT_FSIZE, errors_file_max, errors_file_max);
 }
 
-// The next so many addresses of the heap are of huge pages, where the system gives them on request:
-// every turn of a simulation is at another node's memory.  A heap that grows further does without.
+// Every turn of a simulation uses another node's memory, so huge pages save many misses of the TLB.
+// jemalloc keeps the addresses of a freed block, with their advice, and serves later requests from
+// them. A heap that grows beyond them uses ordinary pages.
 void use_huge_pages() {
-    constexpr int addresses = 1 << 30;
-    constexpr std::uintptr_t page = 2UL << 20U;
-    ::mallopt(M_TOP_PAD, addresses);
-    const auto old_end = reinterpret_cast<std::uintptr_t>(::sbrk(0));
-    void* volatile block = ::malloc(page);  // more than a young heap has left
-    ::free(block);
-    const auto begin = (old_end + page - 1) / page * page;
-    const auto end = reinterpret_cast<std::uintptr_t>(::sbrk(0));
-    if (begin < end) ::madvise(reinterpret_cast<void*>(begin), end - begin, MADV_HUGEPAGE);
-}
-
-// A run lives for a moment: memory that it gave back to the system it would only fetch again.
-void keep_memory() {
-    ::mallopt(M_MMAP_THRESHOLD, 32 << 20);
-    ::mallopt(M_TRIM_THRESHOLD, INT_MAX);
-    use_huge_pages();
-    ::mallopt(M_TOP_PAD, 4 << 20);
+    constexpr std::size_t addresses = 1UL << 30U;
+    constexpr std::size_t page = 2UL << 20U;
+    void* const block = std::aligned_alloc(page, addresses);
+    if (block == nullptr) return;
+    ::madvise(block, addresses, MADV_HUGEPAGE);
+    std::free(block);
+    io::return_free_memory();
 }
 
 [[noreturn]] void carry_out(const Work& work, int result) {
     try {
         Outlet outlet(result);
-        keep_memory();
+        use_huge_pages();
+        io::keep_free_memory();
         const char mark = close_doors(result) ? guarded_mark : open_mark;
         outlet.write({&mark, 1});
         outlet.flush();  // told even if the work says nothing

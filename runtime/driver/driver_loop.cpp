@@ -5,9 +5,8 @@
 #include "node/links/envelope.hpp"
 #include "runtime/identity/identity.hpp"
 #include "runtime/os/clocks.hpp"
+#include "runtime/os/memory.hpp"
 #include "runtime/os/thread.hpp"
-
-#include <malloc.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -171,7 +170,7 @@ void DriverLoop::return_memory() {
     values_peak_ = std::max(values_peak_, values);
     if (values_peak_ < values_min || values > values_peak_ / 2) return;
     values_peak_ = values;
-    ::malloc_trim(0);
+    return_free_memory();
 }
 
 // The call bypasses the queue, which refuses calls when it is full. No caller has its id.

@@ -5,7 +5,6 @@
 
 #include "journal/options.hpp"
 #include <fcntl.h>
-#include <malloc.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -38,7 +37,7 @@ bool Watchdog::lacks_journal() const {
 void Watchdog::look_at_memory(std::uint64_t round) {
     constexpr std::uint64_t rounds_per_trim = 3;
     constexpr std::uint64_t rounds_per_limit = 30;  // a container can be resized while it runs
-    if (is_memory_low_ && round % rounds_per_trim == 0) ::malloc_trim(0);
+    if (is_memory_low_ && round % rounds_per_trim == 0) return_free_memory();
     if (round % rounds_per_limit == 0) memory_allowed_ = io::memory_allowed();
     memory_used_ = io::memory_used();
 }

@@ -1,10 +1,15 @@
 #include "runtime/os/memory.hpp"
 
+#include <malloc.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <fstream>
 #include <string>
+
+// The control function of jemalloc. Its address is null in a process with another allocator.
+extern "C" [[gnu::weak]] int mallctl(const char* name, void* old_value, std::size_t* old_size,
+                                     void* new_value, std::size_t new_size);
 
 namespace starling::io {
 namespace {
@@ -51,6 +56,20 @@ std::uint64_t memory_allowed(const std::filesystem::path& root) {
         lowest = std::min(lowest, lowest_limit(top / "memory", group, "memory.limit_in_bytes"));
     }
     return lowest < no_memory_limit ? lowest : 0;
+}
+
+void return_free_memory() {
+    if (mallctl != nullptr) {
+        mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);  // 4096 stands for all arenas
+    } else {
+        ::malloc_trim(0);
+    }
+}
+
+void keep_free_memory() {
+    if (mallctl == nullptr) return;
+    ssize_t never = -1;
+    mallctl("arena.0.dirty_decay_ms", nullptr, nullptr, &never, sizeof never);
 }
 
 }  // namespace starling::io
