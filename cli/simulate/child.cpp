@@ -2,7 +2,6 @@
 
 #include "base/assert.hpp"
 #include "cli/simulate/guard.hpp"
-#include "runtime/os/memory.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -22,6 +21,10 @@
 #include <cstdlib>
 #include <exception>
 #include <utility>
+
+// The control function of jemalloc. Its address is null with sanitizers, and in test programs.
+extern "C" [[gnu::weak]] int mallctl(const char* name, void* old_value, std::size_t* old_size,
+                                     void* new_value, std::size_t new_size);
 
 namespace starling::cli {
 namespace {
@@ -64,14 +67,21 @@ void use_huge_pages() {
     if (block == nullptr) return;
     ::madvise(block, addresses, MADV_HUGEPAGE);
     std::free(block);
-    io::return_free_memory();
+    mallctl("arena.0.purge", nullptr, nullptr, nullptr, 0);
+}
+
+// jemalloc reads the clock to age its free pages, unless it may keep them for ever.
+void keep_memory() {
+    if (mallctl == nullptr) return;
+    ssize_t never = -1;
+    mallctl("arena.0.dirty_decay_ms", nullptr, nullptr, &never, sizeof never);
+    use_huge_pages();
 }
 
 [[noreturn]] void carry_out(const Work& work, int result) {
     try {
         Outlet outlet(result);
-        use_huge_pages();
-        io::keep_free_memory();
+        keep_memory();
         const char mark = close_doors(result) ? guarded_mark : open_mark;
         outlet.write({&mark, 1});
         outlet.flush();  // told even if the work says nothing

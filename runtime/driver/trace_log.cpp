@@ -253,7 +253,8 @@ LogHandler TraceLog::writer() const {
     if (!on_) return {};
     return
         [desk = std::weak_ptr(desk_), is_wanted = level_ <= Level::warn](const LogRecord& record) {
-            if (const auto open = desk.lock(); open && is_wanted) open->put_record(record, Level::warn);
+            const auto open = desk.lock();
+            if (open && is_wanted) open->put_record(record, Level::warn);
         };
 }
 

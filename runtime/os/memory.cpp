@@ -66,10 +66,4 @@ void return_free_memory() {
     }
 }
 
-void keep_free_memory() {
-    if (mallctl == nullptr) return;
-    ssize_t never = -1;
-    mallctl("arena.0.dirty_decay_ms", nullptr, nullptr, &never, sizeof never);
-}
-
 }  // namespace starling::io

@@ -1,4 +1,4 @@
-// How much memory this process uses and may use, and when its allocator returns what is free.
+// How much memory this process uses and may use, and the return of free memory.
 //
 // The program links jemalloc, whereas the library uses the allocator of its host. Thread safe.
 #pragma once
@@ -18,8 +18,5 @@ namespace starling::io {
 
 // Returns the allocator's free pages to the system. It takes time in proportion to the heap.
 void return_free_memory();
-
-// From now on jemalloc keeps its free pages, so it no longer reads the clock to age them.
-void keep_free_memory();
 
 }  // namespace starling::io
