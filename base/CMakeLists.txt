@@ -2,6 +2,7 @@ target_sources(starling_base PRIVATE
   assert.cpp
   base64.cpp
   blob_ref.cpp
+  bloom_filter.cpp
   buggify.cpp
   bytes.cpp
   characters.cpp

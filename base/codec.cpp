@@ -30,11 +30,19 @@ namespace {
 struct Sink {
     Bytes& out;
 
-    void write(const char* data, std::size_t size) {
-        const auto* bytes = reinterpret_cast<const std::uint8_t*>(data);
-        if (size > out.capacity() - out.size()) grow(size);
-        if (size == 1) return out.push_back(*bytes);
-        out.insert(out.end(), bytes, bytes + size);
+    // Most writes have one byte, which the packer knows when it is compiled.
+    [[gnu::always_inline]] void write(const char* data, std::size_t size) {
+        if (size == 1 && out.size() != out.capacity()) {
+            const auto byte = static_cast<std::uint8_t>(*data);
+            out.push_back(byte);
+        } else if (size > 0) {
+            write_many({reinterpret_cast<const std::uint8_t*>(data), size});
+        }
+    }
+
+    [[gnu::noinline]] void write_many(ByteView bytes) const {
+        if (bytes.size() > out.capacity() - out.size()) grow(bytes.size());
+        append(out, bytes);
     }
 
     // With some spare room, a short message needs one allocation, and the fields that follow a

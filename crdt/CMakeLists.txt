@@ -2,6 +2,7 @@
 target_sources(starling_crdt PRIVATE
   ancestry.cpp
   batch.cpp
+  batch_filters.cpp
   catch_up.cpp
   copy_waits.cpp
   deadlines.cpp

@@ -22,7 +22,9 @@ std::string token_of(const Dot& dot) {
 }
 
 Bytes key_of(const Origin& origin) {
-    Bytes key = copy_of(origin.node.view());
+    Bytes key;
+    key.reserve(NodeId::size + 16);  // with the counter of a dot
+    append(key, origin.node.view());
     append_u64(key, origin.boot.value);
     return key;
 }

@@ -75,11 +75,13 @@ bool Draft::is_live(std::string_view key, Type type) const {
 
 std::set<Type> Draft::types_of(std::string_view key) const {
     std::set<Type> types;
-    const SlotKey start{std::string(key), Type::any, {}};
-    const auto touched = live_.lower_bound(start);
-    bool is_known = touched != live_.end() && touched->first.key == key;
-    values_.each_key_from(start, [&](const SlotKey& first) {
-        is_known = is_known || first.key == key;
+    bool is_known = false;
+    auto touched = live_.lower_bound({std::string(key), Type::any, {}});
+    for (; !is_known && touched != live_.end() && touched->first.key == key; ++touched) {
+        is_known = !touched->second.empty();
+    }
+    values_.each_name_from(key, [&](std::string_view first, Type /*type*/, ByteView /*record*/) {
+        is_known = is_known || first == key;
         return false;
     });
     if (!is_known) return types;
@@ -91,7 +93,8 @@ std::set<Type> Draft::types_of(std::string_view key) const {
 
 // A name gets a second type only by concurrent creation; then both can be written.
 Result<void> Draft::check_type(const Operation& asked) const {
-    if (is_live(asked.key, asked.type)) return {};
+    // The callers have found no live row in the slot, and only a set has several slots.
+    if (asked.type == Type::set && is_live(asked.key, asked.type)) return {};
     const std::set<Type> types = types_of(asked.key);
     if (types.empty()) return {};
     return failure(ErrorCode::invalid, "type_mismatch",
@@ -116,13 +119,15 @@ Result<void> Draft::add_ending(Operation operation, std::vector<Dot> seen) {
 Result<void> Draft::write(Operation asked) {
     // Whether a key is strict is not for the values under it to say.
     const bool is_agreed = asked.type == Type::agreed;
-    if (auto fits = is_agreed ? Result<void>() : check_type(asked); !fits) return fits;
+    std::vector<Dot>& dots = live(slot_key_of(asked));
+    if (!is_agreed && dots.empty()) {
+        if (auto fits = check_type(asked); !fits) return fits;
+    }
     if (is_agreed && is_overtaken(asked)) {  // an origin has one row, which would go back
         STARLING_PROBE(agreed_version_overtaken);
         asked.verb = Verb::tell;
         return add_ending(std::move(asked), {});
     }
-    std::vector<Dot>& dots = live(slot_key_of(asked));
     std::vector<Dot> seen = std::move(dots);
     // The own origin's row gives way by itself.
     std::erase_if(seen, [&](const Dot& dot) { return dot.origin == first_.origin; });
@@ -137,13 +142,16 @@ bool Draft::is_overtaken(const Operation& asked) const {
 }
 
 Result<void> Draft::count(Operation asked) {
-    if (auto fits = check_type(asked); !fits) return fits;
+    std::vector<Dot>& dots = live(slot_key_of(asked));
+    if (dots.empty()) {
+        if (auto fits = check_type(asked); !fits) return fits;
+    }
     const auto place = sums_.try_emplace(asked.key, values_.sum_of(asked.key)).first;
     if (__builtin_add_overflow(place->second, asked.amount, &place->second)) {
         return failure(ErrorCode::invalid, "counter_overflow",
                        "'" + asked.key + "' would overflow a 64-bit integer");
     }
-    live(slot_key_of(asked)).push_back({first_.origin, first_.counter + operations_.size()});
+    dots.push_back({first_.origin, first_.counter + operations_.size()});
     return add_ending(std::move(asked), {});
 }
 

@@ -2,15 +2,11 @@
 
 #include "base/limits.hpp"
 
-#include <algorithm>
-#include <array>
-
 namespace starling::crdt {
 namespace {
 
 constexpr std::size_t time_bytes = 8;
-constexpr std::size_t dot_bytes = NodeId::size + 2 * 8;  // node, boot, counter
-constexpr std::size_t tail_bytes = time_bytes + dot_bytes;
+constexpr std::size_t tail_bytes = time_bytes + dot_key_bytes;
 
 struct BatchBegin {
     std::uint64_t counter = 0;
@@ -44,12 +40,9 @@ Bytes head_of(std::uint64_t volume, std::string_view key) {
     return head;
 }
 
-Bytes record_key(std::uint64_t volume, std::string_view key, HybridTime time, const Dot& dot) {
+Bytes record_key(std::uint64_t volume, std::string_view key, const Place& place) {
     Bytes bytes = head_of(volume, key);
-    std::array<std::uint8_t, time_bytes> latest_first{};
-    store_u64(latest_first, ~time.packed);
-    append(bytes, ByteView(latest_first));
-    append(bytes, key_of(dot));
+    append(bytes, tail_of(place));
     return bytes;
 }
 
@@ -58,7 +51,7 @@ Bytes record_key(std::uint64_t volume, std::string_view key, HybridTime time, co
 void add_to_history(const Batch& batch, std::uint64_t volume, Effects& out) {
     batch.each_operation([&](const Section&, const Operation& operation, const Dot& dot) {
         if (operation.type == Type::event) return;
-        out.persist(Table::history, record_key(volume, operation.key, batch.time, dot),
+        out.persist(Table::history, record_key(volume, operation.key, {dot, batch.time}),
                     BatchBegin{batch.first});
     });
 }
@@ -86,8 +79,27 @@ Bytes history_end(std::uint64_t volume, std::string_view key) {
     return bytes;
 }
 
-ByteView tail_of(ByteView record_key) {
-    return record_key.last(std::min(record_key.size(), tail_bytes));
+Bytes tail_of(const Place& place) {
+    Bytes tail = key_of(~place.time.packed);
+    append(tail, key_of(place.dot));
+    return tail;
+}
+
+HybridTime time_in_tail(ByteView tail) {
+    return {tail.size() < time_bytes ? UINT64_MAX : ~load_u64(tail)};
+}
+
+std::vector<Place> places_in_batch(ByteView record, std::string_view key) {
+    std::vector<Place> places;
+    // A batch holds its keys as plain text, so most batches need no decoding.
+    if (text_of(record).find(key) == std::string_view::npos) return places;
+    const auto batch = stored_batch(record);
+    if (!batch) return places;
+    batch->each_operation([&](const Section&, const Operation& operation, const Dot& dot) {
+        if (operation.type == Type::event || operation.key != key) return;
+        places.push_back({dot, batch->time, batch->first});
+    });
+    return places;
 }
 
 std::optional<Place> place_of(ByteView record_key, ByteView value) {
@@ -97,7 +109,7 @@ std::optional<Place> place_of(ByteView record_key, ByteView value) {
     const ByteView tail = record_key.last(tail_bytes);
     Place place;
     place.time.packed = ~load_u64(tail.first(time_bytes));
-    place.dot = *dot_of(tail.last(dot_bytes));
+    place.dot = *dot_of(tail.last(dot_key_bytes));
     place.batch = begin->counter;
     return place;
 }

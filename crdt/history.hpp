@@ -5,6 +5,7 @@
 //   record:  volume of the log, key, 0, all ones - time, dot of the operation
 //            ->  where its batch begins
 //
+// HistoryService decides whether a node keeps this index, or uses batch_filters.hpp instead.
 // Volume 0 is not written: its records begin with the key.  No key begins with a control character.
 // A record whose batch is gone says that the key was changed then, and no more.
 // Pure functions, thread safe.
@@ -16,11 +17,15 @@
 #include "base/hlc.hpp"
 #include "crdt/batch.hpp"
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 namespace starling::crdt {
+
+inline constexpr std::size_t dot_key_bytes = NodeId::size + 2 * 8;  // node, boot, counter
 
 // A record for each change of a key in the batch, which is in this volume.
 void add_to_history(const Batch& batch, std::uint64_t volume, Effects& out);
@@ -34,9 +39,6 @@ void add_to_history(const Batch& batch, std::uint64_t volume, Effects& out);
 [[nodiscard]] Bytes history_begin(std::uint64_t volume, std::string_view key, ByteView after);
 [[nodiscard]] Bytes history_end(std::uint64_t volume, std::string_view key);
 
-// The part of a record behind its key, by which newer records sort first.
-[[nodiscard]] ByteView tail_of(ByteView record_key);
-
 // An operation, and its batch in the log.
 struct Place {
     Dot dot;
@@ -45,6 +47,15 @@ struct Place {
 
     [[nodiscard]] Bytes batch_key() const { return key_of(Dot{dot.origin, batch}); }
 };
+
+// The part of a record behind its key, by which newer records sort first.
+[[nodiscard]] Bytes tail_of(const Place& place);
+
+// No record behind this tail is newer. The bytes may be any, because they come from a client.
+[[nodiscard]] HybridTime time_in_tail(ByteView tail);
+
+// The changes of a key in a record of Table::batches.
+[[nodiscard]] std::vector<Place> places_in_batch(ByteView record, std::string_view key);
 
 // Nothing: these bytes are no record.
 [[nodiscard]] std::optional<Place> place_of(ByteView record_key, ByteView value);

@@ -25,8 +25,9 @@ Bytes row_key(ByteView slot, const Origin& origin) {
 }
 
 Bytes row_record(ByteView slot, const PackedRow& row, ByteView author) {
-    Bytes record{packed_form};
+    Bytes record;
     record.reserve(author.size() + row.value.size() + slot.size() + 32);
+    record.push_back(packed_form);
     pack_text(record, author);
     const Type type = type_in(slot);
     pack_facts(record, row, type);

@@ -249,6 +249,8 @@ void Store::check(Invariants& found) const {
     found.require(
         !open_ || (open_->origin == own_ && open_->first == origins_.counter_of(own_) + 1),
         "Store: the open batch follows this node's last one (I6)");
+    found.require(open_operations_ == (open_ ? open_->operations() : 0),
+                  "Store: it counts the operations of the open batch");
     found.require(copy_waits_.count() == 0 || copies_due_.has_value(),
                   "Store: a write that waits for replicas has a timer");
     for (const Origin& origin : waiting_.origins()) {

@@ -362,6 +362,9 @@ public:
 
     [[nodiscard]] const Volumes& volumes() const { return volumes_; }
 
+    // Later batches do not enter the index of history.hpp.
+    void stop_indexing_history() { indexes_history_ = false; }
+
     // Of stored batches.
     [[nodiscard]] std::uint64_t log_bytes() const { return volumes_.bytes(origins_); }
 
@@ -483,6 +486,8 @@ private:
     std::vector<Change> changes_;
     std::vector<CopiesReached> reached_;
     bool origin_reused_ = false;
+    bool indexes_history_ = true;
+    std::uint32_t open_operations_ = 0;  // of open_; 0 without it
     BootTime ticked_{};
 };
 

@@ -224,7 +224,7 @@ void Store::keep(const Parcel& parcel, Effects& out) {
     const Batch& batch = parcel.batch;
     out.persist(Table::batches, key_of(batch.dot_of(0)), parcel.sealed());
     pieces_.keep(batch, out);
-    add_to_history(batch, volumes_.current(), out);
+    if (indexes_history_) add_to_history(batch, volumes_.current(), out);
     volumes_.note(batch.origin);
     origins_.advance(batch, parcel.chain, parcel.size(), out);
     applied_lately_.insert(parcel.signature, batch.origin.node);

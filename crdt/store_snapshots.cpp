@@ -132,6 +132,7 @@ void Store::join(const SlotKey& key, Effects& out) {
 }
 
 void Store::join_key(std::string_view key, Effects& out) {
+    if (!taken_.is_joining()) return;
     const SlotKey first{std::string(key), Type::any, {}};
     while (const auto staged = taken_.first_from(first)) {
         if (staged->key != key) return;

@@ -86,8 +86,8 @@ Result<Dot> Store::write(std::vector<Operation> operations, const WriteInfo& inf
             return tl::unexpected(added.error());
         }
     }
-    const Section section{info.agent,           info.reason, info.trace,
-                          info.idempotency_key, info.copies, draft.take()};
+    Section section{info.agent,           info.reason, info.trace,
+                    info.idempotency_key, info.copies, draft.take()};
     if (auto fits = make_room(section, info.bytes_max, step); !fits)
         return tl::unexpected(fits.error());
     const bool is_postdated = has_mail && open_->time < mail_time_;
@@ -95,9 +95,10 @@ Result<Dot> Store::write(std::vector<Operation> operations, const WriteInfo& inf
     if (has_mail) mail_time_ = open_->time;
     const std::uint64_t first = next_counter();
     if (!open_->sections.empty()) STARLING_PROBE(writes_joined);
-    open_->sections.push_back(section);
-    take_effect(section, *open_, first, Cause::write, step);
-    const Dot version{own_, open_->last()};
+    open_operations_ += static_cast<std::uint32_t>(section.operations.size());
+    open_->sections.push_back(std::move(section));
+    take_effect(open_->sections.back(), *open_, first, Cause::write, step);
+    const Dot version{own_, next_counter() - 1};
     if (info.copies > 1) {
         copy_waits_.add(version.counter, info.copies, now.boot_time);
         if (!copies_due_) copies_due_ = now.boot_time + limits::copies_period;
@@ -176,8 +177,7 @@ Result<void> Store::writable(const WriteInfo& info) const {
 }
 
 std::uint64_t Store::next_counter() const {
-    const bool has_sections = open_ && !open_->sections.empty();
-    return has_sections ? open_->last() + 1 : origins_.counter_of(own_) + 1;
+    return open_operations_ > 0 ? open_->first + open_operations_ : origins_.counter_of(own_) + 1;
 }
 
 Batch Store::next_batch(Moment now) {
@@ -218,7 +218,7 @@ Result<void> Store::make_room(const Section& section, std::size_t bytes_max, con
     if (count > limits::operations_per_batch) return too_many_operations(count);
     const std::size_t bytes = most_bytes_of(section);
     const bool is_first = open_->sections.empty();
-    const bool fits = open_->operations() + count <= limits::operations_per_batch &&
+    const bool fits = open_operations_ + count <= limits::operations_per_batch &&
                       open_bytes_ + bytes <= limits::joined_bytes;
     if (!is_first && !fits) {
         seal(step.out);
@@ -248,6 +248,7 @@ void Store::seal_open(Effects& out) {
     parcel.body = encoded(*open_);
     parcel.batch = std::move(*open_);
     open_.reset();
+    open_operations_ = 0;
     parcel.chain = chain_of(parcel.body);
     parcel.signature = sealed(key_, parcel.body, parcel.chain).signature;
     parcel.freshness = reach_ == Reach::all ? Freshness::direct : Freshness::live;

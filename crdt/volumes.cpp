@@ -117,6 +117,8 @@ void Volumes::thin_oldest(std::uint64_t bytes, Origins& origins, Effects& out) {
         if (count > 0) origins.forget_batches({reached.origin, head->from + count - 1}, out);
     }
     volume.begin += bytes;
+    // Each origin loses batches up to another time, and no index need say which keys they changed.
+    volume.began_ms = volumes_[1].began_ms;
     out.persist(Table::volumes, key_of(volume.number), Began{volume.begin, volume.began_ms});
 }
 

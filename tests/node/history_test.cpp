@@ -1,9 +1,14 @@
 // The history of a key, read out of a node's log.
+#include "base/limits.hpp"
+#include "base/protocol.hpp"
 #include "node/calls/state.hpp"
+#include "node/calls/upgrade.hpp"
 #include "tests/node/village.hpp"
 
 #include <catch2/catch.hpp>
 
+#include <algorithm>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -12,10 +17,64 @@ namespace {
 
 using namespace std::chrono_literals;
 
+constexpr std::uint64_t large_log = 2 * limits::log_bytes;
+
 struct Pair : Village {
-    Pair() : Village(2) {
+    explicit Pair(Levels release = release_levels()) : Village(2, false, release) {
         REQUIRE(run_until([&] { return node(0).ready() && node(1).ready(); }));
     }
+
+    // A node whose log is larger than the default keeps the stored index.
+    void restart(std::size_t index, std::uint64_t log_bytes = limits::log_bytes) {
+        kill(index);
+        history_bytes = log_bytes;
+        start(index);
+        REQUIRE(run_until([&] { return node(index).ready(); }));
+    }
+
+    // Both nodes write "hot" and other keys at the same times. A round adds 16 kB to the log.
+    void write_rounds(int rounds) {
+        for (int round = 0; round < rounds; ++round) {
+            for (const std::size_t index : {0U, 1U}) write_round(index);
+            run(5ms);
+        }
+        run(100ms);
+    }
+
+    void write_round(std::size_t index) {
+        WriteAsk ask{{WriteStep::set("hot", ++writes)}, {}};
+        for (int i = 0; i < 8; ++i) {
+            const std::string key = "hot/" + std::to_string(writes) + "/" + std::to_string(i);
+            ask.steps.push_back(WriteStep::set(key, std::string(950, 'x')));
+        }
+        ask.steps.push_back(WriteStep::set("hot", -writes));
+        call(index, ask);
+    }
+
+    // The versions, the cursor and the end of each page.
+    std::vector<std::string> pages(std::size_t index, const std::string& key, std::uint32_t max) {
+        std::vector<std::string> all;
+        HistoryPage page;
+        do {
+            page = ask<HistoryPage>(index, HistoryAsk{key, page.last, max}).value();
+            for (const PastChange& change : page.changes) all.push_back(change.version);
+            all.push_back(page.last + (page.more ? " more" : " end"));
+        } while (page.more);
+        return all;
+    }
+
+    std::size_t index_records(std::size_t index) {
+        std::size_t count = 0;
+        shelf(index).scan(Table::history, [&](ByteView, ByteView) { ++count; });
+        return count;
+    }
+
+    // An earlier release trusts the stored index if it finds this record.
+    bool has_whole_mark(std::size_t index) {
+        return shelf(index).read(Table::history, Bytes{0}).has_value();
+    }
+
+    std::int64_t writes = 0;
 
     void write(std::size_t index, WriteStep step, const std::string& reason) {
         WriteAsk ask;
@@ -101,14 +160,17 @@ TEST_CASE("a history outlives a restart, and is made for a journal without one",
     mesh.write(1, WriteStep::set("price", 90), "sale");
     mesh.kill(0);
     if (GENERATE(false, true)) mesh.forget_table(0, Table::history);
+    mesh.history_bytes = GENERATE(limits::log_bytes, large_log);
     mesh.start(0);
     CHECK(reasons_of(mesh.history(0, "price")) == std::vector<std::string>{"sale", "list price"});
 }
 
 TEST_CASE("a history says from when on it is whole if batches are gone", "[node][history]") {
     Pair mesh;
+    mesh.restart(0, large_log);
     mesh.write(0, WriteStep::set("price", 100), "list price");
     mesh.kill(0);
+    mesh.history_bytes = GENERATE(limits::log_bytes, large_log);
     mesh.forget_table(0, Table::batches);
     mesh.start(0);
     mesh.write(0, WriteStep::set("price", 90), "sale");
@@ -117,6 +179,124 @@ TEST_CASE("a history says from when on it is whole if batches are gone", "[node]
     CHECK(reasons_of(page->changes) == std::vector<std::string>{"sale"});
     CHECK(page->since_ms > 0);
     CHECK(page->since_ms <= page->changes[0].written_ms);
+}
+
+TEST_CASE("filters and the stored index give equal pages, also after crashes", "[node][history]") {
+    Pair mesh;
+    mesh.reads_slowly = GENERATE(false, true);
+    mesh.restart(1, large_log);
+    const auto compare = [&] {
+        CHECK(mesh.pages(0, "hot", 3) == mesh.pages(1, "hot", 3));
+        CHECK(mesh.pages(0, "hot", 32) == mesh.pages(1, "hot", 32));
+        CHECK(mesh.history(0, "hot").size() == 2 * static_cast<std::size_t>(mesh.writes));
+        CHECK(mesh.history(0, "hot/1/0").size() == 1);
+        CHECK(mesh.history(0, "hot/" + std::to_string(mesh.writes) + "/7").size() == 1);
+    };
+    mesh.write_rounds(45);
+    compare();
+    mesh.write_rounds(2);
+    compare();
+    mesh.restart(0);
+    mesh.write_rounds(2);
+    compare();
+    CHECK(mesh.index_records(0) == 0);
+    CHECK(mesh.has_whole_mark(1));
+}
+
+TEST_CASE("a history has the writes of a boot that retired since the last request",
+          "[node][history]") {
+    Pair mesh;
+    mesh.write(1, WriteStep::set("price", 1), "first");
+    REQUIRE(mesh.history(0, "price").size() == 1);
+    mesh.restart(1);
+    mesh.write(1, WriteStep::set("price", 2), "second");
+    mesh.restart(1);
+    const std::size_t retired = mesh.traced(Event::origins_retired);
+    mesh.write(1, WriteStep::set("price", 3), "third");
+    mesh.skip(1h);
+    REQUIRE(mesh.run_until([&] { return mesh.traced(Event::origins_retired) >= retired + 2; }));
+    CHECK(reasons_of(mesh.history(0, "price")) ==
+          std::vector<std::string>{"third", "second", "first"});
+}
+
+TEST_CASE("only the first request for a history reads the whole log", "[node][history]") {
+    Pair mesh;
+    mesh.write_rounds(150);
+    const auto reads_for = [&](const std::string& key) {
+        const std::size_t before = mesh.fetched;
+        CHECK_FALSE(mesh.ask<HistoryPage>(0, HistoryAsk{key, {}, 2}).value().changes.empty());
+        return mesh.fetched - before;
+    };
+    CHECK(reads_for("hot/7/0") > 300);
+    CHECK(reads_for("hot/77/0") < 30);
+    CHECK(reads_for("hot") < 100);
+}
+
+TEST_CASE("a history is answered while both nodes write in every turn", "[node][history]") {
+    Pair mesh;
+    mesh.reads_slowly = true;
+    mesh.write_rounds(30);
+    const CallId asked = mesh.call(0, HistoryAsk{"hot", {}, 32});
+    for (int turn = 0; turn < 100 && mesh.answers(asked).empty(); ++turn) {
+        for (const std::size_t index : {0U, 1U}) mesh.write_round(index);
+        mesh.run(1ms);
+    }
+    REQUIRE_FALSE(mesh.answers(asked).empty());
+    CHECK(mesh.answer<HistoryPage>(asked).value().more);
+}
+
+TEST_CASE("the stored index stays whole for a rollback until the upgrade is finished",
+          "[node][history]") {
+    const Levels earlier{first_level, level_14};
+    Pair mesh(earlier);
+    const auto run_release = [&](const Levels& release) {
+        mesh.levels = release;
+        for (const std::size_t index : {0U, 1U}) mesh.restart(index);
+    };
+    run_release(release_levels());
+    const std::size_t records = mesh.index_records(0);
+    mesh.write_rounds(3);
+    CHECK(mesh.index_records(0) >= records + 60);
+    const auto pages = mesh.pages(0, "hot", 5);
+    run_release(earlier);
+    CHECK(mesh.has_whole_mark(0));
+    CHECK(mesh.pages(0, "hot", 5) == pages);
+
+    run_release(release_levels());
+    mesh.run(5s);
+    REQUIRE(mesh.ask<UpgradeStatus>(0, UpgradeFinishAsk{}).value().level >= level_15);
+    mesh.run(1s);
+    CHECK_FALSE(mesh.has_whole_mark(0));
+    CHECK(mesh.pages(0, "hot", 5) == pages);
+    const std::size_t at_finish = mesh.index_records(0);
+    mesh.write_rounds(1);
+    CHECK(mesh.index_records(0) == at_finish);
+    CHECK(mesh.history(0, "hot").size() == 16);
+}
+
+TEST_CASE("a history is complete from its stated time after the log was cut", "[node][history]") {
+    Pair mesh;
+    mesh.write_rounds(30);
+    mesh.restart(0, 256ULL * 1024);  // it takes batches out of its only volume
+    const int rounds = GENERATE(0, 30);
+    REQUIRE(mesh.ask<HistoryPage>(0, HistoryAsk{"hot", {}, 32}));  // filters of dropped volumes
+    mesh.write_rounds(rounds);
+    if (GENERATE(false, true)) mesh.restart(0, large_log);
+    const std::vector<PastChange> all = mesh.history(1, "hot");
+
+    std::vector<PastChange> kept;
+    HistoryPage page;
+    do {
+        page = mesh.ask<HistoryPage>(0, HistoryAsk{"hot", page.last, 32}).value();
+        kept.insert(kept.end(), page.changes.begin(), page.changes.end());
+    } while (page.more);
+    CHECK_FALSE(kept.empty());
+    CHECK(kept.size() < all.size());
+    for (const PastChange& change : all) {
+        const bool is_kept =
+            std::ranges::find(kept, change.version, &PastChange::version) != kept.end();
+        CHECK((is_kept || change.written_ms < page.since_ms));
+    }
 }
 
 }  // namespace

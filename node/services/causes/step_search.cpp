@@ -1,5 +1,7 @@
 #include "node/services/causes/step_search.hpp"
 
+#include "base/bloom_filter.hpp"
+
 #include <algorithm>
 #include <map>
 #include <utility>

@@ -1,5 +1,6 @@
 #include "node/services/causes/step_store.hpp"
 
+#include "base/bloom_filter.hpp"
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
 #include "base/stored.hpp"
@@ -15,32 +16,12 @@ constexpr std::size_t chunk_head_bytes = 16 + NodeId::size;
 constexpr std::size_t step_row_overhead = 48;  // the key of a row, and what the journal adds
 constexpr std::uint64_t segments_per_age = 32;
 constexpr std::size_t filter_share = 16;  // of the size of a segment
-constexpr int filter_bits_per_key = 5;
 
 // 1 MiB, unless that gives fewer than 16 or more than 4,096 segments.
 std::uint64_t segment_bytes_for(std::uint64_t budget) {
     constexpr std::uint64_t usual = 1U << 20U;
     if (budget / 16 < usual) return std::max<std::uint64_t>(budget / 16, 4096);
     return std::clamp(budget / 4096, usual, 16 * usual);
-}
-
-// A key sets a few bits of one word, so that it costs one cache miss.
-struct FilterPlace {
-    std::size_t offset = 0;
-    std::uint64_t mask = 0;
-
-    FilterPlace(std::uint64_t key, std::size_t filter_bytes) {
-        key = (key ^ key >> 32U) * 0x9e3779b97f4a7c15ULL;
-        key = (key ^ key >> 29U) * 0xbf58476d1ce4e5b9ULL;
-        offset = 8 * static_cast<std::size_t>((key >> 32U) * (filter_bytes / 8) >> 32U);
-        for (int bit = 0; bit < filter_bits_per_key; ++bit, key >>= 6U) mask |= 1ULL << (key & 63U);
-    }
-};
-
-void add_to_filter(Bytes& filter, std::uint64_t key) {
-    const FilterPlace place(key, filter.size());
-    const auto word = std::span(filter).subspan(place.offset);
-    store_u64(word, load_u64(word) | place.mask);
 }
 
 // The key is part of it, so that a chunk in another place counts as damaged.
@@ -56,12 +37,6 @@ std::uint64_t filter_key_of(std::string_view subject) {
 
 std::uint64_t filter_key_of(const TraceId& trace) {
     return trace.prefix() * 31 + load_u64(trace.view().subspan(8));
-}
-
-bool filter_may_have(ByteView filter, std::uint64_t key) {
-    if (filter.size() < 8) return true;
-    const FilterPlace place(key, filter.size());
-    return (load_u64(filter.subspan(place.offset)) & place.mask) == place.mask;
 }
 
 std::uint64_t checksum_of_filter(ByteView filter) {

@@ -45,7 +45,6 @@ struct StepChunk {
 // The keys of a filter.
 [[nodiscard]] std::uint64_t filter_key_of(std::string_view subject);
 [[nodiscard]] std::uint64_t filter_key_of(const TraceId& trace);
-[[nodiscard]] bool filter_may_have(ByteView filter, std::uint64_t key);
 [[nodiscard]] std::uint64_t checksum_of_filter(ByteView filter);
 
 [[nodiscard]] Bytes step_chunk_key(std::uint64_t segment, std::uint64_t number);

@@ -3,14 +3,17 @@
 #include "base/blob_ref.hpp"
 #include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
+#include "base/protocol.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/key_records.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/services/state/state_values.hpp"
 #include "quorum/record.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace starling::node {
@@ -20,8 +23,10 @@ namespace {
 constexpr std::uint64_t tag_base = first_tag(Fetcher::history);
 constexpr unsigned slot_bits = 8;
 constexpr std::uint64_t slot_mask = (1U << slot_bits) - 1;
-constexpr std::uint64_t index_number = 0;                         // of whoever makes the index
-constexpr std::uint64_t volume_slots = HistoryService::page_max;  // from this slot on
+constexpr std::uint64_t index_number = 0;                     // of whoever makes the index
+constexpr std::uint64_t gap_slot = HistoryService::page_max;  // the lower ones are of a page
+constexpr std::uint64_t run_slot = gap_slot + 1;
+constexpr std::uint64_t volume_slots = run_slot + 1;  // from this slot on
 constexpr std::uint64_t volumes_max = slot_mask - volume_slots;
 
 std::uint64_t tag_of(std::uint64_t number, std::uint64_t slot) {
@@ -33,8 +38,12 @@ const Bytes whole_mark{0};
 const Bytes before_all{0};
 
 void fetch_batches(const Bytes& first, const Turn& turn) {
-    const Bytes last(crdt::key_of(crdt::Dot{}).size(), 0xff);
+    const Bytes last(crdt::dot_key_bytes, 0xff);
     turn.out.fetch(tag_of(index_number, 0), Table::batches, first, last);
+}
+
+void fetch_batch_range(std::uint64_t tag, const crdt::BatchRange& range, const Turn& turn) {
+    turn.out.fetch(tag, Table::batches, crdt::key_of(range.first), crdt::key_of(range.last));
 }
 
 WriteAction action_of(crdt::Verb verb) {
@@ -98,77 +107,117 @@ bool is_copy_of(const PastChange& change, std::string_view version) {
 
 HistoryService::HistoryService(const Cores& cores)
     : store_(cores.store),
+      level_(cores.level),
+      has_large_log_(cores.setup.history_bytes > limits::log_bytes),
       index_(cores.records.read(Table::history, whole_mark) ? Index::whole : Index::missing) {}
 
 void HistoryService::on(CallId call, const HistoryAsk& ask, const Turn& turn) {
-    waiting_.emplace_back(call, ask);
+    waiting_.push_back({call, ask, passes_begun_ + 1});
     begin_next(turn);
 }
 
 void HistoryService::on_call_ended(CallId call) {
-    std::erase_if(waiting_, [&](const auto& each) { return each.first == call; });
+    std::erase_if(waiting_, [&](const Waiting& each) { return each.call == call; });
     std::erase_if(reading_, [&](const auto& each) { return each.second.call == call; });
 }
 
 void HistoryService::on_tick(const Turn& turn) {
-    if (index_ != Index::missing) return;
-    index_ = Index::growing;
-    fetch_batches(before_all, turn);
+    if (index_ == Index::abandoned) return;
+    if (level_.current() >= level_15 && !has_large_log_) {
+        if (index_ == Index::whole) turn.out.erase(Table::history, whole_mark);  // I3
+        index_ = Index::abandoned;
+        store_.stop_indexing_history();
+        begin_next(turn);
+    } else if (index_ == Index::missing) {
+        index_ = Index::growing;
+        fetch_batches(before_all, turn);
+    }
 }
 
 bool HistoryService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
                                 const Turn& turn) {
     if (fetcher_of(tag) != Fetcher::history) return false;
     const std::uint64_t number = (tag - tag_base) >> slot_bits;
-    const std::uint64_t slot = tag & slot_mask;
     if (number == index_number) {
         grow_index(records, turn);
-    } else if (const auto found = reading_.find(number); found != reading_.end()) {
-        Reading& reading = found->second;
-        if (slot >= volume_slots) {
-            reading.take_places(records);
-            if (reading.volumes == 0) reading.fetch_batches(number, turn);
-        } else if (reading.slots[slot].has_piece) {
-            reading.take_piece(reading.slots[slot], records, store_);
-        } else {
-            reading.take_batch(reading.slots[slot], tag, records, turn);
-        }
-        if (reading.volumes + reading.batches == 0) {
-            turn.out.answer(reading.call, Ok{reading.page()});
-            reading_.erase(found);
-        }
+    } else if ((tag & slot_mask) == gap_slot) {
+        take_gap(number, records);
+        fetch_gaps(turn);
+    } else {
+        read_on(tag, records, turn);
     }
     begin_next(turn);
     return true;
 }
 
 void HistoryService::begin_next(const Turn& turn) {
-    while (index_ == Index::whole && !waiting_.empty() && reading_.size() < reading_max) {
-        auto [call, ask] = std::move(waiting_.front());
+    while (!waiting_.empty() && reading_.size() < reading_max) {
+        if (index_ != Index::whole && waiting_.front().pass > passes_done_) break;
+        begin_reading(std::move(waiting_.front()), turn);
         waiting_.pop_front();
-        const auto after = from_hex(ask.after.substr(0, ask.after.find(history_version_mark)));
-        if (!after) {
-            turn.out.answer(call, Failed{Error{ErrorCode::invalid, "invalid",
-                                               "after is not a valid history cursor",
-                                               "start again from the first page", Changed::no}});
-            continue;
-        }
-        const std::uint64_t number = ++last_number_;
-        const crdt::Volumes& volumes = store_.volumes();
-        Reading reading{call, std::move(ask), {}, 0, 0, false, volumes.since_ms()};
-        const std::uint64_t oldest = volumes.oldest();
-        for (std::uint64_t each = volumes.current() + 1; each > oldest; --each) {
-            if (reading.volumes == volumes_max) break;
-            turn.out.fetch(tag_of(number, volume_slots + reading.volumes++), Table::history,
-                           crdt::history_begin(each - 1, reading.ask.key, *after),
-                           crdt::history_end(each - 1, reading.ask.key));
-        }
-        reading_.emplace(number, std::move(reading));
     }
+    const bool is_pass_awaited = !waiting_.empty() && waiting_.front().pass > passes_begun_;
+    if (index_ != Index::abandoned || !is_pass_awaited || passes_done_ < passes_begun_) return;
+    ++passes_begun_;
+    filters_.drop_before(store_.volumes().oldest());
+    gaps_ = filters_.gaps();
+    fetch_gaps(turn);
 }
 
-// A journal of a version without an index gets one; new batches enter it by themselves meanwhile.
+// An abandoned index is read too, because only its records tell of the batches that an earlier
+// release has taken out of a volume.
+void HistoryService::begin_reading(Waiting waiting, const Turn& turn) {
+    const std::string& cursor = waiting.ask.after;
+    auto after = from_hex(cursor.substr(0, cursor.find(history_version_mark)));
+    if (!after) {
+        turn.out.answer(
+            waiting.call,
+            Failed{Error{ErrorCode::invalid, "invalid", "after is not a valid history cursor",
+                         "start again from the first page", Changed::no}});
+        return;
+    }
+    const std::uint64_t number = ++last_number_;
+    Reading reading{waiting.call, std::move(waiting.ask), std::move(*after)};
+    reading.runs = filters_.runs_with(reading.ask.key, crdt::time_in_tail(reading.after));
+    const crdt::Volumes& volumes = store_.volumes();
+    for (std::uint64_t each = volumes.current() + 1; each > volumes.oldest(); --each) {
+        if (reading.searches == volumes_max) break;
+        turn.out.fetch(tag_of(number, volume_slots + reading.searches++), Table::history,
+                       crdt::history_begin(each - 1, reading.ask.key, reading.after),
+                       crdt::history_end(each - 1, reading.ask.key));
+    }
+    reading.fetch_runs(number, turn);
+    reading_.emplace(number, std::move(reading));
+}
+
+void HistoryService::read_on(std::uint64_t tag, std::span<const FetchedRecord> records,
+                             const Turn& turn) {
+    const auto found = reading_.find((tag - tag_base) >> slot_bits);
+    if (found == reading_.end()) return;
+    auto& [number, reading] = *found;
+    const std::uint64_t slot = tag & slot_mask;
+    if (slot >= run_slot) {
+        if (slot == run_slot) {
+            reading.take_run(records);
+        } else {
+            reading.take_places(records);
+        }
+        if (--reading.searches == 0) reading.fetch_runs(number, turn);
+        if (reading.searches == 0) reading.fetch_batches(number, turn);
+    } else if (reading.slots[slot].has_piece) {
+        reading.take_piece(reading.slots[slot], records, store_);
+    } else {
+        reading.take_batch(reading.slots[slot], tag, records, turn);
+    }
+    if (reading.searches + reading.batches > 0) return;
+    turn.out.answer(reading.call, Ok{reading.page(store_.volumes().since_ms())});
+    reading_.erase(found);
+}
+
+// New batches enter the index by themselves meanwhile. The records go into the current volume,
+// because they must not be dropped before their batches.
 void HistoryService::grow_index(std::span<const FetchedRecord> batches, const Turn& turn) {
+    if (index_ == Index::abandoned) return;  // I3
     if (batches.empty()) {
         index_ = Index::whole;
         turn.out.persist(Table::history, whole_mark, ByteView(whole_mark));
@@ -176,7 +225,7 @@ void HistoryService::grow_index(std::span<const FetchedRecord> batches, const Tu
     }
     for (const FetchedRecord& record : batches) {
         if (const auto batch = crdt::stored_batch(record.value)) {
-            crdt::add_to_history(*batch, 0, turn.out);
+            crdt::add_to_history(*batch, store_.volumes().current(), turn.out);
         }
     }
     Bytes next = batches.back().key;
@@ -184,19 +233,75 @@ void HistoryService::grow_index(std::span<const FetchedRecord> batches, const Tu
     fetch_batches(next, turn);
 }
 
+void HistoryService::fetch_gaps(const Turn& turn) {
+    for (; !gaps_.empty() && fetched_.size() < ranges_max; gaps_.pop_back()) {
+        fetched_.emplace(++last_number_, gaps_.back());
+        fetch_batch_range(tag_of(last_number_, gap_slot), gaps_.back(), turn);
+    }
+    if (fetched_.empty()) passes_done_ = passes_begun_;
+}
+
+void HistoryService::take_gap(std::uint64_t number, std::span<const FetchedRecord> batches) {
+    const auto gap = fetched_.extract(number);
+    if (!gap) return;
+    crdt::BatchRange rest = gap.mapped();
+    std::optional<crdt::Dot> last;
+    for (const FetchedRecord& record : batches) {
+        const auto first = crdt::dot_of(record.key);
+        if (!first) continue;
+        filters_.add(*first, record.value, store_.volumes().current());
+        last = first;
+    }
+    if (!last) return;
+    rest.first = {last->origin, last->counter + 1};
+    // The pass stops at the origin's present head, or it would follow a busy writer for ever.
+    const auto head = store_.heads().find(last->origin);
+    if (head != store_.heads().end() && rest.last.origin != last->origin) {
+        gaps_.push_back({{last->origin, UINT64_MAX}, rest.last});
+        rest.last = {last->origin, head->second.counter};
+    }
+    if (rest.first <= rest.last) gaps_.push_back(rest);
+}
+
+std::size_t HistoryService::Reading::count() const {
+    return std::clamp<std::size_t>(ask.max, 1, page_max);
+}
+
+// One place beyond the page shows that there are more.
+void HistoryService::Reading::add_place(const crdt::Place& place) {
+    Bytes tail = crdt::tail_of(place);
+    if (tail <= after) return;
+    places.emplace(std::move(tail), place);
+    if (places.size() > count() + 1) places.erase(std::prev(places.end()));
+}
+
 void HistoryService::Reading::take_places(std::span<const FetchedRecord> records) {
-    --volumes;
     for (const FetchedRecord& record : records.first(std::min(page_max + 1, records.size()))) {
-        const auto place = crdt::place_of(record.key, record.value);
-        if (place) places.emplace(copy_of(crdt::tail_of(record.key)), *place);
+        if (const auto place = crdt::place_of(record.key, record.value)) add_place(*place);
+    }
+}
+
+void HistoryService::Reading::take_run(std::span<const FetchedRecord> records) {
+    for (const FetchedRecord& record : records) {
+        for (const crdt::Place& each : crdt::places_in_batch(record.value, ask.key))
+            add_place(each);
+    }
+}
+
+// It fetches no run that is older than all places of a full page.
+void HistoryService::Reading::fetch_runs(std::uint64_t number, const Turn& turn) {
+    const HybridTime oldest = places.size() > count() ? places.rbegin()->second.time : HybridTime{};
+    for (std::size_t i = 0; i < ranges_max && !runs.empty() && runs.back().newest >= oldest; ++i) {
+        fetch_batch_range(tag_of(number, run_slot), runs.back().batches, turn);
+        runs.pop_back();
+        ++searches;
     }
 }
 
 void HistoryService::Reading::fetch_batches(std::uint64_t number, const Turn& turn) {
-    const std::size_t count = std::clamp<std::size_t>(ask.max, 1, page_max);
-    more = places.size() > count;
+    more = places.size() > count();
     for (const auto& [tail, place] : places) {
-        if (slots.size() == count) break;
+        if (slots.size() == count()) break;
         const Bytes batch = place.batch_key();
         turn.out.fetch(tag_of(number, slots.size()), Table::batches, batch, batch);
         slots.push_back({place, to_hex(tail), {}, 0});
@@ -243,7 +348,7 @@ void HistoryService::Reading::take_piece(Slot& slot, std::span<const FetchedReco
 }
 
 // Several nodes can replicate one version of a strict key. A page lists the oldest of its copies.
-HistoryPage HistoryService::Reading::page() const {
+HistoryPage HistoryService::Reading::page(std::uint64_t since_ms) const {
     const std::string listed_before = ask.after.substr(ask.after.find(history_version_mark) + 1);
     HistoryPage page;
     page.more = more;

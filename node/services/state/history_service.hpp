@@ -1,17 +1,24 @@
 // Serves the history of a key out of the stored batches, a page at a time.
 //
-//   ask ──> waiting ──records of the key──> places ──their batches, all at once──> page
+//   ask ──> waiting ──records of the key, or runs of batches──> places ──their batches──> page
 //
-//   a journal without the index ──its batches, range after range──> index ──> asks are read
+// The places come from one of two sources:
+//   - The stored index (crdt/history.hpp) costs a record for each change. A node keeps it below
+//     level 15, because an earlier release needs it after a rollback, and for a log above the
+//     default size, whose filters would take too long to build. A missing index is grown.
+//   - Filters in memory (crdt/batch_filters.hpp) cost a write nothing. Before a page is read, a
+//     pass adds the batches that have arrived since the last one.
 //
 // Invariants:
 //   I1  Every ask is answered once, in the end.
 //   I2  A turn handles what one fetch brings, and at most limits of those below run.
+//   I3  If the journal has the mark of a whole index, every stored batch is in the index.
 //
 // Not thread safe.
 #pragma once
 
 #include "base/records.hpp"
+#include "crdt/batch_filters.hpp"
 #include "crdt/history.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/inputs.hpp"
@@ -35,13 +42,14 @@ public:
 
     static constexpr std::size_t page_max = 32;    // changes, each with a batch to fetch
     static constexpr std::size_t reading_max = 4;  // pages at a time; more wait
+    static constexpr std::size_t ranges_max = 8;   // that a pass or a page fetches at a time
 
     explicit HistoryService(const Cores& cores);
 
     void on(CallId call, const HistoryAsk& ask, const Turn& turn);
     void on_call_ended(CallId call) override;
 
-    // Makes the index if the journal has none.
+    // Grows the stored index if the journal needs and lacks it, or abandons it.
     void on_tick(const Turn& turn) override;
 
     // False when the tag is not of this service.
@@ -49,7 +57,13 @@ public:
                     const Turn& turn) override;
 
 private:
-    enum class Index : std::uint8_t { missing, growing, whole };
+    enum class Index : std::uint8_t { missing, growing, whole, abandoned };
+
+    struct Waiting {
+        CallId call;
+        HistoryAsk ask;
+        std::uint64_t pass = 0;  // the first one that begins after the ask
+    };
 
     struct Slot {
         crdt::Place place;
@@ -62,28 +76,44 @@ private:
     struct Reading {
         CallId call;
         HistoryAsk ask;
-        std::vector<Slot> slots;
-        std::size_t volumes = 0;  // awaited
-        std::size_t batches = 0;  // awaited, and pieces
+        Bytes after;  // the tail of the cursor
+        std::vector<Slot> slots = {};
+        std::size_t searches = 0;  // awaited: ranges of the index, and runs
+        std::size_t batches = 0;   // awaited, and pieces
         bool more = false;
-        std::uint64_t since_ms = 0;                // older changes are not stored
         std::map<Bytes, crdt::Place> places = {};  // by the tail of the record: newest first
+        std::vector<crdt::BatchFilters::Candidate> runs = {};  // not fetched yet, the newest last
 
+        [[nodiscard]] std::size_t count() const;
+        void add_place(const crdt::Place& place);
         void take_places(std::span<const FetchedRecord> records);
+        void take_run(std::span<const FetchedRecord> records);
+        void fetch_runs(std::uint64_t number, const Turn& turn);
         void fetch_batches(std::uint64_t number, const Turn& turn);
         void take_batch(Slot& slot, std::uint64_t tag, std::span<const FetchedRecord> records,
                         const Turn& turn);
         void take_piece(Slot& slot, std::span<const FetchedRecord> records,
                         const crdt::Store& store);
-        [[nodiscard]] HistoryPage page() const;
+        [[nodiscard]] HistoryPage page(std::uint64_t since_ms) const;
     };
 
     void begin_next(const Turn& turn);
+    void begin_reading(Waiting waiting, const Turn& turn);
+    void read_on(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
     void grow_index(std::span<const FetchedRecord> batches, const Turn& turn);
+    void fetch_gaps(const Turn& turn);
+    void take_gap(std::uint64_t number, std::span<const FetchedRecord> batches);
 
-    const crdt::Store& store_;
+    crdt::Store& store_;
+    const MeshLevel& level_;
+    bool has_large_log_;
     Index index_;
-    std::deque<std::pair<CallId, HistoryAsk>> waiting_;
+    crdt::BatchFilters filters_;
+    std::vector<crdt::BatchRange> gaps_;                 // that the pass has yet to fetch
+    std::map<std::uint64_t, crdt::BatchRange> fetched_;  // gaps that it awaits, by number
+    std::uint64_t passes_begun_ = 0;
+    std::uint64_t passes_done_ = 0;
+    std::deque<Waiting> waiting_;
     std::map<std::uint64_t, Reading> reading_;  // by number
     std::uint64_t last_number_ = 0;
 };
