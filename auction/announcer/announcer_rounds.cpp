@@ -18,6 +18,15 @@ constexpr std::size_t invited_first = 2;
 constexpr std::size_t runners_up_kept = 3;
 constexpr std::size_t widened_at_once = 2;
 
+// Where this many nodes have a skill, an idle coordinator calls only itself, because no bid can be
+// lower than its own. A smaller mesh gains nothing under load, so equal nodes share the work there.
+constexpr std::size_t able_for_own_round = 5;
+
+bool may_call_only_itself(const Work& work, const Digests& digests) {
+    return work.intent != Intent::resume && work.empty_rounds == 0 && !work.excluded &&
+           digests.able_count(work.record.spec.skill) >= able_for_own_round;
+}
+
 std::size_t invited_after(std::size_t empty_rounds) {
     std::size_t count = invited_first;
     for (std::size_t i = 0; i < empty_rounds && count < limits::bids_per_auction; ++i) count *= 4;
@@ -100,6 +109,13 @@ void Announcer::try_round(Work& work, Busy busy, Moment now, Effects& out) {
 }
 
 std::vector<NodeId> Announcer::choose(const Work& work, Busy busy) {
+    // This node only looks idle while the call of an open round is on the way to it.
+    const bool has_open_round =
+        std::ranges::any_of(collecting_, [](const auto& each) { return each.second > 0; });
+    if (!has_open_round && may_call_only_itself(work, shared_.digests)) {
+        auto own = shared_.digests.candidates(work.record.spec.skill, 1, Busy::left_out, rng_);
+        if (!own.empty()) return own;
+    }
     const std::size_t count =
         busy == Busy::included ? limits::bids_per_auction : invited_after(work.empty_rounds);
     auto nodes = shared_.digests.candidates(work.record.spec.skill, count, busy, rng_);
@@ -246,7 +262,19 @@ Verdict Announcer::on_refuse(const NodeId& from, const Refuse& message, Moment n
     if (work->round->on_refuse(from, message, now.boot_time) != BidVerdict::taken) {
         return Verdict::not_invited;
     }
-    if (work->round->is_closed(now.boot_time)) decide(*work, now, out);
+    if (!work->round->is_closed(now.boot_time)) return Verdict::done;
+    // An idle coordinator may refuse work, as when its disk is low. That must not delay its tasks.
+    const bool calls_others =
+        from == shared_.members.self() && work->round->ranking().empty() &&
+        !work->round->found_only_busy() && may_call_only_itself(*work, shared_.digests) &&
+        shared_.digests.free_workers(work->record.spec.skill) > message.free.count;
+    if (calls_others) {
+        close_round(*work);
+        work->excluded = from;
+        open(*work, now, out);
+    } else {
+        decide(*work, now, out);
+    }
     return Verdict::done;
 }
 

@@ -327,6 +327,16 @@ bool Digests::is_passed_over(const NodeId& node, const std::string& skill) const
 
 std::vector<NodeId> Digests::candidates(const std::string& skill, std::size_t count, Busy busy,
                                         Rng& rng) const {
+    // A single free candidate has no rival, so it must be known to make the lowest possible bid.
+    // Only this node's own counts are that exact: it is the one if all its workers are free.
+    if (count == 1 && busy == Busy::left_out) {
+        const NodeId& self = members_.self();
+        const auto is_free = [&](const auto& each) {
+            return free_at(self, each.second) == each.second.total;
+        };
+        const bool is_idle = std::ranges::all_of(known_.at(self).skills, is_free);
+        return is_idle && is_able(self, skill) ? std::vector{self} : std::vector<NodeId>();
+    }
     std::vector<std::pair<std::uint32_t, NodeId>> able;
     for (const auto& [node, known] : known_) {
         const SkillCount* found = count_of(node, skill);

@@ -105,20 +105,56 @@ void Marks::on_tick(const SigningKey& key, std::span<const NodeId> linked, Momen
                     Effects& out) {
     due_ = due_ || std::ranges::any_of(
                        out.stored(), [&](const Stored& stored) { return is_memory(stored, out); });
-    if (!due_ || (marked_ && now.boot_time - *marked_ < limits::mark_period)) return;
+    if (due_ && (!marked_ || now.boot_time - *marked_ >= limits::mark_period)) {
+        make_mark(key, linked, now.boot_time, out);
+    }
+    if (delayed_until_) send_delayed(linked, now.boot_time, out);
+}
+
+void Marks::make_mark(const SigningKey& key, std::span<const NodeId> linked, BootTime now,
+                      Effects& out) {
     due_ = false;
-    marked_ = now.boot_time;
+    marked_ = now;
     std::array<std::uint8_t, 8> bytes{};
     store_u64(bytes, ++number_);
     out.persist(Table::meta, view_of(mark_key), ByteView(bytes));  // I1
-    Mark mark{journal_, boot_, number_, {}};
-    mark.signature = key.sign(Mark::domain, mark.signed_bytes());
-    for (const NodeId& peer : linked) out.send(peer, mark);
+    newest_ = {journal_, boot_, number_, {}};
+    newest_.signature = key.sign(Mark::domain, newest_.signed_bytes());
+    for (const NodeId& peer : linked) {
+        const bool waits = is_awaited_ && !is_awaited_(peer);
+        if (!waits) {
+            out.send(peer, newest_);
+            delayed_.erase(peer);
+        } else if (delayed_.try_emplace(peer, now + mark_wait_max).second) {
+            delayed_until_ = earlier(delayed_until_, now + mark_wait_max);
+        }
+    }
+}
+
+// I5. A mark waits for the disk, so only a frame that does the same can share its message.
+void Marks::send_delayed(std::span<const NodeId> linked, BootTime now, Effects& out) {
+    const std::size_t frames = out.outgoing().size();
+    for (std::size_t i = 0; i < frames; ++i) {
+        const Outgoing frame = out.outgoing()[i];
+        if (frame.gate == Gate::durable && delayed_.erase(frame.to) > 0)
+            out.send(frame.to, newest_);
+    }
+    if (out.outgoing().size() == frames && now < *delayed_until_) return;
+    delayed_until_.reset();
+    std::erase_if(delayed_, [&](const auto& each) {
+        const auto& [peer, until] = each;
+        if (now < until) {
+            delayed_until_ = earlier(delayed_until_, until);
+            return false;
+        }
+        if (std::ranges::binary_search(linked, peer)) out.send(peer, newest_);
+        return true;
+    });
 }
 
 std::optional<BootTime> Marks::next_deadline() const {
-    std::optional<BootTime> next;
-    if (!vouched_for_) next = began_ + limits::recalled_within;
+    std::optional<BootTime> next = delayed_until_;
+    if (!vouched_for_) next = earlier(next, began_ + limits::recalled_within);
     if (due_ && marked_) next = earlier(next, *marked_ + limits::mark_period);
     return next;
 }

@@ -16,6 +16,9 @@
 //   I3  Until it is vouched for, nothing that a vote or a grant rests on is asked of this node.
 //   I4  A node that grants much tells a mark every limits::mark_period, one that grants nothing
 //       tells none.
+//   I5  The peers whose responses a start awaits get every mark at once. Any other linked peer gets
+//       the newest one with the next frame that waits for the disk, or after mark_wait_max. A mark
+//       to each of them in every period would make the traffic of a busy mesh quadratic.
 //
 // A mark that no present peer heard of cannot be told.  Not thread safe.
 #pragma once
@@ -27,12 +30,15 @@
 #include "base/records.hpp"
 #include "node/links/messages.hpp"
 
+#include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
 #include <span>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace starling::node {
@@ -40,12 +46,19 @@ namespace starling::node {
 // In Table::meta; the rest of it stands in runtime/identity/identity.hpp.
 inline constexpr std::string_view journal_id_key = "journal";
 
+inline constexpr Duration mark_wait_max = std::chrono::seconds{2};  // I5
+
 // Kinds whose answers rest on what was voted or granted before.
 [[nodiscard]] bool asks_for_memory(Kind kind);
 
 class Marks {
 public:
     Marks(const JournalId& journal, Boot boot, const RecordSource& records, Moment now);
+
+    // I5. Until this is set, every peer counts as awaited.
+    void set_awaited(std::function<bool(const NodeId&)> is_awaited) {
+        is_awaited_ = std::move(is_awaited);
+    }
 
     // Whether `peer`'s memory proves that the disk was put back.
     [[nodiscard]] bool on_recalled(const NodeId& peer, const Recalled& recalled, const NodeId& self,
@@ -76,7 +89,7 @@ public:
     // From now on the records are of another journal, which this turn writes.
     [[nodiscard]] JournalId replace_journal(Effects& out);
 
-    // At the end of a turn: `out` has its records.
+    // At the end of a turn: `out` has its records and frames. `linked` is in ascending order.
     void on_tick(const SigningKey& key, std::span<const NodeId> linked, Moment now, Effects& out);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
@@ -90,6 +103,9 @@ private:
     };
 
     void load(ByteView key, ByteView value);
+    void make_mark(const SigningKey& key, std::span<const NodeId> linked, BootTime now,
+                   Effects& out);
+    void send_delayed(std::span<const NodeId> linked, BootTime now, Effects& out);
 
     JournalId journal_;
     Boot boot_;
@@ -103,6 +119,11 @@ private:
     std::set<NodeId> told_;           // who recalled in this boot
     std::map<NodeId, Kept> kept_;     // of others
     Decoder decoder_;
+
+    std::function<bool(const NodeId&)> is_awaited_;
+    Mark newest_;
+    std::map<NodeId, BootTime> delayed_;     // peers that lack `newest_`, and when it must leave
+    std::optional<BootTime> delayed_until_;  // the earliest of these times
 };
 
 }  // namespace starling::node

@@ -89,5 +89,6 @@ starling_test(node_test PROGRAM node_test SOURCES
 starling_test(node_transactions PROGRAM node_test
   SOURCES task_output_test.cpp transactions_test.cpp)
 starling_test(node_allocation PROGRAM node_test SOURCES allocation_test.cpp)
+starling_test(node_task_frames PROGRAM node_test SOURCES task_frames_test.cpp)
 starling_script_test(transaction_model LABELS unit
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/transaction_model_test.py)

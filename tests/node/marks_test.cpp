@@ -227,6 +227,44 @@ TEST_CASE("a mark follows what was kept of votes and grants, one in a period", "
     CHECK(marks_after(Table::meta, 1s) == 0);
 }
 
+TEST_CASE("a peer that no start awaits gets its mark with a promise, or else after a wait",
+          "[node][marks]") {
+    One one;
+    one.marks->look(true, one.now);
+    one.marks->set_awaited([](const NodeId&) { return false; });
+    std::vector<NodeId> linked{one.peer};
+    Effects out;
+    const auto marks_after = [&](Duration after) {
+        one.now.boot_time += after;
+        const std::size_t before = out.outgoing().size();
+        one.marks->on_tick(one.key, linked, one.now, out);
+        const std::size_t sent = out.outgoing().size() - before;
+        out.clear();
+        return sent;
+    };
+    const BootTime until = one.now.boot_time + mark_wait_max;
+    for (const Duration after : {Duration{0}, limits::mark_period}) {
+        out.persist(Table::tasks, view_of("key"), view_of("value"));
+        CHECK(marks_after(after) == 0);
+        CHECK(one.marks->next_deadline() == until);
+    }
+    SECTION("with a promise") {
+        out.send_encoded(one.peer, Kind::cfp, {});
+        CHECK(marks_after(1ms) == 0);
+        out.send_encoded(one.peer, Kind::recorded, {});
+        out.send_encoded(one.peer, Kind::stored_result, {});
+        CHECK(marks_after(1ms) == 1);
+    }
+    SECTION("alone") {
+        CHECK(marks_after(mark_wait_max - limits::mark_period) == 1);
+    }
+    SECTION("but is not dialled for it") {
+        linked.clear();
+        CHECK(marks_after(mark_wait_max) == 0);
+    }
+    CHECK_FALSE(one.marks->next_deadline());
+}
+
 TEST_CASE("of a peer the highest mark of its newest journal is remembered", "[node][marks]") {
     One one;
     Effects out;

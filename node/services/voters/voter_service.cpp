@@ -6,6 +6,7 @@
 #include "node/kit/inputs.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/kit/voting.hpp"
+#include "node/links/rollback_marks.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "quorum/quorum.hpp"
 
@@ -50,6 +51,11 @@ VoterService::VoterService(const Cores& cores)
       compared_(began_) {
     if (quorum_.registers().own_memory() != nullptr && !auctions_.members().votes())
         report_at_ = began_;
+    // A start awaits these peers before the node votes (node/core/rollback_vouching.cpp).
+    cores.marks.set_awaited([this](const NodeId& peer) {
+        return std::ranges::count(gossip_.neighbours(), peer) > 0 ||
+               std::ranges::count(quorum_.registers().voter_nodes(), peer) > 0;
+    });
 }
 
 // Before seats are removed, each voter copies what only the vacated one may have shared with it.
