@@ -90,7 +90,7 @@ Verdict Announcer::on_granted(const NodeId& from, const GrantAnswer& message, Mo
         return Verdict::done;
     }
     if (work->stage == Stage::writing) return Verdict::too_late;
-    // Whoever held a rival holds it no more.
+    // A replica that grants this record has dropped any rival record of the key.
     if (message.verdict == GrantVerdict::granted) work->proposer.forget_rival(from);
     return on_grant_verdict(*work, from, message, now, out);
 }
