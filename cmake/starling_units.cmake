@@ -112,7 +112,7 @@ starling_unit(auction announcing WARM
 starling_unit(auction rest WARM .)
 
 starling_unit(node queues HOT services/groups/records/checkpoints
-  "services/groups/delivery/(slot_queue|group_(feed|partition|deliveries|share\\.))")
+  "services/groups/delivery/(slot_queue|subject_|group_(feed|partition|deliveries|share\\.))")
 # The next unit is the only one of node/core that includes services. It is compiled again after an
 # edit of their headers, so the tables of requests and frames are in another one.
 starling_unit(node core WARM "core/(core|rollback|(member|decision|write|task|token)_requests)")

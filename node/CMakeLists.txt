@@ -160,6 +160,8 @@ target_sources(starling_node PRIVATE
   services/groups/delivery/group_steps.cpp
   services/groups/delivery/group_timeouts.cpp
   services/groups/delivery/slot_queue.cpp
+  services/groups/delivery/slot_queue_checkpoints.cpp
+  services/groups/delivery/subject_hashes.cpp
   services/groups/group_service.cpp
   services/groups/mail/mail.cpp
   services/groups/mail/mail_commits.cpp

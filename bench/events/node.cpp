@@ -8,7 +8,7 @@
 //     pace TYPE EVENTS PER_SECOND     publishes evenly, whatever is answered
 //     hear TYPE EVENTS                says {} once it listens, then how long they took to come
 //     serve GROUP TYPE MEMBERS BATCH DIES_AFTER, from the first event on
-//                                     says {} once all are members, then which events were handled;
+//                                     says {} once all have asked, then which events were handled;
 //                                     any line ends it, and it says {}.  It kills itself with so
 //                                     many events done and others in hand; 0: it does not.
 //
@@ -26,7 +26,6 @@
 #include <sstream>
 #include <string>
 #include <thread>
-#include <tuple>
 #include <vector>
 
 namespace {
@@ -142,30 +141,23 @@ void hear(Node& node, std::istream& words) {
 
 // The members of a group in this program.
 struct Members {
-    Node& node;
     std::uint64_t dies_after = 0;
-    std::size_t joined = 0;
     std::uint64_t done = 0;
     std::int64_t longest = 0;
     std::vector<std::uint64_t> handled{};  // and not told yet
 
-    void take(const starling::Result<starling::GroupWork>& work) {
-        if (!work) fail(work.error());
-        if (work->id.empty()) {
-            ++joined;
-            return;
-        }
-        for (const starling::CloudEvent& event : work->events) {
+    starling::WorkReport take(const starling::GroupWork& work) {
+        for (const starling::CloudEvent& event : work.events) {
             const Told told = told_by(event);
             longest = std::max(longest, now() - told.published);
             handled.push_back(told.number);
         }
-        done += work->events.size();
+        done += work.events.size();
         if (dies_after > 0 && done > dies_after) {
             tell();
             std::raise(SIGKILL);
         }
-        std::ignore = node.report({.id = work->id, .end = starling::WorkEnd::done});
+        return {.end = starling::WorkEnd::done};
     }
 
     void tell() {
@@ -190,15 +182,16 @@ void serve(Node& node, std::istream& words) {
     starling::GroupOptions options;
     options.since_ms = 1;
     std::size_t count = 0;
-    Members members{.node = node};
+    Members members;
     words >> options.group >> options.type >> count >> options.batch >> members.dies_after;
     std::vector<starling::Watch> watches;
     for (std::size_t i = 0; i < count; ++i) {
-        auto watch = node.serve_group(options, [&](const auto& work) { members.take(work); });
+        auto watch = node.on(
+            options, [&](const auto& work) { return members.take(work); }, fail);
         if (!watch) fail(watch.error());
         watches.push_back(std::move(*watch));
     }
-    while (members.joined < count) node.poll(1s);
+    if (const auto status = node.status().wait(); !status) fail(status.error());
     std::cout << "{}" << std::endl;
     while (!is_told_more()) {
         if (node.poll(0ms) > 0 && members.handled.size() < 1000) continue;

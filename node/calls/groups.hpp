@@ -40,11 +40,14 @@ struct GroupServeAsk {
     using Answer = GroupWork;
 
     GroupOptions options;
+    // The consumer runs at most `slots` deliveries at a time, and starts them in the order of their
+    // arrival. The node may then send it more (delivery/group_prefetch.hpp).
+    bool prefetch = false;
 
     Footprint footprint() const {
         return {Target::none(), Growth::steady, Actor::server(options.agent)};
     }
-    STARLING_FIELDS(options)
+    STARLING_FIELDS_LATER((options), prefetch)
 };
 
 struct GroupReportAsk {
@@ -52,12 +55,13 @@ struct GroupReportAsk {
     using Answer = WorkReported;
 
     WorkReport report;
+    bool is_unstarted = false;  // with WorkEnd::released: no handler has seen the events
 
     Footprint footprint() const {
         const bool fails = report.end == WorkEnd::failed || report.end == WorkEnd::reject;
         return {Target::none(), Growth::steady, Actor::of_delivery(report.id, fails)};
     }
-    STARLING_FIELDS(report)
+    STARLING_FIELDS_LATER((report), is_unstarted)
 };
 
 struct GroupDrainAsk {
@@ -162,6 +166,10 @@ struct DeadEventsAsk {
 
     STARLING_FIELDS(after)
 };
+
+// The requests with the fields that only Starling's own clients set. Defined in node/client.
+[[nodiscard]] calls::Stream<GroupWork> stream_for(const GroupServeAsk& ask);
+[[nodiscard]] calls::Request<WorkReported> request_for(const GroupReportAsk& ask);
 
 // Of an event that was published, and that these groups have not handled in time.
 [[nodiscard]] inline Error not_seen(const std::string& id, const std::vector<std::string>& groups) {

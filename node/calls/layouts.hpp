@@ -20,7 +20,7 @@ namespace starling::node {
 inline constexpr auto call_layouts = std::to_array<std::string_view>({
     "0d7d1191173e3c60",  // defe4e27
     "04fcaeed4394f750",  // 9372c7f2
-    "34f33dd3a019c6b3",  // unreleased
+    "1dea576be75cf454",  // unreleased
 });
 
 }  // namespace starling::node

@@ -2,14 +2,26 @@
 #include "node/calls/groups.hpp"
 #include "node/client/questions.hpp"
 
+namespace starling::node {
+
+calls::Stream<GroupWork> stream_for(const GroupServeAsk& ask) {
+    return detail::as_stream(detail::request_of(ask));
+}
+
+calls::Request<WorkReported> request_for(const GroupReportAsk& ask) {
+    return detail::request_of(ask);
+}
+
+}  // namespace starling::node
+
 namespace starling::calls {
 
 Stream<GroupWork> serve_group(const GroupOptions& options) {
-    return detail::as_stream(detail::request_of(node::GroupServeAsk{options}));
+    return node::stream_for(node::GroupServeAsk{options});
 }
 
 Request<WorkReported> report(const WorkReport& report) {
-    return detail::request_of(node::GroupReportAsk{report});
+    return node::request_for(node::GroupReportAsk{report});
 }
 
 Request<GroupChanged> drain_consumer(const std::string& consumer, const std::string& group) {

@@ -9,9 +9,10 @@ reports what happened.
 
 from __future__ import annotations
 
+import asyncio
 import math
 from collections.abc import Callable
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
 from typing import Any, Unpack, overload
 
@@ -20,7 +21,7 @@ from .client.spellings import released
 from .durations import Duration, in_seconds
 from .errors import Error, Invalid, error_of
 from .events import Event, Since, Subscriber, moment
-from .named_errors import ScopeMissing
+from .named_errors import QueryMalformed, ScopeMissing
 from .records import Document, seconds
 from .tracing import follow
 from .transport.local_node import log
@@ -28,6 +29,7 @@ from .transport.session import Session
 from .transport.wire import path_of, query_of
 from .workers.handlers import SLOTS_MAX, Handler, check_handler
 from .workers.inputs import check_batch, decoding
+from .workers.prefetch import JointAcks, Prefetched
 from .workers.runs import CLOSED, Outcome, Run, reason_of
 from .workers.serving import PASSING, Serving
 from .workers.supervisor import Registration, Supervisor
@@ -95,16 +97,38 @@ class Consumer(Serving):
         self._report_path = path_of("groups", group, "report")
         self._consumer = ""  # the node's id of this stream
         self._deliveries: dict[str, Run] = {}
+        self._prefetches = not options["limit_ms"]  # a timeout would run while a delivery waits
+        self._prefetched: Prefetched | None = None  # of the open stream
+        self._acks = JointAcks(self._slots, lambda ids: self._report_all(ids, end="done"))
+        self._returns: set[asyncio.Task[None]] = set()
 
     async def _read(self) -> None:
-        async with aclosing(self._node.events(self._path)) as stream:
+        try:
+            if self._prefetches:
+                with suppress(QueryMalformed):  # an older node does not know that field
+                    await self._read_events(self._path + "&prefetch=true")
+            self._prefetches = False
+            await self._read_events(self._path)
+        finally:
+            self._forget_prefetched()
+
+    async def _read_events(self, path: str) -> None:
+        async with aclosing(self._node.events(path, self._forget_prefetched)) as stream:
             async for name, document in stream:
-                if name == "work":
+                if name == "work" and self._prefetched and not self._is_draining:
+                    self._prefetched.take(document)
+                elif name == "work" and self._prefetched:
+                    self._give_back([document["id"]])
+                elif name == "work":
                     self._take(document)
                 elif name == "stop" and document["id"] in self._deliveries:
                     why = "timeout" if document.get("timed_out") else "lost"
                     self._stop(self._deliveries[document["id"]], why)
+                elif name == "stop" and self._prefetched:
+                    self._prefetched.stop(document["id"])
                 elif name == "member":
+                    if self._prefetches:
+                        self._prefetched = Prefetched(self._slots, self._take, self._give_back)
                     self._consumer = document.get("consumer") or ""
                     self._on_opened()
                 elif name == "error":
@@ -123,6 +147,32 @@ class Consumer(Serving):
     async def _announce_stop(self) -> None:
         path = path_of("groups", self._group, "drain")
         await self._node.call("POST", path, {"consumer": self._consumer}, safe=True)
+        if self._prefetched and (ids := self._prefetched.clear()):
+            self._give_back(ids)
+        if self._returns:
+            await asyncio.wait(self._returns)
+
+    def _forget_prefetched(self) -> None:
+        """The node takes back the deliveries of a stream that has ended."""
+        if self._prefetched:
+            self._prefetched.clear()
+        self._prefetched = None
+
+    def _give_back(self, ids: list[str]) -> None:
+        async def release() -> None:
+            try:
+                await self._report_all(ids, end="released", started=False)
+            except Error as error:
+                if not self._is_closing:
+                    log.error("%s: cannot return prefetched events: %s", self.name, error)
+
+        task = self._loop.create_task(release())
+        self._returns.add(task)
+        task.add_done_callback(self._returns.discard)
+
+    async def _report_all(self, ids: list[str], **fields: object) -> None:
+        also = {"also": ids[1:]} if len(ids) > 1 else {}
+        await self._post(self._report_path, {"id": ids[0], **fields, **also})
 
     def _take(self, work: Document) -> None:
         if self._is_closing:
@@ -133,14 +183,19 @@ class Consumer(Serving):
         subjects = {each.subject or is_ordered or (each.source, each.id) for each in events}
         run = Run(f"event {events[0].id}", events, tuple((self._group, each) for each in subjects))
         self._deliveries[work["id"]] = run
-        self._begin(run, self._do(run, work))
+        self._begin(run, self._do(run, work, self._prefetched))
 
-    async def _do(self, run: Run, work: Document) -> None:
+    async def _do(self, run: Run, work: Document, prefetched: Prefetched | None) -> None:
         id, first = work["id"], run.item[0].document
         follow({**first, "traceparent": work.get("traceparent") or first.get("traceparent")})
         try:
             fields = await self._handle(run, run.item)
-            if run.stopped != CLOSED:  # else the node releases the events when the stream ends
+            if prefetched and not self._is_draining:
+                prefetched.on_handler_ended()
+            if run.stopped == CLOSED:  # the node releases the events when the stream ends
+                return
+            is_plain = prefetched is not None and fields == {"end": "done"}
+            if not (is_plain and await self._acks.send(id)):
                 await self._report({"id": id, **fields})
         except Error as error:
             log.error("%s: the outcome of %s: %s", self.name, run.id, error)
@@ -150,7 +205,7 @@ class Consumer(Serving):
 
     async def _handle(self, run: Run, events: list[Event]) -> Document:
         if self._is_draining:  # it was delivered before the node knew
-            return {"end": "released"}
+            return {"end": "released"} | ({"started": False} if self._prefetches else {})
         if self._options["limit_ms"] and self._take_slot(run) is not None:
             return {"end": "retry", "after_ms": BUSY_MS}  # waiting here would use up its timeout
         sets: dict[str, Any] = {}

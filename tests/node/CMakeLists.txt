@@ -84,6 +84,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   upgrade_test.cpp
   votes_test.cpp
   large_mesh_test.cpp
+  group_prefetch_test.cpp
   wrong_clocks_test.cpp)
 
 starling_test(node_transactions PROGRAM node_test

@@ -42,11 +42,11 @@ struct Mesh : Village {
         REQUIRE(ask<Written>(index, WriteAsk{{WriteStep::publish(event)}}));
     }
 
-    Program join(std::size_t index, GroupOptions options = {}) {
+    Program join(std::size_t index, GroupOptions options = {}, bool prefetch = false) {
         if (options.group.empty()) options.group = "team";
         if (options.type.empty()) options.type = "raw";
         if (options.out.empty()) options.out = "cooked";
-        Program program{index, call(index, GroupServeAsk{options})};
+        Program program{index, call(index, GroupServeAsk{options, prefetch})};
         REQUIRE(run_until([&] {
             hear(program);
             return program.is_member;

@@ -2,6 +2,7 @@
 #include "node/services/groups/delivery/slot_queue.hpp"
 
 #include "base/rng.hpp"
+#include "node/services/groups/records/checkpoints.hpp"
 #include "tests/support/checks.hpp"
 
 #include <catch2/catch.hpp>
@@ -218,6 +219,58 @@ TEST_CASE("a full queue looks at the rest later", "[node][groups]") {
     for (std::uint64_t i = 1; i <= all; ++i) queue.look(event_at(i, key_of(i), i), i <= early);
     CHECK(queue.size() == all - early);
     CHECK_THAT(broken_in(queue), Catch::Equals(""));
+}
+
+// A queue with random events of three writers, and all that it must know about them.
+struct FullWalk {
+    explicit FullWalk(std::uint64_t seed) : rng(seed, 0) {
+        for (std::uint64_t i = 1; i <= 600; ++i) {
+            const QueueKey key{HybridTime::of(published_ms + i, 0), {1 + rng.below(3), Boot{1}, i}};
+            const QueuedEvent event = event_at(i, key, 1 + rng.below(30));
+            queue.look(event, false);
+            open[key.place] = event;
+            seen[{key.place.node, key.place.boot}] = key.place;
+        }
+    }
+
+    // Finishes most of a batch. Returns the checkpoint that a walk over all events gives.
+    Checkpoint work(const Checkpoint& before, BootTime time) {
+        Checkpoint next = before;
+        for (const QueueKey& key : queue.take(1 + rng.below(40), before, time)) {
+            if (rng.chance(1, 10)) {
+                queue.put_back(key, time + 5s);
+                continue;
+            }
+            queue.mark(key, State::finished);
+            next.finish(key.place, open.extract(key.place).mapped().subject);
+        }
+        std::vector<SubjectPlace> unfinished;
+        for (const auto& [place, event] : open) unfinished.push_back({place, event.subject});
+        raise_floors(next, seen, unfinished, SlotQueue::held_max);
+        drop_covered(next);
+        return next;
+    }
+
+    Rng rng;
+    SlotQueue queue;
+    std::map<Floor, QueuedEvent> open;
+    LastOfOrigins seen;
+};
+
+TEST_CASE("a commit that walks only the front of the queue equals one that walks all of it",
+          "[node][groups]") {
+    FullWalk all(GENERATE(range(std::uint64_t{1}, std::uint64_t{11})));
+    Checkpoint checkpoint;
+    for (BootTime time = now; !all.open.empty(); time += 1s) {
+        const Checkpoint wanted = all.work(checkpoint, time);
+        checkpoint = all.queue.after(checkpoint, true);
+        REQUIRE(encoded(checkpoint) == encoded(wanted));
+        for (const QueueKey& key : all.queue.named_by(checkpoint)) {
+            if (!all.open.contains(key.place)) all.queue.drop(key);
+        }
+        REQUIRE(all.queue.size() == all.open.size());
+    }
+    CHECK_THAT(broken_in(all.queue), Catch::Equals(""));
 }
 
 // Two nodes get the same events in different orders and own the slot in turns.

@@ -1,6 +1,8 @@
 #include "node/services/events/event_values.hpp"
 
+#include "base/codec.hpp"
 #include "base/limits.hpp"
+#include "base/value_codec.hpp"
 #include "crdt/operation.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
@@ -18,9 +20,30 @@ Result<void> malformed(std::string message) {
                    "give the event a type such as log.raw and data; subject and id are optional");
 }
 
-std::string text_or_empty(const Value& value) {
-    const auto* text = value.as<std::string>();
-    return text == nullptr ? std::string() : *text;
+std::string text_or_empty(Reader& in) {
+    if (in.shape() == Shape::text) return std::string(in.text());
+    in.skip();
+    return {};
+}
+
+// Decodes each attribute into its place, so that the data is not copied. Returns false if the
+// contents are not a map.
+bool read_contents(ByteView contents, CloudEvent& event, Value::Map& attributes) {
+    Decoder decoder;
+    Reader fields = decoder.parse(contents).map(limits::codec_items);
+    while (fields.remaining() > 0) {
+        const std::string_view name = fields.text();
+        if (name == "subject") {
+            event.subject = text_or_empty(fields);
+        } else if (name == "id") {
+            event.id = text_or_empty(fields);
+        } else if (name == "data" && fields.shape() != Shape::nil) {
+            event.data = decode_value(fields);
+        } else {
+            attributes.insert_or_assign(std::string(name), decode_value(fields));
+        }
+    }
+    return fields.ok();
 }
 
 }  // namespace
@@ -43,20 +66,14 @@ Result<void> check_event(std::string_view type, const Value& contents) {
 }
 
 CloudEvent event_of(const crdt::StoredEvent& event, std::uint64_t number, WallTime now) {
-    const Value contents = detail::unpacked(event.contents);
     CloudEvent shown;
-    shown.type = event.type;
-    shown.subject = text_or_empty(contents["subject"]);
-    shown.id = text_or_empty(contents["id"]);
-    if (shown.id.empty()) shown.id = version_text(event.dot);
-    shown.data = contents["data"];
     Value::Map map;
-    if (const auto* known = contents.as<Value::Map>()) {
-        for (const auto& [name, value] : *known) {
-            const bool is_data = name == "data" && !value.is_null();
-            if (!is_data && name != "subject" && name != "id") map.emplace(name, value);
-        }
+    if (!read_contents(event.contents, shown, map)) {
+        shown = {};
+        map.clear();
     }
+    shown.type = event.type;
+    if (shown.id.empty()) shown.id = version_text(event.dot);
     // Subscribers skip an event with this attribute, so only this node may set it.
     if (auto foreign = map.extract("brokencontract")) {
         map["origbrokencontract"] = std::move(foreign.mapped());

@@ -167,24 +167,24 @@ void GroupService::list_presence(std::vector<AgentPresence>& all) const {
 
 void GroupService::on(CallId call, const GroupServeAsk& ask, const Turn& turn) {
     if (const auto fault = fault_in(ask.options)) return turn.out.answer(call, Failed{*fault});
-    shares_.join(call, ask.options);
+    shares_.join(call, ask);
 }
 
 void GroupService::on(CallId call, const GroupReportAsk& ask, const Turn& turn) {
     const WorkReport& report = ask.report;
-    const std::uint64_t work = work_in(report.id, context_.id_prefix()).value_or(0);
+    const std::uint64_t work = work_in(report.id, context_.id_prefix).value_or(0);
     const auto found = shares_.with_work(work);
     if (found == shares_.awake().end()) return turn.out.answer(call, Ok{WorkReported{false}});
     const auto& [name, share] = *found;
     if (report.group.empty() || report.group == name) {
-        return share->deliveries().report(work, report, call, turn);
+        return share->deliveries().report(work, ask, call, turn);
     }
     turn.out.answer(call,
                     of_other_group("the delivery " + report.id, std::string(name), report.group));
 }
 
 void GroupService::on(CallId call, const GroupDrainAsk& ask, const Turn& turn) {
-    const CallId consumer{work_in(ask.consumer, context_.id_prefix()).value_or(0)};
+    const CallId consumer{work_in(ask.consumer, context_.id_prefix).value_or(0)};
     const std::string* name = shares_.group_of(consumer);
     if (name != nullptr && !ask.group.empty() && ask.group != *name) {
         return turn.out.answer(call,
@@ -195,7 +195,7 @@ void GroupService::on(CallId call, const GroupDrainAsk& ask, const Turn& turn) {
 }
 
 const std::string* GroupService::agent_of_delivery(const std::string& id) const {
-    const std::uint64_t work = work_in(id, context_.id_prefix()).value_or(0);
+    const std::uint64_t work = work_in(id, context_.id_prefix).value_or(0);
     const auto found = shares_.with_work(work);
     if (found == shares_.awake().end()) return nullptr;
     const GroupDeliveries& deliveries = found->second->deliveries();
@@ -203,7 +203,7 @@ const std::string* GroupService::agent_of_delivery(const std::string& id) const 
 }
 
 const std::string* GroupService::agent_of_consumer(const std::string& id) const {
-    const CallId consumer{work_in(id, context_.id_prefix()).value_or(0)};
+    const CallId consumer{work_in(id, context_.id_prefix).value_or(0)};
     for (const auto& [name, share] : shares_.all()) {
         const auto& consumers = share.deliveries().consumers();
         const auto found = consumers.find(consumer);

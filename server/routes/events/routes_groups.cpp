@@ -6,13 +6,18 @@
 #include "server/routes/requests/fields.hpp"
 #include "server/routes/requests/read_into.hpp"
 
+#include <cstddef>
 #include <memory>
 #include <optional>
+#include <string>
+#include <utility>
+#include <vector>
 
 namespace starling::cli {
 namespace {
 
 constexpr std::string_view group_path = "/v1/groups/";
+constexpr std::size_t joint_reports_max = 512;
 
 void push_work(const Exchange& exchange, const GroupWork& work) {
     if (!work.id.empty()) return exchange.push("work", json_text(document_of(work)));
@@ -33,15 +38,37 @@ void serve_group(Node& node, const HttpRequest& request, const Exchange& exchang
                {.field = "since_ms", .is_elsewhere = true}});
     options.group = path_rest(request, group_path, "/serve");
     options.since_ms = moment_in(in, "from");
+    const node::GroupServeAsk ask{options, in.flag("prefetch")};
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto kept = std::make_shared<std::optional<Watch>>();
-    auto watch = node.serve_group(options, [exchange](const Result<GroupWork>& work) {
+    auto watch = node.follow(node::stream_for(ask), [exchange](const Result<GroupWork>& work) {
         if (!work) return exchange.end_stream(work.error());
         push_work(exchange, *work);
     });
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
     exchange.begin_stream([kept] { kept->reset(); }, StreamUse::working);
+}
+
+// Makes the same report about each delivery, and responds when all are answered.
+void report_each(Node& node, node::GroupReportAsk ask, std::vector<std::string> ids,
+                 const Exchange& exchange) {
+    struct Joint {
+        std::size_t awaited = 0;
+        Result<WorkReported> result = WorkReported{true};
+    };
+
+    const auto joint = std::make_shared<Joint>(Joint{ids.size()});
+    const auto on_answer = [joint, exchange](const Result<WorkReported>& answer) {
+        if (joint->result && (!answer || !answer->counts)) joint->result = answer;
+        if (--joint->awaited > 0) return;
+        if (!joint->result) return exchange.fail(joint->result.error());
+        exchange.reply(Value(shown_document(*joint->result)));
+    };
+    for (std::string& id : ids) {
+        ask.report.id = std::move(id);
+        node.ask(node::request_for(ask)).then(on_answer);
+    }
 }
 
 void report_work(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -60,8 +87,19 @@ void report_work(Node& node, const HttpRequest& request, const Exchange& exchang
         in.fault("reason", "reason has no effect unless end is reject or failed");
     }
     only_with(WorkEnd::retry, "after_ms", report.after.count() != 0);
+    const bool is_unstarted = !in.flag("started", true);
+    only_with(WorkEnd::released, "started", is_unstarted);
+    std::vector<std::string> ids = in.texts("also");
+    if (!ids.empty() && (report.output || !report.set.is_null())) {
+        in.fault("also",
+                 "also cannot be combined with output or set, which belong to one delivery");
+    }
+    if (ids.size() > joint_reports_max) {
+        in.fault("also", "also has " + std::to_string(ids.size()) + " ids, expected at most 512");
+    }
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.report(report), exchange, shown_document);
+    ids.insert(ids.begin(), report.id);
+    report_each(node, {std::move(report), is_unstarted}, std::move(ids), exchange);
 }
 
 void drain_consumer(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -161,7 +199,11 @@ const std::vector<Route> group_route_table{
       {"backoff_ms", "delay after the first failure; it doubles (default 200)", Field::duration},
       {"ordered", "if false, spread events without a subject over all consumers", Field::flag},
       {"grace_ms", "how long a stopped handler may take to report before its events move",
-       Field::duration}},
+       Field::duration},
+      {"prefetch",
+       "also send up to 64 events beyond `slots`, which the consumer starts in order as its slots "
+       "become free; only while reports come within 50 ms, and without `limit_ms`",
+       Field::flag}},
      Answer::events},
     {"POST",
      "/v1/groups/{group}/report",
@@ -175,7 +217,11 @@ const std::vector<Route> group_route_table{
       {"set", "with done: shared keys and values to commit together with the checkpoint",
        Field::value},
       {"reason", "with reject or failed: the reason"},
-      {"after_ms", "with retry: the minimum delay before redelivery", Field::duration}},
+      {"after_ms", "with retry: the minimum delay before redelivery", Field::duration},
+      {"started", "with released: false if no handler saw the events, so `attempt` stays",
+       Field::flag},
+      {"also", "up to 512 more ids with the same outcome; `counts` is then true if it is for all",
+       Field::texts}},
      Answer::late},
     {"POST",
      "/v1/groups/{group}/drain",

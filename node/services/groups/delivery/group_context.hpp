@@ -12,6 +12,7 @@
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/groups/delivery/group_logs.hpp"
+#include "node/services/groups/delivery/subject_hashes.hpp"
 #include "node/services/groups/records/departed_floors.hpp"
 #include "node/services/groups/retention/event_losses.hpp"
 #include "quorum/quorum.hpp"
@@ -44,16 +45,15 @@ struct GroupContext {
     std::uint64_t last_question = 0;  // to a peer, about its log
     std::size_t kept_bytes = 0;       // of KeptEvent
     bool is_draining = false;
+    SubjectHashes subjects{};
 
     // Two nodes can have the same boot, and a remote client may report to either. The id has no
     // hyphen, because the mail service appends its key after one.
-    [[nodiscard]] std::string id_prefix() const {
-        return self.brief() + "." + std::to_string(boot.value) + ".";
-    }
+    std::string id_prefix = self.brief() + "." + std::to_string(boot.value) + ".";
 
     // The id of a delivery or a consumer, which no other node or boot uses.
     [[nodiscard]] std::string id_of(std::uint64_t number) const {
-        return id_prefix() + std::to_string(number);
+        return id_prefix + std::to_string(number);
     }
 };
 

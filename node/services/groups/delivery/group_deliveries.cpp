@@ -48,20 +48,24 @@ bool GroupDeliveries::is_stopping(const GroupConsumer& consumer) const {
 
 void GroupDeliveries::give(std::uint32_t slot, GroupConsumer& consumer, const Turn& turn) {
     const GroupOptions& options = consumer.options;
-    if (consumer.works >= options.slots || is_stopping(consumer)) return;
+    const std::size_t most = options.slots + consumer.prefetch.deliveries();
+    if (consumer.works >= most || is_stopping(consumer)) return;
     GroupPartition& partition = partitions_[slot];
     SlotQueue& queue = partition.queue;
     if (queue.empty()) return;
-    std::size_t uncommitted = 0;  // a slot with large outputs must not run far ahead of its commits
-    for (const Settled& each : partition.done) uncommitted += each.bytes();
-    while (consumer.works < options.slots && consumer.suspects == 0 &&
-           uncommitted < group_output_bytes) {
+    const std::size_t uncommitted = partition.totals.bytes;
+    // A slot with large outputs must not run far ahead of its commits.
+    while (consumer.works < most && consumer.suspects == 0 && uncommitted < group_output_bytes) {
         Work work{CallId{consumer.member.call}, slot,
                   queue.take(options.batch, partition.record.checkpoint, turn.now.boot_time,
                              consumer.stopping)};
         if (work.keys.empty()) return;
         partition.skip_twins(work.keys, turn.now.boot_time);
         if (work.keys.empty()) continue;
+        if (consumer.works >= options.slots && !may_prefetch(work)) {
+            put_back(work, {});
+            return consumer.prefetch.stop();
+        }
         work.attempt += partition.record.deaths;
         bool is_dead = false;
         for (const QueueKey& key : work.keys) {
@@ -93,6 +97,15 @@ void GroupDeliveries::give(std::uint32_t slot, GroupConsumer& consumer, const Tu
         else
             begin(added->first, added->second, turn);
     }
+}
+
+// I8
+bool GroupDeliveries::may_prefetch(const Work& work) const {
+    GroupPartition& partition = partitions_[work.slot];
+    const auto has_tries = [&](const QueueKey& key) {
+        return partition.queue.tries().contains(key.place);
+    };
+    return partition.record.deaths == 0 && std::ranges::none_of(work.keys, has_tries);
 }
 
 // Returns whether all events of an ordinary delivery were in memory. An event that the log may have
@@ -240,10 +253,19 @@ void GroupDeliveries::give_up_message(Works::iterator found, bool has_expired, c
 
 void GroupDeliveries::deliver(Works::iterator found, const Turn& turn) {
     Work& work = found->second;
-    const GroupOptions& options = consumers_.at(work.consumer).options;
-    GroupWork given{context_.id_of(found->first), {}, work.attempt, work.failures};
-    for (const auto& each : work.events) {
-        if (each) given.events.push_back(*each);
+    GroupConsumer& consumer = consumers_.at(work.consumer);
+    const GroupOptions& options = consumer.options;
+    Ok<GroupWork> item{{context_.id_of(found->first), {}, work.attempt, work.failures}};
+    GroupWork& given = item.answer;
+    // The events are lent to the item, because copying them would cost more than encoding them.
+    const auto take_events_back = [&] {
+        auto lent = given.events.begin();
+        for (auto& each : work.events) {
+            if (each) *each = std::move(*lent++);
+        }
+    };
+    for (auto& each : work.events) {
+        if (each) given.events.push_back(std::move(*each));
     }
     if (given.events.empty()) {
         if (is_mail(options.type)) {  // the message moved to the end of the log, and comes again
@@ -258,19 +280,23 @@ void GroupDeliveries::deliver(Works::iterator found, const Turn& turn) {
         const CloudEvent& message = given.events.front();
         const bool has_expired =
             is_undeliverable(message.attributes, message.published_ms, turn.now.wall);
-        if (has_expired || (options.max_attempts > 0 && work.failures >= options.max_attempts))
+        if (has_expired || (options.max_attempts > 0 && work.failures >= options.max_attempts)) {
+            take_events_back();
             return give_up_message(found, has_expired, turn);
+        }
         WriteAsk receipt{{delivery_of(message, options.agent)}};
         receipt.options.agent = options.agent;
         context_.calls.ask(std::move(receipt));
     }
     record_handling(work, given, turn);
     work.stage = Stage::running;
-    const Duration since_notice = turn.now.boot_time - consumers_.at(work.consumer).notified;
+    work.delivered = consumer.prefetch.on_sent(turn.now.boot_time);
+    const Duration since_notice = turn.now.boot_time - consumer.notified;
     const bool waits = work.attempt > 1 || is_mail(options.type) ||
                        context_.health.oldest_batch >= since_notice;  // I7
     if (options.limit > Duration{}) await_release(work, turn);
-    turn.out.stream(work.consumer, Ok{std::move(given)}, waits ? Gate::durable : Gate::open);
+    turn.out.stream(work.consumer, item, waits ? Gate::durable : Gate::open);
+    take_events_back();
 }
 
 // -------------------------------------------------------------------------------------- outcomes
@@ -292,6 +318,13 @@ void GroupDeliveries::put_back(Work& work, BootTime not_before) {
         if (work.stage >= Stage::running) queue.tries_of(key).attempts = work.attempt;
         queue.put_back(key, not_before);
     }
+}
+
+// I4. The events are as if they had not been delivered.
+void GroupDeliveries::take_back_unstarted(Work& work) {
+    unannounce(work);
+    for (const QueueKey& key : work.keys) partitions_[work.slot].queue.put_back(key, {});
+    consumers_.at(work.consumer).prefetch.stop();
 }
 
 // `is_final`: a single event gets no further attempt.
@@ -325,8 +358,9 @@ void GroupDeliveries::dead_letter(std::uint32_t slot, std::vector<QueueKey> keys
                      turn.now.boot_time);
 }
 
-void GroupDeliveries::report(std::uint64_t id, const WorkReport& report, CallId call,
+void GroupDeliveries::report(std::uint64_t id, const GroupReportAsk& ask, CallId call,
                              const Turn& turn) {
+    const WorkReport& report = ask.report;
     const auto found = works_.find(id);
     Work& work = found->second;
     if (work.stage != Stage::running) {  // I1
@@ -335,6 +369,9 @@ void GroupDeliveries::report(std::uint64_t id, const WorkReport& report, CallId 
         return turn.out.answer(call, Ok{WorkReported{false}});
     }
     GroupPartition& partition = partitions_[work.slot];
+    GroupConsumer& consumer = consumers_.at(work.consumer);
+    consumer.prefetch.on_report(work.delivered, consumer.works >= consumer.options.slots,
+                                turn.now.boot_time);
     if (report.end != WorkEnd::released) {  // the handler did not crash
         partition.has_survived = true;
         for (const QueueKey& key : work.keys) {
@@ -347,7 +384,9 @@ void GroupDeliveries::report(std::uint64_t id, const WorkReport& report, CallId 
         if (acknowledge(work, report, call, turn)) erase(found);
         return;
     }
-    if (report.end == WorkEnd::released) {
+    if (report.end == WorkEnd::released && ask.is_unstarted) {
+        take_back_unstarted(work);
+    } else if (report.end == WorkEnd::released) {
         partition.repeated += work.keys.size();
         put_back(work, {});
     } else if (report.end == WorkEnd::retry) {
@@ -359,7 +398,7 @@ void GroupDeliveries::report(std::uint64_t id, const WorkReport& report, CallId 
         fail(work, report.reason, report.end == WorkEnd::reject, turn);
         if (partition.done.size() > settled) count_acks(work, turn.now.wall);
         if (report.agreed && partition.done.size() > settled) {
-            partition.done.back().awaited_by = call;
+            partition.await_last(call);
             erase(found);
             return;
         }

@@ -18,6 +18,8 @@
 //       an eighth of it, and 100 ms at most.
 //   I7  A delivery does not overtake a notice. Otherwise a first attempt does not wait for this
 //       node's disk, because its event is durable and a quorum has agreed on its owner.
+//   I8  A prefetched delivery is a first attempt without a timeout. A crash of its consumer is
+//       blamed only on the deliveries that were in the consumer's slots.
 //
 // Not thread safe.
 #pragma once
@@ -27,6 +29,7 @@
 #include "node/kit/turn.hpp"
 #include "node/services/groups/delivery/group_context.hpp"
 #include "node/services/groups/delivery/group_partition.hpp"
+#include "node/services/groups/delivery/group_prefetch.hpp"
 #include "node/services/groups/delivery/group_source.hpp"
 
 #include <cstdint>
@@ -55,6 +58,7 @@ struct GroupConsumer {
     std::size_t works_at_end = 0;
     SlotQueue::Subjects stopping{};  // I3
     BootTime notified{};             // I7
+    GroupPrefetch prefetch{};
 
     void notify(GroupWork notice, const Turn& turn) {
         notified = turn.now.boot_time;
@@ -83,6 +87,9 @@ public:
     // The consumer no longer owns the slot, or the group was reset.
     void abandon(std::uint32_t slot, const Turn& turn);
 
+    // I8. The consumer's stream has ended.
+    void spare_prefetched(CallId consumer);
+
     // The source has changed, so the events that are being read go back into their queues.
     void end_reads();
 
@@ -95,7 +102,7 @@ public:
                   const Turn& turn);
 
     // Answers the call, or has the commit answer it. REQUIRES: has(id).
-    void report(std::uint64_t id, const WorkReport& report, CallId call, const Turn& turn);
+    void report(std::uint64_t id, const GroupReportAsk& ask, CallId call, const Turn& turn);
 
     [[nodiscard]] bool has(std::uint64_t id) const { return works_.contains(id); }
 
@@ -143,11 +150,14 @@ private:
         Cause step{};                      // of the handling, once it runs
         std::optional<BootTime> sent{};    // until it is known to have left this node (I6)
         bool was_held = false;
+        GroupPrefetch::Sent delivered{};
+        bool is_spared = false;  // I8
     };
 
     using Works = std::map<std::uint64_t, Work>;
 
     [[nodiscard]] bool is_stopping(const GroupConsumer& consumer) const;
+    [[nodiscard]] bool may_prefetch(const Work& work) const;
     void begin(std::uint64_t id, Work& work, const Turn& turn);
     void read(std::uint64_t id, Work& work, const Turn& turn);
     [[nodiscard]] bool take_kept(Work& work, const Turn& turn);
@@ -172,6 +182,7 @@ private:
 
     void unannounce(Work& work);
     void put_back(Work& work, BootTime not_before);
+    void take_back_unstarted(Work& work);
     void fail(Work& work, const std::string& reason, bool is_final, const Turn& turn);
     void dead_letter(std::uint32_t slot, std::vector<QueueKey> keys, const std::string& reason,
                      const Turn& turn);

@@ -61,6 +61,7 @@ void GroupFeed::begin_again() {
     cursor_ =
         since == 0 ? 0 : context_.store.events().number_at(since - std::min(since, clocks_differ));
     level_at_ = context_.store.events().end();
+    forget_log();
     source_.begin(record_.value_or(GroupRecord()));
 }
 
@@ -77,14 +78,14 @@ bool GroupFeed::look(std::uint64_t number, const crdt::StoredEvent& stored, Wall
     const auto twin = context_.level.current() >= level_14 ? crdt::twin_in(stored) : std::nullopt;
     const crdt::StoredEvent& event = twin ? twin->event : stored;
     if (number < cursor_ || !is_for_group(name_, record_->type, event.type)) return false;
-    const Value contents = detail::unpacked(event.contents);
+    order_.note(number, event.order());
     QueuedEvent queued;
     queued.key = {event.order(), floor_at(event.dot)};
     queued.number = number;
     queued.dated_ms = event.time.ms();
     queued.published =
         is_far_ahead(event.time.ms(), now) ? HybridTime::of(wall_ms(now), 0) : event.time;
-    const std::uint64_t subject = subject_of(contents);
+    const std::uint64_t subject = context_.subjects.of(event.contents);
     const std::uint32_t spread = crdt::spread_in(event.contents);
     queued.subject = record_->subject_for(subject, spread, queued.key.place);
     GroupPartition& slot = slots_[slot_for(queued.subject)];
@@ -94,21 +95,74 @@ bool GroupFeed::look(std::uint64_t number, const crdt::StoredEvent& stored, Wall
         if (record_->subject_for(subject, spread, first) != queued.subject) return false;
         slot.add_twin(first, queued.key.place);
     }
-    const bool is_late = is_mail(event.type) && is_undeliverable(contents, event.time.ms(), now);
+    const bool is_late = is_mail(event.type) &&
+                         is_undeliverable(detail::unpacked(event.contents), event.time.ms(), now);
     const bool is_over = is_late || is_done(slot, queued);
     if (is_far_ahead(slot.latest.ms(), now)) slot.latest = {};
     if (is_over) slot.latest = std::max(slot.latest, queued.published);
     queued.late = queued.published < slot.latest && age_of(event.time, now) > on_time;
-    const bool may_keep = !is_over && slot.falls_to.node == context_.self && !slot.is_mailbox &&
-                          !source_.is_borrowing() && context_.kept_bytes < KeptEvent::all_bytes_max;
-    if (may_keep) queued.kept = std::make_shared<const KeptEvent>(event, context_.kept_bytes);
-    slot.queue.look(queued, is_over);
+    if (!is_over && may_keep(slot) && !slot.queue.is_full_before(queued.key.time))
+        queued.kept = std::make_shared<const KeptEvent>(event, context_.kept_bytes);
+    slot.queue.look(std::move(queued), is_over);
     return true;
+}
+
+// Until the first consumer here is listed, any slot may fall to it.
+bool GroupFeed::may_keep(const GroupPartition& slot) const {
+    const auto is_here = [&](const GroupMember& member) { return member.node == context_.self; };
+    return !slot.is_mailbox && !source_.is_borrowing() &&
+           context_.kept_bytes < KeptEvent::all_bytes_max &&
+           (is_here(slot.falls_to) || std::ranges::none_of(record_->members, is_here));
+}
+
+void GroupFeed::forget_log() {
+    reread_ = {};
+    order_ = {};
+}
+
+void GroupFeed::LogOrder::note(std::uint64_t number, HybridTime time) {
+    last = time;
+    if (number < end) return;
+    end = number + 1;
+    newest = std::max(newest, time);
+    disorder = std::max(disorder, newest.packed - time.packed);
 }
 
 void GroupFeed::looked_up_to(std::uint64_t end) {
     cursor_ = std::max(cursor_, end);
     for (GroupPartition& slot : slots_) slot.queue.looked_up_to(cursor_);
+    if (cursor_ >= reread_.until) reread_ = {};
+    if (reread_.slots == 0 || !is_refilled()) return;
+    cursor_ = std::exchange(reread_, {}).until;
+}
+
+// Whether no slot would take any of the remaining events that were looked at before. Without this,
+// every refill would read the whole backlog.
+bool GroupFeed::is_refilled() const {
+    const HybridTime earliest{order_.last.packed - std::min(order_.last.packed, order_.disorder)};
+    for (std::uint32_t number = 0; number < group_slots; ++number) {
+        const SlotQueue& queue = slots_[number].queue;
+        const bool is_refilling = (reread_.slots >> number & 1U) != 0;
+        if (queue.has_parked() || (is_refilling && !queue.is_full_before(earliest))) return false;
+    }
+    return true;
+}
+
+// Slots that drain at the same pace share one read of the log.
+void GroupFeed::reopen_slots() {
+    const auto reopen = [&](bool is_read_anyway) {
+        bool has_any = false;
+        for (std::uint32_t number = 0; number < group_slots; ++number) {
+            const auto left = slots_[number].queue.left_out(is_read_anyway);
+            if (!left) continue;
+            reread_ = {std::max(reread_.until, cursor_), reread_.slots | 1U << number};
+            cursor_ = std::min(cursor_, *left);
+            order_.last = {};
+            has_any = true;
+        }
+        return has_any;
+    };
+    if (reopen(false)) reopen(true);
 }
 
 // I1.  Events that this node missed stand in its log behind later ones.
@@ -116,9 +170,7 @@ void GroupFeed::follow_log() {
     const bool has_gaps = !context_.store.event_gaps().empty() || context_.inheritance.is_pending();
     if (std::exchange(has_gaps_, has_gaps) || has_gaps) level_at_ = source_.end();
     if (!has_gaps && level_at_ && cursor_ >= *level_at_) level_at_.reset();
-    for (GroupPartition& slot : slots_) {
-        if (const auto left = slot.queue.left_out()) cursor_ = std::min(cursor_, *left);
-    }
+    reopen_slots();
     const std::uint64_t mixed_end = STARLING_MUTANT(231, source_.mixed_end(), 0U);
     if (cursor_ < mixed_end) level_at_ = std::max(level_at_.value_or(0), mixed_end);
 }
@@ -166,6 +218,7 @@ bool GroupFeed::follow_losses(std::uint32_t mine, const Turn& turn) {
     if (!has_changed) return false;
     for (GroupPartition& slot : slots_) slot.queue.change_log();
     cursor_ = 0;
+    forget_log();
     level_at_.reset();
     return true;
 }

@@ -40,7 +40,10 @@ public:
     void continue_at_once() { level_at_.reset(); }
 
     // Requeued events can be anywhere in the log.
-    void rewind() { cursor_ = 0; }
+    void rewind() {
+        cursor_ = 0;
+        forget_log();
+    }
 
     // The next event of this node's log that it wants to see; nothing: not now.
     [[nodiscard]] std::optional<std::uint64_t> wanted() const;
@@ -84,7 +87,27 @@ public:
     [[nodiscard]] const GroupSource& source() const { return source_; }
 
 private:
+    // The cursor has gone back for the slots that had left events out.
+    struct Reread {
+        std::uint64_t until = 0;  // all other slots were offered the events before this one
+        std::uint32_t slots = 0;  // a bit for each
+    };
+
+    // How far the order of the group's events in the log differs from that of their times.
+    struct LogOrder {
+        std::uint64_t end = 0;  // of the events that it knows
+        HybridTime newest{};
+        std::uint64_t disorder = 0;  // no packed time is further below that of an earlier event
+        HybridTime last{};           // of the event before the cursor
+
+        void note(std::uint64_t number, HybridTime time);
+    };
+
     [[nodiscard]] GroupSource::Owed owed() const;
+    [[nodiscard]] bool may_keep(const GroupPartition& slot) const;
+    void forget_log();
+    void reopen_slots();
+    [[nodiscard]] bool is_refilled() const;
 
     GroupContext& context_;
     const std::string& name_;
@@ -93,6 +116,8 @@ private:
     GroupSource source_;
     std::uint64_t cursor_ = 0;               // all events before it were looked at
     std::optional<std::uint64_t> level_at_;  // I1: the cursor has to come here first
+    Reread reread_;
+    LogOrder order_;
     bool has_gaps_ = false;
     std::uint32_t mine_ = 0;
 };

@@ -55,13 +55,30 @@ std::size_t Settled::bytes() const {
     return bytes + bytes_in(outputs);
 }
 
+void SettledTotals::add(const Settled& settled) {
+    events += settled.keys.size();
+    bytes += settled.bytes();
+    is_awaited = is_awaited || settled.awaited_by || !settled.sets.empty();
+}
+
 void GroupPartition::settle(Settled settled, BootTime now) {
     for (const QueueKey& key : settled.keys) {
         queue.mark(key, QueuedEvent::State::reported);
         if (STARLING_MUTANT(224, !settled.sets.empty(), false)) queue.hold_subject(key);
     }
     if (done.empty()) gathers = now + gathers_for;
+    totals.add(settled);
     done.push_back(std::move(settled));
+}
+
+void GroupPartition::await_last(CallId call) {
+    done.back().awaited_by = call;
+    totals.is_awaited = true;
+}
+
+void GroupPartition::recount() {
+    totals = {};
+    for (const Settled& each : done) totals.add(each);
 }
 
 void GroupPartition::add_twin(const Floor& first, const Floor& later) {
@@ -116,13 +133,8 @@ void GroupPartition::forget_finished_twins() {
 // I2. It does not gather while a report or a subject waits for the commit.
 bool GroupPartition::is_gathering(BootTime now) const {
     if (done.empty() || has_news || now >= gathers || record.deaths > 0) return false;
-    std::size_t events = 0;
-    std::size_t bytes = 0;
-    for (const Settled& each : done) {
-        if (each.awaited_by || !each.sets.empty()) return false;
-        events += each.keys.size();
-        bytes += each.bytes();
-    }
+    const auto& [events, bytes, is_awaited] = totals;
+    if (is_awaited) return false;
     // The end of a backlog is gathered too, or it would take more commits than all the rest.
     const bool had_backlog = std::max<std::size_t>(events, record.gathered) >= backlog_min;
     return queue.size() >= events + (had_backlog ? 1 : backlog_min) &&
@@ -165,6 +177,7 @@ SlotRecord GroupPartition::commit(bool may_pass, std::uint8_t level, WallTime no
         for (const GroupOutput& output : first.outputs) next.add_output(output, level);
         committing.push_back(std::move(first));
     }
+    recount();
     if (!sets.empty()) {
         ++next.sets.commit;
         next.sets.agent = next.owner.agent;
@@ -244,6 +257,7 @@ void GroupPartition::on_written() {
     done.insert(done.begin(), std::make_move_iterator(committing.begin()),
                 std::make_move_iterator(committing.end()));
     committing.clear();
+    recount();
 }
 
 // A commit may be agreed on although its write failed, or after it did.
@@ -256,6 +270,7 @@ void GroupPartition::forget_committed(const Turn& turn) {
         if (each.awaited_by) turn.out.answer(*each.awaited_by, Ok{WorkReported{true}});
         return true;
     });
+    recount();
 }
 
 void GroupPartition::give_up(const Turn& turn) {
@@ -266,6 +281,7 @@ void GroupPartition::give_up(const Turn& turn) {
         if (each.awaited_by) turn.out.answer(*each.awaited_by, Ok{WorkReported{false}});
     }
     done.clear();
+    recount();
 }
 
 }  // namespace starling::node

@@ -49,6 +49,14 @@ struct Settled {
     [[nodiscard]] std::size_t bytes() const;
 };
 
+struct SettledTotals {
+    std::size_t events = 0;
+    std::size_t bytes = 0;
+    bool is_awaited = false;  // a report or a subject waits for the commit
+
+    void add(const Settled& settled);
+};
+
 struct GroupPartition {
     SlotRecord record;
     std::string version;   // empty: there is no record
@@ -57,6 +65,7 @@ struct GroupPartition {
     std::map<Floor, std::set<Floor>> twins;  // of unfinished events
 
     std::deque<Settled> done;         // not in a commit yet
+    SettledTotals totals;             // of `done`
     std::vector<Settled> committing;  // in the one that is being written
     // Its checkpoint holds no subjects, because mail/mail_commits.hpp advances it from a partial
     // view.
@@ -78,6 +87,10 @@ struct GroupPartition {
     HybridTime latest{};                 // of the events that are done
 
     void settle(Settled settled, BootTime now);
+    // The commit of what was settled last answers the call.
+    void await_last(CallId call);
+    // After `done` has lost or regained reports.
+    void recount();
 
     void add_twin(const Floor& first, const Floor& later);
     // I4. Removes from a batch that was just taken the events whose twin makes them needless.

@@ -24,9 +24,13 @@ bool is_vacant(const SlotRecord& record) {
 
 }  // namespace
 
-void GroupShare::join(CallId call, const GroupOptions& options) {
+void GroupShare::join(CallId call, const GroupServeAsk& ask) {
+    const GroupOptions& options = ask.options;
     GroupConsumer& consumer = deliveries_.consumers()[call];
     consumer = {options, {context_.self, context_.boot, call.value, options.agent}};
+    // A timeout would run while its delivery waits at the consumer.
+    if (ask.prefetch && options.limit == Duration{} && !is_mail(options.type))
+        consumer.prefetch.allow(options.batch);
     // Only a reader of the mail service can give a message up.
     if (is_mail(options.type) && (call.value & internal_calls) == 0)
         consumer.options.max_attempts = 0;
@@ -42,6 +46,7 @@ void GroupShare::leave(CallId call) {
     if (found == deliveries_.consumers().end()) return;
     found->second.has_ended = true;
     found->second.works_at_end = found->second.works;
+    deliveries_.spare_prefetched(call);
 }
 
 bool GroupShare::is_busy() const {
@@ -140,6 +145,16 @@ void GroupShare::begin_again(const Turn& turn) {
     }
 }
 
+bool GroupShare::note_if_done(GroupPartition& slot, const QueuedEvent& event) {
+    const bool is_done = feed_.is_done(slot, event);
+    if (is_done) slot.latest = std::max(slot.latest, event.published);
+    return is_done;
+}
+
+void GroupShare::drop_done(GroupPartition& slot) {
+    slot.queue.drop_done([&](const QueuedEvent& event) { return note_if_done(slot, event); });
+}
+
 void GroupShare::on_copy(const std::optional<std::uint32_t>& number, const Turn& turn) {
     if (!number) return read_group(turn);
     if (!record_) return;  // it is read with the group
@@ -164,11 +179,17 @@ void GroupShare::on_copy(const std::optional<std::uint32_t>& number, const Turn&
         slot.queue.tries().clear();
         for (const EventTries& each : slot.record.tries) slot.queue.tries()[each.place] = each;
     }
-    slot.queue.drop_done([&](const QueuedEvent& event) {
-        const bool is_over = feed_.is_done(slot, event);
-        if (is_over) slot.latest = std::max(slot.latest, event.published);
-        return is_over;
-    });
+    const bool only_advances = before.reset == slot.record.reset &&
+                               before.checkpoint.since_ms == slot.record.checkpoint.since_ms &&
+                               before.checkpoint.again.empty();
+    if (only_advances) {
+        for (const QueueKey& key : slot.queue.named_by(slot.record.checkpoint)) {
+            const QueuedEvent* event = slot.queue.find(key);
+            if (event != nullptr && note_if_done(slot, *event)) slot.queue.drop(key);
+        }
+    } else {
+        drop_done(slot);
+    }
     slot.forget_finished_twins();
     const auto is_known = [&](const Floor& place) { return before.checkpoint.is_again(place); };
     if (std::ranges::all_of(slot.record.checkpoint.again, is_known)) return;
@@ -256,7 +277,10 @@ void GroupShare::on_tick(const Turn& turn) {
     if (!context_.store.has_caught_up()) return;  // what is agreed may not be here yet
     if (!std::exchange(is_read_, true)) read_group(turn);
     if (std::exchange(pages_, context_.departed.pages()) != context_.departed.pages()) {
-        for (std::uint32_t number = 0; number < group_slots; ++number) on_copy(number, turn);
+        for (std::uint32_t number = 0; record_ && number < group_slots; ++number) {
+            on_copy(number, turn);
+            drop_done(slots_[number]);  // the pages also count for the group's beginning
+        }
     }
     end_consumers_if_undecodable(turn);
     if (record_ && feed_.follow_losses(own_slots(), turn)) deliveries_.end_reads();

@@ -43,7 +43,7 @@ public:
     GroupShare(const GroupShare&) = delete;
     GroupShare& operator=(const GroupShare&) = delete;
 
-    void join(CallId call, const GroupOptions& options);
+    void join(CallId call, const GroupServeAsk& ask);
     void drain(CallId call);
     void leave(CallId call);
 
@@ -85,6 +85,8 @@ private:
     [[nodiscard]] bool may_work(const GroupPartition& slot, const GroupConsumer& owner) const;
 
     void read_group(const Turn& turn);
+    [[nodiscard]] bool note_if_done(GroupPartition& slot, const QueuedEvent& event);
+    void drop_done(GroupPartition& slot);
     void begin_again(const Turn& turn);
     void end_consumers_if_undecodable(const Turn& turn);
     void tell_members(const Turn& turn);

@@ -25,10 +25,11 @@ void fetch_for_feeds(const crdt::EventLog& log, std::uint64_t from, Effects& out
 
 }  // namespace
 
-void GroupShares::join(CallId call, const GroupOptions& options) {
+void GroupShares::join(CallId call, const GroupServeAsk& ask) {
+    const GroupOptions& options = ask.options;
     all_.try_emplace(options.group, context_, liveness_, options.group);
     consumers_[call] = options.group;
-    wake(options.group)->join(call, options);
+    wake(options.group)->join(call, ask);
 }
 
 void GroupShares::leave(CallId call) {
@@ -103,6 +104,7 @@ bool GroupShares::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> r
     const std::uint64_t end = records.empty() ? reading.end : fed_number_of(records.back()) + 1;
     Decoder decoder;
     std::vector<crdt::NumberedEvent> events;
+    events.reserve(records.size());
     for (const FetchedRecord& record : records) {
         auto event = fetched_event(decoder, record, turn.out);
         if (event) events.push_back({fed_number_of(record), std::move(*event)});

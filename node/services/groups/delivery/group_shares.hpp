@@ -29,7 +29,7 @@ public:
     GroupShares(GroupContext& context, const ConsumerLiveness& liveness)
         : context_(context), liveness_(liveness) {}
 
-    void join(CallId call, const GroupOptions& options);
+    void join(CallId call, const GroupServeAsk& ask);
     void leave(CallId call);
 
     // Null if the group has no consumer here.

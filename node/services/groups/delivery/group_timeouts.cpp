@@ -4,6 +4,7 @@
 #include "node/services/groups/delivery/group_retries.hpp"
 
 #include <algorithm>
+#include <vector>
 
 namespace starling::node {
 namespace {
@@ -99,6 +100,19 @@ bool GroupDeliveries::time_out(std::uint64_t id, Work& work, const Turn& turn) {
     return true;
 }
 
+// The consumer starts its deliveries in the order in which they were sent. If its last reports were
+// lost, the guilty event may be spared once, but its next delivery is not prefetched.
+void GroupDeliveries::spare_prefetched(CallId consumer) {
+    std::vector<Work*> sent;
+    for (auto& [id, work] : works_) {
+        if (work.consumer == consumer && work.stage >= Stage::running) sent.push_back(&work);
+    }
+    std::ranges::sort(sent, {}, [](const Work* work) { return work->delivered.number; });
+    for (std::size_t i = consumers_.at(consumer).options.slots; i < sent.size(); ++i) {
+        sent[i]->is_spared = sent[i]->attempt == 1;
+    }
+}
+
 void GroupDeliveries::end_with_consumer(Work& work, const Turn& turn) {
     if (work.stage == Stage::stopping) return fail(work, "the handler timed out", false, turn);
     if (work.stage != Stage::running) return;
@@ -106,7 +120,7 @@ void GroupDeliveries::end_with_consumer(Work& work, const Turn& turn) {
     const GroupConsumer& consumer = consumers_.at(work.consumer);
     partition.repeated += work.keys.size();
     put_back(work, {});
-    if (is_stopping(consumer) || consumer.options.max_attempts == 0) return;
+    if (is_stopping(consumer) || consumer.options.max_attempts == 0 || work.is_spared) return;
     for (const QueueKey& key : work.keys) {
         count_crash(partition.queue.tries_of(key), work.is_suspect && consumer.works_at_end == 1);
     }
@@ -141,6 +155,7 @@ void GroupDeliveries::detach(Work& work, Stage stage, BootTime until) {
         consumer.stopping.insert(work.subjects.begin(), work.subjects.end());
     }
     if (std::exchange(work.is_suspect, false)) --consumer.suspects;
+    consumer.prefetch.stop();
     work.events.clear();
     work.stage = stage;
     work.until = until;

@@ -1,7 +1,6 @@
 #include "node/services/groups/delivery/slot_queue.hpp"
 
 #include "base/mutant.hpp"
-#include "node/services/groups/records/checkpoints.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -18,16 +17,19 @@ constexpr std::size_t worth_parking = SlotQueue::room / parked_max / 2;
 
 // ---------------------------------------------------------------------------------------- intake
 
-void SlotQueue::look(const QueuedEvent& event, bool is_done) {
+void SlotQueue::look(QueuedEvent event, bool is_done) {
     const auto parked = parked_.find(event.subject);
     bool gets_in = admits(event, !is_done && parked == parked_.end());
     if (parked != parked_.end()) gets_in = admits(parked->second, event, is_done);
     if (!gets_in || is_done) return;
-    const auto [queued, is_new] = events_.try_emplace(event.key, event);
-    if (is_new)
-        list(queued->second);
-    else
-        queued->second.number = event.number;  // it moved to the end of the log
+    const QueueKey key = event.key;
+    const std::uint64_t number = event.number;
+    const std::size_t before = events_.size();
+    QueuedEvent& queued = events_.try_emplace(events_.end(), key, std::move(event))->second;
+    queued.number = number;  // a known one has moved to the end of the log
+    if (events_.size() == before) return;
+    places_.insert(places_.end(), key);
+    list(queued);
 }
 
 bool SlotQueue::admits(const QueuedEvent& event, bool needs_room) {
@@ -93,26 +95,30 @@ void SlotQueue::look_again() {
 void SlotQueue::change_log() {
     for (auto each = events_.begin(); each != events_.end();) {
         each->second.number = unknown_number;
-        const bool waits = each->second.state == QueuedEvent::State::waits;
-        if (waits) unlist(each->second);
-        each = waits ? events_.erase(each) : std::next(each);
+        const auto event = each++;
+        if (event->second.state == QueuedEvent::State::waits) remove(event);
     }
     parked_.clear();
     seen_.clear();
     intake_ = {};
 }
 
-std::optional<std::uint64_t> SlotQueue::left_out() {
+std::optional<std::uint64_t> SlotQueue::left_out(bool is_read_anyway) {
     std::optional<std::uint64_t> first;
     const auto reopen = [&](Intake& intake) {
         intake.full_at.reset();
         first = std::min(first.value_or(intake.next), intake.next);
     };
-    if (intake_.full_at && events_.size() - parked_waiting_ <= room / 2) reopen(intake_);
+    const std::size_t low = is_read_anyway ? room / 8 * 7 : room / 2;
+    if (intake_.full_at && events_.size() - parked_waiting_ <= low) reopen(intake_);
     for (auto& [subject, parked] : parked_) {
         if (parked.full_at && waiting_of(subject) <= parked_room() / 2) reopen(parked);
     }
     return first;
+}
+
+bool SlotQueue::is_full_before(HybridTime time) const {
+    return intake_.full_at && intake_.full_at->time < time;
 }
 
 bool SlotQueue::is_complete() const {
@@ -143,9 +149,9 @@ void SlotQueue::park() {
     for (auto& [subject, parked] : parked_) {
         while (waiting_of(subject) > parked_room()) {
             const std::set<QueueKey>& waiting = lanes_.at(subject).waiting;
-            const auto last = events_.extract(*waiting.rbegin());
-            unlist(last.mapped());
-            parked.leave_out(last.mapped());
+            const auto last = events_.find(*waiting.rbegin());
+            parked.leave_out(last->second);
+            remove(last);
             parked.full_at = *waiting.rbegin();
         }
     }
@@ -167,36 +173,48 @@ void SlotQueue::relink(Lane& lane) {
     lane.head = head;
 }
 
-void SlotQueue::list(const QueuedEvent& event) {
+SlotQueue::Standing SlotQueue::standing_of(const QueuedEvent& event) const {
     const bool waits = event.state == QueuedEvent::State::waits;
     const bool is_in_hand = event.state == QueuedEvent::State::in_hand;
-    if (!waits) ++taken_;
-    if (is_in_hand) ++in_hand_;
-    if (waits && parked_.contains(event.subject)) ++parked_waiting_;
-    if (!waits && !is_in_hand && !event.holds_subject) return;
+    return {waits, is_in_hand, waits && parked_.contains(event.subject),
+            waits || is_in_hand || event.holds_subject};
+}
+
+void SlotQueue::list(const QueuedEvent& event) {
+    const Standing standing = standing_of(event);
+    if (!standing.waits) ++taken_;
+    if (standing.is_in_hand) ++in_hand_;
+    if (standing.is_parked) ++parked_waiting_;
+    if (!standing.is_in_lane) return;
     Lane& lane = lanes_[event.subject];
-    (waits ? lane.waiting : lane.busy).insert(event.key);
+    std::set<QueueKey>& keys = standing.waits ? lane.waiting : lane.busy;
+    keys.insert(keys.end(), event.key);
     relink(lane);
 }
 
 void SlotQueue::unlist(const QueuedEvent& event) {
-    const bool waits = event.state == QueuedEvent::State::waits;
-    if (!waits) --taken_;
-    if (event.state == QueuedEvent::State::in_hand) --in_hand_;
-    if (waits && parked_.contains(event.subject)) --parked_waiting_;
-    const auto found = lanes_.find(event.subject);
+    const Standing standing = standing_of(event);
+    if (!standing.waits) --taken_;
+    if (standing.is_in_hand) --in_hand_;
+    if (standing.is_parked) --parked_waiting_;
+    const auto found = standing.is_in_lane ? lanes_.find(event.subject) : lanes_.end();
     if (found == lanes_.end()) return;
     Lane& lane = found->second;
-    if ((waits ? lane.waiting : lane.busy).erase(event.key) == 0) return;
+    if ((standing.waits ? lane.waiting : lane.busy).erase(event.key) == 0) return;
     relink(lane);
     if (lane.waiting.empty() && lane.busy.empty()) lanes_.erase(found);
+}
+
+void SlotQueue::remove(std::map<QueueKey, QueuedEvent>::iterator event) {
+    unlist(event->second);
+    places_.erase(places_.find(event->first));
+    events_.erase(event);
 }
 
 void SlotQueue::drop(QueueKey key) {
     const auto found = events_.find(key);
     if (found == events_.end()) return;
-    unlist(found->second);
-    events_.erase(found);
+    remove(found);
     has_lost_any_ = true;
     tries_.erase(key.place);
 }
@@ -341,46 +359,8 @@ std::optional<HybridTime> SlotQueue::oldest() const {
 
 std::set<Floor> SlotQueue::places() const {
     std::set<Floor> all;
-    for (const auto& [key, event] : events_) all.insert(key.place);
+    for (const QueueKey& key : places_) all.insert(all.end(), key.place);
     return all;
-}
-
-// ----------------------------------------------------------------------------------- checkpoints
-
-// Requeued events need no floor to wait for them, because the checkpoint lists them.
-std::vector<SubjectPlace> SlotQueue::unfinished(const Checkpoint& checkpoint) const {
-    const std::set<Floor> again(checkpoint.again.begin(), checkpoint.again.end());
-    std::vector<SubjectPlace> open;
-    for (const auto& [key, event] : events_) {
-        if (event.state == QueuedEvent::State::finished || again.contains(key.place)) continue;
-        open.push_back({key.place, event.subject});
-    }
-    for (const auto& [subject, parked] : parked_) {
-        for (const auto& [origin, counter] : parked.unread) {
-            open.push_back({{origin.first, origin.second, counter}, subject});
-        }
-    }
-    return open;
-}
-
-Checkpoint SlotQueue::after(const Checkpoint& before, bool may_pass, bool may_hold) const {
-    Checkpoint next = before;
-    std::size_t left = taken_;  // these are near the front of a backlog
-    for (const auto& [key, event] : events_) {
-        if (left == 0) break;
-        if (event.state != QueuedEvent::State::waits) --left;
-        if (event.state == QueuedEvent::State::finished) next.finish(key.place, event.subject);
-    }
-    if (may_pass) raise_floors(next, seen_, unfinished(next), may_hold ? held_max : 0);
-    drop_covered(next);
-    return next;
-}
-
-void SlotQueue::pass_departed(Checkpoint& next, const DepartedFloors& departed,
-                              std::uint64_t pages) {
-    if (pages > next.departed && is_complete())
-        node::pass_departed(next, departed, pages, unfinished(next));
-    std::erase_if(seen_, [&](const auto& each) { return next.is_departed(each.second); });
 }
 
 // ---------------------------------------------------------------------------------------- checks
@@ -391,21 +371,22 @@ void SlotQueue::check(Invariants& found) const {
     std::size_t parked_waiting = 0;
     std::size_t in_lanes = 0;
     for (const auto& [key, event] : events_) {
-        found.require(event.key == key, "SlotQueue: an event is filed under its key");
-        const bool waits = event.state == QueuedEvent::State::waits;
-        const bool is_in_hand = event.state == QueuedEvent::State::in_hand;
-        if (!waits) ++taken;
-        if (is_in_hand) ++in_hand;
-        if (waits && parked_.contains(event.subject)) ++parked_waiting;
-        if (!waits && !is_in_hand && !event.holds_subject) continue;
+        found.require(event.key == key && places_.contains(key),
+                      "SlotQueue: an event is filed under its key");
+        const Standing standing = standing_of(event);
+        taken += standing.waits ? 0U : 1U;
+        in_hand += standing.is_in_hand ? 1U : 0U;
+        parked_waiting += standing.is_parked ? 1U : 0U;
+        if (!standing.is_in_lane) continue;
         ++in_lanes;
         const auto lane = lanes_.find(event.subject);
         found.require(lane != lanes_.end() &&
-                          (waits ? lane->second.waiting : lane->second.busy).contains(key),
+                          (standing.waits ? lane->second.waiting : lane->second.busy).contains(key),
                       "SlotQueue: an event that waits or blocks its subject is in its lane");
     }
     found.require(in_hand_ == in_hand && taken_ == taken && parked_waiting_ == parked_waiting,
                   "SlotQueue: it counts the events in each state");
+    found.require(places_.size() == events_.size(), "SlotQueue: only its events have a place");
     std::size_t listed = 0;
     std::size_t heads = 0;
     for (const auto& [subject, lane] : lanes_) {

@@ -34,6 +34,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -76,7 +77,7 @@ public:
     using Subjects = std::multiset<std::uint64_t>;
 
     // Offers an event, done or not, in the order of the log. An event that was offered is ignored.
-    void look(const QueuedEvent& event, bool is_done);
+    void look(QueuedEvent event, bool is_done);
     // All events before this number were offered, from the one that left_out() named.
     void looked_up_to(std::uint64_t end);
     // No event is ignored for having been offered before.
@@ -88,8 +89,14 @@ public:
         return std::move(events_.at(key).kept);
     }
 
-    // The first event to offer again, now that there is room for some that were left out.
-    [[nodiscard]] std::optional<std::uint64_t> left_out();
+    // The first event to offer again, now that there is room for some that were left out. If
+    // the log is read again anyway, less room is enough.
+    [[nodiscard]] std::optional<std::uint64_t> left_out(bool is_read_anyway = false);
+    // Whether it is full, and would leave out every event of this time or a later one.
+    [[nodiscard]] bool is_full_before(HybridTime time) const;
+
+    [[nodiscard]] bool has_parked() const { return !parked_.empty(); }
+
     // Whether every unfinished event that was offered is in memory.
     [[nodiscard]] bool is_complete() const;
 
@@ -100,6 +107,9 @@ public:
             if (is_done(event)) drop(event.key);
         }
     }
+
+    // The events that the floors or the single entries of the checkpoint name.
+    [[nodiscard]] std::vector<QueueKey> named_by(const Checkpoint& checkpoint) const;
 
     void drop(QueueKey key);
 
@@ -153,6 +163,14 @@ private:
     using Origin = std::pair<std::uint64_t, Boot>;
     using Head = std::pair<BootTime, QueueKey>;  // with QueuedEvent::not_before
 
+    struct ByPlace {
+        bool operator()(const QueueKey& left, const QueueKey& right) const {
+            return std::tie(left.place, left.time) < std::tie(right.place, right.time);
+        }
+    };
+
+    using Places = std::set<QueueKey, ByPlace>;
+
     // The events of one subject.
     struct Lane {
         std::set<QueueKey> waiting;
@@ -179,6 +197,17 @@ private:
     [[nodiscard]] std::size_t parked_room() const;
     void park();
 
+    // How an event in its state is counted and indexed.
+    struct Standing {
+        bool waits = false;
+        bool is_in_hand = false;
+        bool is_parked = false;  // and waits
+        bool is_in_lane = false;
+    };
+
+    [[nodiscard]] Standing standing_of(const QueuedEvent& event) const;
+    void remove(std::map<QueueKey, QueuedEvent>::iterator event);
+
     // Every change of an event stands between these two.
     void unlist(const QueuedEvent& event);
     void list(const QueuedEvent& event);
@@ -189,9 +218,13 @@ private:
                                                    const Subjects& excluded) const;
     [[nodiscard]] std::vector<QueueKey> next_at_floor(const Checkpoint& checkpoint,
                                                       const Subjects& excluded) const;
-    [[nodiscard]] std::vector<SubjectPlace> unfinished(const Checkpoint& checkpoint) const;
+    [[nodiscard]] Places::const_iterator next_origin(const Floor& place) const;
+    enum class Extent : std::uint8_t { all, near_floors };
+    [[nodiscard]] std::vector<SubjectPlace> unfinished(const Checkpoint& checkpoint,
+                                                       Extent extent) const;
 
     std::map<QueueKey, QueuedEvent> events_;
+    Places places_;  // the keys of `events_`, so that a commit need not walk the backlog
     std::map<std::uint64_t, Lane> lanes_;  // by subject
     std::set<Head>
         heads_;  // the next event of each lane that is not busy; those that are due first
