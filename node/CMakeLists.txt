@@ -59,12 +59,14 @@ target_sources(starling_node PRIVATE
   core/frames.cpp
   core/large_requests.cpp
   core/member_requests.cpp
+  core/part_ticks.cpp
   core/requests.cpp
   core/rollback_vouching.cpp
   core/stall_guard.cpp
   core/step_request.cpp
   core/task_requests.cpp
   core/token_requests.cpp
+  core/wakeups.cpp
   core/write_requests.cpp
   founding/founding.cpp
   kit/carried_causes.cpp

@@ -13,6 +13,8 @@ starling_swarm_test(swarm_a 20 --double 5%)
 starling_swarm_test(swarm_b 20 --double 5%)
 starling_swarm_test(swarm_20_nodes 4 --nodes 20)  # too many for all to be neighbours
 
+add_subdirectory(budgets budgets.dir)
+
 starling_script_test(python_packages LABELS install TIMEOUT 600
   COMMAND ${scripts}/python --install PROPERTIES FIXTURES_SETUP python_packages)
 file(GLOB files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/python/tests/test_*.py)

@@ -103,7 +103,8 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
       blobs(records, gossip, setup.boot, now.boot_time),
       services(Cores{setup,    gossip,    links,  store,    quorum,  auctions, rules, hooks,
                      calls,    decisions, causes, step_ids, blobs,   permits,  clock, level,
-                     departed, marks,     health, verifier, records, now}),
+                     departed, marks,     health, verifier, records, now},
+               [this](std::size_t service) { ticks.adopt_hooks(service); }),
       quota(setup.random_seed) {
     level.learn(level.record(), out);  // the mesh file or the release may be new
     // What the table kept over a restart is no change: tell it once.
@@ -149,7 +150,7 @@ NodeFacts NodeCore::Parts::facts(BootTime now) const {
 }
 
 void NodeCore::Parts::settle_voters(Moment now, Effects& out) {
-    if (!the<VoterService>().share_electorate(turn(now, out))) return;
+    if (!services.the<VoterService>().share_electorate(turn(now, out))) return;
     tell_reachable();
     touch();
 }
@@ -159,6 +160,7 @@ void NodeCore::Parts::settle(Moment now, Effects& out) {
     gossip.set_state_root(store.root());
     if (!gossip.has_news() && !links.has_changes() && overlay == gossip.overlay_changes()) return;
     services_touched = true;
+    if (STARLING_MUTANT(532, true, false)) wakeups.wake_all();
     for (const auto& certificate : gossip.take_certificates()) {
         members->on_certified(certificate->node, turn(now, out));
         out.admit(certificate->node, certificate->curve);
@@ -205,20 +207,6 @@ void NodeCore::Parts::on_member_change(const gossip::MemberChange& change, Momen
             auctions.on_member_gone(change.node, auction::Leaving::left, now, out);
             return;
     }
-}
-
-void NodeCore::Parts::tell_reachable() {
-    std::vector<NodeId> voters;
-    std::ranges::copy_if(quorum.registers().voter_nodes(), std::back_inserter(voters),
-                         [&](const NodeId& voter) { return gossip.may_answer(voter); });
-    quorum.on_reachable(voters);
-    gossip.set_has_quorum(quorum.registers().reachable() >= quorum.registers().needed());
-}
-
-// Silence is no news: who waits for it, or for its end, has to look.
-void NodeCore::Parts::look_who_answers() {
-    const quorum::Registers& registers = quorum.registers();
-    if (gossip.misses_anybody() || registers.reachable() < registers.voters()) tell_reachable();
 }
 
 void NodeCore::Parts::settle_links(Moment now, Effects& out) {
@@ -352,7 +340,7 @@ FrameVerdict NodeCore::open(const NodeId& from, const FrameHeader& header, ByteV
     Reader reader = parts_->decoder.parse(body);
     if (!reader.ok()) return FrameVerdict::malformed;
     parts_->follow_level(from, header, out);  // before any data of that level is stored
-    if (!is_gossip(header.kind)) parts_->touch();
+    if (!is_gossip(header.kind)) row->concerns ? parts_->touch(*row->concerns) : parts_->touch();
     if (!is_gossip(header.kind) && header.kind != Kind::blob_piece) {
         parts_->blobs.on_frame(from, body);
     }
@@ -400,7 +388,7 @@ void NodeCore::on_link(const LinkEvent& event, Moment now, Effects& out) {
 }
 
 void NodeCore::on_call(CallId call, ByteView request, Moment now, Effects& out) {
-    parts_->touch();
+    parts_->touch(WakeOn::cores);
     parts_->look_who_answers();
     serve(*parts_, call, request, parts_->turn(now, out));
     parts_->settle(now, out);
@@ -423,10 +411,12 @@ void NodeCore::Parts::end_call(CallId call) {
 
 void NodeCore::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, Moment now,
                           Effects& out) {
-    parts_->touch();
+    parts_->touch(WakeOn::cores);
     bool taken = parts_->blobs.store.on_fetched(tag, records, out);
-    for (const auto& service : parts_->services) {
-        taken = taken || service->on_fetched(tag, records, parts_->turn(now, out));
+    if (taken) parts_->touch();
+    for (std::size_t service = 0; service < Services::count && !taken; ++service) {
+        taken = parts_->services[service].on_fetched(tag, records, parts_->turn(now, out));
+        if (STARLING_MUTANT(534, taken, false)) parts_->wakeups.wake_service(service);
     }
     if (!taken) {
         std::vector<ByteView> values;

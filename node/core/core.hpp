@@ -131,6 +131,10 @@ public:
     // deadline. No call returns this; the simulator checks watches with it.
     [[nodiscard]] ValueDeadlines sibling_deadlines(const std::string& key) const;
 
+    // For the simulator and tests. From now on, the node also ticks the cores and services that no
+    // input concerns, and check() reports the first one that had work.
+    void audit_ticks();
+
     // For the simulator and tests, between inputs. It may visit all of the part's state.
     void check(CheckedPart part, Invariants& found) const;
 

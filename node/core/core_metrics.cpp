@@ -81,6 +81,7 @@ void NodeCore::check(CheckedPart part, Invariants& found) const {
             return parts_->auctions.check(found);
         case CheckedPart::services:
             for (const auto& service : parts_->services) service->check(found);
+            parts_->ticks.check(found);
     }
 }
 

@@ -65,6 +65,28 @@ void NodeCore::Parts::check_ready(Moment now, Effects& out) {
     }
 }
 
+void NodeCore::Parts::tell_reachable() {
+    std::vector<NodeId> voters;
+    voters.reserve(quorum.registers().voters());
+    std::ranges::copy_if(quorum.registers().voter_nodes(), std::back_inserter(voters),
+                         [&](const NodeId& voter) { return gossip.may_answer(voter); });
+    quorum.on_reachable(voters);
+    gossip.set_has_quorum(quorum.registers().reachable() >= quorum.registers().needed());
+    if (voters == reachable_voters) return;
+    reachable_voters = std::move(voters);
+    if (STARLING_MUTANT(533, true, false)) wakeups.wake_all();
+}
+
+// Silence is no news: who waits for it, or for its end, has to look.
+void NodeCore::Parts::look_who_answers() {
+    const quorum::Registers& registers = quorum.registers();
+    if (gossip.misses_anybody() || registers.reachable() < registers.voters()) tell_reachable();
+}
+
+bool NodeCore::Parts::is_stopping() const {
+    return members->is_draining() || members->is_leaving();
+}
+
 bool NodeCore::Parts::are_services_due(BootTime now) const {
     return services_touched || now - services_looked >= services_rest ||
            (services_due && now >= *services_due);
@@ -74,16 +96,13 @@ void NodeCore::Parts::tick_services(Moment now, Effects& out) {
     services_touched = false;
     services_looked = now.boot_time;
     look_who_answers();
-    auctions.on_round_trip(gossip.farthest());
     auctions.set_level(level.current());
     quorum.use_lease_queues(level.current() >= level_14);
     // A call between services is an input, so every service gets another tick after it.
     for (int round = 1;; ++round) {
-        blobs.on_tick(turn(now, out));
-        quorum.on_tick(now, out);
-        auctions.on_tick(now, out);
-        for (const auto& service : services) service->on_tick(turn(now, out));
+        ticks.tick(turn(now, out));
         if (round == call_rounds || !settle_calls(now, out)) break;
+        if (STARLING_MUTANT(537, true, false)) wakeups.wake_all();
     }
     settle_voters(now, out);
     if (members->next_deadline()) members->tell_ready(facts(now.boot_time), turn(now, out));
@@ -123,20 +142,11 @@ void NodeCore::Parts::retire_origins(Moment now, Effects& out) {
     store.retire_origins(all, flooded, now, out);
 }
 
-std::optional<BootTime> NodeCore::Parts::services_deadline() const {
-    std::optional<BootTime> next = store.next_deadline();
-    next = earlier(next, quorum.next_deadline());
-    next = earlier(next, auctions.next_deadline());
-    next = earlier(next, members->next_deadline());
-    next = earlier(next, blobs.next_deadline());
-    for (const auto& service : services) next = earlier(next, service->next_deadline());
-    return next;
-}
-
 std::optional<BootTime> NodeCore::Parts::next_deadline() const {
     auto next = earlier(gossip.next_deadline(), links.next_deadline());
+    next = earlier(next, earlier(store.next_deadline(), members->next_deadline()));
     next = earlier(next, notices.next_deadline());
-    return earlier(earlier(next, services_deadline()), marks.next_deadline());
+    return earlier(earlier(next, ticks.next_deadline()), marks.next_deadline());
 }
 
 void NodeCore::on_tick(Moment now, Backlog backlog, Effects& out) {
@@ -152,7 +162,7 @@ void NodeCore::on_tick(Moment now, Backlog backlog, Effects& out) {
     parts.step_ids.on_answers(out, parts.decoder);
     if (parts.call_steps.on_answers(out, now)) parts.services_touched = true;
     if (parts.blobs.end_turn(now.boot_time, out)) {
-        parts.services_touched = true;
+        parts.touch();
         parts.others_due = now.boot_time;
     }
     // Voters erase their votes when they hear of a recovery, so it must be durable here by then.
@@ -168,8 +178,13 @@ bool NodeCore::Parts::is_quiet(BootTime now, const Effects& out) const {
     return settled && !are_services_due(now) && !(others_due && now >= *others_due);
 }
 
+void NodeCore::Parts::tick_store(Moment now, Effects& out) {
+    if (store_due && now.boot_time >= *store_due) wakeups.announce(WakeOn::store);
+    store.on_tick(flooded, now, out);
+}
+
 void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
-    if (are_services_due(now.boot_time)) store.on_tick(flooded, now, out);
+    if (are_services_due(now.boot_time)) tick_store(now, out);
     gossip.on_tick(now, input, out);
     settle(now, out);
     check_ready(now, out);
@@ -187,7 +202,10 @@ void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
     links.on_tick(now, out);
     notices.on_tick(now.boot_time, out);
     settle(now, out);
-    if (due || services_touched) services_due = services_deadline();
+    if (due || services_touched) {
+        store_due = store.next_deadline();
+        services_due = earlier(earlier(store_due, members->next_deadline()), ticks.end_turn(now));
+    }
     calls.collect(out);
     if (calls.has_work()) services_due = now.boot_time;
     auto next = earlier(gossip.next_but_beats(), links.next_deadline());
@@ -196,7 +214,11 @@ void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
 }
 
 void NodeCore::on_unresolved_names(const std::set<std::string>& names) {
-    parts_->the<DoctorService>().on_unresolved_names(names);
+    parts_->services.the<DoctorService>().on_unresolved_names(names);
+}
+
+void NodeCore::audit_ticks() {
+    parts_->ticks.audit();
 }
 
 std::optional<BootTime> NodeCore::next_deadline() const {

@@ -1,6 +1,7 @@
 #include "node/core/frames.hpp"
 
 #include "base/assert.hpp"
+#include "base/mutant.hpp"
 #include "node/core/parts.hpp"
 #include "node/links/messages.hpp"
 
@@ -291,6 +292,16 @@ constexpr FrameRow row(std::string_view name, std::size_t body_bytes = limits::b
     return {M::kind, name, body_bytes, decoded_by<M, Handle>};
 }
 
+constexpr FrameRow concerning(WakeOn cores, FrameRow row) {
+    row.concerns = cores;
+    return row;
+}
+
+template <class M, auto Handle>
+constexpr FrameRow store_row(std::string_view name, std::size_t body_bytes = limits::body_bytes) {
+    return concerning(WakeOn::store, row<M, Handle>(name, body_bytes));
+}
+
 template <class M, auto Handle>
 constexpr FrameRow gossip_row(std::string_view name, std::size_t body_bytes) {
     return row<M, to_gossip<M, Handle>>(name, body_bytes);
@@ -298,12 +309,12 @@ constexpr FrameRow gossip_row(std::string_view name, std::size_t body_bytes) {
 
 template <class M, auto Handle>
 constexpr FrameRow quorum_row(std::string_view name) {
-    return row<M, to_quorum<M, Handle>>(name);
+    return concerning(WakeOn::quorum, row<M, to_quorum<M, Handle>>(name));
 }
 
-template <class M>
+template <class M, auto Handle = to_auctions<M>>
 constexpr FrameRow auction_row(std::string_view name) {
-    return row<M, to_auctions<M>>(name);
+    return concerning(WakeOn::auctions, row<M, Handle>(name));
 }
 
 using gossip::Gossip;
@@ -314,7 +325,7 @@ constexpr std::size_t small_body = 4096;
 constexpr auto core_rows = std::to_array<FrameRow>({
     row<gossip::Hello, on_hello>("hello", small_body),
     row<Reject, on_reject>("reject", small_body),
-    row<Mark, on_mark>("mark", small_body),
+    concerning(WakeOn::own_input, row<Mark, on_mark>("mark", small_body)),
     row<Recalled, on_recalled>("recalled", small_body),
     row<BlobWanted, to_blobs<BlobWanted>>("blob_wanted", small_body),
     row<BlobPiece, to_blobs<BlobPiece>>("blob_piece"),
@@ -325,13 +336,13 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     {Kind::cells, "cells", limits::body_bytes, open_cells},
     gossip_row<gossip::TableDigest, &Gossip::on_table_digest>("table_digest", small_body),
     {Kind::table_entries, "table_entries", limits::body_bytes, open_entries},
-    row<crdt::Batches, on_batches>("batches"),
-    row<crdt::Want, on_want>("want"),
-    row<crdt::Heads, on_heads>("heads"),
-    row<crdt::Copies, on_copies>("copies", small_body),
-    row<crdt::LogGone, on_log_gone>("log_gone", small_body),
-    row<crdt::SnapshotWanted, on_snapshot_wanted>("snapshot_wanted", small_body),
-    row<crdt::Snapshot, on_snapshot>("snapshot"),
+    store_row<crdt::Batches, on_batches>("batches"),
+    store_row<crdt::Want, on_want>("want"),
+    store_row<crdt::Heads, on_heads>("heads"),
+    store_row<crdt::Copies, on_copies>("copies", small_body),
+    store_row<crdt::LogGone, on_log_gone>("log_gone", small_body),
+    store_row<crdt::SnapshotWanted, on_snapshot_wanted>("snapshot_wanted", small_body),
+    store_row<crdt::Snapshot, on_snapshot>("snapshot"),
     quorum_row<quorum::Purge, &Quorum::on_purge>("purge"),
     quorum_row<quorum::Prepare, &Quorum::on_prepare>("prepare"),
     quorum_row<quorum::Promise, &Quorum::on_promise>("promise"),
@@ -361,7 +372,7 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     auction_row<auction::Inform>("inform"),
     auction_row<auction::Failure>("failure"),
     auction_row<auction::Cancel>("cancel"),
-    row<auction::RecordTask, on_task_record>("record"),
+    auction_row<auction::RecordTask, on_task_record>("record"),
     auction_row<auction::Recorded>("recorded"),
     auction_row<auction::Grant>("grant"),
     auction_row<auction::Granted>("granted"),
@@ -379,14 +390,14 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     auction_row<auction::QuoteWanted>("quote_wanted"),
     auction_row<auction::Quotes>("quotes"),
     auction_row<auction::TasksWanted>("tasks_wanted"),
-    row<auction::TasksGiven, on_task_copies>("tasks_given"),
+    auction_row<auction::TasksGiven, on_task_copies>("tasks_given"),
     auction_row<auction::TasksEnded>("tasks_ended"),
     auction_row<auction::EndsConfirmed>("ends_confirmed"),
     auction_row<auction::Progress>("progress"),
-    row<auction::LogWrite, on_log_write>("log_write"),
+    auction_row<auction::LogWrite, on_log_write>("log_write"),
     auction_row<auction::LogWritten>("log_written"),
     auction_row<auction::LogWanted>("log_wanted"),
-    row<auction::LogGiven, on_log_given>("log_given"),
+    auction_row<auction::LogGiven, on_log_given>("log_given"),
 });
 
 // The rows of the cores and of the services. An index by kind finds each in one step.
@@ -410,6 +421,7 @@ const FrameTable& frame_table() {
 
 FrameVerdict to_service(Parts& parts, const Arrival& arrival, Reader& body, Effects& out) {
     const auto& entry = frame_table().by_kind[static_cast<std::uint8_t>(arrival.header.kind)];
+    if (STARLING_MUTANT(535, true, false)) parts.wakeups.wake_service(entry.service);
     const bool is_decoded = entry.served->deliver(parts.services[entry.service], arrival.from, body,
                                                   parts.turn(arrival.now, out));
     return is_decoded ? FrameVerdict::handled : FrameVerdict::malformed;
@@ -419,7 +431,7 @@ FrameTable::FrameTable() {
     const auto types = Services::types();
     for (std::size_t service = 0; service < types.size(); ++service) {
         for (const ServedFrame& frame : types[service]->frames) {
-            rows.push_back({frame.kind, frame.name, frame.body_bytes, to_service});
+            rows.push_back({frame.kind, frame.name, frame.body_bytes, to_service, WakeOn::cores});
             by_kind[static_cast<std::uint8_t>(frame.kind)] = {nullptr, service, &frame};
         }
     }

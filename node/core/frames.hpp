@@ -6,9 +6,11 @@
 
 #include "base/codec.hpp"
 #include "node/core/core.hpp"
+#include "node/kit/service.hpp"
 #include "node/links/envelope.hpp"
 
 #include <cstddef>
+#include <optional>
 #include <span>
 #include <string_view>
 
@@ -27,6 +29,8 @@ struct FrameRow {
     std::size_t body_bytes = 0;  // at most
     FrameVerdict (*handle)(NodeCore::Parts& parts, const Arrival& arrival, Reader& body,
                            Effects& out) = nullptr;
+    // The cores that get a tick after it. Without a value, all cores and services do.
+    std::optional<WakeOn> concerns{};
 };
 
 // Kinds ascending.

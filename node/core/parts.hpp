@@ -14,7 +14,9 @@
 #include "node/blobs/blobs.hpp"
 #include "node/core/call_steps.hpp"
 #include "node/core/core.hpp"
+#include "node/core/part_ticks.hpp"
 #include "node/core/services.hpp"
+#include "node/core/wakeups.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/step_ids.hpp"
 #include "node/kit/turn.hpp"
@@ -55,9 +57,11 @@ struct NodeCore::Parts final : AddressBook {
 
     [[nodiscard]] const NodeId& self() const { return gossip.id(); }
 
-    // One of `services`. The caller includes the header of that service.
+    // One of `services`. The caller includes the header of that service, and may give it work.
     template <class S>
     [[nodiscard]] S& the() {
+        constexpr std::size_t index = Services::index_of<S>();
+        wakeups.wake_service(index);
         return services.the<S>();
     }
 
@@ -66,11 +70,18 @@ struct NodeCore::Parts final : AddressBook {
         return services.the<S>();
     }
 
-    // Something reached this node that may concern services: they get a tick at the end of the
+    // Something reached this node that may concern any service: all get a tick at the end of the
     // turn.  Whoever knows better leaves it out, and settle() makes up for it.
     void touch() {
+        touch(WakeOn::own_input);
+        wakeups.wake_all();
+    }
+
+    // The same for an input that concerns only these cores, and the service that it is given to.
+    void touch(WakeOn cores) {
         deadline.reset();
         services_touched = true;
+        wakeups.announce(cores);
     }
 
     [[nodiscard]] NodeFacts facts(BootTime now) const;
@@ -121,16 +132,17 @@ struct NodeCore::Parts final : AddressBook {
     void check_ready(Moment now, Effects& out);
     [[nodiscard]] bool is_quiet(BootTime now, const Effects& out) const;
     void tick_all(Moment now, gossip::Input input, Effects& out);
+    void tick_store(Moment now, Effects& out);
     void tick_services(Moment now, Effects& out);
     // Serves the calls between services and delivers their answers. Returns whether there were any.
     bool settle_calls(Moment now, Effects& out);
     void end_call(CallId call);
     [[nodiscard]] bool is_busy() const;
+    [[nodiscard]] bool is_stopping() const;
     void settle_refusals();
     void tell_even(BootTime now, Effects& out);
     void retire_origins(Moment now, Effects& out);
     [[nodiscard]] bool are_services_due(BootTime now) const;
-    [[nodiscard]] std::optional<BootTime> services_deadline() const;
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
     void trace_health(const DriverHealth& now, Effects& out) const;  // what changed
     void fill_metrics(Metrics& answer) const;
@@ -147,6 +159,7 @@ struct NodeCore::Parts final : AddressBook {
     std::vector<NodeId> relays;   // of these, whom others' batches are passed on to
     std::vector<NodeId> kept;     // by the links, of late
     std::uint64_t overlay = 0;    // gossip's number of what `kept` and `relays` come from
+    std::vector<NodeId> reachable_voters;
     Marks marks;
     std::optional<NodeId> awaited;    // one who did not tell yet what it remembers of this node
     std::optional<Boot> used_before;  // this boot or a higher one, by what the disk has forgotten
@@ -169,6 +182,8 @@ struct NodeCore::Parts final : AddressBook {
     DepartedFloors departed{store, gossip, calls, hooks};
     DriverHealth health;
     bool is_memory_low = false;
+    Wakeups wakeups;
+    PartTicks ticks{*this, wakeups, hooks.changes.size()};
     Services services;
     Quota quota;
     std::pair<bool, bool> refused;         // by the auctions: custody, and work
@@ -185,6 +200,7 @@ struct NodeCore::Parts final : AddressBook {
     // something reached it, when it is due, and else once in `services_rest`.
     bool services_touched = true;
     std::optional<BootTime> services_due;  // as it stood when they were looked at last
+    std::optional<BootTime> store_due;     // the same
     BootTime services_looked{};
 };
 

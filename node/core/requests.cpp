@@ -1,6 +1,7 @@
 #include "node/core/requests.hpp"
 
 #include "base/assert.hpp"
+#include "base/mutant.hpp"
 #include "node/core/admission.hpp"
 #include "node/core/large_requests.hpp"
 #include "node/core/serving.hpp"
@@ -45,6 +46,7 @@ const RequestRow* request_row(std::uint16_t number);
 
 void pass_to_service(const Serving& request, std::uint16_t number, const void* ask) {
     const RequestRow& row = *request_row(number);
+    if (STARLING_MUTANT(536, true, false)) request.parts.wakeups.wake_service(row.service);
     row.served->serve(request.parts.services[row.service], request.call, ask, request.turn);
 }
 

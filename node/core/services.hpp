@@ -13,6 +13,7 @@
 #include <array>
 #include <concepts>
 #include <cstddef>
+#include <functional>
 #include <memory>
 
 #define STARLING_SERVICES                                                                          \
@@ -41,16 +42,23 @@ public:
     }
 
     // The last service is constructed first. That decides the order of the services' write hooks.
-    explicit ServiceSet(const Cores& cores) {
+    ServiceSet(const Cores& cores, const std::function<void(std::size_t index)>& on_made) {
         const auto all = types();
-        for (std::size_t index = count; index-- > 0;) services_[index] = all[index]->make(cores);
+        for (std::size_t index = count; index-- > 0;) {
+            services_[index] = all[index]->make(cores);
+            on_made(index);
+        }
+    }
+
+    template <class S>
+    [[nodiscard]] static constexpr std::size_t index_of() {
+        constexpr std::array is_wanted{std::same_as<S, All>...};
+        return static_cast<std::size_t>(std::ranges::find(is_wanted, true) - is_wanted.begin());
     }
 
     template <class S>
     [[nodiscard]] S& the() const {
-        constexpr std::array is_wanted{std::same_as<S, All>...};
-        constexpr auto index = std::ranges::find(is_wanted, true) - is_wanted.begin();
-        return static_cast<S&>(*std::get<index>(services_));
+        return static_cast<S&>(*std::get<index_of<S>()>(services_));
     }
 
     // `index` counts as in types().

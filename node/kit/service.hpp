@@ -7,12 +7,13 @@
 //       using Asks = std::tuple<SeenAsk>;  // void on(CallId call, const SeenAsk& ask, const Turn&)
 //       using Frames = std::tuple<Seen>;   // void on(const NodeId& from, const Seen& seen, ..)
 //       explicit SeenService(const Cores& cores);
+//       WakeOn wakes_on() const override { return WakeOn::store; }
 //       void on_tick(const Turn& turn) override;  // whatever it needs of the functions below
 //   };
 //
 // Invariants:
-//   I1  After each input of the node, but for bare heartbeats and tables of members, every service
-//       gets a tick; else when its deadline is due.  A tick may come early, or for nothing.
+//   I1  A service gets a tick after what wakes_on() declares, and when its deadline is due. A tick
+//       may come early, or for nothing.
 //   I2  No service holds another one. A service uses a lower one through Cores::calls or a hook.
 //       Requests that need several services have their handlers in node/core/serving.hpp.
 //
@@ -92,6 +93,31 @@ struct Cores {
     Moment now;
 };
 
+// What a service needs a tick after. Bare heartbeats and tables of members wake no service.
+enum class WakeOn : std::uint8_t {
+    // Every service gets these: its requests, frames, fetched records and change hooks, the end of
+    // any call, calls between services, and a change of the members, links, voters, policy or level
+    // or a step of the wall clock.
+    own_input = 0,
+    // The frames and deadlines of that core, and whatever may have called it.
+    store = 1,
+    quorum = 2,
+    auctions = 4,
+    cores = 7,
+    // For a service that polls anything else, or that has periodic work without a deadline.
+    any_input = 8,
+    // The same, but only while next_deadline() has a value.
+    any_input_before_deadline = 16,
+};
+
+[[nodiscard]] constexpr WakeOn operator|(WakeOn left, WakeOn right) {
+    return static_cast<WakeOn>(static_cast<std::uint8_t>(left) | static_cast<std::uint8_t>(right));
+}
+
+[[nodiscard]] constexpr WakeOn any_input_if(bool is_polling) {
+    return is_polling ? WakeOn::any_input : WakeOn::own_input;
+}
+
 // The defaults.
 class Service {
 public:
@@ -114,6 +140,10 @@ public:
                             const Turn& /*turn*/) {
         return false;
     }
+
+    // It is read with next_deadline() after each tick. A missing source is a silent stall, so there
+    // is no default, and the simulator audits it (node/core/part_ticks.hpp).
+    [[nodiscard]] virtual WakeOn wakes_on() const = 0;
 
     virtual void on_tick(const Turn& /*turn*/) {}
 

@@ -23,9 +23,10 @@
     class Class;                        \
     const ServiceType& type_of(const Class* /*tag*/);
 
-#define STARLING_REGISTER_SERVICE(Class)               \
-    const ServiceType& type_of(const Class* /*tag*/) { \
-        return ServiceTables<Class>::type;             \
+#define STARLING_REGISTER_SERVICE(Class)                                        \
+    const ServiceType& type_of(const Class* /*tag*/) {                          \
+        static constexpr ServiceType type = ServiceTables<Class>::type(#Class); \
+        return type;                                                            \
     }
 
 // NOLINTEND(bugprone-macro-parentheses)
@@ -47,6 +48,7 @@ struct ServedFrame {
 };
 
 struct ServiceType {
+    std::string_view name;
     std::unique_ptr<Service> (*make)(const Cores& cores) = nullptr;
     std::span<const ServedAsk> asks;
     std::span<const ServedFrame> frames;
@@ -78,7 +80,8 @@ struct ServiceTables<S, std::tuple<Asks...>, std::tuple<Frames...>> {
         ServedAsk{Asks::call.number, serve<Asks>}...};
     static constexpr std::array<ServedFrame, sizeof...(Frames)> frames{
         ServedFrame{Frames::kind, Frames::name, Frames::body_bytes, deliver<Frames>}...};
-    static constexpr ServiceType type{make, asks, frames};
+
+    static constexpr ServiceType type(std::string_view name) { return {name, make, asks, frames}; }
 };
 
 }  // namespace starling::node

@@ -152,6 +152,7 @@ constexpr auto fields = std::to_array<PlanField>({
     time<process, &ProcessModel::drain>({"process", "drain"}, 0s, delay_max),
     time<process, &ProcessModel::ephemeral>({"process", "ephemeral"}, 0s, 12h),
     number<process, &ProcessModel::stall_guard>({"process", "stall_guard"}, 0, 1),
+    number<process, &ProcessModel::audit>({"process", "audit"}, 0, 1),
     rate<load, &Load::puts>({"load", "puts"}),
     rate<load, &Load::swaps>({"load", "cas"}),
     rate<load, &Load::tasks>({"load", "tasks"}),

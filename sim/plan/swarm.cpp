@@ -447,6 +447,8 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     plan.healed_at = options.faulty();
     plan.buggify = rng_of(plan.seed, SwarmDraw::buggify).chance(1, 2);
     choose_models(plan);
+    // The audit makes up for the ticks that it finds missing, so the other seeds run without it.
+    plan.process.audit = plan.seed % 2 == 1;
     choose_load(plan);
     choose_agreements_and_edits(plan);
     choose_facts_bids_and_records(plan);

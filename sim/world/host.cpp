@@ -60,6 +60,7 @@ bool Host::make_core(Duration now) {
     setup.level = release_ ? founding_level_ : setup.levels.max;
     core_ = std::make_unique<node::NodeCore>(std::move(setup), around_.verifier, disk_, moment(now),
                                              effects_);
+    if (around_.process.audit) core_->audit_ticks();
     if (!disk_.has_misread()) return true;
     core_.reset();
     effects_.clear();

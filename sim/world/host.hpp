@@ -71,6 +71,7 @@ struct ProcessModel {
     Duration drain{};         // as --drain, before a `leave`; 0: it leaves at once
     Duration ephemeral{};     // as --ephemeral, for the last host; 0: it is not
     bool stall_guard = true;  // false: I9 does not hold, which shows what checks find without it
+    bool audit = false;       // see NodeCore::audit_ticks()
 };
 
 // Who looks on: clients and checks.

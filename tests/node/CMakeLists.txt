@@ -83,6 +83,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   undecodable_test.cpp
   upgrade_test.cpp
   votes_test.cpp
+  wakeups_test.cpp
   large_mesh_test.cpp
   group_prefetch_test.cpp
   wrong_clocks_test.cpp)

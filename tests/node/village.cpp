@@ -164,6 +164,7 @@ void Village::start(std::size_t index) {
     Effects out;
     house.core =
         std::make_unique<NodeCore>(setup_of(index), verifier_, house.shelf, now_at(index), out);
+    house.core->audit_ticks();
     carry_out(index, out);
 }
 

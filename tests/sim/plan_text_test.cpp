@@ -109,14 +109,14 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     [[maybe_unused]] const auto& [journal, sync_min, sync_mean, read, work, pieces, log, history,
                                   event_log] = disk;
     [[maybe_unused]] const auto& [turn, input, verify, link, exit_min, exit_mean, cores, wake, doze,
-                                  rouse, frame, drain, ephemeral, stall_guard] = process;
+                                  rouse, frame, drain, ephemeral, stall_guard, audit] = process;
     [[maybe_unused]] const auto& [puts, swaps, tasks, leases, decisions, edits, workers, facts,
                                   records, events, mail, subjects, bids, joint, asks, questions,
                                   votes, conflicts, reservations, features, tokens, steps, marks,
                                   expiries, walls, fleet, transactions, outputs, large, schedules,
                                   limited, progress, progress_within] = load;
     [[maybe_unused]] const auto& [fail, silent, late, twice, poison] = workers;
-    CHECK(plan_fields().size() == 6 + 11 + 9 + 14 + 32 + 5);
+    CHECK(plan_fields().size() == 6 + 11 + 9 + 15 + 32 + 5);
 
     Plan before = drawn_plan(100);
     before.faults.clear();
@@ -124,6 +124,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     before.network.loss = 1;
     before.disk.journal = false;
     before.process.stall_guard = false;
+    before.process.audit = false;
     for (const PlanField& field : plan_fields()) {
         Plan changed = before;
         const bool is_bounded =
@@ -143,7 +144,7 @@ TEST_CASE("a plan is laid out to be read", "[sim][plan_text]") {
         "[disk]     journal=1 sync_min=300us sync_mean=300us read=100us work=0s pieces=1 log=2048 "
         "history=256MiB event_log=0B\n"
         "[process]  turn=30us input=8us verify=0s link=0s exit_min=0s exit_mean=0s cores=0 wake=0s "
-        "doze=0s rouse=0s frame=0s drain=0s ephemeral=0s stall_guard=1\n"
+        "doze=0s rouse=0s frame=0s drain=0s ephemeral=0s stall_guard=1 audit=0\n"
         "[load]     puts=2/s cas=1/s tasks=0.5/s leases=2/s decisions=0.2/s edits=1/s "
         "facts=0/s records=0/s conflicts=0/s events=0/s mail=0/s subjects=0 bids=0/s joint=0 "
         "asks=0/s questions=0/s votes=0/s reservations=0/s "
@@ -226,7 +227,7 @@ TEST_CASE("a wrong section or field is named with its line and column", "[sim][p
         {"[process] cores=2 wake=2s", "1:24: wake is 2s, expected 0s to 1s"},
         {"[process] core=2",
          "1:11: found \"core\", expected a field: turn, input, verify, link, exit_min, "
-         "exit_mean, cores, wake, doze, rouse, frame, drain, ephemeral, stall_guard"},
+         "exit_mean, cores, wake, doze, rouse, frame, drain, ephemeral, stall_guard, audit"},
         {"[run]\n# again\n[run]", "3:2: [run] appears on line 1 already"},
         {"[run] seed=1 seed=1", "1:14: seed appears twice"},
         {"[run] seed", "1:11: found the end of the line, expected ="},

@@ -86,6 +86,8 @@ public:
     // From the call to its answer, of changes that were applied.
     [[nodiscard]] const std::vector<std::uint64_t>& latency_counts() const { return latency_; }
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::quorum; }
+
 private:
     struct Asked {
         std::string name;

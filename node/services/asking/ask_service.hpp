@@ -57,6 +57,8 @@ public:
 
     [[nodiscard]] std::optional<BootTime> next_deadline() const override { return timers_.next(); }
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     using PartId = std::pair<CallId, std::size_t>;  // the ask, and the place among its parts
 

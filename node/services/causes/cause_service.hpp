@@ -66,6 +66,8 @@ public:
     // Stores the buffered steps at once, as before the node stops.
     void flush(const Turn& turn);
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::any_input; }
+
 private:
     using Inquiry = std::variant<WhyInquiry, MapInquiry>;
 

@@ -47,6 +47,8 @@ public:
     // Starts the next change of the record.
     void on_tick(const Turn& turn) override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     enum class Stage : std::uint8_t { leasing, queued, held };
 

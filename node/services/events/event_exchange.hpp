@@ -87,6 +87,10 @@ public:
     void on_tick(const Turn& turn) override;
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override {
+        return WakeOn::store | WakeOn::any_input_before_deadline;
+    }
+
 private:
     struct Asking {
         NodeId giver;

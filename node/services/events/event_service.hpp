@@ -57,6 +57,8 @@ public:
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
     void measure(Metrics& metrics) const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::store; }
+
 private:
     struct Reader {
         CallId call;

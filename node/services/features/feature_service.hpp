@@ -63,6 +63,8 @@ public:
 
     void measure(Metrics& metrics) const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     FeatureStore store_;
     FeatureServers servers_;

@@ -54,6 +54,11 @@ public:
     void on_tick(const Turn& turn) override;
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override {
+        return WakeOn::auctions | WakeOn::any_input_before_deadline |
+               any_input_if(!limited_.empty());
+    }
+
 private:
     void follow_policy(const Turn& turn);
     [[nodiscard]] NamedGatekeeper named_for(const std::string& skill) const;

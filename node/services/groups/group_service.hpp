@@ -92,6 +92,8 @@ public:
         for (const auto& [name, share] : shares_.all()) share.check(found);
     }
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::any_input; }
+
 private:
     // A call that waits until groups have acknowledged an event.
     struct Seeing {

@@ -22,6 +22,8 @@ public:
     void write(CallId call, const WriteAsk& ask, const Turn& turn);
     void on_call_ended(CallId call) override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     void await(CallId call, GroupSeenAsk seen, const Written& written);
 

@@ -50,6 +50,8 @@ public:
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
     void measure(Metrics& metrics) const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     enum class Step : std::uint8_t { none, open, take_over, run, decide, supersede, write, close };
 

@@ -86,6 +86,8 @@ public:
     // Adds the limits that a clock has moved into the future, for `starling doctor`.
     void find_ahead(std::vector<Finding>& found, const Turn& turn);
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::any_input_before_deadline; }
+
 private:
     using Settled = std::function<void(const Result<Reservation>& result, const Turn& turn)>;
 

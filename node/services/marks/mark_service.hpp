@@ -32,6 +32,8 @@ public:
     void on(CallId call, const MarkAddAsk& ask, const Turn& turn);
     void on(CallId call, const MarkListAsk& ask, const Turn& turn);
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     using Sums = std::map<std::string, crdt::FadingSum>;  // by the key of the mark
 

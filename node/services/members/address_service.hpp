@@ -20,6 +20,8 @@ public:
     void on(CallId call, const OwnAddressesAsk& ask, const Turn& turn);
     void on(CallId call, const PeerHintAsk& ask, const Turn& turn);
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     gossip::Gossip& gossip_;
     Links& links_;

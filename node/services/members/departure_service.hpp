@@ -49,6 +49,8 @@ public:
     // This can last as long as a partition, so operators must be able to inspect and stop the node.
     [[nodiscard]] bool is_unconfirmed() const { return stage_ == Stage::unconfirmed; }
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::any_input_before_deadline; }
+
 private:
     enum class Stage : std::uint8_t {
         staying,

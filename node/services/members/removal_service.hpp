@@ -41,6 +41,8 @@ public:
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
     void measure(Metrics& metrics) const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::any_input_before_deadline; }
+
 private:
     struct Waiting {
         gossip::Removal removal;

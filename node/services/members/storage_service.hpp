@@ -33,6 +33,8 @@ public:
 
     void measure(Metrics& metrics) const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::any_input; }
+
 private:
     [[nodiscard]] PoolUse registers() const;
     [[nodiscard]] PoolUse coordination() const;

@@ -46,6 +46,8 @@ public:
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
     void measure(Metrics& metrics) const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return any_input_if(!finishes_.empty()); }
+
 private:
     using MemberViews = std::vector<gossip::MemberView>;
 

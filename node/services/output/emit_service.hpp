@@ -49,6 +49,8 @@ public:
         write(*run, turn);
     }
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::any_input; }
+
 private:
     struct Run {
         auction::Award award;

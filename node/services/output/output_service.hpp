@@ -42,6 +42,8 @@ public:
 
     [[nodiscard]] std::optional<BootTime> next_deadline() const override { return timers_.next(); }
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::auctions; }
+
 private:
     static constexpr BootTime never = BootTime::max();
 

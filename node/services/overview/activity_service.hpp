@@ -29,6 +29,8 @@ public:
     void on(const NodeId& from, const ActivityWanted& wanted, const Turn& turn);
     void on_tick(const Turn& turn) override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::any_input; }
+
 private:
     void count_change(const crdt::Change& change, const Turn& turn);
     void count_lost_tasks();

@@ -52,6 +52,8 @@ public:
     void on_tick(const Turn& turn) override;
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return any_input_if(!rounds_.empty()); }
+
 private:
     struct Round {
         std::set<CallId> callers{};

@@ -52,6 +52,8 @@ public:
     void on_tick(const Turn& turn) override;
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     using Edit = std::function<std::optional<Error>(QuestionRecord& record, const Turn& turn)>;
 

@@ -65,6 +65,11 @@ public:
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
     void measure(Metrics& metrics) const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override {
+        return WakeOn::quorum | WakeOn::any_input_before_deadline |
+               any_input_if(is_restoring_ || !salvage_.is_empty() || !backups_gathering_.empty());
+    }
+
 private:
     void end_restore(Effects& out);
     [[nodiscard]] bool can_vote() const;

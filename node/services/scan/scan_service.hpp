@@ -22,6 +22,8 @@ public:
 
     void on(CallId call, const ScanAsk& ask, const Turn& turn);
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     crdt::Store& store_;
     const gossip::Gossip& gossip_;

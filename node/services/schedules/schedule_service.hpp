@@ -58,6 +58,9 @@ public:
 
     void drain() override { is_draining_ = true; }
 
+    // It polls which voters respond, and runs the clock that other services read.
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::any_input; }
+
 private:
     using Edit = std::function<std::optional<Error>(ScheduleRecord& record)>;
     using Then = std::function<void(const Result<ScheduleRecord>& record, const Turn& turn)>;

@@ -55,6 +55,8 @@ public:
     void on(CallId call, const ActEndAsk& ask, const Turn& turn);
     void on_call_ended(CallId call) override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     using Name = std::pair<std::string, std::string>;  // the key, and the id of the act
     enum class Stage : std::uint8_t { waiting, beginning, running };

@@ -30,6 +30,8 @@ public:
     void on(CallId call, const ContractFindAsk& ask, const Turn& turn);
     void on(CallId call, const ContractListAsk& ask, const Turn& turn);
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     using Versions = std::vector<ContractVersion>;
     using Take = std::function<void(const Versions& versions, const Turn& turn)>;

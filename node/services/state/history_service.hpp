@@ -56,6 +56,8 @@ public:
     bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
                     const Turn& turn) override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::any_input; }
+
 private:
     enum class Index : std::uint8_t { missing, growing, whole, abandoned };
 

@@ -117,6 +117,10 @@ public:
     // From the commit at the writer to the change here, by the wall clocks.
     [[nodiscard]] const std::vector<std::uint64_t>& staleness_counts() const { return staleness_; }
 
+    [[nodiscard]] WakeOn wakes_on() const override {
+        return WakeOn::store | WakeOn::quorum | WakeOn::any_input_before_deadline;
+    }
+
 private:
     friend struct Tamper<StateService>;
 

@@ -35,6 +35,8 @@ public:
 
     void on_call_ended(CallId call) override { imports_.erase(call); }
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     struct Import {
         ImportAsk ask;

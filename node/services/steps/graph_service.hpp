@@ -38,6 +38,8 @@ public:
 
     void on_call_ended(CallId call) override { offers_.erase(call); }
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     struct Offering {
         TaskOfferAsk ask;

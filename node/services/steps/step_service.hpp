@@ -89,6 +89,11 @@ public:
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
     void check(Invariants& found) const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override {
+        return WakeOn::store | WakeOn::auctions | WakeOn::any_input_before_deadline |
+               any_input_if(!awaits_.empty());
+    }
+
 private:
     friend struct Tamper<StepService>;
 

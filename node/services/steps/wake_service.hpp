@@ -44,6 +44,8 @@ public:
 
     [[nodiscard]] std::optional<BootTime> next_deadline() const override { return looks_.next(); }
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     struct Sleeper {
         std::optional<std::uint32_t> runs{};  // when it was found suspended

@@ -27,6 +27,8 @@ public:
     void on_tick(const Turn& turn) override;
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::any_input; }
+
 private:
     void on_reading(std::uint64_t now_ms, BootTime now);
 

@@ -94,6 +94,11 @@ public:
         return auction_times_;
     }
 
+    [[nodiscard]] WakeOn wakes_on() const override {
+        return WakeOn::auctions | WakeOn::any_input_before_deadline |
+               any_input_if(!offers_.empty() || !held_ends_.empty());
+    }
+
 private:
     enum class Wanted : std::uint8_t {
         task,

@@ -109,6 +109,11 @@ public:
     void on_tick(const Turn& turn) override;
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override {
+        return WakeOn::auctions | WakeOn::any_input_before_deadline |
+               any_input_if(!permitted_.empty());
+    }
+
 private:
     struct Finish {
         CallId call;

@@ -57,6 +57,8 @@ public:
 
     void end_lookup(CallId call) { lookups_.erase(call); }
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::any_input; }
+
 private:
     struct InUse {
         TokenChain chain;

@@ -54,6 +54,8 @@ public:
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
     void measure(Metrics& metrics) const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::any_input; }
+
 private:
     void compare_electorates(const Turn& turn);
     void report_copy(const Turn& turn);

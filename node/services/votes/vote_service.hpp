@@ -70,6 +70,8 @@ public:
     void on_tick(const Turn& turn) override;
     [[nodiscard]] std::optional<BootTime> next_deadline() const override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::own_input; }
+
 private:
     struct Caller {
         std::string id;                 // of the vote

@@ -74,6 +74,8 @@ public:
         return commits_.next_deadline();
     }
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::any_input; }
+
 private:
     struct Reader {
         std::string agent;

@@ -44,6 +44,8 @@ public:
     bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
                     const Turn& turn) override;
 
+    [[nodiscard]] WakeOn wakes_on() const override { return WakeOn::store; }
+
 private:
     struct Asked {
         CallId call;
