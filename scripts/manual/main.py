@@ -1,4 +1,4 @@
-"""Writes the generated pages in docs/reference, then checks every link of every Markdown file.
+"""Writes the generated pages and TypeScript types, then checks every link of every Markdown file.
 
 STARLING_PROGRAM names the program to document; the default is the release build.
 """
@@ -9,7 +9,16 @@ import os
 import sys
 from pathlib import Path
 
-from . import cli_page, errors_page, http_page, links, metrics_page, python_page
+from . import (
+    cli_page,
+    errors_page,
+    http_page,
+    links,
+    metrics_page,
+    python_page,
+    typescript_errors,
+    typescript_routes,
+)
 from .sources import ROOT, Program, SourceError
 
 PAGES = {
@@ -20,10 +29,13 @@ PAGES = {
     "metrics": metrics_page.render,
     "python": python_page.render,
 }
+MODULES = {"errors": typescript_errors.render, "routes": typescript_routes.render}
 
 
 def generate(program: Program) -> dict[Path, str]:
-    return {ROOT / "docs/reference" / f"{name}.md": page(program) for name, page in PAGES.items()}
+    files = {f"docs/reference/{name}.md": page for name, page in PAGES.items()}
+    files |= {f"typescript/src/generated/{name}.ts": module for name, module in MODULES.items()}
+    return {ROOT / name: render(program) for name, render in files.items()}
 
 
 def stale_pages(pages: dict[Path, str]) -> list[str]:
@@ -33,7 +45,7 @@ def stale_pages(pages: dict[Path, str]) -> list[str]:
         stored = path.read_text(encoding="utf-8") if path.exists() else ""
         if stored != text:
             diff = difflib.unified_diff(stored.splitlines(), text.splitlines(), n=0, lineterm="")
-            heading = f"docs/reference/{path.name} is stale; run scripts/docs"
+            heading = f"{path.relative_to(ROOT)} is stale; run scripts/docs"
             complaints.append("\n".join([heading, *list(diff)[2:22]]))
     return complaints
 
