@@ -41,11 +41,9 @@ class ManualChecks(unittest.TestCase):
 
     def test_changed_and_missing_pages_are_stale(self):
         root = self.tree({"same.md": "a\n", "changed.md": "b\n"})
-        stale = main.stale_pages({root / f"{n}.md": "a\n" for n in ("same", "changed", "missing")})
-        self.assertEqual(
-            [each.split()[0] for each in stale],
-            ["docs/reference/changed.md", "docs/reference/missing.md"],
-        )
+        pages = {root / f"{n}.md": "a\n" for n in ("same", "changed", "missing")}
+        stale = main.stale_pages(root, pages)
+        self.assertEqual([each.split()[0] for each in stale], ["changed.md", "missing.md"])
 
     def test_help_text_is_not_read_as_markup(self):
         self.assertEqual(markdown.escape("a/** < `b/**`"), "a/\\*\\* &lt; `b/**`")

@@ -38,14 +38,14 @@ def generate(program: Program) -> dict[Path, str]:
     return {ROOT / name: render(program) for name, render in files.items()}
 
 
-def stale_pages(pages: dict[Path, str]) -> list[str]:
+def stale_pages(root: Path, pages: dict[Path, str]) -> list[str]:
     """A complaint, with a diff, for each file that differs from its generated text."""
     complaints = []
     for path, text in pages.items():
         stored = path.read_text(encoding="utf-8") if path.exists() else ""
         if stored != text:
             diff = difflib.unified_diff(stored.splitlines(), text.splitlines(), n=0, lineterm="")
-            heading = f"{path.relative_to(ROOT)} is stale; run scripts/docs"
+            heading = f"{path.relative_to(root)} is stale; run scripts/docs"
             complaints.append("\n".join([heading, *list(diff)[2:22]]))
     return complaints
 
@@ -66,7 +66,7 @@ def main() -> int:
     if not options.check:
         for path, text in pages.items():
             path.write_text(text, encoding="utf-8")
-    complaints = stale_pages(pages) + links.broken_links(ROOT) + links.unlisted_pages(ROOT)
+    complaints = stale_pages(ROOT, pages) + links.broken_links(ROOT) + links.unlisted_pages(ROOT)
     for complaint in complaints:
         print(complaint, file=sys.stderr)
     return 1 if complaints else 0
