@@ -86,7 +86,8 @@ def field_rows(operation: Json) -> Iterator[tuple[str, str, str, str]]:
             for name, field in schema["properties"].items()
         ]
     for field in sorted(fields, key=lambda each: not each.get("required")):
-        kind = type_name(field["schema"]) + (", required" if field.get("required") else "")
+        kind = type_name(field["schema"], "http-responses.md")
+        kind += ", required" if field.get("required") else ""
         yield f"`{field['name']}`", field["in"], kind, md.escape(field["description"])
 
 

@@ -42,6 +42,14 @@ Value::Map schema_of(Field::Kind kind) {
     return {};
 }
 
+// schemas.txt lists the members of these nested objects.
+Value::Map body_schema_of(const Field& field) {
+    if (field.kind == Field::object && field.name == "wait") return schema_of_type("NewWait");
+    if (field.kind == Field::maps && field.name == "waits") return schema_of_type("[NewWait]");
+    if (field.kind == Field::maps && field.name == "runs") return schema_of_type("[Emission]");
+    return schema_of(field.kind);
+}
+
 Value::Map parameter(std::string_view name, std::string_view place, bool is_required,
                      std::string_view help, Value::Map schema) {
     Value::Map described{{"name", std::string(name)},
@@ -107,7 +115,7 @@ Value::Map body_of(const Route& route) {
     Value::Map properties;
     Value::List required;
     for (const Field& field : route.fields) {
-        Value::Map schema = schema_of(field.kind);
+        Value::Map schema = body_schema_of(field);
         schema["description"] = std::string(field.help);
         properties[std::string(field.name)] = std::move(schema);
         if (field.need == Field::required) required.emplace_back(std::string(field.name));

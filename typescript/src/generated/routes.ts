@@ -1085,6 +1085,18 @@ export type DraftAnswer = {
   reason: string;
 };
 
+/** In a request: the new chunks of one run. */
+export type Emission = {
+  /** The chunks, in their order. */
+  chunks: EmittedChunk[];
+  /** The epoch of the run's assignment. */
+  epoch: string;
+  /** The node ignores an emission whose number does not rise. */
+  number?: number;
+  /** The id of the task. */
+  task: string;
+};
+
 /** The response to the chunks of one run. */
 export type EmitReport = {
   /** If it is false, the attempt is over. */
@@ -1097,6 +1109,20 @@ export type EmitReport = {
 export type EmitReports = {
   /** One for each run of the request. */
   items: EmitReport[];
+};
+
+/** In a request: a chunk to add to a task's output. */
+export type EmittedChunk = {
+  /** Its content, at most 64 KiB. With `restarts`, null adds no chunk. */
+  data: unknown;
+  /** Instead of `step`: a part of the work that the handler checkpoints by itself. */
+  part?: string;
+  /**
+   * It voids the earlier chunks of its step or part, or moves them here if the step is recorded.
+   */
+  restarts?: boolean;
+  /** The step whose function has emitted it. */
+  step?: string;
 };
 
 /** An object without members. */
@@ -2410,6 +2436,39 @@ export type NewContract = {
   copies: number;
   /** The version is new. */
   new: true;
+};
+
+/** In a request: a wait to open. It has the fields of `/wait` that describe the wait. */
+export type NewWait = {
+  /** The length of a sleep, or the timeout for an event; at most 366 days. */
+  duration_ms?: number;
+  /** For a lock: what to lock, in 1 to 200 bytes. */
+  key?: string;
+  /** What to wait for. */
+  kind:
+    | "sleep"
+    | "event"
+    | "human"
+    | "subtask"
+    | "lock"
+    | "reservation"
+    | "vote";
+  /** 1 to 256 bytes; unique within the task. */
+  name: string;
+  /** For a human: the fields of `POST /v1/questions`, without `id`. */
+  question?: Record<string, unknown>;
+  /** For a reservation: `limit` and `amount`, and optionally `unit` and `agent`. */
+  reservation?: Record<string, unknown>;
+  /** For an event: ignore those before this time, in milliseconds since 1970 or as in RFC 3339. */
+  since_ms?: number | string;
+  /** For an event: only this subject. */
+  subject?: string;
+  /** For a subtask: the fields of `POST /v1/tasks`, without `key`, `wait` and `timeout_ms`. */
+  task?: Record<string, unknown>;
+  /** For an event: 1 to 16 types, without wildcards. */
+  types?: string[];
+  /** For a vote: the fields of `POST /v1/votes`, without `id`. */
+  vote?: Record<string, unknown>;
 };
 
 /** The fields of `POST /v1/tasks` with which a task was offered. 0 selects the default. */
@@ -5295,7 +5354,7 @@ export interface Routes {
        * each {task, epoch, number, chunks: [{data, step or part, restarts}]}; the node ignores a
        * number that does not rise
        */
-      runs: Record<string, unknown>[];
+      runs: Emission[];
     };
     response: EmitReports;
   };
@@ -6218,7 +6277,7 @@ export interface Routes {
       /** the names of at most 1,000 steps */
       steps?: string[];
       /** a list of at most 1,000 waits, each as the `wait` of `/suspend` */
-      waits?: Record<string, unknown>[];
+      waits?: NewWait[];
     };
     response: BeginReport;
   };
@@ -6413,7 +6472,7 @@ export interface Routes {
       /** with choices: the run has replayed a call or read `saved` */
       replayed?: boolean;
       /** instead of names: a wait to open, with the fields of `/wait` except `epoch` */
-      wait?: Record<string, unknown>;
+      wait?: NewWait;
     };
     response: Report;
   };
