@@ -3,6 +3,7 @@
 
     tests/replay/rules.py --cpp build/release/tests/replay.dir/rules_worker
     tests/replay/rules.py --workers shell fake --only "a crash"
+    tests/replay/rules.py --workers typescript    only on request, as it needs typescript/dist
     tests/replay/rules.py --random 0..499    compares FakeTask with a node on random handlers
 
 All cases run at once on one node. When each task of a worker has ended or waits for its crash, the
@@ -138,6 +139,7 @@ def commands_of(mesh: PrivateMesh, cpp: str) -> dict[tuple[str, ...], list[str]]
     module = str(mesh.directory / "handlers/ruled.py")
     return {
         ("asyncio", "blocking"): [sys.executable, "-B", module, "NAME"],
+        ("typescript",): ["node", str(ROOT / "tests/replay/rules_worker.mjs"), "NAME"],
         ("cpp",): [cpp, mesh.address(), "NAME"],
         ("shell",): [*run, "--suspend-after", "1h", "--", "sh", "-c", script, str(mesh.directory)],
     }
@@ -181,7 +183,8 @@ def uncovered_rows() -> list[str]:
 def main() -> int:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--workers", nargs="+", choices=TABLE["lacks"], default=[*TABLE["lacks"]])
+    parser.add_argument("--workers", nargs="+", choices=TABLE["lacks"],
+                        default=[each for each in TABLE["lacks"] if each != "typescript"])
     parser.add_argument("--only", default="", help="the cases whose names contain this")
     parser.add_argument("--cpp", help="the program that rules_worker.cpp builds",
                         default=str(ROOT / "build/release/tests/replay.dir/rules_worker"))

@@ -1,1 +1,30 @@
-export {};
+// The public interface of the package.
+
+export { Agent, type AgentOptions, type SkillHandler } from "./agent.js";
+export type { HumanAnswer, QuestionOptions, VoteOptions } from "./client/decisions.js";
+export type { Event, EventsOptions, From } from "./client/events.js";
+export type {
+  Change, Entry, ReadOptions, SetOptions, Transaction, UpdateOptions,
+} from "./client/keys.js";
+export type { OfferOptions, ResultOptions, Skill, SubmitOptions } from "./client/offers.js";
+export type { CallOptions, PlainRoute, RouteRequest } from "./client/routes.js";
+export type { ConnectOptions, WriteOptions } from "./client/session.js";
+export type { Remedy } from "./deploys/build.js";
+export { Decline, Reject, Retry } from "./errors.js";
+export * from "./generated/errors.js";
+export type * as api from "./generated/routes.js";
+export type {
+  Decision, HumanQuestion, Published, Routes, Sent, StreamRoute, Task as TaskInfo, Written,
+} from "./generated/routes.js";
+export { type Chunk, connect, Mesh } from "./mesh.js";
+export type { Abortable, Duration, Returns, Schema } from "./options.js";
+export { type ErrorDetails, StarlingError } from "./starling_error.js";
+export type { HeldLock, Hold } from "./steps/blocks.js";
+export type { StepContext, StepFunction } from "./steps/executor.js";
+export type { ErrorClass } from "./steps/stored_errors.js";
+export { type StepOptions, type SubtaskOptions, Task, type WaitEventOptions } from "./task.js";
+export type { EventHandler, EventOptions } from "./workers/consumers.js";
+export type { Ballot, VoteHandler, VoteRequest } from "./workers/elector.js";
+export type { MailHandler, MailOptions, Message } from "./workers/mailbox.js";
+export type { HandlerContext } from "./workers/serving.js";
+export type { Bid, SkillOptions } from "./workers/skill.js";

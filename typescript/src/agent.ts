@@ -1,0 +1,214 @@
+// An agent: its handlers, and its life from the start to the drain.
+
+import type { Skill } from "./client/offers.js";
+import { CONNECT_OPTIONS, type ConnectOptions, Session } from "./client/session.js";
+import { Build, sourcesOfCaller } from "./deploys/build.js";
+import { Invalid } from "./generated/errors.js";
+import { Mesh } from "./mesh.js";
+import { checkFunction, checkOptions, type Duration, milliseconds } from "./options.js";
+import type { Task } from "./task.js";
+import { Condition } from "./timing.js";
+import { queryOf } from "./transport/peer.js";
+import {
+  Consumer, type EventHandler, type EventOptions, GROUP_OPTIONS, Subscriber,
+} from "./workers/consumers.js";
+import { Elector, type VoteHandler } from "./workers/elector.js";
+import { Mailbox, type MailHandler, type MailOptions } from "./workers/mailbox.js";
+import { Serving } from "./workers/serving.js";
+import { SKILL_OPTIONS, type SkillOptions, SkillWorker } from "./workers/skill.js";
+
+export interface AgentOptions extends ConnectOptions {
+  /** How long running handlers get to finish when the agent drains. The default is 30 seconds. */
+  grace?: Duration;
+  /** Tells deploys apart whose files are equal, such as the id of a commit. */
+  version?: string;
+}
+
+export type SkillHandler<Input, Result> = (input: Input, task: Task) => Result | PromiseLike<Result>;
+
+/**
+ * An agent, whose handlers are declared before it starts.
+ *
+ * @example
+ * const agent = new Agent("desk");
+ * agent.skill("greet", (name: string, task) => task.step("greet", () => `Hello, ${name}`));
+ * await agent.run();
+ */
+export class Agent {
+  /** The agent's connection. It is usable before the start, and closed when the agent has stopped. */
+  readonly mesh: Mesh;
+  readonly #session: Session;
+  readonly #grace: number;
+  readonly #version?: string;
+  readonly #handlers: Serving[] = [];
+  readonly #changed = new Condition();
+  readonly #unready = new Set<Serving>();
+  #hasStarted = false;
+  #stopping?: Promise<void>;
+  #failure?: { error: unknown };
+
+  /** @param name The name under which its actions are recorded and its messages arrive. */
+  constructor(readonly name: string, options: AgentOptions = {}) {
+    if (typeof name !== "string" || !name) throw new Invalid("an agent needs a name");
+    checkOptions("new Agent", options, [...CONNECT_OPTIONS, "grace", "version"]);
+    this.#session = new Session(name, options);
+    this.#grace = milliseconds("grace", options.grace ?? "30s");
+    this.#version = options.version;
+    this.mesh = new Mesh(this.#session);
+  }
+
+  /**
+   * Declares the handler of a skill. What it returns is the task's result. If it throws, the task
+   * is retried from its recorded steps; `Retry`, `Reject` and `Decline` choose other ends.
+   *
+   * @returns The skill with its types, for `offer()`.
+   */
+  skill<Input, Result>(name: string, handler: SkillHandler<Input, Result>): Skill<Input, Result>;
+  skill<Input, Result, Payload = Input>(
+    name: string, options: SkillOptions<Input, Payload>, handler: SkillHandler<Input, Result>,
+  ): Skill<Payload, Result>;
+  skill(name: string, ...rest: unknown[]): Skill {
+    type Handler = SkillHandler<unknown, unknown>;
+    const [options, handler] = split<SkillOptions, Handler>("agent.skill", rest, SKILL_OPTIONS);
+    const texts = [String(handler), ...sourcesOfCaller(declareSkill)];
+    const definition = { skill: name, options, handler, build: new Build(texts, this.#version, options.changed) };
+    this.#add(new SkillWorker(this.#session, this.#grace, definition));
+    return { name };
+  }
+
+  /**
+   * Declares a handler of an event type, or of a pattern such as "order.*".
+   *
+   * Without a `group`, it gets every event in order, and none again. The consumers of a group divide
+   * the events, and handle those with one subject in order. If they throw, the event comes again.
+   */
+  on<T = unknown>(type: string, handler: EventHandler<T>): void;
+  on<T = unknown>(type: string, options: EventOptions<T>, handler: EventHandler<T>): void;
+  on(type: string, ...rest: unknown[]): void {
+    const known = ["input", "from", "group", ...GROUP_OPTIONS];
+    const [options, handler] = split<EventOptions, EventHandler<unknown>>("agent.on", rest, known);
+    const Kind = options.group === undefined ? Subscriber : Consumer;
+    this.#add(new Kind(this.#session, this.#grace, { type, options, handler }), Kind === Subscriber);
+  }
+
+  /**
+   * Declares the handler of the agent's messages, which gets one at a time. Returning acknowledges
+   * the message, and a returned value is the reply. If it throws, the message comes again.
+   */
+  onMail<T = unknown>(handler: MailHandler<T>): void;
+  onMail<T = unknown>(options: MailOptions<T>, handler: MailHandler<T>): void;
+  onMail(...rest: unknown[]): void {
+    const known = ["input", "attempts", "backoff"];
+    const parts = split<MailOptions, MailHandler<unknown>>("agent.onMail", rest, known);
+    this.#add(new Mailbox(this.#session, this.#grace, ...parts));
+  }
+
+  /** Declares the function that casts the agent's votes. */
+  onVote<T = unknown>(handler: VoteHandler<T>): void {
+    checkFunction("agent.onVote()", handler);
+    this.#add(new Elector(this.#session, this.#grace, handler as VoteHandler<unknown>));
+  }
+
+  /**
+   * Runs the agent until SIGTERM, Ctrl-C or `stop()`.
+   *
+   * SIGTERM drains it, as `stop()` does. Ctrl-C or a second signal stops running work at once. It
+   * throws if the agent cannot connect, or if the node refuses a handler, as after a revocation.
+   */
+  async run(): Promise<void> {
+    const onSignal = (signal: string): void =>
+      void this.stop(signal === "SIGINT" || this.#stopping ? { grace: 0 } : {});
+    process.on("SIGTERM", onSignal).on("SIGINT", onSignal);
+    try {
+      await this.start();
+      const names = this.#handlers.map((each) => each.name).filter(Boolean).join(", ");
+      const line = `agent ${this.name} is ready (${names || "no handlers"}); Ctrl-C stops it`;
+      if (!this.#stopping) this.#session.transport.log(line);
+      await this.#changed.until(() => this.#stopping !== undefined);
+      await this.#stopping;
+      if (this.#failure) throw this.#failure.error;
+    } finally {
+      process.off("SIGTERM", onSignal).off("SIGINT", onSignal);
+    }
+  }
+
+  /**
+   * Starts the agent, and returns when the node has accepted all handlers. It leaves the signals
+   * to the application. An agent starts once, and a handler that is declared later starts at once.
+   */
+  async start(): Promise<void> {
+    if (this.#hasStarted || this.#stopping) {
+      throw new Invalid(`the agent ${this.name} starts only once`, { hint: "make a new Agent" });
+    }
+    await this.mesh.call("GET /v1/status").catch((error: unknown) => {
+      if (!this.#stopping) throw error;
+    });
+    if (this.#stopping) return;
+    this.#handlers.push(new Presence("", this.#session, 0));
+    this.#hasStarted = true;
+    for (const handler of this.#handlers) this.#serve(handler);
+    await this.#changed.until(() => !this.#unready.size || this.#stopping !== undefined);
+    if (this.#failure) throw this.#failure.error;
+  }
+
+  /**
+   * Drains the agent and closes its connection. It takes no new work, and hands its tasks over
+   * between two steps. The work that is left after the `grace` period goes to other workers.
+   */
+  stop(options: { grace?: Duration } = {}): Promise<void> {
+    checkOptions("agent.stop", options, ["grace"]);
+    const grace = milliseconds("grace", options.grace ?? this.#grace);
+    const handlers = this.#hasStarted ? this.#handlers : [];
+    // A later call may shorten the grace period of an earlier one.
+    const stopped = Promise.all(handlers.map((each) => each.drain(grace)))
+      .then(() => Promise.all(handlers.map((each) => each.close())))
+      .then(() => this.mesh.close());
+    this.#stopping ??= stopped;
+    this.#changed.notify();
+    return stopped;
+  }
+
+  #add(handler: Serving, mayRepeat = false): void {
+    if (this.#stopping) throw new Invalid(`the agent ${this.name} has stopped`);
+    if (!mayRepeat && this.#handlers.some((each) => each.name === handler.name)) {
+      throw new Invalid(`the agent ${this.name} already has a handler for ${handler.name}`);
+    }
+    this.#handlers.push(handler);
+    if (this.#hasStarted) this.#serve(handler);
+  }
+
+  #serve(handler: Serving): void {
+    this.#unready.add(handler);
+    handler.serve(() => {
+      this.#unready.delete(handler);
+      this.#changed.notify();
+    }).catch((error: unknown) => {
+      if (this.#stopping) return;
+      this.#session.transport.log(`${handler.name || "the agent"} is not served: ${String(error)}`);
+      this.#failure = { error };
+      void this.stop({ grace: 0 });
+    });
+  }
+}
+
+const declareSkill = Reflect.get(Agent.prototype, "skill") as () => unknown;
+
+/** Has the agent listed by `starling agents`, and keeps its process alive. */
+class Presence extends Serving {
+  protected async read(): Promise<void> {
+    const { agent, id: session, transport } = this.session;
+    const target = (): string => "/v1/session" + queryOf({ agent, session });
+    const streaming = { signal: this.closing.signal };
+    for await (const item of transport.events<never>(target, streaming)) {
+      if (item.event === "opened") this.onOpened();
+    }
+  }
+}
+
+/** The arguments of a declaration, whose options may be missing. */
+function split<Options, Handler>(call: string, rest: unknown[], known: string[]): [Options, Handler] {
+  const [options, handler] = rest.length > 1 ? rest : [{}, ...rest];
+  checkOptions(call, options, known);
+  checkFunction(`${call}()`, handler);
+  return [options as Options, handler as Handler];
+}

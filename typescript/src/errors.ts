@@ -1,0 +1,83 @@
+// The errors that handlers throw, and the conversion of errors from and to documents.
+
+import {
+  CommitStalled, Conflict, ConnectionLost, errorClasses, Failed, Invalid, NodeClosed,
+  NodeUnreachable, NotFound, Overloaded, TimedOut, Unknown,
+} from "./generated/errors.js";
+import type { Error as ErrorDocument } from "./generated/routes.js";
+import { checkOptions, type Duration, milliseconds } from "./options.js";
+import type { StarlingError } from "./starling_error.js";
+
+/** Throw this in a handler to run it again later. That uses none of its attempts. */
+export class Retry extends Error {
+  override readonly name = "Retry";
+  /** The delay in milliseconds. With 0, a task waits for its usual backoff. */
+  readonly after: number;
+
+  constructor(options: { after?: Duration; reason?: string } = {}) {
+    checkOptions("new Retry", options, ["after", "reason"]);
+    super(options.reason ?? "not now");
+    this.after = milliseconds("after", options.after ?? 0);
+  }
+}
+
+/** Throw this in a handler to dead-letter its task, event or message at once. */
+export class Reject extends Error {
+  override readonly name = "Reject";
+
+  constructor(reason = "rejected", options?: ErrorOptions) {
+    super(reason, options);
+  }
+}
+
+/** Throw this in a skill's handler or bid function to leave the task to other workers. */
+export class Decline extends Error {
+  override readonly name = "Decline";
+}
+
+/** Whether the error is meant for the task, so that a step does not retry it. */
+export function isSignal(error: unknown): error is Retry | Reject | Decline {
+  return error instanceof Retry || error instanceof Reject || error instanceof Decline;
+}
+
+const PASSING = [NodeUnreachable, ConnectionLost, NodeClosed, TimedOut, Overloaded, CommitStalled];
+
+/** Whether the same request may succeed when the node is back. */
+export function isPassing(error: unknown): boolean {
+  return PASSING.some((kind) => error instanceof kind);
+}
+
+const BY_STATUS: Record<number, typeof StarlingError> = {
+  400: Invalid, 403: Invalid, 404: NotFound, 412: Conflict, 503: Overloaded, 504: Unknown,
+};
+
+/** The error for a response of a node, or of a proxy before it. */
+export function errorOf(document: unknown, status = 400): StarlingError {
+  const said = (document ?? {}) as Partial<ErrorDocument>;
+  if (typeof said.name !== "string") {
+    if (status !== 413) {
+      const details = { code: "answer_malformed", changed: "unknown" } as const;
+      return new Failed(`the node responded with HTTP ${status}`, details);
+    }
+    const hint = "raise its limit, such as client_max_body_size in nginx";
+    return errorOf({ name: "body_too_large", message: "a proxy refused the request's size", hint });
+  }
+  const known = Object.hasOwn(errorClasses, said.name) ? errorClasses[said.name] : undefined;
+  const Kind = known ?? BY_STATUS[status] ?? Failed;
+  return new Kind(said.message ?? said.name, { ...said, code: said.name });
+}
+
+/** A well-formed text of at most so many bytes. */
+export function cut(text: string, bytes = 256): string {
+  const encoded = Buffer.from(text.slice(0, bytes));
+  return new TextDecoder().decode(encoded.subarray(0, bytes), { stream: true });
+}
+
+/** A reason that the node accepts, for anything that a handler can throw. */
+export function reasonOf(error: unknown, bytes?: number): string {
+  try {
+    return cut(isSignal(error) ? error.message : String(error), bytes);
+  } catch {
+    return "an error that has no text";
+  }
+}

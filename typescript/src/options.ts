@@ -1,0 +1,99 @@
+// The checks of what callers pass: durations, options and schemas.
+
+import { Invalid, ValueMismatch } from "./generated/errors.js";
+
+/** Milliseconds, or a text such as "1500ms", "30s", "1h30m" or "7d". */
+export type Duration = number | string;
+
+interface Issue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+type Validated<T> =
+  | { readonly value: T; readonly issues?: undefined }
+  | { readonly issues: readonly Issue[] };
+
+/** A validator that implements Standard Schema, as those of Zod, Valibot and ArkType do. */
+export interface Schema<Output = unknown, Input = unknown> {
+  readonly "~standard": {
+    readonly version: 1;
+    readonly vendor: string;
+    readonly validate: (value: unknown) => Validated<Output> | Promise<Validated<Output>>;
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
+  };
+}
+
+/** The option of every call that can be abandoned. */
+export interface Abortable {
+  /** Ends the call, which then throws the signal's reason. */
+  signal?: AbortSignal;
+}
+
+/** The option of every call that returns a stored value. */
+export interface Returns<T> {
+  /** Checks the value. The call throws `ValueMismatch` if it does not fit. */
+  returns?: Schema<T>;
+}
+
+const UNITS: Record<string, number> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 };
+const PART = /(\d+(?:\.\d+)?)(ms|s|m|h|d)/g;
+
+export function milliseconds(option: string, duration: Duration): number;
+export function milliseconds(option: string, duration?: Duration): number | undefined;
+export function milliseconds(option: string, duration?: Duration): number | undefined {
+  if (duration === undefined) return undefined;
+  let total = typeof duration === "number" ? duration : NaN;
+  if (typeof duration === "string" && duration && !duration.replace(PART, "")) {
+    total = 0;
+    for (const [, count, unit = ""] of duration.matchAll(PART)) {
+      total += Number(count) * (UNITS[unit] ?? NaN);
+    }
+  }
+  if (total >= 0 && total <= Number.MAX_SAFE_INTEGER) return Math.abs(Math.round(total));
+  const hint = 'use milliseconds, or a text such as "30s" or "1h30m"';
+  throw new Invalid(`invalid ${option}: ${String(duration)}`, { hint, field: option });
+}
+
+/** For the fields in which a node takes zero for "no limit". */
+export function limitOf(option: string, duration?: Duration): number | undefined {
+  return duration === undefined ? undefined : Math.max(1, milliseconds(option, duration));
+}
+
+/** Refuses an option that would otherwise be ignored. */
+export function checkOptions(call: string, options: unknown, known: readonly string[]): void {
+  if (typeof options !== "object" || options === null) {
+    throw new TypeError(`${call}() takes its options as an object, but got ${String(options)}`);
+  }
+  for (const [name, value] of Object.entries(options)) {
+    if (value !== undefined && !known.includes(name)) {
+      const hint = `its options are ${known.join(", ")}; mesh.call() reaches every route`;
+      throw new Invalid(`${call}() does not support the option ${name}`, { hint, field: name });
+    }
+    if ((name === "returns" || name === "input") && value !== undefined) {
+      if (!("~standard" in Object(value))) {
+        throw new TypeError(`${name} of ${call}() must implement Standard Schema, as Zod does`);
+      }
+    }
+  }
+}
+
+export function checkFunction(call: string, value: unknown): void {
+  if (typeof value !== "function") {
+    throw new TypeError(`${call} needs a function, but got a value of the type ${typeof value}`);
+  }
+}
+
+/** The schema's output for a value. `what` names the value in the error. */
+export async function validated<T>(
+  schema: Schema<T> | undefined, value: unknown, what: string, changed: "no" | "yes" = "no",
+): Promise<T> {
+  if (!schema) return value as T;
+  const result = await schema["~standard"].validate(value);
+  if (!result.issues) return result.value;
+  const [issue] = result.issues;
+  const keys = Array.from(issue?.path ?? [], (part) => typeof part === "object" ? part.key : part);
+  const field = keys.map(String).join(".");
+  const message = `${what} does not fit its schema${field && ` at ${field}`}: ${issue?.message}`;
+  throw new ValueMismatch(message, { field, changed });
+}

@@ -1,0 +1,60 @@
+// What a call knows about the handler and the step whose code makes it.
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import type { Attempt } from "./steps/attempt.js";
+import type { Call } from "./steps/call.js";
+
+/** One try of a step's function. */
+export interface StepScope {
+  call: Call;
+  /** The idempotency key of the step. */
+  key: string;
+  /** The headers from which the node derives missing ids. They end when the function returns. */
+  headers?: () => string;
+  /** Is awaited before each request. */
+  prepare?: () => Promise<void>;
+  /** How often the function has used each automatic name. */
+  names: Map<string, number>;
+}
+
+/** A lock or a reservation around the code. */
+export interface Guard {
+  readonly lockedKey?: string;
+  /** Is awaited before each step or wait of the block. */
+  admit(name: string, kind: string): Promise<void>;
+}
+
+export interface Scope {
+  /** The traceparent of the task, event or message that is handled. */
+  cause: string;
+  /** The same in each delivery of that item, or in each try of the step. */
+  source: string;
+  /** How often the code has offered each id. */
+  offers: Map<string, number>;
+  attempt?: Attempt;
+  step?: StepScope;
+  guards?: readonly Guard[];
+}
+
+export const scopes = new AsyncLocalStorage<Scope>();
+
+/** The scope of a handler. Any producer may have set the traceparent of an event. */
+export function scopeOf(source: string, traceparent: unknown): Scope {
+  const isValid = typeof traceparent === "string" && /^00-\w{32}-\w{16}-\w\w$/.test(traceparent);
+  return { cause: isValid ? traceparent : "", source, offers: new Map() };
+}
+
+export function causeHeader(scope?: Scope): string {
+  return scope?.cause ? `traceparent: ${scope.cause}\r\n` : "";
+}
+
+export function traceOf(scope?: Scope): string | undefined {
+  return scope?.cause ? scope.cause.slice(3, 35) : undefined;
+}
+
+/** Counts one more use of the name, and returns the count. */
+export function countIn(counts: Map<string, number>, name: string): number {
+  const count = (counts.get(name) ?? 0) + 1;
+  counts.set(name, count);
+  return count;
+}

@@ -1,0 +1,340 @@
+// One run of a task as its node sees it: its requests, its slot and its suspension.
+//
+//     working ──only waits──> slot is lent ──suspendAfter──> stopped ──> reported as suspended
+//        ^──── takes a slot ─────┴── a wait ends, or a step begins
+//
+// Invariants:
+//   I1  After `counts: false` no request returns, unless the task is awarded to this run again.
+//   I2  A run is suspended only on waits that it has opened under its present epoch, or on one
+//       sleep that the suspension opens. A suspension without waits hands the task over.
+
+import { errorOf, isPassing } from "../errors.js";
+import { NoQuorum, TimedOut, Unknown } from "../generated/errors.js";
+import type { Assignment, BeginReport } from "../generated/routes.js";
+import { causeHeader, type Scope, scopeOf } from "../scope.js";
+import { after, LAST_PAUSE, pause, Turns } from "../timing.js";
+import { pathOf } from "../transport/peer.js";
+import type { Transport } from "../transport/transport.js";
+import type { Slots } from "../workers/slots.js";
+import { type Call, RunOver } from "./call.js";
+import { Choices, firstFitting } from "./choices.js";
+import { Delivery } from "./delivery.js";
+import { Listener } from "./listener.js";
+import { RunLocks } from "./locks.js";
+import { RunOutput } from "./output.js";
+
+const LIMIT_MARGIN = 5000; // that a suspension gets before the run limit, or half of a short one
+const SUSPENDED_WAITS_MAX = 256; // more may not fit the task's record
+const SLEEP_MAX = 366 * 86_400_000;
+// Further waiting runs of a skill are suspended early, because each has a connection.
+const LENT_MAX = 64;
+const CALLS_MAX = 32; // concurrent requests of a run
+const NAMES_MAX = 1000; // in one request
+const BEGIN_BYTES = 256 * 1024;
+const CURRENT_FOR = 250; // milliseconds for which the mesh's confirmation replaces /begin
+const PINNED_LOOK = 100; // between two checks of a run that cannot be suspended yet
+const AWARD_WITHIN = 5000; // for a node that has restarted to award the task again
+
+export interface Report {
+  action: "finish" | "fail" | "decline" | "suspend";
+  fields: Record<string, unknown>;
+}
+
+/** What the runs of one skill share. */
+export interface Worker {
+  transport: Transport;
+  agent: string;
+  slots: Slots;
+  grace: number;
+  suspendAfter: number;
+}
+
+export class Attempt {
+  readonly path: string;
+  readonly choices: Choices;
+  readonly delivery: Delivery;
+  readonly locks = new RunLocks(this);
+  readonly scope: Scope;
+  /** When the run limit ends, on the clock of performance.now(). */
+  readonly endsAt: number;
+  epoch: string;
+  output?: RunOutput;
+  /** Why the run must stop, or "". */
+  stopped = "";
+  /** What a stopped run reports, whatever its handler does. */
+  report?: Report;
+  /** The handler awaits a call that never settles. */
+  isFrozen = false;
+  isDraining = false;
+  /** Then it is not known which chunks a new award would need. */
+  isSaving = false;
+  /** The node has restarted. */
+  mayBeForgotten = false;
+  isLent = false;
+  /** The calls of mesh.offer() that the handler awaits. The node lends its slot to them. */
+  offers = 0;
+  /** The reasons for which it cannot be suspended. */
+  pins = 0;
+  readonly #stopping = new AbortController();
+  readonly #ending = new AbortController();
+  readonly #listener = new Listener(this);
+  readonly #turns = new Turns(CALLS_MAX);
+  readonly #began = performance.now();
+  readonly #suspendBy: number;
+  #confirmed: number;
+  #idleSince = 0;
+  #cancelTimer?: () => void;
+  #isReturning = false;
+  #hasEndListeners = false;
+
+  constructor(readonly assignment: Assignment, readonly worker: Worker) {
+    const limit = assignment.run_limit_ms || Infinity;
+    this.path = pathOf("tasks", assignment.id);
+    this.epoch = assignment.epoch;
+    this.choices = new Choices(assignment);
+    this.delivery = new Delivery(this, this.choices);
+    this.scope = { ...scopeOf(`task ${assignment.id}`, assignment.traceparent), attempt: this };
+    this.endsAt = performance.now() + limit;
+    this.#suspendBy = this.endsAt - Math.min(LIMIT_MARGIN, limit / 2);
+    this.#confirmed = assignment.replay?.sent_ms ?? 0;
+    if (assignment.feedback?.length && assignment.steps?.length) this.output = new RunOutput(this);
+  }
+
+  /** It is aborted when the run is stopped. */
+  get signal(): AbortSignal {
+    return this.#stopping.signal;
+  }
+
+  /** It is aborted when the run makes no more requests. */
+  get ended(): AbortSignal {
+    this.#hasEndListeners = true;
+    if (this.delivery.isOver) this.#ending.abort(new RunOver());
+    return this.#ending.signal;
+  }
+
+  /** In milliseconds. */
+  get age(): number {
+    return performance.now() - this.#began;
+  }
+
+  warn(text: string): void {
+    this.worker.transport.log(`task ${this.assignment.id}: ${text}`);
+  }
+
+  /** The task was awarded again, and the run goes on. */
+  renew(epoch: string): void {
+    this.epoch = epoch;
+    this.#confirmed = 0;
+    this.output?.renew();
+    this.#listener.cancel();
+    for (const call of [...this.delivery.listening.values()]) this.delivery.begin(call);
+    this.delivery.changed.notify();
+  }
+
+  /** From now on, the run is suspended as soon as it only waits, or calls another step. */
+  hurry(): void {
+    this.isDraining = true;
+    this.delivery.poke();
+  }
+
+  stop(why: string, report?: Report): void {
+    if (this.stopped) return;
+    this.stopped = why;
+    this.report = report;
+    this.isFrozen ||= this.delivery.isBlocked;
+    this.end();
+    const reason = new DOMException(`the run was stopped: ${why}`, "AbortError");
+    for (const call of [...this.delivery.running]) this.abortFunction(call, reason);
+    for (const call of this.delivery.open.values()) this.freeze(call.inside);
+    this.#stopping.abort(reason);
+    this.worker.slots.changed.notify();
+  }
+
+  /** The handler, or the function of this step, will never get further. */
+  freeze(step?: Call): void {
+    this.isFrozen = true;
+    for (let each = step; each; each = each.inside) this.delivery.release(each);
+    this.delivery.changed.notify();
+  }
+
+  /** Tells a step's function to stop. It keeps the slot until it has, or for the grace period. */
+  abortFunction(step: Call, reason: unknown): void {
+    const { delivery, worker } = this;
+    if (step.aborted || !step.isInFunction) return;
+    step.abort(reason);
+    void delivery.changed.until(() => !delivery.running.has(step), worker.grace).then((hasEnded) => {
+      if (!hasEnded) this.warn(`the step "${step.name}" ignores its signal, and is left running`);
+      delivery.release(step);
+    });
+  }
+
+  end(): void {
+    this.delivery.end();
+    this.#listener.cancel();
+    this.#cancelTimer?.();
+    if (this.#hasEndListeners) this.#ending.abort(new RunOver());
+  }
+
+  /** If the run has lent its slot, this asks for one, and pokes the delivery when it comes. */
+  hasSlot(): boolean {
+    if (!this.isLent) return true;
+    if (this.#isReturning) return false;
+    if (this.worker.slots.tryReturn(this)) return true;
+    this.#isReturning = true;
+    void this.worker.slots.takeBack(this).then(() => {
+      this.#isReturning = false;
+      this.delivery.changed.notify();
+      this.delivery.poke();
+    });
+    return false;
+  }
+
+  /** Returns when the run has a slot, or is over. */
+  async resume(): Promise<void> {
+    if (this.hasSlot()) return;
+    this.delivery.poke();
+    await this.delivery.changed.until(() => this.delivery.isOver || this.hasSlot());
+  }
+
+  /** Whether the mesh has confirmed the run so recently that a step needs no /begin. */
+  isCurrent(): boolean {
+    const age = Date.now() - this.#confirmed; // unlike performance.now(), it counts a machine's sleep
+    return age >= 0 && age < CURRENT_FOR && !this.isDraining && !this.locks.lackLease;
+  }
+
+  /** Whether further steps are left to another worker. */
+  handsOver(): boolean {
+    return this.isDraining && this.#maySuspend();
+  }
+
+  /** Passes each call to Delivery.begun() or Delivery.ended(). */
+  async begin(calls: Call[]): Promise<void> {
+    const { delivery } = this;
+    const wait = calls[0]?.fields;
+    const nap = wait?.kind === "sleep" ? (wait.duration_ms ?? 0) : 0;
+    const isAlone = delivery.open.size === 1 && !delivery.running.size && !this.#suspendAfter;
+    if (nap > 0 && nap <= SLEEP_MAX && isAlone && this.#maySuspend()) return this.#suspend({ wait });
+    const steps = calls.filter((call) => call.kind === "step");
+    if (steps.length && this.locks.lackLease) {
+      await this.locks.takeLeases().catch((error: Error) => {
+        for (const step of steps) delivery.ended(step, error);
+      });
+    }
+    const left = calls.filter((call) => !call.outcome && delivery.isOpen(call));
+    while (left.length) {
+      const group = firstFitting(left.slice(0, NAMES_MAX), BEGIN_BYTES, (x) => x.fields ?? x.name);
+      await this.#beginGroup(left.splice(0, group.length));
+    }
+    for (const step of steps) if (!step.outcome) delivery.begun(step);
+  }
+
+  async #beginGroup(calls: Call[]): Promise<void> {
+    const steps = calls.filter((call) => !call.fields).map((call) => call.name);
+    const waits = calls.flatMap((call) => call.fields ?? []);
+    let report: BeginReport;
+    try {
+      report = await this.store("begin", { steps, waits });
+    } catch (error) {
+      // Only the call that has caused the error gets it.
+      for (const call of calls) {
+        if (calls.length > 1) await this.#beginGroup([call]);
+        else this.delivery.ended(call, error as Error);
+      }
+      return;
+    }
+    const refused = new Map(report.refused.map((each) => [each.name, errorOf(each.error)]));
+    const ended = new Map(report.steps.map((each) => [each.name, each]));
+    for (const call of calls) {
+      const outcome = refused.get(call.name) ?? ended.get(call.name);
+      if (outcome) this.delivery.ended(call, outcome);
+      else if (call.fields) this.delivery.begun(call);
+    }
+  }
+
+  /** Sends the run's choices with a request. */
+  store(action: "begin" | "step" | "save", fields: object): Promise<BeginReport> {
+    return this.#turns.run(() => this.request(action, fields));
+  }
+
+  /** A node that has restarted knows a step's receipts only when it has the run again. */
+  readonly awaitReceipts = async (): Promise<void> => {
+    if (!this.mayBeForgotten) return;
+    await this.store("begin", {});
+    this.mayBeForgotten = false;
+  };
+
+  /** Repeats the request until the node accepts it under the newest epoch (I1). */
+  async request(action: string, fields: object, signal?: AbortSignal): Promise<BeginReport> {
+    const { choices, delivery, worker: { transport } } = this;
+    const headers = causeHeader(this.scope);
+    let waits = action === "await" ? Infinity : undefined;
+    while (!delivery.isOver && !transport.isClosed && !signal?.aborted) {
+      if (action !== "await" && this.output) await this.output.flush();
+      this.isSaving ||= action === "save" && this.output !== undefined;
+      const [epoch, sentAt] = [this.epoch, Date.now()];
+      const batch = action === "await" ? undefined : choices.batch();
+      const now = batch?.hasMore ? "begin" : action;
+      const body = { ...(batch?.hasMore ? {} : fields), ...batch?.fields, epoch };
+      const sending = { safe: true, headers, waits, signal: signal ?? (waits ? this.ended : signal) };
+      let report: BeginReport;
+      try {
+        report = await transport.call("POST", `${this.path}/${now}`, body, sending);
+      } catch (error) {
+        if (!(isPassing(error) || error instanceof NoQuorum || error instanceof Unknown)) throw error;
+        if (error instanceof TimedOut) waits = Infinity; // as without a quorum; this frees the pool
+        await pause(LAST_PAUSE);
+        continue;
+      }
+      if (epoch !== this.epoch || delivery.isOver) continue;
+      if (!report.counts) {
+        this.#confirmed = 0;
+        const isDecided = (): boolean => epoch !== this.epoch || delivery.isOver;
+        if (!(await delivery.changed.until(isDecided, AWARD_WITHIN))) this.stop("lost");
+        continue;
+      }
+      if (batch) choices.acknowledge(batch);
+      if (batch && now === "begin") choices.takeStrikes(batch.fields.choices, report.struck);
+      if (report.suspend) this.isDraining = true;
+      if (batch?.hasMore) continue;
+      if (action === "step" || action === "save") this.#confirmed = sentAt; // by a quorum
+      return report;
+    }
+    throw new RunOver("the run is over");
+  }
+
+  /** The handler has settled, and nothing can be delivered. */
+  rest(): void {
+    const { fresh, handovers, listening, running } = this.delivery;
+    this.#cancelTimer?.();
+    if (!running.size && (fresh.size || handovers) && this.handsOver()) return this.#suspend({});
+    if (!running.size && (listening.size || this.#isReturning)) this.#idle();
+    if (!this.stopped) this.#listener.update(this.isLent && !this.#isReturning);
+  }
+
+  get #suspendAfter(): number {
+    return this.isDraining ? 0 : this.worker.suspendAfter;
+  }
+
+  #idle(): void {
+    const { slots } = this.worker;
+    const now = performance.now();
+    if (!this.isLent) {
+      this.#idleSince = now;
+      slots.lend(this);
+    }
+    const names = this.#isReturning ? undefined : [...this.delivery.listening.keys()];
+    if (names && names.length > SUSPENDED_WAITS_MAX) return;
+    const patience = slots.lent > LENT_MAX ? 0 : this.#suspendAfter;
+    const left = Math.min(this.#idleSince + patience, this.#suspendBy) - now;
+    if (left <= 0 && this.#maySuspend()) this.#suspend({ names });
+    else this.#cancelTimer = after(left > 0 ? left : PINNED_LOOK, () => this.delivery.poke());
+  }
+
+  #maySuspend(): boolean {
+    return !(this.pins || this.offers || this.delivery.dormant.size);
+  }
+
+  #suspend(fields: Report["fields"]): void {
+    this.stop("suspended", { action: "suspend", fields });
+  }
+}

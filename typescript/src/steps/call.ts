@@ -1,0 +1,82 @@
+// A step or wait of a run.
+
+import type { NewWait, TaskChoice, TaskStepKind } from "../generated/routes.js";
+
+/** The result of a step, or how a wait has ended. */
+export interface Result {
+  name: string;
+  kind: TaskStepKind;
+  value?: unknown;
+  details?: unknown;
+  at_ms?: number;
+}
+
+/** The value of a `began` choice (docs/internals/design/deploys.md). */
+export interface Mark {
+  build?: string;
+  work?: string;
+  literal?: string | boolean;
+  asked?: Record<string, unknown>;
+  inserted?: boolean;
+  replaces?: string;
+  changed?: string;
+  receipts?: unknown;
+}
+
+/** One try of a step, or one wait. */
+export class Call {
+  readonly since = performance.now();
+  /** The choice that it replays. */
+  choice?: TaskChoice;
+  outcome?: Result | Error;
+  mark?: Mark;
+  /** Starts the function of a step. */
+  start?: () => void;
+  /** These settle the promise that the handler awaits. */
+  deliver?: () => void;
+  reject?: (reason: unknown) => void;
+  cancelTimer?: () => void;
+  /** The request of a wait. */
+  fields?: NewWait;
+  /** The step has its own `attempts`. */
+  retries = false;
+  hasRun = false;
+  isInFunction = false;
+  /** What the step's function has thrown, which need not be an error. */
+  thrown?: { value: unknown };
+  /** The step's function has returned, but its result is of no use. */
+  isUnfit = false;
+  /** Why the step's function must stop. */
+  aborted?: { reason: unknown };
+  #controller?: AbortController;
+
+  /** `inside` is the step whose function has made the call. */
+  constructor(readonly name: string, readonly kind: TaskStepKind, readonly inside?: Call) {}
+
+  get isNested(): boolean {
+    return this.inside?.isInFunction === true;
+  }
+
+  get depth(): number {
+    return this.inside?.isInFunction ? this.inside.depth + 1 : 0;
+  }
+
+  get openMs(): number {
+    return Math.round(performance.now() - this.since);
+  }
+
+  /** It is made on first use, because a signal is costly and most functions take none. */
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.aborted) this.#controller.abort(this.aborted.reason);
+    return this.#controller.signal;
+  }
+
+  abort(reason: unknown): void {
+    this.aborted ??= { reason };
+    this.#controller?.abort(reason);
+  }
+}
+
+/** Ends a request of a run that is over. No handler sees it. */
+export class RunOver extends Error {}

@@ -1,0 +1,177 @@
+// Runs the functions of one run's steps, and stores their results.
+
+import { isSignal, reasonOf } from "../errors.js";
+import {
+  CallChanged, Invalid, StepFailed, StepsFull, TimedOut, ValueTooLong,
+} from "../generated/errors.js";
+import { validated } from "../options.js";
+import { type Scope, scopes, type StepScope } from "../scope.js";
+import { StarlingError } from "../starling_error.js";
+import { after } from "../timing.js";
+import { decode, encode } from "../values.js";
+import { type Call, type Result, RunOver } from "./call.js";
+import type { StepLog, Try } from "./step_log.js";
+
+const JSON_MAX = 6 * 16 * 1024 * 1024; // a node may close the connection instead of refusing more
+const BACKOFF_MAX = 60_000; // the pauses double up to this, unless the first one is longer
+
+/** What the function of a step receives. */
+export interface StepContext {
+  /** The idempotency key of the step, as `task.stepKey()` returns it. */
+  readonly key: string;
+  /** It is aborted when the step is given up or exceeds its `runLimit`, or the run is stopped. */
+  readonly signal: AbortSignal;
+}
+
+export type StepFunction<T> = (context: StepContext) => T | PromiseLike<T>;
+
+export class Executor {
+  /** The results that the node has not confirmed, as JSON. */
+  readonly sent = new Map<string, string>();
+  readonly #log: StepLog;
+
+  constructor(log: StepLog) {
+    this.#log = log;
+  }
+
+  /** Sets the outcome of the step. */
+  async execute(
+    call: Call, run: StepFunction<unknown>, scope: Scope, options: Try<unknown>,
+  ): Promise<void> {
+    const { attempt, attempt: { delivery } } = this.#log;
+    const { runLimit } = options;
+    const cancelLimit = runLimit && after(runLimit, () => this.#timeOut(call, runLimit));
+    call.hasRun = true;
+    delivery.running.add(call);
+    let hasReturned = false;
+    try {
+      // The node may already have the result of a try that was aborted too late.
+      const earlier = this.sent.get(call.name);
+      const value = earlier ? decode(earlier) : await this.#run(call, run, scope);
+      hasReturned = true;
+      if (cancelLimit) cancelLimit();
+      // A function that has seen its signal may have returned early. But the compensation of a
+      // cancelled task must learn of the effect, and no run replays that result.
+      if (attempt.stopped === "cancelled") this.sent.set(call.name, encode(value));
+      if (call.aborted) return;
+      delivery.returned(call);
+      call.outcome = await this.#store(call, value, options);
+    } catch (thrown) {
+      if (cancelLimit) cancelLimit();
+      if (call.aborted || thrown instanceof RunOver) return;
+      if (thrown instanceof CallChanged) return this.#log.holding.stopInside(call, thrown, scope);
+      if (call.retries) await this.#endNested(call, thrown);
+      if (!hasReturned) delivery.returned(call);
+      call.thrown = { value: thrown };
+      call.outcome = thrown instanceof Error ? thrown : new Error(reasonOf(thrown));
+      call.isUnfit = hasReturned && !isOfNode(thrown);
+    } finally {
+      delivery.release(call);
+    }
+  }
+
+  async #run(call: Call, run: StepFunction<unknown>, outer: Scope): Promise<unknown> {
+    const { attempt, attempt: { choices, epoch }, path } = this.#log;
+    const [key, failures] = [choices.keyOf(call.name), choices.failuresOf(call.name)];
+    const headers = (): string => {
+      const { build, work, literal = "" } = call.mark ?? {};
+      const mark = `mark.${build}.${work}.${literal}.`; // a crash may keep it out of the choices
+      return `Starling-Step: ${encodeURIComponent(`${epoch};${failures};${key}`)}\r\n` +
+        `Starling-Code: ${mark}=0,handler=${path.build.source}\r\n`;
+    };
+    const mayHaveReceipts = failures > 0 || choices.earlier.has(call.name);
+    const prepare = mayHaveReceipts ? attempt.awaitReceipts : undefined;
+    const step: StepScope = { call, key, headers, prepare, names: new Map() };
+    const context = { key, get signal() { return call.signal; } };
+    call.isInFunction = true;
+    try {
+      const value = await scopes.run({ ...outer, source: key, offers: new Map(), step }, run, context);
+      // After a failure the next try makes the same calls, so leftover code keeps its ids.
+      if (!call.aborted) step.headers = undefined;
+      return value;
+    } finally {
+      call.isInFunction = false;
+      step.prepare = undefined;
+    }
+  }
+
+  async #store(call: Call, result: unknown, { returns }: Try<unknown>): Promise<Result> {
+    const { name } = call;
+    const text = encode(result);
+    if (text.length > JSON_MAX) {
+      const hint = "store the data elsewhere, and return a reference to it";
+      throw new ValueTooLong(`the result of "${name}" exceeds the limit of 16 MiB`, { hint });
+    }
+    if (returns) await validated(returns, decode(text), `the result of "${name}"`);
+    const step: Result = { name, kind: "step", value: decode(text) };
+    this.sent.set(name, text);
+    try {
+      await this.#log.attempt.store("step", { name, value: step.value, took_ms: call.openMs });
+    } catch (error) {
+      if (error instanceof StarlingError && error.changed === "no") this.sent.delete(name);
+      throw error;
+    }
+    this.sent.delete(name);
+    this.#log.recorded.set(name, step);
+    return step;
+  }
+
+  #timeOut(call: Call, runLimit: number): void {
+    if (call.aborted || !call.isInFunction) return;
+    const message = `the step "${call.name}" exceeded its runLimit of ${runLimit} ms`;
+    const error = new TimedOut(message, { changed: "unknown" });
+    const { attempt } = this.#log;
+    this.#log.abandonNested(call, error);
+    attempt.abortFunction(call, error);
+    attempt.delivery.ended(call, error);
+  }
+
+  /** A failed try ends only with the calls inside it, because the next try uses their names. */
+  async #endNested(step: Call, reason: unknown): Promise<void> {
+    const log = this.#log;
+    const { delivery } = log.attempt;
+    step.abort(reason);
+    for (const call of log.nestedIn(step)) if (call.kind !== "step") log.abandon(call, reason, false);
+    await delivery.changed.until(() => delivery.isOver || !log.nestedIn(step).length);
+  }
+}
+
+/** Whether the node, and not the value, is why a result was not stored. */
+function isOfNode(error: unknown): boolean {
+  const isOfValue = error instanceof Invalid || error instanceof StepsFull;
+  return error instanceof StarlingError && !isOfValue;
+}
+
+export interface Retries {
+  attempts: number;
+  backoff: number;
+  signal?: AbortSignal;
+}
+
+/**
+ * Each try is an ordinary try of the step's name, and each pause is a sleep of the task. A later
+ * run replays both, so it continues with the attempts that are left.
+ */
+export async function retried<T>(
+  log: StepLog, name: string, { attempts, backoff, signal }: Retries, once: () => Promise<T>,
+): Promise<T> {
+  for (let count = 1; ; count++) {
+    try {
+      return await once();
+    } catch (cause) {
+      const failure = log.failures.of(cause);
+      if (!failure?.number || failure.isUnfit || isSignal(cause)) throw cause;
+      if (count === attempts) {
+        const times = count === 1 ? "once" : `${count} times`;
+        const message = `the step "${name}" failed ${times}: ${reasonOf(cause)}`;
+        const error = new StepFailed(message, { changed: "unknown", cause });
+        log.failures.add(error, { names: failure.names, isFinal: true });
+        throw error;
+      }
+      if (!backoff) continue;
+      const duration_ms = Math.min(backoff * 2 ** (count - 1), Math.max(backoff, BACKOFF_MAX));
+      const pause = `${log.path.nameOf(name)}/retry-${failure.number}`;
+      await log.wait({ name: pause, kind: "sleep", duration_ms }, { read: () => null, signal });
+    }
+  }
+}

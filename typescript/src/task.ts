@@ -1,0 +1,283 @@
+// The task that a skill's handler receives, with its steps, waits and subtasks.
+
+import {
+  answerOf, type HumanAnswer, motionOf, QUESTION_OPTIONS, questionOf, type QuestionOptions,
+  VOTE_OPTIONS, type VoteOptions,
+} from "./client/decisions.js";
+import { type Event, eventOf } from "./client/events.js";
+import { OFFER_OPTIONS, type OfferOptions, resultOf, type Skill, termsOf } from "./client/offers.js";
+import { Invalid } from "./generated/errors.js";
+import type * as api from "./generated/routes.js";
+import {
+  type Abortable, checkFunction, checkOptions, type Duration, limitOf, milliseconds, type Returns,
+  validated,
+} from "./options.js";
+import { countIn, traceOf } from "./scope.js";
+import { type HeldLock, type Hold, HoldBlock, LockBlock } from "./steps/blocks.js";
+import type { Result } from "./steps/call.js";
+import { retried, type StepFunction } from "./steps/executor.js";
+import { RunOutput } from "./steps/output.js";
+import { checkName, type StepLog } from "./steps/step_log.js";
+import { digestOf, encode } from "./values.js";
+
+const SKILL_IN_NAME = 48; // characters of a skill in the automatic name of a subtask
+
+export interface StepOptions<T> extends Returns<T>, Abortable {
+  /** How often the step is tried, in all runs together, before it throws `StepFailed`. */
+  attempts?: number;
+  /** The pause before the second try, by default a second. The pauses double up to a minute. */
+  backoff?: Duration;
+  /** After this time, a try fails with `TimedOut`, and its function's signal is aborted. */
+  runLimit?: Duration;
+}
+
+export interface WaitEventOptions<T> extends Returns<T>, Abortable {
+  /** Only events with this subject. */
+  subject?: string;
+  /** How long to wait. The default is no limit. */
+  timeout?: Duration;
+  /** Ignores earlier events. The first run that makes the call fixes the value. */
+  since?: Date;
+}
+
+export interface SubtaskOptions<T> extends OfferOptions, Returns<T>, Abortable {
+  /**
+   * The name of the wait. The default is made of the skill, a hash of the payload, and the count of
+   * equal calls. Pass a name if the payload, or the order of equal calls, can differ between runs.
+   */
+  name?: string;
+}
+
+type Body<Held, T> = (held: Held) => T | PromiseLike<T>;
+
+/**
+ * A task that this agent is running.
+ *
+ * Every run starts the handler from the top. The steps, waits and subtasks that an earlier run has
+ * recorded return their results at once. They are found by name, so they may run concurrently, and
+ * their outcomes arrive in the same order in every run.
+ *
+ * A handler that only waits gives up its slot, and is suspended after the skill's `suspendAfter`.
+ * The calls of a suspended or stopped run never settle, so no `catch` or `finally` sees that.
+ * Aborting the `signal` of a call gives it up, as for the loser of a `Promise.race`.
+ */
+export class Task {
+  /** The id that the mesh has given it. */
+  readonly id: string;
+  /** The `id` of its offer. */
+  readonly key: string;
+  readonly skill: string;
+  /** Who offered it. */
+  readonly agent: string;
+  /** 1 for the first. Suspensions do not count. */
+  readonly attempt: number;
+  /** The results of the tasks in the offer's `after`, by their ids. */
+  readonly inputs: Readonly<Record<string, unknown>>;
+  /** The reasons for which the offer's `check` has rejected results, oldest first. */
+  readonly feedback: readonly string[];
+  /** The bid with which this worker has won. */
+  readonly bid: api.Bid | undefined;
+  readonly #log: StepLog;
+  readonly #names = new Map<string, number>();
+
+  /** @internal */
+  constructor(log: StepLog) {
+    const { assignment } = log.attempt;
+    this.#log = log;
+    this.id = assignment.id;
+    this.key = assignment.key;
+    this.skill = assignment.skill;
+    this.agent = assignment.agent;
+    this.attempt = assignment.attempt;
+    this.inputs = assignment.inputs ?? {};
+    this.feedback = assignment.feedback ?? [];
+    this.bid = assignment.bid ?? undefined;
+  }
+
+  /** It is aborted when the run is suspended, cancelled, replaced or over its run limit. */
+  get signal(): AbortSignal {
+    return this.#log.attempt.signal;
+  }
+
+  /** The latest value of `save()`, from this run or an earlier one. */
+  get saved(): unknown {
+    this.#log.attempt.choices.hasReadSaved = true;
+    return this.#log.saved;
+  }
+
+  /**
+   * Runs a function and records its result, or returns the result of an earlier run.
+   *
+   * The function runs again if the worker dies before the result is recorded, so give outside
+   * systems the step's key as an idempotency key. Every run gets the result as it is stored: a
+   * `Date` becomes a string, and `undefined` becomes null. Every run also gets a copy of what the
+   * function throws (see the skill's `errors`), and that leaves the name free for another try.
+   *
+   * @param name 1 to 256 bytes, which no other step or wait of the task has.
+   */
+  async step<T>(name: string, run: StepFunction<T>, options: StepOptions<T> = {}): Promise<T> {
+    checkOptions("task.step", options, ["returns", "attempts", "backoff", "runLimit", "signal"]);
+    checkFunction(`the step "${name}"`, run);
+    const { attempts, returns, signal } = options;
+    const [runLimit, retries] = [limitOf("runLimit", options.runLimit), attempts !== undefined];
+    const once = () => this.#log.step(name, run, { returns, signal, runLimit, retries });
+    if (attempts === undefined && options.backoff === undefined) return once();
+    if (attempts === undefined || !Number.isInteger(attempts) || attempts < 1) {
+      const message = `the step "${name}" needs a whole number of attempts, and got ${attempts}`;
+      throw new Invalid(message, { field: "attempts" });
+    }
+    checkName(name, 240); // the names of its pauses are longer
+    const backoff = milliseconds("backoff", options.backoff ?? 1000);
+    return retried(this.#log, name, { attempts, backoff, signal }, once);
+  }
+
+  /** The idempotency key of a step. Only a deliberate restart of the step changes it. */
+  stepKey(name: string): string {
+    return this.#log.attempt.choices.keyOf(this.#log.path.nameOf(name));
+  }
+
+  /** Waits for up to 366 days. The first run that makes the call fixes the time to wake up. */
+  async sleep(name: string, duration: Duration, options: Abortable = {}): Promise<void> {
+    checkOptions("task.sleep", options, ["signal"]);
+    const duration_ms = milliseconds("duration", duration);
+    await this.#log.wait({ name, kind: "sleep", duration_ms }, { ...options, read: () => null });
+  }
+
+  /**
+   * Returns the oldest stored event of these types that the task has not taken yet, or waits for
+   * one. It returns undefined after the `timeout`.
+   */
+  async waitEvent<T = unknown>(
+    name: string, type: string | readonly string[], options: WaitEventOptions<T> = {},
+  ): Promise<Event<T> | undefined> {
+    checkOptions("task.waitEvent", options, ["subject", "timeout", "since", "returns", "signal"]);
+    const { subject, returns, signal } = options;
+    if (subject === "") throw new Invalid(`the wait "${name}" has an empty subject`);
+    const read = async ({ details, value }: Result): Promise<Event<T> | undefined> => {
+      if (!details) return undefined;
+      const { attributes, published_ms, ...own } = details as { attributes?: object; published_ms: number };
+      const event = eventOf({ time: new Date(published_ms).toISOString(), ...attributes, ...own });
+      return { ...event, data: await validated(returns, value, `the data of event ${event.id}`, "yes") };
+    };
+    const types = typeof type === "string" ? [type] : [...type];
+    const times = { duration_ms: milliseconds("timeout", options.timeout), since_ms: options.since?.toISOString() };
+    return this.#log.wait({ name, kind: "event", types, subject, ...times }, { read, signal });
+  }
+
+  /**
+   * Puts a question into the human inbox, once for all runs, and waits until it has ended. Without
+   * options, any value is an answer. The question is withdrawn when the task ends.
+   */
+  async askHuman<const T = unknown>(
+    name: string, question: string, options: readonly (T & string)[] = [],
+    more: QuestionOptions<T> = {},
+  ): Promise<HumanAnswer<T>> {
+    checkOptions("task.askHuman", more, QUESTION_OPTIONS);
+    const asked = { ...questionOf(question, options, more), agent: this.#log.attempt.worker.agent };
+    const read = ({ details, value }: Result) => answerOf({ ...(details as object), answer: value }, more);
+    return this.#log.wait({ name, kind: "human", question: asked }, { read, signal: more.signal });
+  }
+
+  /** Holds a vote, once for all runs. The winning option is in `decided`, or that is null. */
+  async decide(
+    name: string, question: string, options: readonly string[], more: VoteOptions,
+  ): Promise<api.Decision> {
+    checkOptions("task.decide", more, VOTE_OPTIONS);
+    const vote = { ...motionOf(question, options, more), ...this.#signature() };
+    const read = ({ value }: Result) => value as api.Decision;
+    return this.#log.wait({ name, kind: "vote", vote }, { read, signal: more.signal });
+  }
+
+  /**
+   * Offers a subtask, once for all runs, and returns its result. The subtask is cancelled when the
+   * call is aborted or this task ends. A handler that has read `saved` must pass a `name`.
+   *
+   * @throws DeadLettered if the subtask fails permanently, and TaskCancelled if it is cancelled.
+   */
+  async offer<Result = unknown, Payload = unknown>(
+    skill: string | Skill<Payload, Result>, payload?: NoInfer<Payload>,
+    options: SubtaskOptions<Result> = {},
+  ): Promise<Result> {
+    checkOptions("task.offer", options, [...OFFER_OPTIONS, "name", "returns", "signal"]);
+    const task = { ...termsOf(skill, payload, options), ...this.#signature() };
+    const { name = this.#automaticName(task.skill, task.payload), signal } = options;
+    return this.#log.wait({ name, kind: "subtask", task }, {
+      read: ({ details, value }) =>
+        resultOf({ ...(details as api.Task), skill: task.skill, result: value }, options),
+      signal,
+    });
+  }
+
+  /**
+   * Holds a lock while a function runs. The task keeps the lock while it is suspended, and when an
+   * attempt fails inside the function. Other tasks wait in the order of their requests.
+   *
+   * @param key What to lock, in 1 to 200 bytes.
+   * @throws TimedOut after the `timeout`, which is at least a second.
+   */
+  lock<T>(name: string, key: string, body: Body<HeldLock, T>): Promise<T>;
+  lock<T>(name: string, key: string, options: { timeout?: Duration }, body: Body<HeldLock, T>): Promise<T>;
+  async lock<T>(
+    name: string, key: string, ...rest: [Body<HeldLock, T>] | [{ timeout?: Duration }, Body<HeldLock, T>]
+  ): Promise<T> {
+    const [options, body] = rest.length === 1 ? [{}, ...rest] : rest;
+    checkOptions("task.lock", options, ["timeout"]);
+    checkFunction("task.lock()", body);
+    const block = new LockBlock(this.#log, name, key, milliseconds("timeout", options.timeout));
+    return block.run(() => body(block.lock));
+  }
+
+  /**
+   * Reserves an amount of a limit, once for all runs, while a function runs. Unless the function
+   * calls `hold.settle()`, the whole amount counts as spent.
+   *
+   * @throws LimitReached if too little is free.
+   */
+  async reserve<T>(name: string, limit: string, amount: number | string, body: Body<Hold, T>): Promise<T> {
+    checkFunction("task.reserve()", body);
+    const block = new HoldBlock(this.#log, name, limit, amount);
+    return block.run(() => body(block.hold));
+  }
+
+  /**
+   * Adds a chunk of up to 64 KiB to the output, which `mesh.output()` reads. It does not wait for a
+   * disk. The chunks of a step are stored with its result, and are void if it fails.
+   */
+  async emit(data: unknown): Promise<void> {
+    const { attempt, scope } = this.#log;
+    const stopped = this.#log.check("task.emit()", scope);
+    if (stopped) await stopped;
+    let step = scope.step?.call;
+    while (step?.outcome && !(step.outcome instanceof Error)) step = step.inside; // it has ended
+    await (attempt.output ??= new RunOutput(attempt)).add(data, step);
+  }
+
+  /** Replaces `saved`, and returns when a quorum has stored the value. */
+  save(state: unknown): Promise<void> {
+    return this.#log.save(state);
+  }
+
+  /** Shows people a note. Returns false if this attempt's result is no longer needed. */
+  async progress(note: string): Promise<boolean> {
+    const { path, epoch, worker: { transport } } = this.#log.attempt;
+    const report = transport.call<api.Report>("POST", `${path}/progress`, { note, epoch }, { safe: true });
+    return (await report).counts;
+  }
+
+  #signature(): { agent: string; trace?: string } {
+    return { agent: this.#log.attempt.worker.agent, trace: traceOf(this.#log.scope) };
+  }
+
+  /** Stored tasks depend on the form of the name, which is that of the Python client. */
+  #automaticName(skill: string, payload: unknown): string {
+    const { attempt, scope: { step } } = this.#log;
+    if (attempt.choices.hasReadSaved && !step) {
+      // Only the handler's code says whether an equal call before the save is this one.
+      const message = `task.offer("${skill}") needs a name in a handler that has read task.saved`;
+      throw new Invalid(message, { hint: "pass { name: `page-${n}` }", field: "name" });
+    }
+    const digest = digestOf(encode(step ? [skill, payload, step.call.name] : [skill, payload]));
+    const label = Array.from(skill).slice(0, SKILL_IN_NAME).join("");
+    return `${label}-${digest}-${countIn(step?.names ?? this.#names, digest)}`;
+  }
+}

@@ -1,0 +1,122 @@
+// Values as the node's JSON writes them (docs/reference/values.md).
+//
+// Invariants:
+//   I1  No integer is rounded: one beyond 2^53 is a bigint in both directions.
+//   I2  The keys of an object are written in the node's order, so equal values have equal texts.
+
+import { createHash, randomUUID } from "node:crypto";
+import { NumberInexact, TextNotUtf8, ValueTooDeep } from "./generated/errors.js";
+
+const FORMS = new Set(["$base64", "$base64-text", "$double", "$map"]);
+const DEPTH_MAX = 64; // above the node's limit; it only ends a cycle
+const SURROGATE = /[\ud800-\udfff]/;
+const NEEDS_CARE = /\d{16}|"\$/;
+const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+const BIG = randomUUID(); // a key that no stored value has
+
+/** The JSON text of a value. `undefined` is null, except that an object omits such a member. */
+export function encode(value: unknown, depth = 0): string {
+  switch (typeof value) {
+    case "string":
+      return encodeText(value);
+    case "number":
+      return encodeNumber(value);
+    case "boolean":
+      return String(value);
+    case "undefined":
+      return "null";
+    case "bigint":
+      if (BigInt.asIntN(64, value) === value) return String(value);
+      throw new NumberInexact(`${value} does not fit 64 bits`, { hint: "send it as a string" });
+    case "object":
+      return value === null ? "null" : encodeObject(value, depth + 1);
+    default:
+      throw new TypeError(`a ${typeof value} cannot be stored`);
+  }
+}
+
+function encodeText(text: string): string {
+  if (SURROGATE.test(text) && /\p{Surrogate}/u.test(text)) {
+    const hint = "cut texts between characters, or call toWellFormed()";
+    throw new TextNotUtf8("a string contains half of a surrogate pair", { hint });
+  }
+  return JSON.stringify(text);
+}
+
+function encodeNumber(number: number): string {
+  if (!Number.isFinite(number)) return `{"$double":"${number}"}`;
+  if (Object.is(number, -0)) return "-0.0";
+  if (Math.abs(number) <= Number.MAX_SAFE_INTEGER) return String(number);
+  if (Math.abs(number) > 2 ** 64) return number.toExponential();
+  const message = `the number ${number} is beyond 2^53, so JavaScript may have rounded it`;
+  throw new NumberInexact(message, { hint: "pass a bigint or a string" });
+}
+
+function encodeObject(value: object, depth: number): string {
+  if (depth > DEPTH_MAX) throw new ValueTooDeep("a value is too deep, or contains itself");
+  if (value instanceof Uint8Array) return `{"$base64":"${Buffer.from(value).toString("base64")}"}`;
+  if (Array.isArray(value) || (ArrayBuffer.isView(value) && Symbol.iterator in value)) {
+    return `[${Array.from(value as unknown[], (item) => encode(item, depth)).join(",")}]`;
+  }
+  const members = value as Record<string, unknown>;
+  if (typeof members.toJSON === "function") {
+    return encode((value as { toJSON(): unknown }).toJSON(), depth);
+  }
+  const tag = Object.prototype.toString.call(value);
+  if (tag !== "[object Object]") {
+    throw new TypeError(`a ${tag.slice(8, -1)} cannot be stored; use an object or an array`);
+  }
+  const keys = Object.keys(members).filter((key) => members[key] !== undefined);
+  keys.sort(keys.some((key) => SURROGATE.test(key)) ? byBytes : undefined);
+  const [only = ""] = keys;
+  if (keys.length === 1 && FORMS.has(only)) {
+    return `{"$map":[["${only}",${encode(members[only], depth)}]]}`;
+  }
+  return `{${keys.map((key) => `${encodeText(key)}:${encode(members[key], depth)}`).join(",")}}`;
+}
+
+function byBytes(one: string, other: string): number {
+  return Buffer.compare(Buffer.from(one), Buffer.from(other));
+}
+
+export function decode(text: string): unknown {
+  if (!NEEDS_CARE.test(text)) return JSON.parse(text);
+  const exact = text.replace(TOKEN, (token) => {
+    const isBig = /^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token));
+    return isBig ? `{"${BIG}":"${token}"}` : token;
+  });
+  return JSON.parse(exact, revive);
+}
+
+function revive(_key: string, value: unknown): unknown {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+  const members = Object.entries(value as Record<string, unknown>);
+  const [form, content] = members.length === 1 ? (members[0] ?? []) : [];
+  switch (form) {
+    case BIG:
+      return BigInt(content as string);
+    case "$base64":
+    case "$base64-text":
+      return new Uint8Array(Buffer.from(content as string, "base64"));
+    case "$double":
+      return Number(content);
+    case "$map":
+      return Object.fromEntries(content as [string, unknown][]);
+    default:
+      return value;
+  }
+}
+
+/** A copy of the value as a node returns it. */
+export function asStored(value: unknown): unknown {
+  return decode(encode(value));
+}
+
+export function digestOf(text: string, length = 16): string {
+  return createHash("sha256").update(text).digest("hex").slice(0, length);
+}
+
+/** 32 random hexadecimal digits. */
+export function randomId(): string {
+  return randomUUID().replaceAll("-", "");
+}

@@ -1,0 +1,139 @@
+// The common part of an agent's handlers.
+//
+//     serving ──drain()──> draining: no new work ──close()──> closed: running work is stopped
+
+import type { Session } from "../client/session.js";
+import { isSignal, reasonOf, Reject, Retry } from "../errors.js";
+import { ValueMismatch } from "../generated/errors.js";
+import { type Schema, validated } from "../options.js";
+import { type Scope, scopes } from "../scope.js";
+import { Condition } from "../timing.js";
+
+const FAREWELL = 1000; // milliseconds that a stopping agent waits for a node that does not respond
+
+/** What a handler of events, messages or votes receives beside its item. */
+export interface HandlerContext {
+  /** It is aborted when the handler's outcome can no longer be accepted. */
+  readonly signal: AbortSignal;
+}
+
+export interface Job {
+  stop(why: string): void;
+}
+
+export type Outcome =
+  | { end: "done"; value: unknown }
+  | { end: "retry"; after: number; reason: string }
+  | { end: "reject" | "failed"; reason: string };
+
+export abstract class Serving<J extends Job = Job> {
+  protected readonly jobs = new Set<J>();
+  protected readonly changed = new Condition();
+  protected readonly closing = new AbortController();
+  protected isDraining = false;
+  protected isClosed = false;
+  #onReady?: () => void;
+
+  constructor(readonly name: string, protected readonly session: Session, readonly grace: number) {}
+
+  /** Takes work until close(), also across restarts of the node. It throws the node's refusal. */
+  async serve(onReady: () => void): Promise<void> {
+    this.#onReady = onReady;
+    try {
+      await this.read();
+    } catch (error) {
+      if (!this.closing.signal.aborted) throw error;
+    }
+  }
+
+  /** Takes no new work, and returns when the running work has ended or the time has passed. */
+  async drain(ms: number): Promise<void> {
+    this.isDraining = true;
+    await this.#sayFarewell();
+    await this.changed.until(() => !this.jobs.size || this.isClosed, ms);
+  }
+
+  /** Stops the running work, which the node gives to other workers. */
+  async close(): Promise<void> {
+    this.isClosed = this.isDraining = true;
+    for (const job of this.jobs) job.stop("closed");
+    this.changed.notify();
+    await this.changed.until(() => !this.jobs.size, FAREWELL);
+    this.closing.abort();
+  }
+
+  protected abstract read(): Promise<void>;
+
+  /** The path and fields that tell the node that this handler stops cleanly. */
+  protected farewell?(): [string, object] | undefined;
+
+  /** The node has accepted the stream. It knows nothing of earlier work, or of a drain. */
+  protected onOpened(): void {
+    this.#onReady?.();
+    if (this.isDraining) void this.#sayFarewell();
+  }
+
+  protected begin(job: J, work: () => Promise<unknown>): void {
+    this.jobs.add(job);
+    void work().catch((error: unknown) => {
+      if (!this.isClosed) this.log(`an outcome was not submitted: ${reasonOf(error)}`);
+    }).finally(() => {
+      this.jobs.delete(job);
+      this.changed.notify();
+    });
+  }
+
+  protected log(text: string): void {
+    this.session.transport.log(`${this.name}: ${text}`);
+  }
+
+  /** Every way out of the handler becomes an outcome. */
+  protected async outcomeOf(scope: Scope, handle: () => unknown): Promise<Outcome> {
+    try {
+      return { end: "done", value: await scopes.run(scope, handle) };
+    } catch (error) {
+      const reason = reasonOf(error);
+      if (error instanceof Retry) return { end: "retry", after: error.after, reason };
+      if (!isSignal(error)) this.log(`the handler failed on ${scope.source}: ${stackOf(error)}`);
+      return { end: error instanceof Reject ? "reject" : "failed", reason };
+    }
+  }
+
+  async #sayFarewell(): Promise<void> {
+    const [path, fields] = this.farewell?.() ?? [];
+    if (!path) return;
+    const sending = { safe: true, signal: AbortSignal.timeout(FAREWELL) };
+    // Without it, the node only takes the stop for a crash.
+    await this.session.transport.call("POST", path, fields, sending).catch(() => undefined);
+  }
+}
+
+/** A job whose handler gets a signal. */
+export class AbortableJob implements Job, HandlerContext {
+  stopped = "";
+  readonly #controller = new AbortController();
+
+  get signal(): AbortSignal {
+    return this.#controller.signal;
+  }
+
+  stop(why: string): void {
+    this.stopped ||= why;
+    this.#controller.abort(new DOMException(`the handler was stopped: ${why}`, "AbortError"));
+  }
+}
+
+/** The schema's output for a handler's input. An input that does not fit is rejected. */
+export async function inputOf<T>(schema: Schema<T> | undefined, data: unknown): Promise<T> {
+  try {
+    return await validated(schema, data, "the input");
+  } catch (cause) {
+    throw cause instanceof ValueMismatch ? new UnfitInput(cause.message, { cause }) : cause;
+  }
+}
+
+export class UnfitInput extends Reject {}
+
+export function stackOf(error: unknown): string {
+  return reasonOf(error instanceof Error ? (error.stack ?? error) : error, 16 * 1024);
+}
