@@ -2,12 +2,12 @@
 # docs/internals/testing.md also lists the tests that run there in a smaller size.
 set(starling_gate_only
   # Linters
-  console_check format lint_python lint_shell python_type_checkers tidy
+  console_check format lint_python lint_shell python_type_checkers tidy typescript_check
   # Packaging
   python_install python_wheel
   # Examples, and checks that take far longer to compile than to run
   example_drones example_quote_prices example_warehouse example_warehouse_robot python_guides
-  python_typescript
+  python_typescript typescript_refunds
   released_frames released_layouts
   # Random seeds, and random faults on real nodes
   nemesis rolling_upgrade swarm_20_nodes swarm_b

@@ -43,6 +43,19 @@ starling_script_test(kinds_of_change LABELS python clockless TIMEOUT 600
     --sim-jobs 1 --sim-hang 3600
   PROPERTIES FIXTURES_REQUIRED python_packages)
 
+# The fixture python_packages also builds the TypeScript package.
+starling_script_test(typescript LABELS typescript TIMEOUT 400
+  COMMAND ${scripts}/typescript test PROPERTIES FIXTURES_REQUIRED python_packages)
+starling_script_test(typescript_check LABELS typescript clockless TIMEOUT 300
+  COMMAND ${scripts}/typescript check PROPERTIES FIXTURES_REQUIRED python_packages)
+starling_script_test(typescript_rules LABELS typescript TIMEOUT 300
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/replay/rules.py --workers typescript
+  PROPERTIES FIXTURES_REQUIRED python_packages)
+starling_script_test(typescript_refunds LABELS typescript TIMEOUT 400
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/replay/refunds.py --typescript
+    --kill worker
+  PROPERTIES FIXTURES_REQUIRED python_packages)
+
 starling_script_test(console_packages LABELS install TIMEOUT 600
   COMMAND ${scripts}/console install PROPERTIES FIXTURES_SETUP console_packages)
 starling_script_test(console_check LABELS console clockless

@@ -1,140 +1,136 @@
-"""The TypeScript example, with types generated from the OpenAPI document.
+"""The guide and the examples of the TypeScript package, which scripts/typescript packs.
 
-scripts/python installs its npm packages. Without them these tests are skipped, or fail when
-CI=true.
+Without the packed file these tests are skipped, or fail when CI=true.
 """
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 import re
 import shutil
 import subprocess
 from collections.abc import Iterator
+from contextlib import aclosing, closing, contextmanager
 from pathlib import Path
 
 import pytest
 from conftest import PATIENCE
+from test_docs import Shell
 
+import starling
 from starling.testing import PrivateMesh
 
 ROOT = Path(__file__).parents[2]
-EXAMPLE = ROOT / "examples/typescript"
-PACKAGES = ROOT / "build/typescript/node_modules"
+PACKAGE = ROOT / "typescript"
+GUIDE = (ROOT / "docs/guides/typescript.md").read_text()
 
 # The compiler fails unless it rejects each line below a @ts-expect-error.
 MISTAKES = """
-import { connect, ok, type Schemas } from "./starling.js";
-const client = connect();
+import { Agent } from "starling-mesh";
+const agent = new Agent("mistaken");
+const mesh = agent.mesh;
+const double = agent.skill("double", (number: number) => 2 * number);
 // @ts-expect-error
-await client.GET("/v1/task");
+await mesh.offer(double, "two");
 // @ts-expect-error
-await client.POST("/v1/tasks", { body: { skill: 7 } });
+await mesh.call("GET /v1/task");
 // @ts-expect-error
-(await ok(client.GET("/v1/status"))).redy;
+await mesh.call("POST /v1/tasks", { body: { skill: 7 } });
 // @ts-expect-error
-(await ok(client.GET("/v1/tasks"))).items[0]?.state === "finished";
+(await mesh.call("GET /v1/status")).redy;
 // @ts-expect-error
-(sent: Schemas["WorkerStream"]) => sent.event === "stop" && sent.data.payload;
-await client.POST("/v1/state", { body: { steps: [{ key: "a", value: 1 }] } });
-"""
-
-# A worker with one slot. The payload selects an outcome that the node would refuse as it is.
-AWKWARD = """
-import { serve } from "./serve.js";
-const half = "😀".slice(0, 1);
-await serve("awkward", 1, ({ payload }) => {
-  if (payload === "cut") throw new Error(half);
-  if (payload === "long") throw new Error("x".repeat(5_000_000));
-  if (payload === "unprintable") throw Object.create(null);
-  return payload === "result" ? half : payload === "bigint" ? 1n : 1e20;
-});
+await mesh.call("POST /v1/output", { body: { runs: [{ task: "t", epoch: 1, chunks: [] }] } });
+const [path, epoch] = [{ task: "t" }, "e"];
+const route = "POST /v1/tasks/{task}/suspend";
+await mesh.call(route, { path, body: { epoch, wait: { name: "nap", kind: "sleep" } } });
+// @ts-expect-error
+await mesh.call(route, { path, body: { epoch, wait: { name: "nap", kind: "nap" } } });
 """
 
 
-@pytest.fixture(scope="module")
-def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    if not (shutil.which("npm") and PACKAGES.exists()):
+@pytest.fixture(autouse=True)
+def packed() -> Path:
+    files = list(ROOT.glob("build/typescript/starling-mesh-*.tgz"))
+    if not (files and shutil.which("npm")):
         give_up = pytest.fail if os.environ.get("CI") == "true" else pytest.skip
-        give_up("npm or the example's packages are missing; scripts/python installs them")
-    folder = shutil.copytree(EXAMPLE, tmp_path_factory.mktemp("typescript") / "greeter")
-    (folder / "node_modules").symlink_to(PACKAGES)
-    (folder / "mistakes.ts").write_text(MISTAKES)
-    (folder / "awkward.ts").write_text(AWKWARD)
-    (folder / "bin").mkdir()
-    (folder / "bin/starling").symlink_to(os.environ["STARLING_PROGRAM"])
-    environment = {**os.environ, "PATH": f"{folder / 'bin'}:{os.environ['PATH']}"}
-    built = subprocess.run(
-        ["npm", "run", "build"], cwd=folder, env=environment, capture_output=True, text=True
-    )
-    assert built.returncode == 0, built.stdout + built.stderr
-    return folder
-
-
-def start(project: Path, dev: PrivateMesh, script: str, *words: str) -> subprocess.Popen[str]:
-    environment = {**dev.environment, "PATH": f"{project / 'bin'}:{os.environ['PATH']}"}
-    command = ["node", f"dist/{script}.js", *words]
-    return subprocess.Popen(
-        command, cwd=project, env=environment, stdout=subprocess.PIPE, encoding="utf-8"
-    )
+        give_up("npm or the packed file is missing; scripts/typescript installs them")
+    return files[0]
 
 
 @pytest.fixture
-def worker(project: Path, dev: PrivateMesh) -> Iterator[subprocess.Popen[str]]:
-    with start(project, dev, "worker") as process:
-        yield process
-        process.kill()
+def project(tmp_path: Path, packed: Path) -> Path:
+    """An empty folder with the packed file installed, and the guide's programs."""
+    (tmp_path / "package.json").write_text('{"type": "module"}')
+    install = ["npm", "install", "--offline", "--no-audit", "--no-update-notifier", packed]
+    subprocess.run([*install, "--cache", tmp_path / "cache"], cwd=tmp_path, check=True)
+    installed = tmp_path / "node_modules"
+    assert [each.name for each in installed.glob("[!.]*")] == ["starling-mesh"]
+    for name in ("tsx", "zod", "@types"):
+        (installed / name).symlink_to(PACKAGE / "node_modules" / name)
+    for text, name in re.findall(r"^```typescript\n(// \./(\S+)\n.*?)^```$", GUIDE, re.M | re.S):
+        (tmp_path / name).write_text(text)
+    return tmp_path
 
 
-def greeting(project: Path, dev: PrivateMesh, name: str) -> str:
-    with start(project, dev, "offer", name) as client:
-        return client.communicate(timeout=PATIENCE)[0]
+def test_the_package_has_the_version_of_the_release() -> None:
+    assert json.loads((PACKAGE / "package.json").read_text())["version"] == starling.__version__
 
 
-def test_the_worker_completes_and_fails_tasks_and_stops_cleanly(
-    project: Path, dev: PrivateMesh, worker: subprocess.Popen[str]
-) -> None:
-    name = "Zoë\u2028😀" * 4000  # a line separator, and characters that span chunks
-    assert greeting(project, dev, name) == f"Hello, {name}!\n"
-    dev.run("task", "offer", "greet", "7", "--key", "seven", "--attempts", "1", "--wait")
-    failed = json.loads(dev.run("task", "show", "seven", "--json").stdout)
-    assert failed["attempts"][0]["reason"] == "TypeError: the payload must be a name"
-    worker.terminate()
-    assert worker.wait(PATIENCE) == 0
+def test_the_guide_runs_and_prints_the_documented_output(project: Path) -> None:
+    blocks = re.findall(r"^```(sh|typescript)\n(.*?)^```$", GUIDE, re.M | re.S)
+    assert [language for language, _ in blocks] == ["typescript", "sh"] * 4
+    with closing(PrivateMesh()) as mesh, closing(Shell(project, mesh)) as shell:
+        for (_, program), (_, commands) in zip(blocks[::2], blocks[1::2], strict=True):
+            output = shell.run("block", commands)
+            for expected in re.findall(r"(?:#|//) -> (.+)", program + commands):
+                assert expected in output, program
 
 
-def test_the_worker_reconnects_after_its_node_restarts(
-    project: Path, dev: PrivateMesh, worker: subprocess.Popen[str]
-) -> None:
-    assert greeting(project, dev, "Ann") == "Hello, Ann!\n"
-    dev.run("dev", "restart", "dev-1").check_returncode()
-    offer = dev.run("task", "offer", "greet", "Bob", "--node", "dev-2", "--wait", "--timeout", "1m")
-    assert offer.stdout == "Hello, Bob!\n", offer.stderr
+def test_the_compiler_accepts_the_guide_and_rejects_mistakes(project: Path) -> None:
+    (project / "mistakes.ts").write_text(MISTAKES)
+    options = {"strict": True, "noEmit": True, "skipLibCheck": True, "module": "NodeNext"}
+    (project / "tsconfig.json").write_text(json.dumps({"compilerOptions": options}))
+    compiler = [PACKAGE / "node_modules/.bin/tsc"]
+    done = subprocess.run(compiler, cwd=project, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_every_way_out_of_a_handler_ends_the_attempt(project: Path, dev: PrivateMesh) -> None:
-    offer = ("task", "offer", "awkward", "--attempts", "1", "--wait", "--timeout", "20s")
-    with start(project, dev, "awkward") as process:
+@contextmanager
+def support_agent(dev: PrivateMesh, log: Path, word_ms: int = 0) -> Iterator[None]:
+    """Runs the example, appends its output to `log`, and kills it."""
+    command = ["node", PACKAGE / "build/examples/support_agent.js"]
+    environment = {**dev.environment, "SCRIPTED_WORD_MS": str(word_ms)}
+    with log.open("a") as out, subprocess.Popen(command, env=environment, stdout=out) as worker:
         try:
-            for way in ("cut", "long", "unprintable", "result", "bigint"):
-                dev.run(*offer, way, "--key", way)
-                task = json.loads(dev.run("task", "show", way, "--json").stdout)
-                assert task["state"] == "dead", task
-            assert dev.run(*offer, "number").stdout == "1e+20\n"
+            yield
         finally:
-            process.kill()
+            worker.kill()
 
 
-def test_the_example_reads_the_output_of_a_task(project: Path, dev: PrivateMesh) -> None:
-    with dev.connect_sync() as mesh:
-        mesh.skill("spell")(lambda word, task: [task.emit(letter) for letter in word])
-        mesh.offer("spell", "Zoë\n😀", id="spelled", wait=False)
-        with start(project, dev, "output", "spelled") as reader:
-            assert reader.communicate(timeout=PATIENCE)[0] == "Zoë\n😀"
-
-
-def test_the_guide_shows_the_code_of_the_example() -> None:
-    guide = (ROOT / "docs/guides/typescript.md").read_text()
-    shown = re.findall(r"^```typescript\n(.*?)^```$", guide, re.M | re.S)
-    assert shown == [(EXAMPLE / name).read_text() for name in ("worker.ts", "offer.ts")]
+async def test_the_ai_agent_repeats_only_the_model_call_that_a_kill_interrupts(
+    dev: PrivateMesh, tmp_path: Path
+) -> None:
+    log = tmp_path / "log"
+    async with dev.connect("eva", timeout=PATIENCE) as mesh:
+        with support_agent(dev, log):
+            await mesh.offer("chat", "My parcel is lost.", id="chat-1", attempts=5, wait=False)
+            while not (questions := await mesh.questions()):
+                await asyncio.sleep(0.05)
+        assert questions[0].question == "Refund 40 EUR for o-17?"
+        await mesh.answer_question(questions[0].id, "yes")
+        with support_agent(dev, log, word_ms=3_600_000):  # it hangs after the first word
+            async with aclosing(aiter(mesh.output("chat-1"))) as chunks:
+                while (await anext(chunks)).data != "Your ":
+                    pass
+        with support_agent(dev, log):
+            assert await mesh.result("chat-1") == "Your refund is on its way."
+    output = dev.run("task", "watch", "chat-1", "--chunks").stdout
+    assert output.strip() == "I will ask for a refund. Your refund is on its way."
+    assert [line.partition(",")[0] for line in log.read_text().splitlines()] == [
+        "the model answers the user",
+        "the bank pays 40 EUR for o-17",
+        "the model answers the tool",
+        "the model answers the tool",
+    ]

@@ -1,7 +1,7 @@
 """Runs examples/python/refund_pipeline.py for refunds.py: `refund_worker.py NODE JOURNAL [halt]`.
 
 It appends its payments and the points that each refund passes to the journal. With `halt`, a refund
-stays at the point that its claim names until the process gets SIGUSR1.
+stays at the point that its claim names until the process gets SIGUSR2.
 """
 
 import asyncio
@@ -15,7 +15,7 @@ from starling import Task
 
 journal = os.open(sys.argv[2], os.O_WRONLY | os.O_APPEND)
 halts = sys.argv[3:]
-signal.signal(signal.SIGUSR1, lambda *_: halts.clear())
+signal.signal(signal.SIGUSR2, lambda *_: halts.clear())
 
 
 def write(*entry):

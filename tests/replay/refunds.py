@@ -4,6 +4,9 @@
     tests/replay/refunds.py --kill worker node mesh   each kill finds a refund at every point
     tests/replay/refunds.py --random 200 --seed 1     refunds under random kills and deploys
 
+With --typescript, the workers run typescript/examples/refund_pipeline.ts instead, after
+`scripts/typescript install`.
+
 The experts name another amount whenever they are asked. The bank, the ledger, the budget, the
 messages and the events must all agree with what the person approved, and the refunds of a customer
 must not overlap. STARLING_PROGRAM names the program, else it is the release build.
@@ -40,12 +43,15 @@ NODES = (1, 2, 3)
 BUDGET = 1_000_000
 PATIENCE = 120  # seconds for anything that must happen
 LOOK = 0.1
+PYTHON_WORKER = [sys.executable, "-B", Path(__file__).with_name("refund_worker.py")]
+TYPESCRIPT_WORKER = ["node", ROOT / "typescript/build/examples/refund_worker.js"]
 
 
 class Shop:
     """The workers, and everything around them: customers, experts and the person on duty."""
 
-    def __init__(self, mesh, client, seed):
+    def __init__(self, mesh, client, seed, worker):
+        self.worker = worker
         self.mesh, self.client, self.dice = mesh, client, random.Random(seed)
         self.journal = mesh.directory / "refunds.journal"
         self.journal.touch()
@@ -56,8 +62,7 @@ class Shop:
         return [json.loads(line) for line in self.journal.read_text().split("\n")[:-1]]
 
     def start_worker(self, node, *options):
-        command = [sys.executable, "-B", Path(__file__).with_name("refund_worker.py"),
-                   self.mesh.address(node), self.journal, *options]
+        command = [*self.worker, self.mesh.address(node), self.journal, *options]
         paths = {"PYTHONPATH": f"{ROOT}/python:{ROOT}/examples/python"}
         with open(self.mesh.directory / "workers.log", "a") as log:
             worker = subprocess.Popen(command, env=self.mesh.environment | paths, stderr=log)
@@ -140,7 +145,7 @@ async def kill_at_each_point(shop, victim):
     shop.is_halting = False
     if victim == "node":  # its worker goes on, and returns when another has done a refund
         shop.start_worker(3)
-        worker.send_signal(signal.SIGUSR1)
+        worker.send_signal(signal.SIGUSR2)
         await shop.result(follower)
         await asyncio.to_thread(shop.mesh.heal)
     else:
@@ -223,7 +228,8 @@ async def run(mesh, options):
     async with AsyncExitStack() as stack:
         client, *experts = [await stack.enter_async_context(mesh.connect(name, timeout=PATIENCE))
                             for name in ("service", "risk", "support")]
-        shop = Shop(mesh, client, options.seed)
+        worker = TYPESCRIPT_WORKER if options.typescript else PYTHON_WORKER
+        shop = Shop(mesh, client, options.seed, worker)
         stack.callback(shop.kill_workers)
         await client.apply_policy({"records": {"ledger/": {"strict": True}}})
         await client.set_limit("refunds", BUDGET)
@@ -252,6 +258,7 @@ def main():
     parser.add_argument("--kill", nargs="+", choices=["worker", "node", "mesh"], default=[])
     parser.add_argument("--random", type=int, default=0, metavar="REFUNDS")
     parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--typescript", action="store_true")
     options = parser.parse_args()
     if not options.kill and options.random <= 0:
         parser.error("pass --kill or --random")
