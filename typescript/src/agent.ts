@@ -24,7 +24,7 @@ export interface AgentOptions extends ConnectOptions {
   version?: string;
 }
 
-export type SkillHandler<Input, Result> = (input: Input, task: Task) => Result | PromiseLike<Result>;
+export type SkillHandler<Input, Result> = (input: Input, task: Task) => Result;
 
 /**
  * An agent, whose handlers are declared before it starts.
@@ -35,7 +35,7 @@ export type SkillHandler<Input, Result> = (input: Input, task: Task) => Result |
  * await agent.run();
  */
 export class Agent {
-  /** The agent's connection. It is usable before the start, and closed when the agent has stopped. */
+  /** The agent's connection. It works before the start, and ends when the agent has stopped. */
   readonly mesh: Mesh;
   readonly #session: Session;
   readonly #grace: number;
@@ -63,15 +63,18 @@ export class Agent {
    *
    * @returns The skill with its types, for `offer()`.
    */
-  skill<Input, Result>(name: string, handler: SkillHandler<Input, Result>): Skill<Input, Result>;
+  skill<Input, Result>(
+    name: string, handler: SkillHandler<Input, Result>,
+  ): Skill<Input, Awaited<Result>>;
   skill<Input, Result, Payload = Input>(
     name: string, options: SkillOptions<Input, Payload>, handler: SkillHandler<Input, Result>,
-  ): Skill<Payload, Result>;
+  ): Skill<Payload, Awaited<Result>>;
   skill(name: string, ...rest: unknown[]): Skill {
     type Handler = SkillHandler<unknown, unknown>;
     const [options, handler] = split<SkillOptions, Handler>("agent.skill", rest, SKILL_OPTIONS);
     const texts = [String(handler), ...sourcesOfCaller(declareSkill)];
-    const definition = { skill: name, options, handler, build: new Build(texts, this.#version, options.changed) };
+    const definition =
+      { skill: name, options, handler, build: new Build(texts, this.#version, options.changed) };
     this.#add(new SkillWorker(this.#session, this.#grace, definition));
     return { name };
   }
@@ -79,8 +82,8 @@ export class Agent {
   /**
    * Declares a handler of an event type, or of a pattern such as "order.*".
    *
-   * Without a `group`, it gets every event in order, and none again. The consumers of a group divide
-   * the events, and handle those with one subject in order. If they throw, the event comes again.
+   * Without a `group`, it gets every event in order, and none again. The consumers of a group
+   * divide the events, and handle one subject in order. If they throw, the event comes again.
    */
   on<T = unknown>(type: string, handler: EventHandler<T>): void;
   on<T = unknown>(type: string, options: EventOptions<T>, handler: EventHandler<T>): void;
@@ -88,7 +91,9 @@ export class Agent {
     const known = ["input", "from", "group", ...GROUP_OPTIONS];
     const [options, handler] = split<EventOptions, EventHandler<unknown>>("agent.on", rest, known);
     const Kind = options.group === undefined ? Subscriber : Consumer;
-    this.#add(new Kind(this.#session, this.#grace, { type, options, handler }), Kind === Subscriber);
+    this.#add(
+      new Kind(this.#session, this.#grace, { type, options, handler }), Kind === Subscriber,
+    );
   }
 
   /**
@@ -206,7 +211,9 @@ class Presence extends Serving {
 }
 
 /** The arguments of a declaration, whose options may be missing. */
-function split<Options, Handler>(call: string, rest: unknown[], known: string[]): [Options, Handler] {
+function split<Options, Handler>(
+  call: string, rest: unknown[], known: string[],
+): [Options, Handler] {
   const [options, handler] = rest.length > 1 ? rest : [{}, ...rest];
   checkOptions(call, options, known);
   checkFunction(`${call}()`, handler);

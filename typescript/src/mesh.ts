@@ -10,7 +10,8 @@ import {
   type Transaction, typedEntry, update, type UpdateOptions, watch,
 } from "./client/keys.js";
 import {
-  endOf, Offer, OFFER_OPTIONS, resultOf, type ResultOptions, type Skill, type SubmitOptions, termsOf,
+  endOf, Offer, OFFER_OPTIONS, resultOf, type ResultOptions, type Skill, type SubmitOptions,
+  termsOf,
 } from "./client/offers.js";
 import {
   type AnyRequest, type CallOptions, callRoute, type Parameter, partsOf, type PlainRoute,
@@ -69,20 +70,26 @@ export class Mesh {
   }
 
   /** Reads a key with its version and author. */
-  async entry<T = unknown>(key: string, options: ReadOptions<T> = {}): Promise<Entry<T> | undefined> {
+  async entry<T = unknown>(
+    key: string, options: ReadOptions<T> = {},
+  ): Promise<Entry<T> | undefined> {
     checkOptions("mesh.get", options, ["returns", "latest", "signal"]);
     return readEntry(this.#session, key, options);
   }
 
   /** Yields the keys with a prefix, in their order. */
-  async *list<T = unknown>(prefix = "", options: Returns<T> & Abortable = {}): AsyncGenerator<Entry<T>> {
+  async *list<T = unknown>(
+    prefix = "", options: Returns<T> & Abortable = {},
+  ): AsyncGenerator<Entry<T>> {
     checkOptions("mesh.list", options, ["returns", "signal"]);
     const entries = this.#session.items<api.Entry>("/v1/state", { prefix }, options.signal);
     for await (const entry of entries) yield await typedEntry(entry, options);
   }
 
   /** Yields the values under a prefix, and then each change. */
-  watch<T = unknown>(prefix: string, options: Returns<T> & Abortable = {}): AsyncGenerator<Change<T>> {
+  watch<T = unknown>(
+    prefix: string, options: Returns<T> & Abortable = {},
+  ): AsyncGenerator<Change<T>> {
     checkOptions("mesh.watch", options, ["returns", "signal"]);
     return watch(this.#session, prefix, options);
   }
@@ -97,7 +104,9 @@ export class Mesh {
    * Sets some fields of a value, where null removes one. With `if`, such as ".left > 0", the value
    * must meet that condition.
    */
-  async patch(key: string, fields: object, options: SetOptions & { if?: string } = {}): Promise<api.Written> {
+  async patch(
+    key: string, fields: object, options: SetOptions & { if?: string } = {},
+  ): Promise<api.Written> {
     checkOptions("mesh.patch", options, [...SET_OPTIONS, "if"]);
     return this.#writeKey("PATCH", key, { value: fields, if: options.if }, options);
   }
@@ -109,7 +118,9 @@ export class Mesh {
   }
 
   /** Adds to a counter, whose sum includes the concurrent additions of all nodes. */
-  async add(key: string, amount: number | bigint = 1, options: WriteOptions = {}): Promise<api.Written> {
+  async add(
+    key: string, amount: number | bigint = 1, options: WriteOptions = {},
+  ): Promise<api.Written> {
     checkOptions("mesh.add", options, WRITE_OPTIONS);
     const steps = [{ key, action: "add", amount }];
     return this.#session.write("POST", "/v1/state", { steps }, options);
@@ -123,7 +134,8 @@ export class Mesh {
    * value of the first call, or the current one if the history has lost that.
    */
   async update<T>(
-    key: string, change: (value: T | undefined) => T | PromiseLike<T>, options: UpdateOptions<T> = {},
+    key: string, change: (value: T | undefined) => T | PromiseLike<T>,
+    options: UpdateOptions<T> = {},
   ): Promise<T> {
     checkOptions("mesh.update", options, [...WRITE_OPTIONS, "ttl", "returns"]);
     checkFunction("mesh.update()", change);
@@ -138,7 +150,8 @@ export class Mesh {
    * repetition does not call the function.
    */
   async transact(
-    keys: readonly string[], change: (transaction: Transaction) => unknown, options: WriteOptions = {},
+    keys: readonly string[], change: (transaction: Transaction) => unknown,
+    options: WriteOptions = {},
   ): Promise<api.Written> {
     checkOptions("mesh.transact", options, WRITE_OPTIONS);
     checkFunction("mesh.transact()", change);
@@ -257,7 +270,9 @@ export class Mesh {
   }
 
   /** Answers a question in this agent's name. Only the first answer is accepted. */
-  async answer(id: string, answer: unknown, options: { reason?: string } = {}): Promise<api.HumanQuestion> {
+  async answer(
+    id: string, answer: unknown, options: { reason?: string } = {},
+  ): Promise<api.HumanQuestion> {
     checkOptions("mesh.answer", options, ["reason"]);
     const fields = { answer, agent: this.#session.agent, reason: options.reason };
     return this.#session.call("POST", pathOf("questions", id, "answer"), fields, { safe: true });
@@ -295,7 +310,9 @@ export class Mesh {
     return Promise.resolve();
   }
 
-  #writeKey(method: string, key: string, fields: object, options: SetOptions): Promise<api.Written> {
+  #writeKey(
+    method: string, key: string, fields: object, options: SetOptions,
+  ): Promise<api.Written> {
     const more = { ttl_ms: limitOf("ttl", options.ttl), if_version: options.ifVersion };
     return this.#session.write(method, pathOf("state", key), { ...fields, ...more }, options);
   }

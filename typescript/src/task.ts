@@ -5,7 +5,9 @@ import {
   VOTE_OPTIONS, type VoteOptions,
 } from "./client/decisions.js";
 import { type Event, eventOf } from "./client/events.js";
-import { OFFER_OPTIONS, type OfferOptions, resultOf, type Skill, termsOf } from "./client/offers.js";
+import {
+  OFFER_OPTIONS, type OfferOptions, resultOf, type Skill, termsOf,
+} from "./client/offers.js";
 import { Invalid } from "./generated/errors.js";
 import type * as api from "./generated/routes.js";
 import {
@@ -155,12 +157,17 @@ export class Task {
     if (subject === "") throw new Invalid(`the wait "${name}" has an empty subject`);
     const read = async ({ details, value }: Result): Promise<Event<T> | undefined> => {
       if (!details) return undefined;
-      const { attributes, published_ms, ...own } = details as { attributes?: object; published_ms: number };
+      const { attributes, published_ms, ...own } =
+        details as { attributes?: object; published_ms: number };
       const event = eventOf({ time: new Date(published_ms).toISOString(), ...attributes, ...own });
-      return { ...event, data: await validated(returns, value, `the data of event ${event.id}`, "yes") };
+      return {
+        ...event, data: await validated(returns, value, `the data of event ${event.id}`, "yes"),
+      };
     };
     const types = typeof type === "string" ? [type] : [...type];
-    const times = { duration_ms: milliseconds("timeout", options.timeout), since_ms: options.since?.toISOString() };
+    const times = {
+      duration_ms: milliseconds("timeout", options.timeout), since_ms: options.since?.toISOString(),
+    };
     return this.#log.wait({ name, kind: "event", types, subject, ...times }, { read, signal });
   }
 
@@ -174,7 +181,8 @@ export class Task {
   ): Promise<HumanAnswer<T>> {
     checkOptions("task.askHuman", more, QUESTION_OPTIONS);
     const asked = { ...questionOf(question, options, more), agent: this.#log.attempt.worker.agent };
-    const read = ({ details, value }: Result) => answerOf({ ...(details as object), answer: value }, more);
+    const read =
+      ({ details, value }: Result) => answerOf({ ...(details as object), answer: value }, more);
     return this.#log.wait({ name, kind: "human", question: asked }, { read, signal: more.signal });
   }
 
@@ -216,9 +224,12 @@ export class Task {
    * @throws TimedOut after the `timeout`, which is at least a second.
    */
   lock<T>(name: string, key: string, body: Body<HeldLock, T>): Promise<T>;
-  lock<T>(name: string, key: string, options: { timeout?: Duration }, body: Body<HeldLock, T>): Promise<T>;
+  lock<T>(
+    name: string, key: string, options: { timeout?: Duration }, body: Body<HeldLock, T>,
+  ): Promise<T>;
   async lock<T>(
-    name: string, key: string, ...rest: [Body<HeldLock, T>] | [{ timeout?: Duration }, Body<HeldLock, T>]
+    name: string, key: string,
+    ...rest: [Body<HeldLock, T>] | [{ timeout?: Duration }, Body<HeldLock, T>]
   ): Promise<T> {
     const [options, body] = rest.length === 1 ? [{}, ...rest] : rest;
     checkOptions("task.lock", options, ["timeout"]);
@@ -233,7 +244,9 @@ export class Task {
    *
    * @throws LimitReached if too little is free.
    */
-  async reserve<T>(name: string, limit: string, amount: number | string, body: Body<Hold, T>): Promise<T> {
+  async reserve<T>(
+    name: string, limit: string, amount: number | string, body: Body<Hold, T>,
+  ): Promise<T> {
     checkFunction("task.reserve()", body);
     const block = new HoldBlock(this.#log, name, limit, amount);
     return block.run(() => body(block.hold));
@@ -260,7 +273,8 @@ export class Task {
   /** Shows people a note. Returns false if this attempt's result is no longer needed. */
   async progress(note: string): Promise<boolean> {
     const { path, epoch, worker: { transport } } = this.#log.attempt;
-    const report = transport.call<api.Report>("POST", `${path}/progress`, { note, epoch }, { safe: true });
+    const report =
+      transport.call<api.Report>("POST", `${path}/progress`, { note, epoch }, { safe: true });
     return (await report).counts;
   }
 

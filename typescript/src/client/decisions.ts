@@ -69,7 +69,9 @@ export function motionOf(question: string, options: readonly string[], more: Vot
   return { question, ...lists, rule, weight, rounds, data, human, within_ms };
 }
 
-export function questionOf(question: string, options: readonly string[], more: QuestionOptions<unknown>) {
+export function questionOf(
+  question: string, options: readonly string[], more: QuestionOptions<unknown>,
+) {
   const { to, details } = more;
   const within_ms = limitOf("within", more.within);
   return { question, options: options as string[], default: more.default, to, details, within_ms };

@@ -85,6 +85,8 @@ export async function* readEvents<T>(
       continue;
     }
     const event = eventOf(item.data);
-    yield { ...event, data: await validated(options.returns, event.data, `the data of event ${id}`) };
+    yield {
+      ...event, data: await validated(options.returns, event.data, `the data of event ${id}`),
+    };
   }
 }

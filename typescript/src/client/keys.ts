@@ -52,7 +52,8 @@ export async function readEntry<T>(
   session: Session, key: string, options: ReadOptions<T>,
 ): Promise<Entry<T> | undefined> {
   const target = pathOf("state", key) + queryOf({ latest: options.latest });
-  const page = await session.call<api.EntryPage>("GET", target, undefined, { signal: options.signal })
+  const { signal } = options;
+  const page = await session.call<api.EntryPage>("GET", target, undefined, { signal })
     .catch((error: unknown) => {
       if (!(error instanceof KeyMissing)) throw error;
     });
@@ -60,7 +61,8 @@ export async function readEntry<T>(
 }
 
 export async function update<T>(
-  session: Session, key: string, change: (value?: T) => T | PromiseLike<T>, options: UpdateOptions<T>,
+  session: Session, key: string, change: (value?: T) => T | PromiseLike<T>,
+  options: UpdateOptions<T>,
 ): Promise<T> {
   const { id, returns, signal } = options;
   const [began, ttl_ms] = [performance.now(), limitOf("ttl", options.ttl)];
@@ -87,7 +89,7 @@ export async function update<T>(
   }
 }
 
-/** The value of a write. If the history has lost it, the one that is `known`, or the current one. */
+/** The value of a write. If the history has lost it, the `known` or the current one. */
 async function valueOf(
   session: Session, key: string, written: api.Written, known?: { value: unknown },
 ): Promise<unknown> {
@@ -113,10 +115,13 @@ export async function transact(
   };
   const snapshot = async (latest: boolean): Promise<api.Entry[]> => {
     const sending = { safe: true, signal: options.signal };
-    return (await session.call<api.EntryPage>("POST", "/v1/snapshot", { keys, latest }, sending)).items;
+    return (await session.call<api.EntryPage>(
+      "POST", "/v1/snapshot", { keys, latest }, sending,
+    )).items;
   };
   const versionsOf = (entries: api.Entry[]): string => encode(entries.map((x) => x.version));
-  let written = options.id && (await commit(keys.map((key) => ({ key, action: "check", if: NEVER }))));
+  let written =
+    options.id && (await commit(keys.map((key) => ({ key, action: "check", if: NEVER }))));
   for (let [entries, isLatest] = [await snapshot(false), false]; !written;) {
     const draft = new Draft(keys, entries);
     const before = versionsOf(entries);
@@ -182,7 +187,8 @@ class Draft implements Transaction {
 /** Undefined: another client has written first. */
 function unlessConflict(write: Promise<api.Written>): Promise<api.Written | undefined> {
   return write.catch((error: unknown) => {
-    const isRace = error instanceof Conflict && ["conflict", "condition_false"].includes(error.code);
+    const isRace =
+      error instanceof Conflict && ["conflict", "condition_false"].includes(error.code);
     if (!isRace) throw error;
     return undefined;
   });
@@ -200,11 +206,13 @@ export async function* watch<T>(
   session: Session, prefix: string, options: Returns<T> & Abortable,
 ): AsyncGenerator<Change<T>> {
   const shown = new Map<string, { key: string; contents: string }>(); // by type and key
-  const deletion = (key: string) => ({ key, deleted: true, value: undefined, version: undefined }) as const;
+  const deletion =
+    (key: string) => ({ key, deleted: true, value: undefined, version: undefined }) as const;
   let listed = new Set<string>();
   const target = (): string => "/v1/watch" + queryOf({ prefix });
   for await (const item of session.transport.events<api.StateStream>(target, options)) {
-    const { phase, entry, removed } = item.event === "state" ? item.data : ({} as Partial<api.StateEvent>);
+    const { phase, entry, removed } =
+      item.event === "state" ? item.data : ({} as Partial<api.StateEvent>);
     if (phase === undefined || phase === "lagged") listed = new Set();
     for (const [slot, { key }] of phase === "caught_up" ? shown : []) {
       if (!listed.has(slot) && shown.delete(slot)) yield deletion(key);

@@ -112,7 +112,9 @@ export class Offer {
     const { agent, trace = fresh } = session.signature();
     this.#session = session;
     this.#options = options;
-    this.#fields = { ...terms, agent, trace, source, key: id ?? session.freshId(), if_dead: ifDead };
+    this.#fields = {
+      ...terms, agent, trace, source, key: id ?? session.freshId(), if_dead: ifDead,
+    };
   }
 
   async submit(more: object = {}, waits?: number): Promise<TaskInfo> {
@@ -120,8 +122,8 @@ export class Offer {
     const body = { ...this.#fields, ...more };
     const task = await this.#session.call<TaskInfo>("POST", "/v1/tasks", body, sending);
     if (task.discarded_steps && !this.#options.ifDead) {
-      this.#session.transport.log(`the offer of "${task.key}" has restarted a dead letter without ` +
-        'its steps; to keep them, pass ifDead: "resume"');
+      this.#session.transport.log(`the offer of "${task.key}" has restarted a dead letter ` +
+        'without its steps; to keep them, pass ifDead: "resume"');
     }
     return task;
   }
@@ -218,7 +220,9 @@ function lookAgain(session: Session, task: TaskInfo, signal?: AbortSignal): Prom
 export function resultOf<T>(task: TaskInfo, { returns }: Returns<T>): Promise<T> {
   const name = `task ${task.id} (${task.skill})`;
   const details = { hint: `starling task show ${task.id}`, changed: "yes", current: task } as const;
-  if (task.state === "dead") throw new DeadLettered(`${name} was dead-lettered: ${task.why}`, details);
+  if (task.state === "dead") {
+    throw new DeadLettered(`${name} was dead-lettered: ${task.why}`, details);
+  }
   if (task.state === "cancelled") throw new TaskCancelled(`${name} was cancelled`, details);
   return validated(returns, task.result ?? null, `the result of ${name}`, "yes");
 }

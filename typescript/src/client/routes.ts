@@ -45,10 +45,12 @@ export function partsOf(route: string, request: AnyRequest): [method: string, ta
 export function callRoute<T>(session: Session, route: string, request: AnyRequest): Promise<T> {
   checkOptions("mesh.call", request, ["path", "query", "body", "signal", "timeout"]);
   const fields = { ...request.query, ...request.body };
-  const times = [fields.timeout_ms, fields.wait_ms, fields.within_ms].filter((x) => x !== undefined);
+  const times =
+    [fields.timeout_ms, fields.wait_ms, fields.within_ms].filter((x) => x !== undefined);
   const own = times.reduce<number>((sum, each) => sum + Number(each), session.transport.timeout);
   const isOpenEnded = fields.wait === true || /\/(result|await|votes|ask|ask-all)$/.test(route);
   const waits = isOpenEnded ? Infinity : times.length ? own : undefined;
-  const sending: Sending = { signal: request.signal, waits: limitOf("timeout", request.timeout) ?? waits };
+  const sending: Sending =
+    { signal: request.signal, waits: limitOf("timeout", request.timeout) ?? waits };
   return session.call(...partsOf(route, request), request.body, sending);
 }

@@ -117,7 +117,9 @@ export class Holding {
     this.#isStopping = stillHolds();
     if (!this.#isStopping || delivery.isOver) return;
     // If this fails, a later run makes these choices again.
-    if (choices.unsent().length) await delivery.blocked(() => attempt.store("begin", {})).catch(String);
+    if (choices.unsent().length) {
+      await delivery.blocked(() => attempt.store("begin", {})).catch(String);
+    }
     const next = `roll back, or deploy ${stop.advice}`;
     const { call, key, reason } = stop;
     const diverged = { build: path.build.digest, call, recorded: [key], next: cut(next) };

@@ -24,7 +24,9 @@ const works = new Map<string, string>(); // by the text of a function
 
 export function wantedOf(name: string, what: NewWait | ((context: never) => unknown)): Wanted {
   const label = labelOf(name);
-  if (typeof what === "function") return { name, kind: "step", label, mark: { work: workOf(what) } };
+  if (typeof what === "function") {
+    return { name, kind: "step", label, mark: { work: workOf(what) } };
+  }
   const [parts, asked] = outlineOf(what);
   const work = parts.length ? digestOf(encode(parts)) : "";
   const fits = asked && Buffer.byteLength(encode(asked)) <= ASKED_BYTES;

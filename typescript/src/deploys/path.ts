@@ -53,6 +53,8 @@ export class Path {
   readonly #calls = new Map<string, Recorded>();
   readonly #left = new Set<Recorded>();
   readonly #made = new Set<Recorded>();
+  readonly #possibleTwins = new Set<Recorded>(); // it shrinks, so a long replay stays linear
+  readonly #landmarks: Recorded[] = []; // those that can be the newest
   readonly #altered = new Set<Recorded>(); // left, but made with other work
   readonly #replaced = new Set<string | undefined>(); // by a call that "repeat" has let pass
   readonly #aliases = new Map<string, string>();
@@ -68,6 +70,8 @@ export class Path {
       this.#calls.set(entry.name, record);
       this.#replaced.add(record.mark.replaces);
       if (entry.left) this.#left.add(record);
+      if (record.hasEffect) this.#possibleTwins.add(record);
+      if (entry.left && !entry.inside && !record.mark.inserted) this.#landmarks.push(record);
     }
   }
 
@@ -107,9 +111,12 @@ export class Path {
     const runsAgain = record.kind === "step" && !this.#results.has(call.name);
     const isReused = [...this.#aliases.values()].includes(call.name);
     this.#compareDurations(call, record);
-    if (!differ(record.mark.work ?? "", call.mark.work) || !record.hasEffect || record.label ||
-      runsAgain || isReused) this.#left.delete(record);
-    else if (NOUNS[call.kind] && record.kind === call.kind) return this.#claimQuestion(call, record);
+    const isSame = !differ(record.mark.work ?? "", call.mark.work);
+    const isQuestion = call.kind in NOUNS && record.kind === call.kind;
+    const isHarmless = !record.hasEffect || record.label !== "" || runsAgain || isReused;
+    if (isSame || isHarmless) this.#possibleTwins.delete(record);
+    if (isSame || isHarmless) this.#left.delete(record);
+    else if (isQuestion) return this.#claimQuestion(call, record);
     else this.#altered.add(record);
     return undefined;
   }
@@ -132,9 +139,10 @@ export class Path {
     });
     if (twin ?? own) return twin;
     // After a guess, another new call that the record could stand for stops the run.
+    const isEarly = (taker: string) => this.#newest(true) && !this.build.changed.has(taker);
     return [...this.#guesses].find(([record, taker]) =>
       record.kind === call.kind && record.label === call.label &&
-      (record.mark.work === call.mark.work || (this.#newest(true) && !this.build.changed.has(taker))),
+      (record.mark.work === call.mark.work || isEarly(taker)),
     )?.[0];
   }
 
@@ -191,14 +199,16 @@ export class Path {
     if (unused.length) this.#attempt.warn(`it has not used the recorded ${encode(unused)}`);
     if (altered.length) this.#attempt.warn(`it has used ${encode(altered)} for other work`);
     const changed = [...this.#mismatched, ...altered].slice(0, NAMES_MAX);
-    return unused.length || changed.length ? { build: this.build.digest, unused, changed } : undefined;
+    if (!unused.length && !changed.length) return undefined;
+    return { build: this.build.digest, unused, changed };
   }
 
   #recordOf(entry: RecordedCall): Recorded {
     const { name, kind } = entry;
     let mark = Object(entry.mark) as Mark;
     if (typeof mark.receipts === "string" && !entry.build) { // a crash has lost its `began`
-      const [build, work, literal] = /(?:^|,)mark\.([^,=]*)=/.exec(mark.receipts)?.[1]?.split(".") ?? [];
+      const packed = /(?:^|,)mark\.([^,=]*)=/.exec(mark.receipts)?.[1];
+      const [build, work, literal] = packed?.split(".") ?? [];
       mark = { ...mark, build, work, literal };
     }
     const [{ choices }, result, label] = [this.#attempt, this.#results.get(name), labelOf(name)];
@@ -228,7 +238,9 @@ export class Path {
     const [{ name }, { choices }] = [call, this.#attempt];
     const again = `${cut(name, 224)}/changed-${call.mark.work.slice(0, 8)}`;
     // Otherwise the mark is that of another try.
-    if (choices.willFail(name) || !(this.#results.has(name) || choices.isOpen(name))) return undefined;
+    if (choices.willFail(name) || !(this.#results.has(name) || choices.isOpen(name))) {
+      return undefined;
+    }
     const [remedy, successor] = [this.build.remedyFor(name), this.#calls.get(again)];
     const reason = `the ${NOUNS[call.kind]} "${name}" differs from the recorded one`;
     if (successor ?? remedy === "repeat") {
@@ -251,7 +263,7 @@ export class Path {
   #twins(call: Wanted): Recorded[] {
     const isUncalled = (x: Recorded): boolean => // a renamed step's name may remain in a log line
       this.isGone(x) || (x.mark.literal === "called" && !this.build.called.has(x.name));
-    const free = [...this.#calls.values()].filter((x) => x.hasEffect && !this.#replaced.has(x.name));
+    const free = [...this.#possibleTwins].filter((x) => !this.#replaced.has(x.name));
     const same = free.filter((x) => x.mark.work && x.mark.work === call.mark.work).filter((x) => {
       if (this.#made.has(x)) return this.#altered.has(x) && this.#counts(x);
       // No resumed loop or new draft explains a name that has left the source.
@@ -274,8 +286,7 @@ export class Path {
 
   /** Undefined once the run has made it. With `ofPresent`, gone calls do not count. */
   #newest(ofPresent = false): Recorded | undefined {
-    const newest = [...this.#calls.values()].findLast((x) =>
-      x.left && !x.inside && !x.mark.inserted && !(ofPresent && this.isGone(x)));
+    const newest = this.#landmarks.findLast((x) => !(ofPresent && this.isGone(x)));
     return newest && this.#isUnreached(newest) ? newest : undefined;
   }
 

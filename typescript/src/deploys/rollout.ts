@@ -30,7 +30,8 @@ export async function rolloutDecline(
     // Two processes of one agent can share a node, so a bid does not identify its worker.
     const made = bids.filter((bid) => bid.node === node && bid.agent === agent);
     const refused = made.filter((bid) => bid.outcome === "unmatched" || bid.outcome === "declined");
-    return refused.some((bid) => bid.reason.startsWith(PREFIX)) || refused.length < (made.length || 1);
+    return refused.some((bid) => bid.reason.startsWith(PREFIX)) ||
+      refused.length < (made.length || 1);
   });
   return isUntried ? cut(prefixOf(own) + why) : undefined;
 }

@@ -162,7 +162,8 @@ export class Attempt {
     const { delivery, worker } = this;
     if (step.aborted || !step.isInFunction) return;
     step.abort(reason);
-    void delivery.changed.until(() => !delivery.running.has(step), worker.grace).then((hasEnded) => {
+    const isGone = (): boolean => !delivery.running.has(step);
+    void delivery.changed.until(isGone, worker.grace).then((hasEnded) => {
       if (!hasEnded) this.warn(`the step "${step.name}" ignores its signal, and is left running`);
       delivery.release(step);
     });
@@ -198,7 +199,7 @@ export class Attempt {
 
   /** Whether the mesh has confirmed the run so recently that a step needs no /begin. */
   isCurrent(): boolean {
-    const age = Date.now() - this.#confirmed; // unlike performance.now(), it counts a machine's sleep
+    const age = Date.now() - this.#confirmed; // this clock also runs while a machine sleeps
     return age >= 0 && age < CURRENT_FOR && !this.isDraining && !this.locks.lackLease;
   }
 
@@ -213,7 +214,9 @@ export class Attempt {
     const wait = calls[0]?.fields;
     const nap = wait?.kind === "sleep" ? (wait.duration_ms ?? 0) : 0;
     const isAlone = delivery.open.size === 1 && !delivery.running.size && !this.#suspendAfter;
-    if (nap > 0 && nap <= SLEEP_MAX && isAlone && this.#maySuspend()) return this.#suspend({ wait });
+    if (nap > 0 && nap <= SLEEP_MAX && isAlone && this.#maySuspend()) {
+      return this.#suspend({ wait });
+    }
     const steps = calls.filter((call) => call.kind === "step");
     if (steps.length && this.locks.lackLease) {
       await this.locks.takeLeases().catch((error: Error) => {
@@ -275,12 +278,15 @@ export class Attempt {
       const batch = action === "await" ? undefined : choices.batch();
       const now = batch?.hasMore ? "begin" : action;
       const body = { ...(batch?.hasMore ? {} : fields), ...batch?.fields, epoch };
-      const sending = { safe: true, headers, waits, signal: signal ?? (waits ? this.ended : signal) };
+      const sending =
+        { safe: true, headers, waits, signal: signal ?? (waits ? this.ended : signal) };
       let report: BeginReport;
       try {
         report = await transport.call("POST", `${this.path}/${now}`, body, sending);
       } catch (error) {
-        if (!(isPassing(error) || error instanceof NoQuorum || error instanceof Unknown)) throw error;
+        if (!(isPassing(error) || error instanceof NoQuorum || error instanceof Unknown)) {
+          throw error;
+        }
         if (error instanceof TimedOut) waits = Infinity; // as without a quorum; this frees the pool
         await pause(LAST_PAUSE);
         continue;

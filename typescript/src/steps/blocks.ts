@@ -55,8 +55,8 @@ abstract class Block implements Guard {
   async run<T>(body: () => T | PromiseLike<T>): Promise<T> {
     const { log, request, scope } = this;
     if (scope.step?.call.isInFunction) {
-      throw new Invalid(`the block "${request.name}" is inside the step "${scope.step.call.name}", ` +
-        "which may run again after the block has ended", { hint: "put the block around the step" });
+      throw new Invalid(`the block "${request.name}" is inside a step, which may run again ` +
+        "after the block has ended", { hint: "put the block around the step" });
     }
     await this.wait(request.name);
     request.name = log.path.nameOf(request.name);
@@ -220,7 +220,8 @@ export class LockBlock extends Block {
     const { key: held = lockedKey, tenure } = this.detailsOf();
     let first = this.number;
     while (first && this.detailsOf(first - 1).tenure === tenure) first--;
-    let cause = `another task has held the lock "${lockedKey}" since the earlier steps of its block`;
+    let cause =
+      `another task has held the lock "${lockedKey}" since the earlier steps of its block`;
     if (held !== lockedKey) {
       cause = `the block now locks "${lockedKey}", but the task holds "${String(held)}"`;
       await log.holding.stopIfDeploy(name, cause, "code that locks the recorded key", scope);

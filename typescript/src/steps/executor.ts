@@ -85,7 +85,8 @@ export class Executor {
     const context = { key, get signal() { return call.signal; } };
     call.isInFunction = true;
     try {
-      const value = await scopes.run({ ...outer, source: key, offers: new Map(), step }, run, context);
+      const value =
+        await scopes.run({ ...outer, source: key, offers: new Map(), step }, run, context);
       // After a failure the next try makes the same calls, so leftover code keeps its ids.
       if (!call.aborted) step.headers = undefined;
       return value;
@@ -131,7 +132,9 @@ export class Executor {
     const log = this.#log;
     const { delivery } = log.attempt;
     step.abort(reason);
-    for (const call of log.nestedIn(step)) if (call.kind !== "step") log.abandon(call, reason, false);
+    for (const call of log.nestedIn(step)) {
+      if (call.kind !== "step") log.abandon(call, reason, false);
+    }
     await delivery.changed.until(() => delivery.isOver || !log.nestedIn(step).length);
   }
 }

@@ -51,8 +51,9 @@ export class Failures {
 }
 
 export function misledReport(name: string, fallback: string, deed: string): Report {
-  const reason = cut(`the replayed error of "${name}" did not lead to the recorded "${fallback}": ` +
-    `the handler ${deed}; correct it and requeue, or use --from-step ${shellWord(name)}`);
+  const reason = cut(`the replayed error of "${name}" did not lead to the recorded ` +
+    `"${fallback}": the handler ${deed}; correct it and requeue, ` +
+    `or use --from-step ${shellWord(name)}`);
   // A failure that names no real call strikes nothing that was built on.
   const escaped = ["starling/none"];
   return { action: "fail", fields: { reason, retry: false, step: name, escaped } };

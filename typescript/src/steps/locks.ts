@@ -105,11 +105,13 @@ class Lease {
         for await (const item of transport.stream<HoldStream>(target, streaming)) {
           if (item.event === "held") this.#renew(item.data.fence, item.data.until_boot_ms);
           // A node below level 15 refuses to take a lease over, which stays valid all the same.
-          const isGone = item.event === "over" && !(item.data.held && item.data.fence === this.fence);
+          const isGone =
+            item.event === "over" && !(item.data.held && item.data.fence === this.fence);
           if (isGone && this.fence) this.#lose();
         }
       } catch (error) {
-        const passes = isPassing(error) || [Conflict, NoQuorum, Unknown].some((x) => error instanceof x);
+        const passes =
+          isPassing(error) || [Conflict, NoQuorum, Unknown].some((x) => error instanceof x);
         const isLost = error instanceof LeaseLost && this.fence > 0 && !transport.isRemote;
         if (!passes || isLost || transport.isClosed) this.#lose(error as Error);
       }

@@ -58,7 +58,8 @@ export class RunOutput {
 
   async add(data: unknown, step?: Call): Promise<void> {
     const text = encode(data);
-    const size = Buffer.byteLength(typeof data === "string" || data instanceof Uint8Array ? data : text);
+    const size =
+      Buffer.byteLength(typeof data === "string" || data instanceof Uint8Array ? data : text);
     if (size > CHUNK_BYTES) {
       const message = `the chunk has ${size} bytes, and the limit is 64 KiB`;
       throw new ValueTooLong(message, { hint: "split it" });

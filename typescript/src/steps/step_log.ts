@@ -111,7 +111,8 @@ export class StepLog {
     this.#opened.add(name);
     await this.#outcomeOf(call, scope, signal);
     // A value that has ended an earlier life of the task is passed over if it still does not fit.
-    while (this.attempt.assignment.replay?.unfit.includes(name) && (await this.#isUnfit(call, read))) {
+    const wasUnfit = this.attempt.assignment.replay?.unfit.includes(name);
+    while (wasUnfit && (await this.#isUnfit(call, read))) {
       this.recorded.delete(name);
       this.note("rejected", name);
       call.outcome = undefined;
@@ -163,7 +164,9 @@ export class StepLog {
     choices.dropUnsent();
     for (const call of left) { // otherwise it would look like a step that has succeeded
       const hasFailed = call.outcome instanceof Error && !(call.outcome instanceof RunOver);
-      if (call.kind === "step" && hasFailed && !call.choice) this.#noteFailure(call, call.outcome, []);
+      if (call.kind === "step" && hasFailed && !call.choice) {
+        this.#noteFailure(call, call.outcome, []);
+      }
     }
   }
 
@@ -235,7 +238,9 @@ export class StepLog {
       this.note("gave_up", call.name, { ...age, kind: call.kind });
     }
     delivery.poke();
-    void attempt.resume().then(() => attempt.stopped ? attempt.freeze(call.inside) : call.reject?.(reason));
+    void attempt.resume().then(
+      () => attempt.stopped ? attempt.freeze(call.inside) : call.reject?.(reason),
+    );
   }
 
   abandonNested(step: Call, reason: unknown): void {
@@ -336,7 +341,9 @@ export class StepLog {
       choices.strikeTry(call.name);
       call.choice = undefined;
       if (result) return delivery.ended(call, result);
-      passGuards(scope, call).then(() => delivery.begin(call), (x: Error) => delivery.ended(call, x));
+      passGuards(scope, call).then(
+        () => delivery.begin(call), (x: Error) => delivery.ended(call, x),
+      );
     });
   }
 

@@ -86,7 +86,8 @@ export function lineageOf(thrown: unknown): string[] {
 }
 
 function symbolsOf(thrown: object): string[] {
-  const marked = Object.getOwnPropertySymbols(thrown).filter((x) => Reflect.get(thrown, x) === true);
+  const marked =
+    Object.getOwnPropertySymbols(thrown).filter((x) => Reflect.get(thrown, x) === true);
   return marked.flatMap((symbol) => Symbol.keyFor(symbol) ?? []);
 }
 

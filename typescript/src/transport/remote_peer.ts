@@ -142,7 +142,8 @@ export class RemotePeer implements Peer {
       this.#heart = new Connection(await this.#secure(patience), () => undefined);
       if (this.hasEnded) this.#heart.close();
     }
-    const [heart, sent, request] = [this.#heart, sinceBoot(), this.frame({ method: "GET", target })];
+    const [heart, sent, request] =
+      [this.#heart, sinceBoot(), this.frame({ method: "GET", target })];
     const waiting = { isOver: false };
     // A response that arrived while the event loop was blocked is read before the immediate runs.
     const timer = setTimeout(() => setImmediate(() => {

@@ -33,7 +33,8 @@ export interface EventOptions<T = unknown> {
   ordered?: boolean;
 }
 
-export const GROUP_OPTIONS = ["out", "slots", "attempts", "backoff", "runLimit", "ordered"] as const;
+export const GROUP_OPTIONS =
+  ["out", "slots", "attempts", "backoff", "runLimit", "ordered"] as const;
 
 export type EventHandler<T> = (event: Event<T>, context: HandlerContext) => unknown;
 
@@ -104,7 +105,8 @@ export class Consumer extends EventWorker {
   protected async read(): Promise<void> {
     // The node delivers the events of a lost stream again, so their handlers must end first.
     let earlier: AbortableJob[] = [];
-    const onLost = (): void => (earlier = [...this.#deliveries.values()]).forEach((x) => x.stop("lost"));
+    const onLost =
+      (): void => (earlier = [...this.#deliveries.values()]).forEach((x) => x.stop("lost"));
     const target = (): string => `${this.#path}/serve${this.#query}`;
     const streaming = { signal: this.closing.signal, onLost };
     for await (const item of this.session.transport.events<ConsumerStream>(target, streaming)) {
@@ -130,11 +132,12 @@ export class Consumer extends EventWorker {
     const [event] = work.events.map((each) => eventOf(each, work.attempt));
     const mayStart = event && !this.isDraining && !job.stopped;
     const outcome = mayStart && (await this.handle(event, job, work.traceparent));
+    const { out } = this.wanted.options;
     try {
       if (!outcome || job.stopped) await report({ end: "released" });
       else if (outcome.end === "retry") await report({ end: "retry", after_ms: outcome.after });
       else if (outcome.end !== "done") await report(outcome);
-      else await report({ end: "done", output: this.wanted.options.out && (outcome.value ?? undefined) });
+      else await report({ end: "done", output: out && (outcome.value ?? undefined) });
     } catch (error) {
       if (isPassing(error) || !outcome || outcome.end !== "done") throw error;
       const reason = cut(`the output cannot be stored: ${reasonOf(error)}`);

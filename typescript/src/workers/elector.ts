@@ -58,7 +58,9 @@ export class Elector extends Serving {
     }
   }
 
-  async #answer({ id, data, within_ms, traceparent }: Consultation, job: AbortableJob): Promise<void> {
+  async #answer(
+    { id, data, within_ms, traceparent }: Consultation, job: AbortableJob,
+  ): Promise<void> {
     const cancelTimer = after(within_ms, () => job.stop("timed_out"));
     const scope = scopeOf(`the vote request ${id}`, traceparent);
     const outcome = await this.outcomeOf(scope, () => this.#handler(data as VoteRequest, job));
@@ -67,7 +69,9 @@ export class Elector extends Serving {
     if (job.stopped) return;
     const post = (path: string, fields: object): Promise<unknown> =>
       this.session.transport.report(pathOf("consultations", id) + path, fields).catch((error) => {
-        if (!(error instanceof ConsultationOver || error instanceof ConsultationAnswered)) throw error;
+        if (!(error instanceof ConsultationOver || error instanceof ConsultationAnswered)) {
+          throw error;
+        }
       });
     if (outcome.end !== "done" || outcome.value === undefined) {
       await post("/fail", { reason: outcome.end === "done" ? "it abstains" : outcome.reason });

@@ -37,7 +37,9 @@ export class Mailbox extends Serving<Reading> {
   readonly #options: MailOptions;
   readonly #handler: MailHandler<unknown>;
 
-  constructor(session: Session, grace: number, options: MailOptions, handler: MailHandler<unknown>) {
+  constructor(
+    session: Session, grace: number, options: MailOptions, handler: MailHandler<unknown>,
+  ) {
     super("mail", session, grace);
     this.#options = options;
     this.#handler = handler;
@@ -54,7 +56,8 @@ export class Mailbox extends Serving<Reading> {
 
   protected async read(): Promise<void> {
     const streaming = { signal: this.closing.signal };
-    for await (const item of this.session.transport.events<InboxStream>(() => this.#target, streaming)) {
+    const events = this.session.transport.events<InboxStream>(() => this.#target, streaming);
+    for await (const item of events) {
       if (item.event === "member") this.onOpened();
       // The end of the stream releases a message that comes during a drain.
       if (item.event !== "mail" || this.isDraining) continue;

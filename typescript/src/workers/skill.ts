@@ -28,7 +28,6 @@ const NO_RUN_LIMIT = 30 * 86_400_000; // the node sends this for a task without 
 const START_WITHIN = 1000; // of its run limit, and at most 5%, that a task may wait for a slot
 const REPORT_WITHIN = 500; // of its run limit that a failed run keeps for its report
 const ESCAPED_MAX = 1000;
-const UNREACHABLE_AFTER = 2000; // until a task tries again to reach its reservation
 const HAND_OVER: Report = { action: "suspend", fields: {} };
 
 /** What a worker offers for a task. An offer's `prefer` and `require` use it. */
@@ -134,7 +133,8 @@ export class SkillWorker extends Serving<Run> {
   protected async read(): Promise<void> {
     const onLost = (): void => this.jobs.forEach(({ attempt }) => (attempt.mayBeForgotten = true));
     const streaming = { signal: this.closing.signal, onLost };
-    for await (const item of this.session.transport.events<WorkerStream>(() => this.#target, streaming)) {
+    const events = this.session.transport.events<WorkerStream>(() => this.#target, streaming);
+    for await (const item of events) {
       if (item.event === "task") this.#take(item.data);
       else if (item.event === "stop") this.#onStop(item.data);
       else if (item.event === "bid") void this.#bid(item.data);
@@ -197,7 +197,8 @@ export class SkillWorker extends Serving<Run> {
     const { attempt, log, attempt: { assignment, delivery } } = run;
     const limit = assignment.run_limit_ms || NO_RUN_LIMIT;
     const patience = limit < NO_RUN_LIMIT ? Math.min(START_WITHIN, limit / 20) : Infinity;
-    const handOver = assignment.replay ? HAND_OVER : failure("the worker is busy", { retry_after_ms: 1 });
+    const handOver =
+      assignment.replay ? HAND_OVER : failure("the worker is busy", { retry_after_ms: 1 });
     let end: { value: unknown } | { error: unknown } | undefined;
     try {
       if (this.isDraining || !(await this.#worker.slots.take(attempt, patience))) return handOver;
@@ -221,7 +222,9 @@ export class SkillWorker extends Serving<Run> {
     }
     if (attempt.stopped === "closed") return undefined;
     if (run.wasNotified) await this.#sendLateWork(run);
-    if (attempt.report?.action === "suspend") attempt.report.fields.diverged = log.path.report(false);
+    if (attempt.report?.action === "suspend") {
+      attempt.report.fields.diverged = log.path.report(false);
+    }
     // The attempt is over already, so this report only frees the slot.
     if (attempt.stopped || !end) return attempt.report ?? failure(`stopped: ${attempt.stopped}`);
     if ("error" in end) return this.#failureOf(run, end.error);
@@ -230,7 +233,8 @@ export class SkillWorker extends Serving<Run> {
 
   async #awaitStop({ attempt }: Run, hasEnded: () => boolean): Promise<void> {
     const isStill = (): boolean => hasEnded() || attempt.isFrozen;
-    if (await attempt.delivery.changed.until(isStill, this.isClosed ? 0 : this.grace)) return;
+    const patience = this.isClosed ? REPORT_WITHIN : this.grace;
+    if (await attempt.delivery.changed.until(isStill, patience)) return;
     attempt.warn(`the handler ignores task.signal (${attempt.stopped}), and is left running`);
   }
 
@@ -256,16 +260,15 @@ export class SkillWorker extends Serving<Run> {
       if (why) return { action: "decline", fields: { reason: why } };
     }
     const traceback = stackOf(error);
-    if (!isSignal(error)) this.log(`the handler failed on task ${attempt.assignment.id}: ${traceback}`);
+    if (!isSignal(error)) {
+      this.log(`the handler failed on task ${attempt.assignment.id}: ${traceback}`);
+    }
     const misled = log.failures.misled(error, attempt.choices);
     if (misled) return failure(reason, { ...misled.fields, traceback });
     const behind = log.failures.behind(error);
     const escaped = [...new Set(behind.flatMap((each) => each.names))].slice(0, ESCAPED_MAX);
     const named = attempt.assignment.replay ? { escaped } : {};
     if (error instanceof Retry) return failure(reason, { ...named, retry_after_ms: error.after });
-    if (error instanceof StarlingError && error.code === "reservation_unreachable") {
-      return failure(reason, { ...named, retry_after_ms: UNREACHABLE_AFTER });
-    }
     const retry = !(error instanceof Reject) && !behind.some((each) => each.isFinal);
     return failure(reason, { ...named, retry, traceback, step: escaped[0] });
   }
@@ -291,7 +294,8 @@ export class SkillWorker extends Serving<Run> {
         const what = action === "finish" ? "the result cannot be stored" : "it cannot be suspended";
         const reason = cut(`${what}: ${reasonOf(error)}`);
         attempt.warn(reason);
-        const { epoch: last } = await this.#report(run, failure(reason, { retry: action !== "finish" }));
+        const { epoch: last } =
+          await this.#report(run, failure(reason, { retry: action !== "finish" }));
         return { counts: true, epoch: last };
       }
     }
@@ -316,7 +320,8 @@ export class SkillWorker extends Serving<Run> {
 
   async #bid({ id, payload, task, traceparent }: BidRequest): Promise<void> {
     const { input, bid } = this.#definition.options;
-    const outcome = await this.outcomeOf(scopeOf(`a bid for task ${task}`, traceparent), async () => {
+    const scope = scopeOf(`a bid for task ${task}`, traceparent);
+    const outcome = await this.outcomeOf(scope, async () => {
       try {
         return typeof bid === "function" ? await bid(await inputOf(input, payload)) : bid;
       } catch (error) {

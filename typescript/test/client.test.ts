@@ -1,0 +1,205 @@
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { z } from "zod";
+import {
+  Conflict, connect, Invalid, KeyMissing, type Mesh, NodeUnreachable, NotFound, NumberInexact,
+  Reject, TimedOut, ValueMismatch,
+} from "../src/index.js";
+import { agentAt, gate } from "./harness.js";
+import { eventually, type Nodes, startNodes } from "./nodes.js";
+
+let nodes: Nodes;
+let mesh: Mesh;
+
+before(async () => {
+  nodes = await startNodes();
+  mesh = await connect("ann", { node: nodes.address(), timeout: "30s" });
+  const value = { records: { "account/": { strict: true } } };
+  await mesh.set("starling/policy", value);
+});
+after(() => nodes.stop());
+
+test("a key with any name is set, patched, listed and deleted", async () => {
+  const key = "odd/a b?c=%2F#é";
+  const { version } = await mesh.set(key, { left: 2 }, { reason: "stock", ifVersion: "" });
+  await assert.rejects(mesh.set(key, 1, { ifVersion: "" }), Conflict);
+  assert.equal((await mesh.entry(key))?.version, version);
+  await mesh.patch(key, { sold: 1 }, { if: ".left > 0" });
+  const listed = [];
+  for await (const entry of mesh.list("odd/")) listed.push([entry.key, entry.value, entry.agent]);
+  assert.deepEqual(listed, [[key, { left: 2, sold: 1 }, "ann"]]);
+  await assert.rejects(mesh.get(key, { returns: z.object({ left: z.string() }) }), ValueMismatch);
+  await mesh.delete(key);
+  assert.equal(await mesh.get(key), undefined);
+  await assert.rejects(mesh.delete(key), (error) =>
+    error instanceof KeyMissing && error instanceof NotFound && error.code === "key_missing");
+});
+
+test("values keep their types, and no integer is rounded", async () => {
+  const value = {
+    big: [2n ** 63n - 1n, -(2n ** 53n) - 1n, Number.MAX_SAFE_INTEGER],
+    text: '9007199254740993 "$base64"',
+    bytes: new Uint8Array([0, 255]),
+    doubles: [NaN, -Infinity, 1e300, 0.1234567890123456, -0],
+    own: { $base64: "mine" },
+    long: "é".repeat(500_000),
+  };
+  await mesh.set("values", value);
+  assert.deepEqual(await mesh.get("values"), value);
+  await nodes.cli(0, "set", "id", "9007199254740993");
+  await mesh.update<bigint>("id", (id = 0n) => id + 2n);
+  assert.equal(await nodes.cli(0, "get", "id"), "9007199254740995");
+  await assert.rejects(mesh.set("id", 2 ** 60), NumberInexact);
+  await assert.rejects(mesh.set("id", 2n ** 63n), NumberInexact);
+  await assert.rejects(mesh.set("id", { seen: new Set() }), /a Set cannot be stored/);
+});
+
+test("concurrent updates all count, and one with an id happens once", async () => {
+  const raise = (id?: string) => mesh.update<number>("count", (count = 0) => count + 1, { id });
+  await Promise.all(Array.from({ length: 8 }, () => raise()));
+  assert.deepEqual([await raise("once"), await raise(), await raise("once")], [9, 10, 9]);
+  assert.equal(await mesh.get("count"), 10);
+});
+
+test("a transaction changes its keys and publishes, all or nothing", async () => {
+  await mesh.set("account/a", 3);
+  const move = (id?: string) => mesh.transact(["account/a", "account/b"], (keys) => {
+    const left = keys.get<number>("account/a") ?? 0;
+    if (!left) throw new RangeError("empty");
+    keys.set("account/a", left - 1);
+    keys.set("account/b", (keys.get<number>("account/b") ?? 0) + 1);
+    keys.publish("moved", left);
+  }, { id });
+  await Promise.all([move("first"), move(), move()]);
+  await move("first");
+  await assert.rejects(move(), RangeError);
+  assert.deepEqual([await mesh.get("account/a"), await mesh.get("account/b")], [0, 3]);
+  const { items } =
+    await mesh.call("GET /v1/events/list", { query: { type: "moved", from: "start" } });
+  assert.deepEqual(items.map((each) => each.data), [3, 2, 1]);
+});
+
+test("a watch and a reader of events go on after a restart, without repetitions", async () => {
+  await mesh.set("seen/a", 1);
+  await mesh.publish("tick", 1);
+  const controller = new AbortController();
+  const changes = mesh.watch("seen/", { signal: controller.signal });
+  const ticks = mesh.events("tick", { from: "start" });
+  assert.equal((await changes.next()).value?.value, 1);
+  assert.equal((await ticks.next()).value?.data, 1);
+  await nodes.kill();
+  await Promise.all([mesh.set("seen/b", 2, { id: "b" }), nodes.restart()]);
+  await mesh.publish("tick", 2);
+  assert.equal((await changes.next()).value?.key, "seen/b");
+  assert.equal((await ticks.next()).value?.data, 2);
+  await mesh.delete("seen/a");
+  assert.equal((await changes.next()).value?.deleted, true);
+  const next = changes.next();
+  controller.abort(new RangeError("enough"));
+  await assert.rejects(next, RangeError);
+  await ticks.return(undefined);
+});
+
+test("a group retries, dead-letters and publishes, and a subscriber gets all", async (t) => {
+  const agent = agentAt(t, nodes.address());
+  const all: unknown[] = [];
+  agent.on("order.paid", (event) => all.push(event.data));
+  agent.on("order.paid", {
+    group: "bills", input: z.number(), out: "billed", backoff: 1,
+  }, (event) => {
+    if (event.attempt === 1) throw new Error("not yet");
+    return event.data * 2;
+  });
+  await agent.start();
+  await mesh.publish("order.paid", "unfit", { subject: "o-1" });
+  await mesh.publish("order.paid", 21, { subject: "o-1" });
+  for await (const event of mesh.events("billed", { from: "start" })) {
+    assert.equal(event.data, 42);
+    break;
+  }
+  assert.deepEqual(all, ["unfit", 21]);
+  assert.match((await mesh.call("GET /v1/dead-events")).items[0]?.reason ?? "", /does not fit/);
+});
+
+test("a message gets its reply, and a rejected one is undeliverable", async (t) => {
+  const [bob, eve] = [agentAt(t, nodes.address(), "bob"), agentAt(t, nodes.address(), "eve")];
+  const replies: unknown[] = [];
+  bob.onMail<string>({ attempts: 2 }, ({ data }) => {
+    if (data === "spam") throw new Reject("unwanted");
+    return data.toUpperCase();
+  });
+  eve.onMail(({ sender, data }) => void replies.push([sender, data]));
+  await Promise.all([bob.start(), eve.start()]);
+  const { id } = await mesh.send("bob", "spam");
+  await eve.mesh.send("bob", "hello");
+  await eventually(() => replies.length);
+  assert.deepEqual(replies, [["bob", "HELLO"]]);
+  assert.equal((await mesh.call("GET /v1/mail/{id}", { path: { id } })).state, "undeliverable");
+});
+
+test("electors vote, a person answers, and an aborted question is withdrawn", async (t) => {
+  const judge = agentAt(t, nodes.address(), "judge");
+  judge.onVote<number>(({ data }) => ({ option: data < 100 ? "yes" : "no", reason: "small" }));
+  await judge.start();
+  const vote = await mesh.decide("Pay?", ["yes", "no"], { electors: ["judge"], data: 5 });
+  assert.deepEqual([vote.decided, vote.votes[0]?.reason], ["yes", "small"]);
+
+  const first = async () => (await mesh.questions().next()).value?.id as string | undefined;
+  const asked = mesh.askHuman("Ship?", ["yes", "no"]);
+  await mesh.answer(await eventually(first), "no", { reason: "late" });
+  const { answer, by, state } = await asked;
+  assert.deepEqual([answer, by, state], ["no", "ann", "answered"]);
+  const controller = new AbortController();
+  const dropped = mesh.askHuman("Again?", [], { signal: controller.signal });
+  await eventually(first);
+  controller.abort();
+  await assert.rejects(dropped, { name: "AbortError" });
+  assert.equal(await first(), undefined);
+});
+
+test("the cheapest bid wins, and a bid function can decline", async (t) => {
+  for (const [name, cost] of [["dear", 9], ["cheap", 2]] as const) {
+    const agent = agentAt(t, nodes.address(), name);
+    const bid = (size: number) => (size * cost === 20 ? undefined : { cost });
+    agent.skill("haul", { input: z.number(), bid }, (_, task) => `${name} ${task.bid?.cost}`);
+    await agent.start();
+  }
+  const terms = { prefer: "cheapest", bidWithin: "20s" } as const;
+  assert.equal(await mesh.offer("haul", 1, terms), "cheap 2");
+  assert.equal(await mesh.offer("haul", 10, terms), "dear 9");
+  await assert.rejects(mesh.offer("nobody", 1, { timeout: 50 }), TimedOut);
+});
+
+test("more offers than connections all get their results", async (t) => {
+  const [agent, start] = [agentAt(t, nodes.address()), gate()];
+  const double =
+    agent.skill("double", { slots: 16 }, (n: number) => start.opened.then(() => 2 * n));
+  await agent.start();
+  const numbers = Array.from({ length: 300 }, (_, n) => n);
+  const results: Promise<number[]> = Promise.all(numbers.map((n) => mesh.offer(double, n)));
+  start.open();
+  assert.deepEqual(await results, numbers.map((n) => 2 * n));
+});
+
+test("any route is a typed call or stream", async () => {
+  const path = { limit: "a/b" };
+  await mesh.call("POST /v1/limits/{limit}", { path, body: { amount: 5, unit: "EUR" } });
+  assert.equal((await mesh.call("GET /v1/limits/{limit}", { path })).unit, "EUR");
+  assert.match(await mesh.call("GET /metrics"), /starling_/);
+  const query = { topics: ["tasks", "records"] };
+  assert.ok((await mesh.stream("GET /v1/feed", { query }).next()).value);
+});
+
+test("what the package lacks is refused by name", async (t) => {
+  const agent = agentAt(t, nodes.address());
+  const names = (field: string) => (error: unknown) =>
+    error instanceof Invalid && error.field === field && error.message.includes(field);
+  // @ts-expect-error It is an option in Python.
+  await assert.rejects(mesh.offer("x", 1, { quorum: false }), names("quorum"));
+  // @ts-expect-error It is an option in Python.
+  assert.throws(() => agent.on("x", { group: "g", batch: 5 }, () => null), names("batch"));
+  assert.throws(() => agent.on("x", { out: "y" }, () => null), names("out"));
+  await assert.rejects(mesh.set("x", 1, { ttl: "soon" }), names("ttl"));
+  const node = `unix:${nodes.folder}/none.sock`;
+  await assert.rejects(connect("ann", { node, timeout: 50 }), NodeUnreachable);
+});
