@@ -7,7 +7,7 @@ import { Invalid } from "./generated/errors.js";
 import { Mesh } from "./mesh.js";
 import { checkFunction, checkOptions, type Duration, milliseconds } from "./options.js";
 import type { Task } from "./task.js";
-import { Condition } from "./timing.js";
+import { after, Condition } from "./timing.js";
 import { queryOf } from "./transport/peer.js";
 import {
   Consumer, type EventHandler, type EventOptions, GROUP_OPTIONS, Subscriber,
@@ -16,6 +16,8 @@ import { Elector, type VoteHandler } from "./workers/elector.js";
 import { Mailbox, type MailHandler, type MailOptions } from "./workers/mailbox.js";
 import { Serving } from "./workers/serving.js";
 import { SKILL_OPTIONS, type SkillOptions, SkillWorker } from "./workers/skill.js";
+
+const EXIT_AFTER = 1000;
 
 export interface AgentOptions extends ConnectOptions {
   /** How long running handlers get to finish when the agent drains. The default is 30 seconds. */
@@ -119,6 +121,9 @@ export class Agent {
    *
    * SIGTERM drains it, as `stop()` does. Ctrl-C or a second signal stops running work at once. It
    * throws if the agent cannot connect, or if the node refuses a handler, as after a revocation.
+   *
+   * If a stopped handler ignores its signal, the process exits a second after this call has ended,
+   * because another worker may already have that work.
    */
   async run(): Promise<void> {
     const onSignal = (signal: string): void =>
@@ -134,6 +139,7 @@ export class Agent {
       if (this.#failure) throw this.#failure.error;
     } finally {
       process.off("SIGTERM", onSignal).off("SIGINT", onSignal);
+      after(EXIT_AFTER, () => this.#exitIfStuck(), false);
     }
   }
 
@@ -171,6 +177,13 @@ export class Agent {
     this.#stopping ??= stopped;
     this.#changed.notify();
     return stopped;
+  }
+
+  #exitIfStuck(): void {
+    const stuck = this.#handlers.find((each) => !each.isIdle);
+    if (!stuck || !this.#stopping) return;
+    this.#session.transport.log(`${stuck.name}: a handler has not stopped, so the process exits`);
+    process.exit(1);
   }
 
   #add(handler: Serving, mayRepeat = false): void {

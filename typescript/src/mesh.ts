@@ -290,7 +290,7 @@ export class Mesh {
     return callRoute(this.#session, route, (request ?? {}) as AnyRequest);
   }
 
-  /** Yields the events of a route that streams. It throws `ConnectionLost` if the node is gone. */
+  /** Yields the events of a route that streams. It ends with the connection, and is not resumed. */
   async *stream<Route extends api.StreamRoute>(
     route: Route, ...[request]: Parameter<RouteRequest<Route>>
   ): AsyncGenerator<Exclude<api.Routes[Route]["response"], { event: "error" }>> {

@@ -12,11 +12,12 @@ export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
 }
 
 /** Calls the function after any time. Returns a function that cancels the timer. */
-export function after(ms: number, action: () => void): () => void {
+export function after(ms: number, action: () => void, keepsAlive = true): () => void {
   let timer: NodeJS.Timeout;
   const arm = (left: number): void => {
     const next = left > TIMER_MAX ? () => arm(left - TIMER_MAX) : action;
     timer = setTimeout(next, Math.min(left, TIMER_MAX));
+    if (!keepsAlive) timer.unref();
   };
   arm(ms);
   return () => clearTimeout(timer);
@@ -59,13 +60,13 @@ export class Condition {
   }
 
   /** Returns false if the time has passed first. */
-  async until(holds: () => boolean, ms = Infinity): Promise<boolean> {
+  async until(holds: () => boolean, ms = Infinity, keepsAlive = true): Promise<boolean> {
     if (holds()) return true;
     const time = { isOver: false };
     const cancel = ms === Infinity ? undefined : after(ms, () => {
       time.isOver = true;
       this.notify();
-    });
+    }, keepsAlive);
     while (!holds() && !time.isOver) await new Promise<void>((wake) => this.#waiting.push(wake));
     cancel?.();
     return holds();

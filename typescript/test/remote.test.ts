@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createServer, request } from "node:https";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { Agent, connect, ScopeMissing, ServerUntrusted, TokenRevoked } from "../src/index.js";
@@ -48,6 +51,30 @@ test("an agent takes a renewed token from its file, and ends when that is revoke
   assert.equal(await agent.mesh.offer(echo, "two"), "two");
   await nodes.cli(0, "token", "revoke", second.id);
   await ended;
+});
+
+test("calls and streams pass a proxy that has a prefix and sends chunks", async (t) => {
+  const [cert, key] = ["crt", "key"].map((x) => readFileSync(join(nodes.folder, `n0/api.${x}`)));
+  const proxy = createServer({ cert, key }, (asked, response) => {
+    const target = `https://${nodes.apis[0]}${asked.url?.replace(/^\/mesh/, "")}`;
+    const options = { method: asked.method, headers: asked.headers, rejectUnauthorized: false };
+    const onward = request(target, { ...options, agent: false }, (answer) => {
+      response.writeHead(answer.statusCode ?? 502, { "content-type": "application/json" });
+      answer.pipe(response);
+    }).on("error", () => response.destroy());
+    asked.pipe(onward);
+    response.on("close", () => onward.destroy());
+  }).listen(0, "127.0.0.1");
+  await once(proxy, "listening");
+  const address = `@127.0.0.1:${(proxy.address() as AddressInfo).port}/mesh`;
+  const url = (await newToken("read,write")).url.replace(/@[^?]*/, address);
+  const mesh = await connect("shop", { url, timeout: "30s" });
+  t.after(() => mesh.close().then(() => proxy.close()));
+  const long = "é".repeat(100_000);
+  await mesh.set("far/a b%2F", long);
+  assert.equal(await mesh.get("far/a b%2F"), long);
+  const { key: name, value } = (await mesh.watch("far/").next()).value ?? {};
+  assert.deepEqual([name, value], ["far/a b%2F", long]);
 });
 
 test("a worker and its caller move to another node when theirs is killed", async (t) => {

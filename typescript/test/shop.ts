@@ -16,4 +16,9 @@ agent.skill("ship", async (_, task) => {
   return [packed, await task.step("send", () => version)];
 });
 
+agent.skill("hang", (_, task) => task.step("hang", async () => {
+  await mesh.set("hangs", true);
+  await sleep(3_600_000);
+}));
+
 await agent.run();

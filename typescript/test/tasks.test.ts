@@ -228,6 +228,15 @@ test("a step that runs while its node restarts is not repeated", async (t) => {
   assert.equal(calls, 1);
 });
 
+test("Ctrl-C ends a worker whose step ignores its signal", async (t) => {
+  const shop = spawnShop(t, nodes, "stuck");
+  const { id } = await mesh.submit("hang");
+  await eventually(() => mesh.get("hangs"));
+  shop.kill("SIGINT");
+  assert.deepEqual(await once(shop, "exit"), [1, null]);
+  await mesh.cancel(id);
+});
+
 test("on SIGTERM a worker finishes its step, hands the task over and exits", async (t) => {
   const old = spawnShop(t, nodes, "old");
   await mesh.submit("ship", null, { id: "drained" });

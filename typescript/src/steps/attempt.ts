@@ -163,7 +163,7 @@ export class Attempt {
     if (step.aborted || !step.isInFunction) return;
     step.abort(reason);
     const isGone = (): boolean => !delivery.running.has(step);
-    void delivery.changed.until(isGone, worker.grace).then((hasEnded) => {
+    void delivery.changed.until(isGone, worker.grace, false).then((hasEnded) => {
       if (!hasEnded) this.warn(`the step "${step.name}" ignores its signal, and is left running`);
       delivery.release(step);
     });

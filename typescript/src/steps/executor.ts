@@ -74,7 +74,7 @@ export class Executor {
     const { attempt, attempt: { choices, epoch }, path } = this.#log;
     const [key, failures] = [choices.keyOf(call.name), choices.failuresOf(call.name)];
     const headers = (): string => {
-      const { build, work, literal = "" } = call.mark ?? {};
+      const { build, work = "", literal = "" } = call.mark ?? {};
       const mark = `mark.${build}.${work}.${literal}.`; // a crash may keep it out of the choices
       return `Starling-Step: ${encodeURIComponent(`${epoch};${failures};${key}`)}\r\n` +
         `Starling-Code: ${mark}=0,handler=${path.build.source}\r\n`;

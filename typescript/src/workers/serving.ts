@@ -36,6 +36,10 @@ export abstract class Serving<J extends Job = Job> {
 
   constructor(readonly name: string, protected readonly session: Session, readonly grace: number) {}
 
+  get isIdle(): boolean {
+    return this.jobs.size === 0;
+  }
+
   /** Takes work until close(), also across restarts of the node. It throws the node's refusal. */
   async serve(onReady: () => void): Promise<void> {
     this.#onReady = onReady;

@@ -233,8 +233,7 @@ export class SkillWorker extends Serving<Run> {
 
   async #awaitStop({ attempt }: Run, hasEnded: () => boolean): Promise<void> {
     const isStill = (): boolean => hasEnded() || attempt.isFrozen;
-    const patience = this.isClosed ? REPORT_WITHIN : this.grace;
-    if (await attempt.delivery.changed.until(isStill, patience)) return;
+    if (await attempt.delivery.changed.until(isStill, this.grace, false)) return;
     attempt.warn(`the handler ignores task.signal (${attempt.stopped}), and is left running`);
   }
 
