@@ -4819,6 +4819,8 @@ export interface Routes {
     body: {
       /** with retry: the minimum delay before redelivery */
       after_ms?: number;
+      /** up to 512 more ids with the same outcome; `counts` is then true if it is for all */
+      also?: string[];
       /** done, retry, reject, failed or released */
       end?: string;
       /** the id of the delivery */
@@ -4829,6 +4831,8 @@ export interface Routes {
       reason?: string;
       /** with done: shared keys and values to commit together with the checkpoint */
       set?: unknown;
+      /** with released: false if no handler saw the events, so `attempt` stays */
+      started?: boolean;
     };
     response: Report;
   };
@@ -4884,6 +4888,11 @@ export interface Routes {
       ordered?: boolean;
       /** how long a stopped handler may take to report before its events move */
       grace_ms?: number;
+      /**
+       * also send up to 64 events beyond `slots`, which the consumer starts in order as its slots
+       * become free; only while reports come within 50 ms, and without `limit_ms`
+       */
+      prefetch?: boolean;
     };
     body: Record<string, never>;
     response: ConsumerStream;
