@@ -102,6 +102,6 @@ class Interpreter {
 }
 
 const agent = new Agent(process.argv[2], { log: () => {} }); // handlers fail on purpose
-agent.skill("typescript", { slots: 64, suspendAfter: 0, errors: [Declined] }, (data, task) =>
+agent.skill("typescript", { slots: 64, suspendAfter: 0, errors: { Declined } }, (data, task) =>
   new Interpreter(task, data.ledger).run(JSON.parse(data.handler)));
 await agent.run();

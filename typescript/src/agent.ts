@@ -2,22 +2,22 @@
 
 import type { Skill } from "./client/offers.js";
 import { CONNECT_OPTIONS, type ConnectOptions, Session } from "./client/session.js";
-import { Build, sourcesOfCaller } from "./deploys/build.js";
-import { Invalid } from "./generated/errors.js";
+import { sourcesOfCaller } from "./deploys/build.js";
+import { Invalid } from "./errors.js";
 import { Mesh } from "./mesh.js";
 import { checkFunction, checkOptions, type Duration, milliseconds } from "./options.js";
 import type { Task } from "./task.js";
 import { after, Condition } from "./timing.js";
-import { queryOf } from "./transport/peer.js";
-import {
-  Consumer, type EventHandler, type EventOptions, GROUP_OPTIONS, Subscriber,
-} from "./workers/consumers.js";
+import { queryOf } from "./values.js";
+import { Consumer, type EventHandler, type EventOptions } from "./workers/consumers.js";
 import { Elector, type VoteHandler } from "./workers/elector.js";
 import { Mailbox, type MailHandler, type MailOptions } from "./workers/mailbox.js";
 import { Serving } from "./workers/serving.js";
-import { SKILL_OPTIONS, type SkillOptions, SkillWorker } from "./workers/skill.js";
+import { type SkillOptions, SkillWorker } from "./workers/skill.js";
 
 const EXIT_AFTER = 1000;
+
+type Handler = Pick<Serving, "name" | "isIdle" | "serve" | "drain" | "close">;
 
 export interface AgentOptions extends ConnectOptions {
   /** How long running handlers get to finish when the agent drains. The default is 30 seconds. */
@@ -40,11 +40,10 @@ export class Agent {
   /** The agent's connection. It works before the start, and ends when the agent has stopped. */
   readonly mesh: Mesh;
   readonly #session: Session;
-  readonly #grace: number;
   readonly #version?: string;
-  readonly #handlers: Serving[] = [];
+  readonly #handlers: Handler[] = [];
   readonly #changed = new Condition();
-  readonly #unready = new Set<Serving>();
+  readonly #unready = new Set<Handler>();
   #hasStarted = false;
   #stopping?: Promise<void>;
   #failure?: { error: unknown };
@@ -53,8 +52,7 @@ export class Agent {
   constructor(readonly name: string, options: AgentOptions = {}) {
     if (typeof name !== "string" || !name) throw new Invalid("an agent needs a name");
     checkOptions("new Agent", options, [...CONNECT_OPTIONS, "grace", "version"]);
-    this.#session = new Session(name, options);
-    this.#grace = milliseconds("grace", options.grace ?? "30s");
+    this.#session = new Session(name, options, milliseconds("grace", options.grace ?? "30s"));
     this.#version = options.version;
     this.mesh = new Mesh(this.#session);
   }
@@ -72,30 +70,21 @@ export class Agent {
     name: string, options: SkillOptions<Input, Payload>, handler: SkillHandler<Input, Result>,
   ): Skill<Payload, Awaited<Result>>;
   skill(name: string, ...rest: unknown[]): Skill {
-    type Handler = SkillHandler<unknown, unknown>;
-    const [options, handler] = split<SkillOptions, Handler>("agent.skill", rest, SKILL_OPTIONS);
+    const [options, handler] = split<SkillOptions>("agent.skill", rest);
     const texts = [String(handler), ...sourcesOfCaller(declareSkill)];
-    const definition =
-      { skill: name, options, handler, build: new Build(texts, this.#version, options.changed) };
-    this.#add(new SkillWorker(this.#session, this.#grace, definition));
+    this.#add(new SkillWorker(this.#session, name, options, handler, texts, this.#version));
     return { name };
   }
 
   /**
    * Declares a handler of an event type, or of a pattern such as "order.*".
    *
-   * Without a `group`, it gets every event in order, and none again. The consumers of a group
-   * divide the events, and handle one subject in order. If they throw, the event comes again.
+   * The consumers of a `group` divide the events, and handle one subject in order. If they throw,
+   * the event comes again.
    */
-  on<T = unknown>(type: string, handler: EventHandler<T>): void;
   on<T = unknown>(type: string, options: EventOptions<T>, handler: EventHandler<T>): void;
   on(type: string, ...rest: unknown[]): void {
-    const known = ["input", "from", "group", ...GROUP_OPTIONS];
-    const [options, handler] = split<EventOptions, EventHandler<unknown>>("agent.on", rest, known);
-    const Kind = options.group === undefined ? Subscriber : Consumer;
-    this.#add(
-      new Kind(this.#session, this.#grace, { type, options, handler }), Kind === Subscriber,
-    );
+    this.#add(new Consumer(this.#session, type, ...split<EventOptions>("agent.on", rest)));
   }
 
   /**
@@ -105,15 +94,13 @@ export class Agent {
   onMail<T = unknown>(handler: MailHandler<T>): void;
   onMail<T = unknown>(options: MailOptions<T>, handler: MailHandler<T>): void;
   onMail(...rest: unknown[]): void {
-    const known = ["input", "attempts", "backoff"];
-    const parts = split<MailOptions, MailHandler<unknown>>("agent.onMail", rest, known);
-    this.#add(new Mailbox(this.#session, this.#grace, ...parts));
+    this.#add(new Mailbox(this.#session, ...split<MailOptions>("agent.onMail", rest)));
   }
 
   /** Declares the function that casts the agent's votes. */
   onVote<T = unknown>(handler: VoteHandler<T>): void {
     checkFunction("agent.onVote()", handler);
-    this.#add(new Elector(this.#session, this.#grace, handler as VoteHandler<unknown>));
+    this.#add(new Elector(this.#session, handler as VoteHandler<unknown>));
   }
 
   /**
@@ -155,7 +142,9 @@ export class Agent {
       if (!this.#stopping) throw error;
     });
     if (this.#stopping) return;
-    this.#handlers.push(new Presence("", this.#session, 0));
+    // This stream has the agent listed by `starling agents`, and keeps its process alive.
+    const query = queryOf({ agent: this.name, session: this.#session.id });
+    this.#handlers.push(new Serving("", this.#session, `/v1/session${query}`));
     this.#hasStarted = true;
     for (const handler of this.#handlers) this.#serve(handler);
     await this.#changed.until(() => !this.#unready.size || this.#stopping !== undefined);
@@ -168,7 +157,7 @@ export class Agent {
    */
   stop(options: { grace?: Duration } = {}): Promise<void> {
     checkOptions("agent.stop", options, ["grace"]);
-    const grace = milliseconds("grace", options.grace ?? this.#grace);
+    const grace = milliseconds("grace", options.grace ?? this.#session.grace);
     const handlers = this.#hasStarted ? this.#handlers : [];
     // A later call may shorten the grace period of an earlier one.
     const stopped = Promise.all(handlers.map((each) => each.drain(grace)))
@@ -186,16 +175,16 @@ export class Agent {
     process.exit(1);
   }
 
-  #add(handler: Serving, mayRepeat = false): void {
+  #add(handler: Handler): void {
     if (this.#stopping) throw new Invalid(`the agent ${this.name} has stopped`);
-    if (!mayRepeat && this.#handlers.some((each) => each.name === handler.name)) {
+    if (this.#handlers.some((each) => each.name === handler.name)) {
       throw new Invalid(`the agent ${this.name} already has a handler for ${handler.name}`);
     }
     this.#handlers.push(handler);
     if (this.#hasStarted) this.#serve(handler);
   }
 
-  #serve(handler: Serving): void {
+  #serve(handler: Handler): void {
     this.#unready.add(handler);
     handler.serve(() => {
       this.#unready.delete(handler);
@@ -211,24 +200,9 @@ export class Agent {
 
 const declareSkill = Reflect.get(Agent.prototype, "skill") as () => unknown;
 
-/** Has the agent listed by `starling agents`, and keeps its process alive. */
-class Presence extends Serving {
-  protected async read(): Promise<void> {
-    const { agent, id: session, transport } = this.session;
-    const target = (): string => "/v1/session" + queryOf({ agent, session });
-    const streaming = { signal: this.closing.signal };
-    for await (const item of transport.events<never>(target, streaming)) {
-      if (item.event === "opened") this.onOpened();
-    }
-  }
-}
-
 /** The arguments of a declaration, whose options may be missing. */
-function split<Options, Handler>(
-  call: string, rest: unknown[], known: string[],
-): [Options, Handler] {
+function split<Options>(call: string, rest: unknown[]): [Options, () => unknown] {
   const [options, handler] = rest.length > 1 ? rest : [{}, ...rest];
-  checkOptions(call, options, known);
   checkFunction(`${call}()`, handler);
-  return [options as Options, handler as Handler];
+  return [options as Options, handler as () => unknown];
 }

@@ -1,12 +1,21 @@
 // The errors that handlers throw, and the conversion of errors from and to documents.
 
+import * as generated from "./generated/errors.js";
 import {
   CommitStalled, Conflict, ConnectionLost, errorClasses, Failed, Invalid, NodeClosed,
   NodeUnreachable, NotFound, Overloaded, TimedOut, Unknown,
 } from "./generated/errors.js";
 import type { Error as ErrorDocument } from "./generated/routes.js";
 import { checkOptions, type Duration, milliseconds } from "./options.js";
-import type { StarlingError } from "./starling_error.js";
+import { StarlingError } from "./starling_error.js";
+
+export * from "./generated/errors.js";
+export { StarlingError };
+
+// A minifier renames classes, but the `name` and `code` of an error come from its class.
+for (const [name, Kind] of Object.entries(generated)) {
+  if (typeof Kind === "function") Object.defineProperty(Kind, "name", { value: name });
+}
 
 /** Throw this in a handler to run it again later. That uses none of its attempts. */
 export class Retry extends Error {
@@ -42,9 +51,9 @@ export function isSignal(error: unknown): error is Retry | Reject | Decline {
 
 const PASSING = [NodeUnreachable, ConnectionLost, NodeClosed, TimedOut, Overloaded, CommitStalled];
 
-/** Whether the same request may succeed when the node is back. */
-export function isPassing(error: unknown): boolean {
-  return PASSING.some((kind) => error instanceof kind);
+/** Whether the same request may succeed when the node is back, or the error is one of `more`. */
+export function isPassing(error: unknown, ...more: (typeof StarlingError)[]): boolean {
+  return [...PASSING, ...more].some((kind) => error instanceof kind);
 }
 
 const BY_STATUS: Record<number, typeof StarlingError> = {

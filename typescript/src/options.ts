@@ -5,6 +5,9 @@ import { Invalid, ValueMismatch } from "./generated/errors.js";
 /** Milliseconds, or a text such as "1500ms", "30s", "1h30m" or "7d". */
 export type Duration = number | string;
 
+/** The members of a request, or of any other object. */
+export type Fields = Record<string, unknown>;
+
 interface Issue {
   readonly message: string;
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
@@ -38,6 +41,9 @@ export interface Returns<T> {
 
 const UNITS: Record<string, number> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 };
 const PART = /(\d+(?:\.\d+)?)(ms|s|m|h|d)/g;
+const DURATIONS = /^(timeout|ttl|keep|within|bidWithin|runLimit|retryFor|estimate|backoff.*)$/;
+// A call without one of these reaches more than was meant, as with `seen?.version`.
+const CONDITIONS = ["ifVersion", "if", "subject", "to"];
 
 export function milliseconds(option: string, duration: Duration): number;
 export function milliseconds(option: string, duration?: Duration): number | undefined;
@@ -51,8 +57,8 @@ export function milliseconds(option: string, duration?: Duration): number | unde
     }
   }
   if (total >= 0 && total <= Number.MAX_SAFE_INTEGER) return Math.abs(Math.round(total));
-  const hint = 'use milliseconds, or a text such as "30s" or "1h30m"';
-  throw new Invalid(`invalid ${option}: ${String(duration)}`, { hint, field: option });
+  const forms = 'use milliseconds, or a text such as "30s" or "1h30m"';
+  throw new Invalid(`invalid ${option}: ${String(duration)}; ${forms}`, { field: option });
 }
 
 /** For the fields in which a node takes zero for "no limit". */
@@ -65,17 +71,34 @@ export function checkOptions(call: string, options: unknown, known: readonly str
   if (typeof options !== "object" || options === null) {
     throw new TypeError(`${call}() takes its options as an object, but got ${String(options)}`);
   }
-  for (const [name, value] of Object.entries(options)) {
-    if (value !== undefined && !known.includes(name)) {
-      const hint = `its options are ${known.join(", ")}; mesh.call() reaches every route`;
-      throw new Invalid(`${call}() does not support the option ${name}`, { hint, field: name });
-    }
-    if ((name === "returns" || name === "input") && value !== undefined) {
-      if (!("~standard" in Object(value))) {
-        throw new TypeError(`${name} of ${call}() must implement Standard Schema, as Zod does`);
-      }
+  for (const [field, value] of Object.entries(options)) {
+    const refusal = (problem: string, hint?: string) =>
+      new Invalid(`the option ${field} of ${call}() ${problem}`, { hint, field });
+    if (value === undefined) {
+      if (CONDITIONS.includes(field)) throw refusal("is undefined; give it a value, or omit it");
+    } else if (!known.includes(field)) {
+      throw refusal("is not supported", `use ${[...known, "mesh.call()"].join(", ")}`);
+    } else if ((field === "returns" || field === "input") && !("~standard" in Object(value))) {
+      throw refusal("must implement Standard Schema, as Zod does");
+    } else if ((field === "id" && value === "") || (value instanceof Date && isNaN(+value))) {
+      throw refusal(value ? "is an invalid date" : "is empty");
     }
   }
+}
+
+/**
+ * Checks the options, and returns those in `sent` as fields of the HTTP API: `orderKey` becomes
+ * `order_key`, and `runLimit` becomes `run_limit_ms`. The caller deals with those in `own`.
+ */
+export function fieldsOf(
+  call: string, options: object, sent: readonly string[], own: readonly string[] = ["signal"],
+): Fields {
+  checkOptions(call, options, [...sent, ...own]);
+  const given = Object.entries(options).filter(([name]) => sent.includes(name));
+  return Object.fromEntries(given.map(([name, value]: [string, Duration]) => {
+    const field = name.replace(/[A-Z]/g, "_$&").toLowerCase();
+    return DURATIONS.test(name) ? [`${field}_ms`, limitOf(name, value)] : [field, value];
+  }));
 }
 
 export function checkFunction(call: string, value: unknown): void {

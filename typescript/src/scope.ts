@@ -13,7 +13,7 @@ export interface StepScope {
   headers?: () => string;
   /** Is awaited before each request. */
   prepare?: () => Promise<void>;
-  /** How often the function has used each automatic name. */
+  /** How often the function has used each automatic name, and each id of an update. */
   names: Map<string, number>;
 }
 

@@ -1,12 +1,6 @@
 /** What an error says beside its message. */
-export interface ErrorDetails {
-  hint?: string;
-  code?: string;
-  changed?: "no" | "yes" | "unknown";
-  field?: string;
-  current?: unknown;
-  cause?: unknown;
-}
+export type ErrorDetails =
+  Partial<Pick<StarlingError, "hint" | "code" | "changed" | "field" | "current" | "cause">>;
 
 /**
  * A node or this package has refused a request, or the request has failed.

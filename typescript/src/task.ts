@@ -1,18 +1,15 @@
 // The task that a skill's handler receives, with its steps, waits and subtasks.
 
 import {
-  answerOf, type HumanAnswer, motionOf, QUESTION_OPTIONS, questionOf, type QuestionOptions,
-  VOTE_OPTIONS, type VoteOptions,
+  answerOf, type HumanAnswer, motionOf, type QuestionOptions, type VoteOptions,
 } from "./client/decisions.js";
 import { type Event, eventOf } from "./client/events.js";
-import {
-  OFFER_OPTIONS, type OfferOptions, resultOf, type Skill, termsOf,
-} from "./client/offers.js";
-import { Invalid } from "./generated/errors.js";
+import { type OfferOptions, resultOf, type Skill, termsOf } from "./client/offers.js";
+import { Invalid } from "./errors.js";
 import type * as api from "./generated/routes.js";
 import {
-  type Abortable, checkFunction, checkOptions, type Duration, limitOf, milliseconds, type Returns,
-  validated,
+  type Abortable, checkFunction, checkOptions, type Duration, fieldsOf, limitOf, milliseconds,
+  type Returns, validated,
 } from "./options.js";
 import { countIn, traceOf } from "./scope.js";
 import { type HeldLock, type Hold, HoldBlock, LockBlock } from "./steps/blocks.js";
@@ -20,7 +17,7 @@ import type { Result } from "./steps/call.js";
 import { retried, type StepFunction } from "./steps/executor.js";
 import { RunOutput } from "./steps/output.js";
 import { checkName, type StepLog } from "./steps/step_log.js";
-import { digestOf, encode } from "./values.js";
+import { digestOf, encode, type Stored } from "./values.js";
 
 const SKILL_IN_NAME = 48; // characters of a skill in the automatic name of a subtask
 
@@ -61,7 +58,7 @@ type Body<Held, T> = (held: Held) => T | PromiseLike<T>;
  *
  * A handler that only waits gives up its slot, and is suspended after the skill's `suspendAfter`.
  * The calls of a suspended or stopped run never settle, so no `catch` or `finally` sees that.
- * Aborting the `signal` of a call gives it up, as for the loser of a `Promise.race`.
+ * Aborting the `signal` of a call gives it up, as the loser of a `Promise.race` needs.
  */
 export class Task {
   /** The id that the mesh has given it. */
@@ -117,7 +114,11 @@ export class Task {
    *
    * @param name 1 to 256 bytes, which no other step or wait of the task has.
    */
-  async step<T>(name: string, run: StepFunction<T>, options: StepOptions<T> = {}): Promise<T> {
+  step<T>(
+    name: string, run: StepFunction<unknown>, options: StepOptions<T> & Required<Returns<T>>,
+  ): Promise<T>;
+  step<T>(name: string, run: StepFunction<T>, options?: StepOptions<T>): Promise<Stored<T>>;
+  async step(name: string, run: StepFunction<unknown>, options: StepOptions<unknown> = {}) {
     checkOptions("task.step", options, ["returns", "attempts", "backoff", "runLimit", "signal"]);
     checkFunction(`the step "${name}"`, run);
     const { attempts, returns, signal } = options;
@@ -139,61 +140,63 @@ export class Task {
   }
 
   /** Waits for up to 366 days. The first run that makes the call fixes the time to wake up. */
-  async sleep(name: string, duration: Duration, options: Abortable = {}): Promise<void> {
-    checkOptions("task.sleep", options, ["signal"]);
-    const duration_ms = milliseconds("duration", duration);
-    await this.#log.wait({ name, kind: "sleep", duration_ms }, { ...options, read: () => null });
+  sleep(name: string, duration: Duration, options: Abortable = {}): Promise<void> {
+    return this.#wait(options, () => undefined, () => {
+      checkOptions("task.sleep", options, ["signal"]);
+      return { name, kind: "sleep", duration_ms: milliseconds("duration", duration) };
+    });
   }
 
   /**
    * Returns the oldest stored event of these types that the task has not taken yet, or waits for
    * one. It returns undefined after the `timeout`.
    */
-  async waitEvent<T = unknown>(
+  waitEvent<T = unknown>(
     name: string, type: string | readonly string[], options: WaitEventOptions<T> = {},
   ): Promise<Event<T> | undefined> {
-    checkOptions("task.waitEvent", options, ["subject", "timeout", "since", "returns", "signal"]);
-    const { subject, returns, signal } = options;
-    if (subject === "") throw new Invalid(`the wait "${name}" has an empty subject`);
-    const read = async ({ details, value }: Result): Promise<Event<T> | undefined> => {
+    const read = async ({ details, value }: Result, { returns }: Returns<T>) => {
       if (!details) return undefined;
       const { attributes, published_ms, ...own } =
         details as { attributes?: object; published_ms: number };
       const event = eventOf({ time: new Date(published_ms).toISOString(), ...attributes, ...own });
-      return {
-        ...event, data: await validated(returns, value, `the data of event ${event.id}`, "yes"),
-      };
+      const data = await validated(returns, value, `the data of event ${event.id}`, "yes");
+      return { ...event, data };
     };
-    const types = typeof type === "string" ? [type] : [...type];
-    const times = {
-      duration_ms: milliseconds("timeout", options.timeout), since_ms: options.since?.toISOString(),
-    };
-    return this.#log.wait({ name, kind: "event", types, subject, ...times }, { read, signal });
+    return this.#wait(options, read, () => {
+      checkOptions("task.waitEvent", options, ["subject", "timeout", "since", "returns", "signal"]);
+      const { subject, timeout, since } = options;
+      if (subject === "") throw new Invalid(`the wait "${name}" has an empty subject`);
+      const times = { duration_ms: milliseconds("timeout", timeout), since_ms: since?.toJSON() };
+      return { name, kind: "event", types: [type].flat(), subject, ...times };
+    });
   }
 
   /**
    * Puts a question into the human inbox, once for all runs, and waits until it has ended. Without
    * options, any value is an answer. The question is withdrawn when the task ends.
    */
-  async askHuman<const T = unknown>(
+  askHuman<const T = unknown>(
     name: string, question: string, options: readonly (T & string)[] = [],
     more: QuestionOptions<T> = {},
   ): Promise<HumanAnswer<T>> {
-    checkOptions("task.askHuman", more, QUESTION_OPTIONS);
-    const asked = { ...questionOf(question, options, more), agent: this.#log.attempt.worker.agent };
-    const read =
-      ({ details, value }: Result) => answerOf({ ...(details as object), answer: value }, more);
-    return this.#log.wait({ name, kind: "human", question: asked }, { read, signal: more.signal });
+    const read = ({ details, value }: Result, how: Returns<T>) =>
+      answerOf({ ...(details as object), answer: value }, how);
+    return this.#wait(more, read, () => {
+      const sent = ["default", "within", "to", "details"];
+      const fields = fieldsOf("task.askHuman", more, sent, ["returns", "signal"]);
+      const { agent } = this.#signature();
+      return { name, kind: "human", question: { ...fields, question, options, agent } };
+    });
   }
 
   /** Holds a vote, once for all runs. The winning option is in `decided`, or that is null. */
-  async decide(
+  decide(
     name: string, question: string, options: readonly string[], more: VoteOptions,
   ): Promise<api.Decision> {
-    checkOptions("task.decide", more, VOTE_OPTIONS);
-    const vote = { ...motionOf(question, options, more), ...this.#signature() };
-    const read = ({ value }: Result) => value as api.Decision;
-    return this.#log.wait({ name, kind: "vote", vote }, { read, signal: more.signal });
+    return this.#wait(more, ({ value }) => value as api.Decision, () => {
+      const vote = { ...motionOf("task.decide", question, options, more), ...this.#signature() };
+      return { name, kind: "vote", vote };
+    });
   }
 
   /**
@@ -202,17 +205,17 @@ export class Task {
    *
    * @throws DeadLettered if the subtask fails permanently, and TaskCancelled if it is cancelled.
    */
-  async offer<Result = unknown, Payload = unknown>(
-    skill: string | Skill<Payload, Result>, payload?: NoInfer<Payload>,
-    options: SubtaskOptions<Result> = {},
-  ): Promise<Result> {
-    checkOptions("task.offer", options, [...OFFER_OPTIONS, "name", "returns", "signal"]);
-    const task = { ...termsOf(skill, payload, options), ...this.#signature() };
-    const { name = this.#automaticName(task.skill, task.payload), signal } = options;
-    return this.#log.wait({ name, kind: "subtask", task }, {
-      read: ({ details, value }) =>
-        resultOf({ ...(details as api.Task), skill: task.skill, result: value }, options),
-      signal,
+  offer<T = unknown, Payload = unknown>(
+    skill: string | Skill<Payload, T>, payload?: NoInfer<Payload>, options: SubtaskOptions<T> = {},
+  ): Promise<T> {
+    const read = ({ details, value }: Result, how: Returns<T>) => {
+      const name = typeof skill === "string" ? skill : skill.name;
+      return resultOf({ ...(details as api.Task), skill: name, result: value }, how);
+    };
+    return this.#wait(options, read, () => {
+      const terms = termsOf("task.offer", skill, payload, options, ["name", "returns"]);
+      const { name = this.#automaticName(terms.skill, terms.payload) } = options;
+      return { name, kind: "subtask", task: { ...terms, ...this.#signature() } };
     });
   }
 
@@ -221,20 +224,11 @@ export class Task {
    * attempt fails inside the function. Other tasks wait in the order of their requests.
    *
    * @param key What to lock, in 1 to 200 bytes.
-   * @throws TimedOut after the `timeout`, which is at least a second.
    */
-  lock<T>(name: string, key: string, body: Body<HeldLock, T>): Promise<T>;
-  lock<T>(
-    name: string, key: string, options: { timeout?: Duration }, body: Body<HeldLock, T>,
-  ): Promise<T>;
-  async lock<T>(
-    name: string, key: string,
-    ...rest: [Body<HeldLock, T>] | [{ timeout?: Duration }, Body<HeldLock, T>]
-  ): Promise<T> {
-    const [options, body] = rest.length === 1 ? [{}, ...rest] : rest;
-    checkOptions("task.lock", options, ["timeout"]);
+  async lock<T>(name: string, key: string, body: Body<HeldLock, T>): Promise<T> {
+    if (typeof body === "object") checkOptions("task.lock", body, []);
     checkFunction("task.lock()", body);
-    const block = new LockBlock(this.#log, name, key, milliseconds("timeout", options.timeout));
+    const block = new LockBlock(this.#log, name, key);
     return block.run(() => body(block.lock));
   }
 
@@ -276,6 +270,19 @@ export class Task {
     const report =
       transport.call<api.Report>("POST", `${path}/progress`, { note, epoch }, { safe: true });
     return (await report).counts;
+  }
+
+  /** `request` checks the call's arguments, and its errors reject the promise. */
+  #wait<T, R>(
+    options: Returns<R> & Abortable, read: (result: Result, how: Returns<R>) => T | Promise<T>,
+    request: () => api.NewWait,
+  ): Promise<T> {
+    const wait = async () => this.#log.wait(request(), {
+      read: (result) => read(result, options),
+      unchecked: options.returns && ((result) => read(result, {})),
+      signal: options.signal,
+    });
+    return this.#log.attempt.loose.watch(wait());
   }
 
   #signature(): { agent: string; trace?: string } {

@@ -1,30 +1,49 @@
 // Pauses, timers and conditions.
 
+import { setMaxListeners } from "node:events";
 import { uptime } from "node:os";
-import { setTimeout as delay } from "node:timers/promises";
 
 export const LAST_PAUSE = 250;
 const TIMER_MAX = 2 ** 31 - 1; // Node.js fires a longer timer at once
 
+/** The timers of this package, which do not keep a task on its worker. */
+export const ownTimers = new WeakSet<object>();
+
 /** Unlike the pause of Node.js, it throws the signal's own reason. */
 export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
-  await delay(ms, undefined, { signal }).catch(() => signal?.throwIfAborted());
+  const ends: (() => void)[] = [];
+  await new Promise<void>((wake) => ends.push(after(ms, wake), onAbort(signal, wake)));
+  for (const end of ends) end();
+  signal?.throwIfAborted();
 }
 
-/** Calls the function after any time. Returns a function that cancels the timer. */
+/** Pauses that double from 10 ms up to LAST_PAUSE. */
+export function backoffOf(failures: number): number {
+  return Math.min(10 * 2 ** failures, LAST_PAUSE);
+}
+
+/**
+ * Calls the function after any time, but only when the event loop has read what arrived while it
+ * was blocked. Returns a function that cancels the timer.
+ */
 export function after(ms: number, action: () => void, keepsAlive = true): () => void {
-  let timer: NodeJS.Timeout;
+  let timer: NodeJS.Timeout | undefined;
+  const fire = () => setImmediate(() => timer && action());
   const arm = (left: number): void => {
-    const next = left > TIMER_MAX ? () => arm(left - TIMER_MAX) : action;
-    timer = setTimeout(next, Math.min(left, TIMER_MAX));
+    const next = left > TIMER_MAX ? () => arm(left - TIMER_MAX) : fire;
+    ownTimers.add((timer = setTimeout(next, Math.max(1, Math.min(left, TIMER_MAX)))));
     if (!keepsAlive) timer.unref();
   };
   arm(ms);
-  return () => clearTimeout(timer);
+  return () => {
+    clearTimeout(timer);
+    timer = undefined;
+  };
 }
 
 /** Calls the function when the signal is aborted. Returns a function that stops listening. */
 export function onAbort(signal: AbortSignal | undefined, action: () => void): () => void {
+  if (signal) setMaxListeners(0, signal); // any number of calls may share it
   if (signal?.aborted) action();
   else signal?.addEventListener("abort", action, { once: true });
   return () => signal?.removeEventListener("abort", action);
@@ -40,17 +59,6 @@ export function sinceBoot(): number {
   return process.platform === "linux" ? uptime() * 1000 : performance.now();
 }
 
-/** Pauses that double from 10 ms up to LAST_PAUSE. */
-export class Backoff {
-  next = 10;
-
-  take(): number {
-    const ms = this.next;
-    this.next = Math.min(2 * ms, LAST_PAUSE);
-    return ms;
-  }
-}
-
 /** Lets code wait for a state, whose owner calls notify() after each change. */
 export class Condition {
   #waiting: (() => void)[] = [];
@@ -62,12 +70,12 @@ export class Condition {
   /** Returns false if the time has passed first. */
   async until(holds: () => boolean, ms = Infinity, keepsAlive = true): Promise<boolean> {
     if (holds()) return true;
-    const time = { isOver: false };
+    let isOver = false;
     const cancel = ms === Infinity ? undefined : after(ms, () => {
-      time.isOver = true;
+      isOver = true;
       this.notify();
     }, keepsAlive);
-    while (!holds() && !time.isOver) await new Promise<void>((wake) => this.#waiting.push(wake));
+    while (!holds() && !isOver) await new Promise<void>((wake) => this.#waiting.push(wake));
     cancel?.();
     return holds();
   }
@@ -75,22 +83,19 @@ export class Condition {
 
 /** Admits a limited number of callers at a time, in the order of their arrival. */
 export class Turns {
-  #free: number;
   readonly #line: (() => void)[] = [];
 
-  constructor(size: number) {
-    this.#free = size;
-  }
+  constructor(private free: number) {}
 
   async run<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#free) this.#free--;
+    if (this.free) this.free--;
     else await new Promise<void>((wake) => this.#line.push(wake));
     try {
       return await work();
     } finally {
       const next = this.#line.shift();
       if (next) next();
-      else this.#free++;
+      else this.free++;
     }
   }
 }

@@ -1,4 +1,4 @@
-// Values as the node's JSON writes them (docs/reference/values.md).
+// Values as the node's JSON writes them (docs/reference/values.md), and in paths and queries.
 //
 // Invariants:
 //   I1  No integer is rounded: one beyond 2^53 is a bigint in both directions.
@@ -6,6 +6,7 @@
 
 import { createHash, randomUUID } from "node:crypto";
 import { NumberInexact, TextNotUtf8, ValueTooDeep } from "./generated/errors.js";
+import type { Fields } from "./options.js";
 
 const FORMS = new Set(["$base64", "$base64-text", "$double", "$map"]);
 const DEPTH_MAX = 64; // above the node's limit; it only ends a cycle
@@ -13,6 +14,16 @@ const SURROGATE = /[\ud800-\udfff]/;
 const NEEDS_CARE = /\d{16}|"\$/;
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const BIG = randomUUID(); // a key that no stored value has
+
+type Json =
+  string | number | boolean | null | undefined | readonly Json[] | { [key: string]: Json };
+
+/** The type of a value that was stored and read again. A tagged one, like a Map, is refused. */
+export type Stored<T> = unknown extends T ? T :
+  T extends Uint8Array ? Uint8Array :
+  T extends { toJSON(): infer Form } ? Form :
+  T extends Json | { [Symbol.toStringTag]: string } ? T :
+  T extends object ? { [Key in keyof T]: Stored<T[Key]> } : T;
 
 /** The JSON text of a value. `undefined` is null, except that an object omits such a member. */
 export function encode(value: unknown, depth = 0): string {
@@ -58,13 +69,14 @@ function encodeObject(value: object, depth: number): string {
   if (Array.isArray(value) || (ArrayBuffer.isView(value) && Symbol.iterator in value)) {
     return `[${Array.from(value as unknown[], (item) => encode(item, depth)).join(",")}]`;
   }
-  const members = value as Record<string, unknown>;
+  const members = value as Fields;
   if (typeof members.toJSON === "function") {
     return encode((value as { toJSON(): unknown }).toJSON(), depth);
   }
   const tag = Object.prototype.toString.call(value);
   if (tag !== "[object Object]") {
-    throw new TypeError(`a ${tag.slice(8, -1)} cannot be stored; use an object or an array`);
+    const advice = value instanceof Promise ? "await it" : "use a plain object or an array";
+    throw new TypeError(`a value of the type ${tag.slice(8, -1)} cannot be stored; ${advice}`);
   }
   const keys = Object.keys(members).filter((key) => members[key] !== undefined);
   keys.sort(keys.some((key) => SURROGATE.test(key)) ? byBytes : undefined);
@@ -90,7 +102,7 @@ export function decode(text: string): unknown {
 
 function revive(_key: string, value: unknown): unknown {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
-  const members = Object.entries(value as Record<string, unknown>);
+  const members = Object.entries(value as Fields);
   const [form, content] = members.length === 1 ? (members[0] ?? []) : [];
   switch (form) {
     case BIG:
@@ -112,6 +124,11 @@ export function asStored(value: unknown): unknown {
   return decode(encode(value));
 }
 
+export function isPlain(value: unknown): value is Fields {
+  if (typeof value !== "object" || value === null) return false;
+  return (Object.getPrototypeOf(value) ?? Object.prototype) === Object.prototype;
+}
+
 export function digestOf(text: string, length = 16): string {
   return createHash("sha256").update(text).digest("hex").slice(0, length);
 }
@@ -119,4 +136,24 @@ export function digestOf(text: string, length = 16): string {
 /** 32 random hexadecimal digits. */
 export function randomId(): string {
   return randomUUID().replaceAll("-", "");
+}
+
+/** A path whose parts are percent-encoded, so that a slash in a name stays in the name. */
+export function pathOf(...parts: string[]): string {
+  return `/v1/${parts.map(segmentOf).join("/")}`;
+}
+
+export function segmentOf(name: unknown): string {
+  if (typeof name === "string") return encodeURIComponent(name);
+  throw new TypeError(`a key, name or id must be a string, but got the type ${typeof name}`);
+}
+
+/** A query with the fields that are not undefined. */
+export function queryOf(fields: object): string {
+  const pairs = Object.entries(fields).flatMap(([name, value]: [string, unknown]) => {
+    const values: unknown[] = value === undefined ? [] : Array.isArray(value) ? value : [value];
+    const text = values.map((each) => (typeof each === "string" ? each : encode(each))).join(",");
+    return values.length ? [`${encodeURIComponent(name)}=${encodeURIComponent(text)}`] : [];
+  });
+  return pairs.length ? `?${pairs.join("&")}` : "";
 }

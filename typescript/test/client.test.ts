@@ -51,7 +51,7 @@ test("values keep their types, and no integer is rounded", async () => {
   assert.equal(await nodes.cli(0, "get", "id"), "9007199254740995");
   await assert.rejects(mesh.set("id", 2 ** 60), NumberInexact);
   await assert.rejects(mesh.set("id", 2n ** 63n), NumberInexact);
-  await assert.rejects(mesh.set("id", { seen: new Set() }), /a Set cannot be stored/);
+  await assert.rejects(mesh.set("id", { seen: new Set() }), /type Set cannot be stored/);
 });
 
 test("concurrent updates all count, and one with an id happens once", async () => {
@@ -100,10 +100,8 @@ test("a watch and a reader of events go on after a restart, without repetitions"
   await ticks.return(undefined);
 });
 
-test("a group retries, dead-letters and publishes, and a subscriber gets all", async (t) => {
+test("a group retries, dead-letters and publishes", async (t) => {
   const agent = agentAt(t, nodes.address());
-  const all: unknown[] = [];
-  agent.on("order.paid", (event) => all.push(event.data));
   agent.on("order.paid", {
     group: "bills", input: z.number(), out: "billed", backoff: 1,
   }, (event) => {
@@ -117,7 +115,6 @@ test("a group retries, dead-letters and publishes, and a subscriber gets all", a
     assert.equal(event.data, 42);
     break;
   }
-  assert.deepEqual(all, ["unfit", 21]);
   assert.match((await mesh.call("GET /v1/dead-events")).items[0]?.reason ?? "", /does not fit/);
 });
 
@@ -137,23 +134,19 @@ test("a message gets its reply, and a rejected one is undeliverable", async (t) 
   assert.equal((await mesh.call("GET /v1/mail/{id}", { path: { id } })).state, "undeliverable");
 });
 
-test("electors vote, a person answers, and an aborted question is withdrawn", async (t) => {
+test("electors vote, and a person answers", async (t) => {
   const judge = agentAt(t, nodes.address(), "judge");
   judge.onVote<number>(({ data }) => ({ option: data < 100 ? "yes" : "no", reason: "small" }));
+  const ask = judge.skill("ask", (_, task) => task.askHuman("ship", "Ship?", ["yes", "no"]));
   await judge.start();
   const vote = await mesh.decide("Pay?", ["yes", "no"], { electors: ["judge"], data: 5 });
   assert.deepEqual([vote.decided, vote.votes[0]?.reason], ["yes", "small"]);
 
   const first = async () => (await mesh.questions().next()).value?.id as string | undefined;
-  const asked = mesh.askHuman("Ship?", ["yes", "no"]);
+  const asked = mesh.offer(ask);
   await mesh.answer(await eventually(first), "no", { reason: "late" });
   const { answer, by, state } = await asked;
   assert.deepEqual([answer, by, state], ["no", "ann", "answered"]);
-  const controller = new AbortController();
-  const dropped = mesh.askHuman("Again?", [], { signal: controller.signal });
-  await eventually(first);
-  controller.abort();
-  await assert.rejects(dropped, { name: "AbortError" });
   assert.equal(await first(), undefined);
 });
 
@@ -198,7 +191,8 @@ test("what the package lacks is refused by name", async (t) => {
   await assert.rejects(mesh.offer("x", 1, { quorum: false }), names("quorum"));
   // @ts-expect-error It is an option in Python.
   assert.throws(() => agent.on("x", { group: "g", batch: 5 }, () => null), names("batch"));
-  assert.throws(() => agent.on("x", { out: "y" }, () => null), names("out"));
+  // @ts-expect-error Python has subscribers without a group.
+  assert.throws(() => agent.on("x", () => null), names("group"));
   await assert.rejects(mesh.set("x", 1, { ttl: "soon" }), names("ttl"));
   const node = `unix:${nodes.folder}/none.sock`;
   await assert.rejects(connect("ann", { node, timeout: 50 }), NodeUnreachable);

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Agent } from "../src/index.js";
 
 const version = process.argv[2];
-const agent = new Agent("shop");
+const agent = new Agent("shop", { grace: version === "brief" ? 100 : undefined });
 const { mesh } = agent;
 
 agent.skill("ship", async (_, task) => {
@@ -21,4 +21,11 @@ agent.skill("hang", (_, task) => task.step("hang", async () => {
   await sleep(3_600_000);
 }));
 
+agent.skill("late", async (catches: boolean, task) => {
+  const early = task.step("early", () => Promise.reject(new Error("early"))).then(String);
+  await task.step("slow", () => sleep(200));
+  return catches && early.catch(() => "caught");
+});
+
+process.on("SIGUSR2", () => void Promise.reject(new Error("outside")));
 await agent.run();

@@ -78,7 +78,7 @@ test("every run gets the same copy of an error, without credentials", async (t) 
   }
   class Unlisted extends Error {}
   const [agent, seen] = [agentAt(t, nodes.address()), [] as unknown[]];
-  agent.skill("card", { ...QUICK, errors: [Listed] }, async (_, task) => {
+  agent.skill("card", { ...QUICK, errors: { Listed } }, async (_, task) => {
     const one = await task.step("one", () => Promise.reject(new Listed("no"))).catch((x) => x);
     const two = await task.step("two", () => Promise.reject(new Unlisted())).catch((x) => x);
     const slow = await task.step("slow", ({ signal }) => sleep(1e6, 0, { signal }), {
@@ -91,7 +91,7 @@ test("every run gets the same copy of an error, without credentials", async (t) 
   await mesh.offer("card");
   const expected = [true, "no", { status: 402, headers: { server: "bank" } }, false, true];
   assert.deepEqual(seen, [expected, expected]);
-  assert.match(agent.lines.join(), /add errors: \[Unlisted\]/);
+  assert.match(agent.lines.join(), /add errors: \{ Unlisted \}/);
 });
 
 test("a race has one winner in all runs, and its aborted loser is withdrawn", async (t) => {
@@ -115,10 +115,10 @@ test("a race has one winner in all runs, and its aborted loser is withdrawn", as
   assert.deepEqual([await mesh.result(id), [...winners]], [4950, ["late"]]);
 });
 
-test("a lock lasts across a suspension, and others wait for it or time out", async (t) => {
+test("a lock lasts across a suspension, and others wait for it", async (t) => {
   const [agent, seen] = [agentAt(t, nodes.address()), [] as [string, number][]];
-  agent.skill("edit", { ...QUICK, slots: 4 }, (timeout: number | null, task) =>
-    task.lock("customer", "c-1", { timeout: timeout ?? undefined }, async (lock) => {
+  agent.skill("edit", { ...QUICK, slots: 4 }, (_, task) =>
+    task.lock("customer", "c-1", async (lock) => {
       await task.step("read", () => seen.push([task.key, lock.fence]));
       await task.waitEvent("go", "edit.go");
       await task.step("write", () => seen.push([task.key, lock.fence]));
@@ -127,8 +127,8 @@ test("a lock lasts across a suspension, and others wait for it or time out", asy
   await mesh.submit("edit", null, { id: "first" });
   await eventually(() => seen.length);
   await suspended(mesh, "first");
-  await mesh.submit("edit", 60_000, { id: "second" });
-  await assert.rejects(mesh.offer("edit", 1000), /the lock "c-1" was not free/);
+  await mesh.submit("edit", null, { id: "second" });
+  await suspended(mesh, "second");
   await mesh.publish("edit.go");
   await mesh.result("second");
   assert.deepEqual(seen.map(([key]) => key), ["first", "first", "second", "second"]);
@@ -197,13 +197,14 @@ test("a handler's mistakes dead-letter its task with their names", async (t) => 
     if (mistake === "result") return new Map();
     if (mistake === "step") return task.step("id", () => 2 ** 60);
     if (mistake === "saved") return task.offer("wrong", task.saved);
+    if (mistake === "timeout") return task.lock("a", "b", { timeout: 1000 } as never);
     if (mistake === "lock") return task.step("outer", () => task.lock("a", "b", () => 1));
     return [await task.step("twice", () => 1), await task.step("twice", () => 2)];
   });
   await agent.start();
   const causes = {
-    result: /a Map cannot be stored/, step: /beyond 2\^53/, saved: /needs a name/,
-    lock: /inside a step/, name: /already used the name "twice"/,
+    result: /type Map cannot be stored/, step: /beyond 2\^53/, saved: /needs a name/,
+    lock: /inside a step/, name: /already used the name "twice"/, timeout: /option timeout/,
   };
   for (const [mistake, cause] of Object.entries(causes)) {
     await assert.rejects(mesh.offer("wrong", mistake), (error) =>

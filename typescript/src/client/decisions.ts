@@ -1,15 +1,12 @@
 // Votes among agents, and questions to people.
 
-import { isPassing } from "../errors.js";
-import { ConnectionLost, NoQuorum } from "../generated/errors.js";
-import type { Decision, HumanQuestion, HumanQuestionStream } from "../generated/routes.js";
-import { type Abortable, type Duration, limitOf, type Returns, validated } from "../options.js";
-import { scopes } from "../scope.js";
+import { ConnectionLost, isPassing, NoQuorum } from "../errors.js";
+import type { Decision, HumanQuestion } from "../generated/routes.js";
+import {
+  type Abortable, type Duration, type Fields, fieldsOf, type Returns, validated,
+} from "../options.js";
 import { LAST_PAUSE, pause } from "../timing.js";
-import { pathOf } from "../transport/peer.js";
 import type { Session } from "./session.js";
-
-const STOPPED_WAITING = "the asker stopped waiting";
 
 export interface VoteOptions extends Abortable {
   /** The names of the agents to ask. */
@@ -28,10 +25,6 @@ export interface VoteOptions extends Abortable {
   data?: unknown;
 }
 
-export const VOTE_OPTIONS = [
-  "electors", "rule", "weight", "rounds", "within", "human", "data", "signal",
-];
-
 export interface QuestionOptions<T> extends Returns<T>, Abortable {
   /** The answer that applies if the question expires. */
   default?: T;
@@ -42,8 +35,6 @@ export interface QuestionOptions<T> extends Returns<T>, Abortable {
   /** Any value, as evidence. */
   details?: unknown;
 }
-
-export const QUESTION_OPTIONS = ["default", "within", "to", "details", "returns", "signal"];
 
 /** How a question has ended. */
 export interface HumanAnswer<T = unknown> {
@@ -57,24 +48,16 @@ export interface HumanAnswer<T = unknown> {
   reason: string;
 }
 
-export function motionOf(question: string, options: readonly string[], more: VoteOptions) {
-  const { electors, rule, weight, rounds, data } = more;
-  if (!Array.isArray(electors)) throw new TypeError("decide() needs an array of electors");
+/** `own` names the options that only this call has. */
+export function motionOf(
+  call: string, question: string, options: readonly string[], more: VoteOptions, ...own: string[]
+): Fields {
+  const sent = ["electors", "rule", "weight", "rounds", "within", "data", ...own];
+  const fields = fieldsOf(call, more, sent, ["human", "signal"]);
+  if (!Array.isArray(more.electors)) throw new TypeError(`${call}() needs an array of electors`);
   const person = more.human === true ? {} : more.human;
-  const human = person ?
-    { default: person.default, to: person.to, within_ms: limitOf("within", person.within) } :
-    undefined;
-  const within_ms = limitOf("within", more.within ?? "5m");
-  const lists = { options: options as string[], electors: electors as string[] };
-  return { question, ...lists, rule, weight, rounds, data, human, within_ms };
-}
-
-export function questionOf(
-  question: string, options: readonly string[], more: QuestionOptions<unknown>,
-) {
-  const { to, details } = more;
-  const within_ms = limitOf("within", more.within);
-  return { question, options: options as string[], default: more.default, to, details, within_ms };
+  const human = person ? fieldsOf(call, person, ["default", "within", "to"], []) : undefined;
+  return { ...fields, question, options, human, within_ms: fields.within_ms ?? 300_000 };
 }
 
 export async function answerOf<T>(
@@ -87,47 +70,16 @@ export async function answerOf<T>(
 }
 
 /** The vote goes on without its asker, so the call waits across a restart of the node. */
-export async function decide(
-  session: Session, motion: object, { id, signal }: Abortable & { id?: string },
-): Promise<Decision> {
+export async function decide(session: Session, motion: Fields, signal?: AbortSignal) {
   const { transport } = session;
-  const body = { ...motion, ...session.signature(), id: id ?? session.freshId() };
+  const id = motion.id ?? session.freshId();
+  const body = { ...motion, ...session.signature(), id, timeout_ms: transport.timeout };
   for (let mayBeOpen = false; ; await pause(LAST_PAUSE, signal)) {
     try {
-      const fields = { ...body, timeout_ms: transport.timeout };
-      return await session.call("POST", "/v1/votes", fields, { waits: Infinity, signal });
+      return await session.call<Decision>("POST", "/v1/votes", body, { waits: Infinity, signal });
     } catch (error) {
       mayBeOpen ||= error instanceof ConnectionLost;
-      const passes = isPassing(error) || error instanceof NoQuorum;
-      if (!passes || !mayBeOpen || transport.isClosed) throw error;
+      if (!isPassing(error, NoQuorum) || !mayBeOpen || transport.isClosed) throw error;
     }
-  }
-}
-
-export async function askHuman(
-  session: Session, question: object, { id, signal }: Abortable & { id?: string },
-): Promise<HumanQuestion> {
-  const { agent } = session.signature();
-  const fields = { ...question, agent, id: id ?? session.freshId() };
-  signal?.throwIfAborted();
-  const asked = await session.call<HumanQuestion>("POST", "/v1/questions", fields, { safe: true });
-  // A repeated step may find the question that its earlier try has withdrawn.
-  const isDropped = asked.state === "withdrawn" && asked.reason === STOPPED_WAITING;
-  if (isDropped && !id && session.isInStep) return askHuman(session, question, { signal });
-  const path = pathOf("questions", asked.id);
-  try {
-    const events = session.transport.events<HumanQuestionStream>(() => `${path}/end`, { signal });
-    for await (const item of asked.state === "open" ? events : []) {
-      if (item.event === "ended") return item.data;
-    }
-    return asked;
-  } catch (error) {
-    const stopped = scopes.getStore()?.attempt?.stopped ?? "";
-    const resumes = session.isInStep && stopped !== "" && stopped !== "cancelled";
-    if (signal?.aborted && !id && !resumes) { // nobody could collect the answer
-      const body = { agent, reason: STOPPED_WAITING };
-      await session.transport.call("POST", `${path}/withdraw`, body, { safe: true }).catch(String);
-    }
-    throw error;
   }
 }

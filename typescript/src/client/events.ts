@@ -2,8 +2,7 @@
 
 import type * as api from "../generated/routes.js";
 import { type Abortable, type Returns, validated } from "../options.js";
-import { queryOf } from "../transport/peer.js";
-import { encode } from "../values.js";
+import { encode, queryOf } from "../values.js";
 import type { Session } from "./session.js";
 
 const SEEN_MAX = 100_000; // events that a remote reader recognizes when another node repeats them
@@ -55,7 +54,7 @@ export function eventOf(document: Partial<api.Event>, attempt = 1): Event {
 
 /** It resumes without a gap after a restart or a loss of the node. */
 export async function* readEvents<T>(
-  session: Session, type: string, options: EventsOptions<T>, onCaughtUp?: () => void,
+  session: Session, type: string, options: EventsOptions<T>,
 ): AsyncGenerator<Event<T>> {
   const { transport } = session;
   const query = { type, subject: options.subject, from: fromOf(options.from), after: "" };
@@ -69,24 +68,16 @@ export async function* readEvents<T>(
     if (item.event === "gap") transport.log(`events of the type ${type} were deleted unread`);
     if (item.event !== "event" && item.event !== "caught_up") continue;
     if (!transport.isRemote) query.after = item.data.place;
-    if (item.event === "caught_up") {
-      onCaughtUp?.();
-      continue;
-    }
-    const { source, id, time, brokencontract } = item.data;
+    if (item.event === "caught_up") continue;
+    const { source, id, time } = item.data;
     if (transport.isRemote) {
       const key = encode([source, item.data.type, id, time]);
       if (seen.has(key) && openings > 1) continue;
       const [oldest = ""] = seen.add(key);
       if (seen.size > SEEN_MAX) seen.delete(oldest);
     }
-    if (brokencontract && onCaughtUp) {
-      transport.log(`event ${id} is skipped: ${brokencontract}`);
-      continue;
-    }
     const event = eventOf(item.data);
-    yield {
-      ...event, data: await validated(options.returns, event.data, `the data of event ${id}`),
-    };
+    const data = await validated(options.returns, event.data, `the data of event ${id}`);
+    yield { ...event, data };
   }
 }

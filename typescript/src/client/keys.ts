@@ -1,15 +1,19 @@
 // Reads, updates, transactions and watches of keys.
 
-import { Conflict, Invalid, KeyMissing } from "../generated/errors.js";
+import { isDeepStrictEqual } from "node:util";
+import { Conflict, Invalid, KeyMissing } from "../errors.js";
 import type * as api from "../generated/routes.js";
 import {
-  type Abortable, type Duration, limitOf, type Returns, validated,
+  type Abortable, checkFunction, checkOptions, type Duration, type Fields, fieldsOf, type Returns,
+  validated,
 } from "../options.js";
-import { pathOf, queryOf } from "../transport/peer.js";
-import { asStored, encode, randomId } from "../values.js";
-import type { Session, WriteOptions } from "./session.js";
+import { scopes } from "../scope.js";
+import { asStored, encode, isPlain, pathOf, queryOf } from "../values.js";
+import { type Session, WRITE_OPTIONS, type WriteOptions } from "./session.js";
 
 const NEVER = ". and . == null"; // a condition that no value meets
+const RACES = ["conflict", "condition_false"];
+const SET_OPTIONS = [...WRITE_OPTIONS, "ttl", "ifVersion"];
 
 /** A key with its value, version and author. */
 export type Entry<T = unknown> = Omit<api.Entry, "value"> & { value: T };
@@ -35,7 +39,7 @@ export type UpdateOptions<T> = WriteOptions & Returns<T> & Pick<SetOptions, "ttl
 
 /** The keys of `mesh.transact()` at one moment. Its changes are committed together. */
 export interface Transaction {
-  /** The value of one of the keys, with the changes so far. */
+  /** A copy of the value of one of the keys, with the changes so far. */
   get<T = unknown>(key: string): T | undefined;
   set(key: string, value: unknown, options?: { ttl?: Duration }): void;
   delete(key: string): void;
@@ -43,106 +47,249 @@ export interface Transaction {
   publish(type: string, data?: unknown, options?: { subject?: string }): void;
 }
 
-export async function typedEntry<T>(entry: api.Entry, options: Returns<T>): Promise<Entry<T>> {
+/** It returns undefined if another client has written first. */
+type Commit = (method: string, path: string, fields: Fields) => Promise<api.Written | undefined>;
+
+async function typedEntry<T>(entry: api.Entry, options: Returns<T>): Promise<Entry<T>> {
   const value = await validated(options.returns, entry.value, `the value of "${entry.key}"`);
   return { ...entry, value };
 }
 
-export async function readEntry<T>(
-  session: Session, key: string, options: ReadOptions<T>,
-): Promise<Entry<T> | undefined> {
-  const target = pathOf("state", key) + queryOf({ latest: options.latest });
-  const { signal } = options;
-  const page = await session.call<api.EntryPage>("GET", target, undefined, { signal })
-    .catch((error: unknown) => {
-      if (!(error instanceof KeyMissing)) throw error;
-    });
-  return page?.items[0] && typedEntry(page.items[0], options);
-}
+/** The part of `Mesh` that reads and writes keys. */
+export class Keys {
+  /** @internal */
+  constructor(protected readonly session: Session) {}
 
-export async function update<T>(
-  session: Session, key: string, change: (value?: T) => T | PromiseLike<T>,
-  options: UpdateOptions<T>,
-): Promise<T> {
-  const { id, returns, signal } = options;
-  const [began, ttl_ms] = [performance.now(), limitOf("ttl", options.ttl)];
-  const result = (value: unknown) => validated(returns, value, `the value of "${key}"`, "yes");
-  requireId(session, "update", id);
-  for (;;) {
-    const waited_ms = 1 + Math.round(performance.now() - began); // above 0, updates take turns
-    const entry = await readEntry(session, key, { signal });
-    // The node tests the id before the condition, so this succeeds only for a repetition.
-    const probe = { key, value: entry?.value ?? null, derived: true, if: NEVER, ttl_ms };
-    const earlier = id && (await unlessConflict(session.write("POST", "/v1/state", {
-      steps: [probe], waited_ms,
-    }, options)));
-    if (earlier) return result(await valueOf(session, key, earlier));
-    const value = asStored(await change(entry && (await typedEntry(entry, options)).value));
-    await validated(returns, value, `the new value of "${key}"`);
-    // A derived write keeps the key's expiry.
-    const derived = id !== undefined || Boolean(entry?.expires_at);
-    const fields = { value, ttl_ms, derived, waited_ms, if_version: entry?.version ?? "" };
-    const own = { ...options, id: id ?? randomId() };
-    const written = await unlessConflict(session.write("PUT", pathOf("state", key), fields, own));
-    // A concurrent call with this id may have written first.
-    if (written) return result(id ? await valueOf(session, key, written, { value }) : value);
+  /** Reads a key from the node's replica. It is undefined if the key has no value. */
+  async get<T = unknown>(key: string, options: ReadOptions<T> = {}): Promise<T | undefined> {
+    return (await this.entry(key, options))?.value;
   }
-}
 
-/** The value of a write. If the history has lost it, the `known` or the current one. */
-async function valueOf(
-  session: Session, key: string, written: api.Written, known?: { value: unknown },
-): Promise<unknown> {
-  if (written.values) return written.values[0];
-  if (known && written.sequence === undefined) return known.value;
-  const entry = await readEntry(session, key, {});
-  if (entry?.version === written.version) return entry.value;
-  for await (const change of session.items<api.Change>(pathOf("history", key), {})) {
-    if (change.version === written.version && !change.value_gone) return change.value;
+  /** Reads a key with its version and author. */
+  async entry<T = unknown>(
+    key: string, options: ReadOptions<T> = {},
+  ): Promise<Entry<T> | undefined> {
+    const query = queryOf(fieldsOf("mesh.get", options, ["latest"], ["returns", "signal"]));
+    const [target, { signal }] = [pathOf("state", key) + query, options];
+    const page = await this.session.call<api.EntryPage>("GET", target, undefined, { signal })
+      .catch((error: unknown) => {
+        if (!(error instanceof KeyMissing)) throw error;
+      });
+    return page?.items[0] && typedEntry(page.items[0], options);
   }
-  return (known ?? entry)?.value;
-}
 
-export async function transact(
-  session: Session, keys: readonly string[], change: (transaction: Transaction) => unknown,
-  options: WriteOptions,
-): Promise<api.Written> {
-  requireId(session, "transact", options.id);
-  const [began, own] = [performance.now(), { ...options, id: options.id ?? randomId() }];
-  const commit = (steps: object[]) => {
-    const fields = { steps, derived: true, waited_ms: 1 + Math.round(performance.now() - began) };
-    return unlessConflict(session.write("POST", "/v1/transactions", fields, own));
-  };
-  const snapshot = async (latest: boolean): Promise<api.Entry[]> => {
-    const sending = { safe: true, signal: options.signal };
-    return (await session.call<api.EntryPage>(
-      "POST", "/v1/snapshot", { keys, latest }, sending,
-    )).items;
-  };
-  const versionsOf = (entries: api.Entry[]): string => encode(entries.map((x) => x.version));
-  let written =
-    options.id && (await commit(keys.map((key) => ({ key, action: "check", if: NEVER }))));
-  for (let [entries, isLatest] = [await snapshot(false), false]; !written;) {
-    const draft = new Draft(keys, entries);
-    const before = versionsOf(entries);
-    try {
-      await change(draft);
-    } catch (error) {
-      // This replica may be stale, and then the function's refusal is not final.
-      if (isLatest || before === versionsOf((entries = await snapshot(true)))) throw error;
-      isLatest = true;
-      continue;
+  /** Yields the keys with a prefix, in their order. */
+  async *list<T = unknown>(
+    prefix = "", options: Returns<T> & Abortable = {},
+  ): AsyncGenerator<Entry<T>> {
+    checkOptions("mesh.list", options, ["returns", "signal"]);
+    const entries = this.session.items<api.Entry>("/v1/state", { prefix }, options.signal);
+    for await (const entry of entries) yield await typedEntry(entry, options);
+  }
+
+  /**
+   * Yields the values under a prefix, and then each change. After a restart of the node, it yields
+   * only what differs from what the reader has.
+   */
+  async *watch<T = unknown>(
+    prefix: string, options: Returns<T> & Abortable = {},
+  ): AsyncGenerator<Change<T>> {
+    checkOptions("mesh.watch", options, ["returns", "signal"]);
+    const shown = new Map<string, { key: string; contents: string }>(); // by type and key
+    const deletion =
+      (key: string) => ({ key, deleted: true, value: undefined, version: undefined }) as const;
+    let listed = new Set<string>();
+    const target = (): string => "/v1/watch" + queryOf({ prefix });
+    for await (const item of this.session.transport.events<api.StateStream>(target, options)) {
+      const { phase, entry, removed } =
+        item.event === "state" ? item.data : ({} as Partial<api.StateEvent>);
+      if (phase === undefined || phase === "lagged") listed = new Set();
+      for (const [slot, { key }] of phase === "caught_up" ? shown : []) {
+        if (!listed.has(slot) && shown.delete(slot)) yield deletion(key);
+      }
+      if (!entry) continue;
+      const { key, type, version } = entry;
+      const slot = `${type} ${key}`;
+      // A version alone identifies the contents only of an entry with a single value.
+      const isSingle = type === "lww" || type === "strict";
+      const contents = isSingle ? version : encode([version, entry.value, entry.siblings]);
+      listed.add(slot);
+      if (removed) {
+        shown.delete(slot);
+        yield deletion(key);
+      } else if (shown.get(slot)?.contents !== contents) {
+        shown.set(slot, { key, contents });
+        yield { key, deleted: false, value: (await typedEntry(entry, options)).value, version };
+      }
     }
-    if ((written = await commit(draft.steps()))) break;
-    entries = await snapshot(false);
-    if ((isLatest = before === versionsOf(entries))) entries = await snapshot(true);
   }
-  return written;
+
+  /** Sets a key, and returns when the write is durable on the node. */
+  async set(key: string, value: unknown, options: SetOptions = {}): Promise<api.Written> {
+    const fields = { ...fieldsOf("mesh.set", options, SET_OPTIONS), value: value ?? null };
+    return this.session.write("PUT", pathOf("state", key), fields, options);
+  }
+
+  /**
+   * Sets some fields of a value, where null removes one. With `if`, such as ".left > 0", the value
+   * must meet that condition.
+   */
+  async patch(
+    key: string, value: object, options: SetOptions & { if?: string } = {},
+  ): Promise<api.Written> {
+    const fields = { ...fieldsOf("mesh.patch", options, [...SET_OPTIONS, "if"]), value };
+    return this.session.write("PATCH", pathOf("state", key), fields, options);
+  }
+
+  /** Deletes a key. It throws `KeyMissing` if the key has no value. */
+  async delete(key: string, options: Omit<SetOptions, "ttl"> = {}): Promise<api.Written> {
+    const fields = fieldsOf("mesh.delete", options, [...WRITE_OPTIONS, "ifVersion"]);
+    return this.session.write("DELETE", pathOf("state", key), fields, options);
+  }
+
+  /** Adds to a counter, whose sum includes the concurrent additions of all nodes. */
+  async add(
+    key: string, amount: number | bigint = 1, options: WriteOptions = {},
+  ): Promise<api.Written> {
+    const fields = fieldsOf("mesh.add", options, WRITE_OPTIONS);
+    const steps = [{ key, action: "add", amount }];
+    return this.session.write("POST", "/v1/state", { ...fields, steps }, options);
+  }
+
+  /**
+   * Applies a function to the value of a key, and returns the new value.
+   *
+   * The function runs again if another client writes first, so it must have no other effect. In a
+   * step the call needs an `id`. A repetition of an id does not call the function, and returns the
+   * value of the first call, or the current one if the history has lost that.
+   */
+  async update<T>(
+    key: string, change: (value: T | undefined) => T | PromiseLike<T>,
+    options: UpdateOptions<T> = {},
+  ): Promise<T> {
+    const { ttl_ms, ...fields } =
+      fieldsOf("mesh.update", options, [...WRITE_OPTIONS, "ttl"], ["returns", "signal"]);
+    const { id, returns, signal } = options;
+    checkFunction("mesh.update()", change);
+    const result = await this.#optimistically("update", [key], fields, options, async (commit) => {
+      for (;;) {
+        const entry = await this.entry(key, { signal });
+        // The node tests the id before the condition, so this succeeds only for a repetition.
+        const probe = { key, value: entry?.value ?? null, derived: true, if: NEVER, ttl_ms };
+        const earlier = id && (await commit("POST", "/v1/state", { steps: [probe] }));
+        if (earlier) return this.#valueOf(key, earlier);
+        const typed = entry && (await typedEntry(entry, options));
+        const changed = await change(withUnknown(typed?.value, entry?.value) as T | undefined);
+        if (changed === undefined) throw new TypeError("mesh.update() got no new value; return it");
+        const value = asStored(changed);
+        await validated(returns, value, `the new value of "${key}"`);
+        // A derived write keeps the key's expiry.
+        const derived = id !== undefined || Boolean(entry?.expires_at);
+        const write = { value, ttl_ms, derived, if_version: entry?.version ?? "" };
+        const written = await commit("PUT", pathOf("state", key), write);
+        // A concurrent call with this id may have written first.
+        if (written) return id ? this.#valueOf(key, written, { value }) : value;
+      }
+    });
+    return validated(returns, result, `the value of "${key}"`, "yes");
+  }
+
+  /**
+   * Changes up to 32 strict keys and publishes events, all or nothing.
+   *
+   * The function runs again after a conflict, so it must have no other effect. If it throws for the
+   * latest values, so does the call, and nothing changes. In a step the call needs an `id`, whose
+   * repetition does not call the function.
+   */
+  async transact(
+    keys: readonly string[], change: (transaction: Transaction) => unknown,
+    options: WriteOptions = {},
+  ): Promise<api.Written> {
+    const fields = { ...fieldsOf("mesh.transact", options, WRITE_OPTIONS), derived: true };
+    checkFunction("mesh.transact()", change);
+    const snapshot = async (latest: boolean): Promise<api.Entry[]> => {
+      const [body, sending] = [{ keys, latest }, { safe: true, signal: options.signal }];
+      return (await this.session.call<api.EntryPage>("POST", "/v1/snapshot", body, sending)).items;
+    };
+    const versionsOf = (entries: api.Entry[]): string => encode(entries.map((x) => x.version));
+    return this.#optimistically("transact", keys, fields, options, async (commit) => {
+      const send = (steps: object[]) => commit("POST", "/v1/transactions", { steps });
+      const probes = keys.map((key) => ({ key, action: "check", if: NEVER }));
+      let written = options.id && (await send(probes));
+      for (let [entries, isLatest] = [await snapshot(false), false]; !written;) {
+        const [draft, before] = [new Draft(keys, entries), versionsOf(entries)];
+        try {
+          await change(draft);
+        } catch (error) {
+          // This replica may be stale, and then the function's refusal is not final.
+          if (isLatest || before === versionsOf((entries = await snapshot(true)))) throw error;
+          isLatest = true;
+          continue;
+        }
+        if ((written = await send(draft.close()))) break;
+        entries = await snapshot(false);
+        if ((isLatest = before === versionsOf(entries))) entries = await snapshot(true);
+      }
+      return written;
+    });
+  }
+
+  /** Runs a loop that reads and commits, under one id. */
+  async #optimistically<T>(
+    call: string, keys: readonly string[], fields: Fields, options: WriteOptions,
+    loop: (commit: Commit) => Promise<T>,
+  ): Promise<T> {
+    const [began, id] = [performance.now(), options.id ?? this.session.freshId()];
+    const used = this.session.isInStep ? scopes.getStore()?.step?.names : undefined;
+    const uses = keys.map((key) => encode([id, key]));
+    // The node would take a second call with the id for a repetition, and skip it.
+    if (used && (!options.id || uses.some((each) => used.has(each)))) {
+      const message = `mesh.${call}() needs an id of its own in a step, because JavaScript ` +
+        "cannot read the values that its function captures";
+      throw new Invalid(message, { hint: "pass { id: `${key}/1` }", field: "id" });
+    }
+    for (const each of uses) used?.set(each, 1);
+    return loop((method, path, more) => {
+      const waited_ms = 1 + Math.round(performance.now() - began); // above 0, updates take turns
+      const all = { ...fields, ...more, id, waited_ms };
+      return this.session.write(method, path, all, options).catch((error: unknown) => {
+        if (error instanceof Conflict && RACES.includes(error.code)) return undefined;
+        throw error;
+      });
+    }).catch((error: unknown) => {
+      for (const each of uses) used?.delete(each); // the step may try the call again
+      throw error;
+    });
+  }
+
+  /** The value of a write. If the history has lost it, the `known` or the current one. */
+  async #valueOf(key: string, written: api.Written, known?: { value: unknown }): Promise<unknown> {
+    if (written.values) return written.values[0];
+    if (known && written.sequence === undefined) return known.value;
+    const entry = await this.entry(key);
+    if (entry?.version === written.version) return entry.value;
+    for await (const change of this.session.items<api.Change>(pathOf("history", key), {})) {
+      if (change.version === written.version && !change.value_gone) return change.value;
+    }
+    return (known ?? entry)?.value;
+  }
+}
+
+/** Puts back the members that a schema has dropped, because newer code may have written them. */
+function withUnknown(typed: unknown, stored: unknown): unknown {
+  if (Array.isArray(typed) && Array.isArray(stored) && typed.length === stored.length) {
+    return typed.map((item, index) => withUnknown(item, stored[index]));
+  }
+  if (typed === stored || !isPlain(typed) || !isPlain(stored)) return typed;
+  const members = Object.entries(typed).map(([name, x]) => [name, withUnknown(x, stored[name])]);
+  return { ...stored, ...Object.fromEntries(members) };
 }
 
 class Draft implements Transaction {
   readonly #steps = new Map<string, { if_version: string; action: string; value?: unknown }>();
   readonly #events: object[] = [];
+  #copies: [key: string, copy: unknown][] = []; // from get(), since the key's last change
+  #isOver = false;
 
   constructor(keys: readonly string[], entries: api.Entry[]) {
     for (const key of keys) {
@@ -152,84 +299,52 @@ class Draft implements Transaction {
   }
 
   get<T>(key: string): T | undefined {
-    const { value } = this.#stepOf(key);
-    return value === undefined ? undefined : (asStored(value) as T);
+    const copy = structuredClone(this.#stepOf(key).value);
+    this.#copies.push([key, copy]);
+    return copy as T | undefined;
   }
 
-  set(key: string, value: unknown, { ttl }: { ttl?: Duration } = {}): void {
-    const change = { action: "set", value: asStored(value), ttl_ms: limitOf("ttl", ttl) };
-    Object.assign(this.#stepOf(key), change);
+  set(key: string, value: unknown, options: object = {}): void {
+    const { ttl_ms } = fieldsOf("transaction.set", options, ["ttl"], []);
+    this.#change(key, { action: "set", value: asStored(value), ttl_ms });
   }
 
   delete(key: string): void {
-    const step = this.#stepOf(key);
-    const action = step.if_version ? "del" : "check";
-    Object.assign(step, { action, value: undefined, ttl_ms: undefined });
+    const action = this.#stepOf(key).if_version ? "del" : "check";
+    this.#change(key, { action, value: undefined, ttl_ms: undefined });
   }
 
-  publish(type: string, data?: unknown, { subject }: { subject?: string } = {}): void {
-    this.#events.push({ action: "publish", type, data: asStored(data), subject });
+  publish(type: string, data?: unknown, options: object = {}): void {
+    const fields = fieldsOf("transaction.publish", options, ["subject"], []);
+    this.#checkOpen();
+    this.#events.push({ ...fields, action: "publish", type, data: asStored(data) });
   }
 
-  steps(): object[] {
+  /** Returns the steps to commit. */
+  close(): object[] {
+    this.#isOver = true;
+    for (const [key, copy] of this.#copies) {
+      if (isDeepStrictEqual(copy, this.#stepOf(key).value)) continue;
+      throw new Invalid(`the transaction has changed a copy of "${key}", and has not set it`);
+    }
     const steps = Array.from(this.#steps, ([key, step]) =>
       ({ ...step, key, value: step.action === "set" ? step.value : undefined }));
     return [...steps, ...this.#events];
+  }
+
+  #change(key: string, change: object): void {
+    this.#checkOpen();
+    this.#copies = this.#copies.filter(([each]) => each !== key);
+    Object.assign(this.#stepOf(key), change);
+  }
+
+  #checkOpen(): void {
+    if (this.#isOver) throw new Invalid("the transaction's function has returned; await its work");
   }
 
   #stepOf(key: string) {
     const step = this.#steps.get(key);
     if (step) return step;
     throw new Invalid(`"${key}" is not a key of this transaction`, { hint: "add it to the keys" });
-  }
-}
-
-/** Undefined: another client has written first. */
-function unlessConflict(write: Promise<api.Written>): Promise<api.Written | undefined> {
-  return write.catch((error: unknown) => {
-    const isRace =
-      error instanceof Conflict && ["conflict", "condition_false"].includes(error.code);
-    if (!isRace) throw error;
-    return undefined;
-  });
-}
-
-function requireId(session: Session, call: string, id?: string): void {
-  if (id !== undefined || !session.isInStep) return;
-  const message = `mesh.${call}() needs an id in a step, because JavaScript cannot read the ` +
-    "values that its function captures";
-  throw new Invalid(message, { hint: 'pass { id: task.stepKey("NAME") }', field: "id" });
-}
-
-/** After a restart of the node, it yields only what differs from what the reader has. */
-export async function* watch<T>(
-  session: Session, prefix: string, options: Returns<T> & Abortable,
-): AsyncGenerator<Change<T>> {
-  const shown = new Map<string, { key: string; contents: string }>(); // by type and key
-  const deletion =
-    (key: string) => ({ key, deleted: true, value: undefined, version: undefined }) as const;
-  let listed = new Set<string>();
-  const target = (): string => "/v1/watch" + queryOf({ prefix });
-  for await (const item of session.transport.events<api.StateStream>(target, options)) {
-    const { phase, entry, removed } =
-      item.event === "state" ? item.data : ({} as Partial<api.StateEvent>);
-    if (phase === undefined || phase === "lagged") listed = new Set();
-    for (const [slot, { key }] of phase === "caught_up" ? shown : []) {
-      if (!listed.has(slot) && shown.delete(slot)) yield deletion(key);
-    }
-    if (!entry) continue;
-    const { key, type, version } = entry;
-    const slot = `${type} ${key}`;
-    // A version alone identifies the contents only of an entry with a single value.
-    const isSingle = type === "lww" || type === "strict";
-    const contents = isSingle ? version : encode([version, entry.value, entry.siblings]);
-    listed.add(slot);
-    if (removed) {
-      shown.delete(slot);
-      yield deletion(key);
-    } else if (shown.get(slot)?.contents !== contents) {
-      shown.set(slot, { key, contents });
-      yield { key, deleted: false, value: (await typedEntry(entry, options)).value, version };
-    }
   }
 }

@@ -1,17 +1,13 @@
 // Offers of tasks, and the wait for their results.
 
-import { isPassing } from "../errors.js";
 import {
-  DeadLettered, NoQuorum, TaskCancelled, TimedOut, TooManyConnections,
-} from "../generated/errors.js";
+  ConnectionLost, DeadLettered, isPassing, NoQuorum, TaskCancelled, TimedOut, TooManyConnections,
+} from "../errors.js";
 import type { Task as TaskInfo } from "../generated/routes.js";
-import {
-  type Abortable, type Duration, limitOf, milliseconds, type Returns, validated,
-} from "../options.js";
+import { type Abortable, type Duration, fieldsOf, type Returns, validated } from "../options.js";
 import { countIn, scopes } from "../scope.js";
 import { after, pause } from "../timing.js";
-import { pathOf, queryOf } from "../transport/peer.js";
-import { randomId } from "../values.js";
+import { pathOf, queryOf, randomId } from "../values.js";
 import type { Session } from "./session.js";
 
 const WAITING_MAX = 64; // calls that have a connection each; further ones ask now and then
@@ -27,12 +23,8 @@ export interface Skill<Payload = unknown, Result = unknown> {
   readonly [types]?: (payload: Payload) => Result;
 }
 
-/** The terms of a task or a subtask. */
-export interface OfferOptions {
-  /** The task is dead-lettered if it is unfinished after this time. */
-  within?: Duration;
-  /** The timeout of each attempt. */
-  runLimit?: Duration;
+/** A skill sets these for the tasks whose offer and policy do not. */
+export interface RetryOptions {
   /** The task is dead-lettered after this many failures. */
   attempts?: number;
   /** The task is retried until this long after its first failure. */
@@ -41,6 +33,16 @@ export interface OfferOptions {
   backoffMin?: Duration;
   /** The longest delay after a failure. */
   backoffMax?: Duration;
+}
+
+export const RETRY_OPTIONS = ["attempts", "retryFor", "backoffMin", "backoffMax"];
+
+/** The terms of a task or a subtask. */
+export interface OfferOptions extends RetryOptions {
+  /** The task is dead-lettered if it is unfinished after this time. */
+  within?: Duration;
+  /** The timeout of each attempt. */
+  runLimit?: Duration;
   /** From 0 to 9, where 9 is the highest. */
   priority?: number;
   /** A condition on a worker's labels and bid, such as `.gpu >= 16`. */
@@ -63,9 +65,9 @@ export interface OfferOptions {
   check?: string;
 }
 
-export const OFFER_OPTIONS = [
-  "within", "runLimit", "attempts", "retryFor", "backoffMin", "backoffMax", "priority", "require",
-  "prefer", "bidWithin", "estimate", "orderKey", "at", "after", "when", "check",
+const OFFER_OPTIONS = [
+  ...RETRY_OPTIONS, "within", "runLimit", "priority", "require", "prefer", "bidWithin", "estimate",
+  "orderKey", "after", "when", "check",
 ];
 
 export interface SubmitOptions extends OfferOptions, Abortable {
@@ -80,140 +82,93 @@ export interface ResultOptions<T> extends Returns<T>, Abortable {
   timeout?: Duration;
 }
 
-export function termsOf(skill: string | { name: string }, payload: unknown, options: OfferOptions) {
-  const { attempts, priority, require, prefer, when, check, orderKey, at } = options;
+/** Returns the task at once, or with `waiting` when it has ended. */
+type Ask = (waiting?: object, waits?: number) => Promise<TaskInfo>;
+
+/** `own` names the options that only this call has. */
+export function termsOf(
+  call: string, skill: string | { name: string }, payload: unknown, options: OfferOptions,
+  own: string[],
+) {
+  const { within_ms, ...fields } = fieldsOf(call, options, OFFER_OPTIONS, [...own, "at", "signal"]);
   return {
-    skill: typeof skill === "string" ? skill : skill.name,
-    payload: payload ?? null,
-    attempts, priority, require, prefer, when, check,
-    after: options.after && [...options.after],
-    order_key: orderKey,
-    at_ms: at && Math.max(1, at.getTime()),
-    deadline_ms: limitOf("within", options.within),
-    run_limit_ms: limitOf("runLimit", options.runLimit),
-    retry_for_ms: limitOf("retryFor", options.retryFor),
-    backoff_min_ms: milliseconds("backoffMin", options.backoffMin),
-    backoff_max_ms: milliseconds("backoffMax", options.backoffMax),
-    bid_within_ms: limitOf("bidWithin", options.bidWithin),
-    estimate_ms: milliseconds("estimate", options.estimate),
+    ...fields, skill: typeof skill === "string" ? skill : skill.name, payload: payload ?? null,
+    deadline_ms: within_ms as number | undefined, at_ms: options.at && Math.max(1, +options.at),
   };
 }
 
-/** One offer, which may be sent several times. */
-export class Offer {
-  readonly #session: Session;
-  readonly #fields: ReturnType<typeof termsOf> & Record<string, unknown>;
-  readonly #options: SubmitOptions;
-
-  constructor(session: Session, terms: ReturnType<typeof termsOf>, options: SubmitOptions) {
-    const [{ id, ifDead }, scope, fresh] = [options, scopes.getStore(), randomId()];
-    // With the same source in every delivery, the node tells a repetition from a new offer.
-    const source = id && scope ? `${scope.source} #${countIn(scope.offers, id)}` : fresh;
-    const { agent, trace = fresh } = session.signature();
-    this.#session = session;
-    this.#options = options;
-    this.#fields = {
-      ...terms, agent, trace, source, key: id ?? session.freshId(), if_dead: ifDead,
-    };
-  }
-
-  async submit(more: object = {}, waits?: number): Promise<TaskInfo> {
-    const sending = { safe: true, signal: this.#options.signal, waits };
-    const body = { ...this.#fields, ...more };
-    const task = await this.#session.call<TaskInfo>("POST", "/v1/tasks", body, sending);
-    if (task.discarded_steps && !this.#options.ifDead) {
-      this.#session.transport.log(`the offer of "${task.key}" has restarted a dead letter ` +
+/** Returns a function that sends the offer, which may happen several times. */
+export function offerOf(session: Session, terms: { skill: string }, options: SubmitOptions): Ask {
+  const [{ id, ifDead, signal }, scope, fresh] = [options, scopes.getStore(), randomId()];
+  // With the same source in every delivery, the node tells a repetition from a new offer.
+  const source = id && scope ? `${scope.source} #${countIn(scope.offers, id)}` : fresh;
+  const [{ agent, trace = fresh }, key] = [session.signature(), id ?? session.freshId()];
+  return async (waiting, waits) => {
+    const wait = waiting && true;
+    const body = { ...terms, agent, trace, source, key, if_dead: ifDead, ...waiting, wait };
+    const isFirst = wait && !session.offered.has(terms.skill) && session.offered.add(terms.skill);
+    const cancelHint = isFirst ? after(HINT_AFTER, () => void hint(session, key)) : undefined;
+    const task = await session.call<TaskInfo>("POST", "/v1/tasks", body, {
+      safe: true, signal, waits,
+    }).finally(cancelHint);
+    if (task.discarded_steps && !ifDead) {
+      session.transport.log(`the offer of "${task.key}" has restarted a dead letter ` +
         'without its steps; to keep them, pass ifDead: "resume"');
     }
     return task;
-  }
-
-  /** `hints` has the skills whose offers have been watched for a missing worker. */
-  async end(timeout: number | undefined, hints: Set<string>): Promise<TaskInfo> {
-    const { skill, deadline_ms = Infinity } = this.#fields;
-    const limit = timeout ?? deadline_ms + this.#session.transport.timeout;
-    const cancelHint = hints.has(skill) ? undefined : after(HINT_AFTER, () => void this.#hint());
-    hints.add(skill);
-    return awaitEnd(this.#session, {
-      limit,
-      signal: this.#options.signal,
-      look: () => this.submit(),
-      wait: (fields, waits) => this.submit({ ...fields, wait: true }, waits),
-    }).finally(cancelHint);
-  }
-
-  /** A misspelt skill looks like a program that hangs. */
-  async #hint(): Promise<void> {
-    const { transport } = this.#session;
-    const path = pathOf("tasks", String(this.#fields.key));
-    const task = await transport.call<TaskInfo>("GET", path).catch(() => undefined);
-    if (task?.why === "no_agent") transport.log(`no agent has the skill "${task.skill}" yet`);
-  }
+  };
 }
 
-export function endOf(session: Session, task: string, options: ResultOptions<unknown>) {
-  const [path, { signal }] = [pathOf("tasks", task), options];
-  return awaitEnd(session, {
-    limit: limitOf("timeout", options.timeout) ?? Infinity,
-    signal,
-    look: () => session.call("GET", path, undefined, { signal }),
-    wait: (fields, waits) =>
-      session.call("GET", `${path}/result${queryOf(fields)}`, undefined, { signal, waits }),
-  });
+/** A misspelt skill looks like a program that hangs. */
+async function hint({ transport }: Session, key: string): Promise<void> {
+  const task = await transport.call<TaskInfo>("GET", pathOf("tasks", key)).catch(() => undefined);
+  if (task?.why === "no_agent") transport.log(`no agent has the skill "${task.skill}" yet`);
 }
 
-interface Ending {
-  limit: number;
-  signal?: AbortSignal;
-  /** Returns the task at once. */
-  look(): Promise<TaskInfo>;
-  /** Returns the task when it has ended. */
-  wait(fields: object, waits: number): Promise<TaskInfo>;
-}
-
-async function awaitEnd(session: Session, ending: Ending): Promise<TaskInfo> {
-  const until = performance.now() + ending.limit;
-  const attempt = scopes.getStore()?.attempt;
+/** Waits for the task `id`, or for that of the offer. */
+export async function awaitEnd(
+  session: Session, { id, offer }: { id?: string; offer?: Ask }, limit: number,
+  signal?: AbortSignal,
+): Promise<TaskInfo> {
+  const read: Ask = async (waiting, waits) => {
+    const target = pathOf("tasks", id as string) + (waiting ? `/result${queryOf(waiting)}` : "");
+    return session.call("GET", target, undefined, { signal, waits });
+  };
+  const [until, attempt] = [performance.now() + limit, scopes.getStore()?.attempt];
   // The slot of a handler that waits here can do the task that it waits for.
   const parent = attempt?.worker.transport === session.transport && !attempt.delivery.isOver;
   const within = parent ? attempt.assignment.id : undefined;
   if (parent) attempt.offers++;
   attempt?.worker.slots.changed.notify();
   try {
-    let task: TaskInfo | undefined;
-    for (let ms = 50; ; ms = Math.min(2 * ms, 1000)) {
+    for (let [ms, mayExist, state] = [50, !offer, "unknown"]; ; ms = Math.min(2 * ms, 1000)) {
       const left = Math.max(1, Math.round(until - performance.now()));
-      if (session.waiting < WAITING_MAX) {
-        session.waiting++;
-        try {
-          const timeout_ms = left < Infinity ? left : undefined;
-          return await ending.wait({ within, timeout_ms }, left + REASON_WITHIN);
-        } catch (error) {
-          if (!(error instanceof TooManyConnections)) throw error;
-        } finally {
-          session.waiting--;
+      try {
+        if (session.waiting < WAITING_MAX) {
+          session.waiting++;
+          const fields = { within, timeout_ms: left < Infinity ? left : undefined };
+          const request = (offer ?? read)(fields, left + REASON_WITHIN);
+          return await request.finally(() => session.waiting--);
         }
+        const task = await (offer && !id ? offer() : read());
+        if (["done", "dead", "cancelled"].includes(task.state)) return task;
+        [id, mayExist, state] = [task.id, true, `${task.state} ${task.why}`.trim()];
+      } catch (error) {
+        // The mesh keeps the task while a node or a quorum is missing.
+        mayExist ||= error instanceof ConnectionLost;
+        const passes =
+          error instanceof TooManyConnections || (mayExist && isPassing(error, NoQuorum));
+        if (!passes || session.transport.isClosed || performance.now() >= until) throw error;
       }
-      task = await (task ? lookAgain(session, task, ending.signal) : ending.look());
-      if (["done", "dead", "cancelled"].includes(task.state)) return task;
       if (performance.now() >= until) {
-        const message = `task ${task.id} has not ended: it is ${task.state} ${task.why}`.trim();
+        const message = `task ${id} has not ended: it is ${state}`;
         throw new TimedOut(message, { hint: "the task continues", changed: "yes" });
       }
-      await pause(Math.min(ms, left), ending.signal);
+      await pause(Math.min(ms, left), signal);
     }
   } finally {
     if (parent) attempt.offers--;
   }
-}
-
-/** The mesh keeps the task while a node or a quorum is missing. */
-function lookAgain(session: Session, task: TaskInfo, signal?: AbortSignal): Promise<TaskInfo> {
-  const request = session.call<TaskInfo>("GET", pathOf("tasks", task.id), undefined, { signal });
-  return request.catch((error: unknown) => {
-    if (session.transport.isClosed || !(isPassing(error) || error instanceof NoQuorum)) throw error;
-    return task;
-  });
 }
 
 /** The result of a task that has ended. */

@@ -1,9 +1,9 @@
 // The typed call of any route.
 
 import type { Routes, StreamRoute } from "../generated/routes.js";
-import { type Abortable, checkOptions, type Duration, limitOf } from "../options.js";
-import { queryOf, segmentOf } from "../transport/peer.js";
+import { type Abortable, checkOptions, type Duration, type Fields, limitOf } from "../options.js";
 import type { Sending } from "../transport/transport.js";
+import { queryOf, segmentOf } from "../values.js";
 import type { Session } from "./session.js";
 
 /** The routes that respond with one document, such as "GET /v1/tasks/{task}". */
@@ -11,8 +11,8 @@ export type PlainRoute = Exclude<keyof Routes, StreamRoute>;
 
 type Nothing = Record<never, never>;
 
-type Part<Name extends string, Fields> =
-  Nothing extends Fields ? { [Key in Name]?: Fields } : { [Key in Name]: Fields };
+type Part<Name extends string, T> =
+  Nothing extends T ? { [Key in Name]?: T } : { [Key in Name]: T };
 
 /** The parts of a request. Only those with a required field are required. */
 export type RouteRequest<Route extends keyof Routes> =
@@ -29,11 +29,8 @@ export interface CallOptions {
 /** The request as a parameter, which is optional if all its parts are. */
 export type Parameter<Request> = Nothing extends Request ? [request?: Request] : [Request];
 
-export interface AnyRequest extends Abortable, CallOptions {
-  path?: Record<string, unknown>;
-  query?: Record<string, unknown>;
-  body?: Record<string, unknown>;
-}
+export type AnyRequest =
+  Partial<Record<"path" | "query" | "body", Fields>> & Abortable & CallOptions;
 
 export function partsOf(route: string, request: AnyRequest): [method: string, target: string] {
   const [, method, template] = /^([A-Z]+) (\/[\w/{}.-]*)$/.exec(route) ?? [];

@@ -1,11 +1,12 @@
 // An agent at its node. It gives each request its cause, and the context of the enclosing step.
 
-import { Invalid } from "../generated/errors.js";
-import { type Abortable, type Duration, limitOf, milliseconds } from "../options.js";
+import { Invalid } from "../errors.js";
+import type { Written } from "../generated/routes.js";
+import { type Abortable, type Duration, type Fields, milliseconds } from "../options.js";
 import { causeHeader, scopes, traceOf } from "../scope.js";
-import { queryOf } from "../transport/peer.js";
+import type { Call } from "../steps/call.js";
 import { type Sending, Transport } from "../transport/transport.js";
-import { randomId } from "../values.js";
+import { queryOf, randomId } from "../values.js";
 
 export interface ConnectOptions {
   /**
@@ -34,19 +35,33 @@ export interface WriteOptions extends Abortable {
   timeout?: Duration;
 }
 
-export const WRITE_OPTIONS = ["id", "reason", "copies", "timeout", "signal"];
+export const WRITE_OPTIONS = ["id", "reason", "copies", "timeout"];
+
+/** The steps that run in this process. */
+export const runningSteps = new Set<Call>();
 
 export class Session {
   readonly id = randomId();
   readonly transport: Transport;
   /** The calls that have a connection each until their task ends. */
   waiting = 0;
+  /** The skills whose offers have been watched for a missing worker. */
+  readonly offered = new Set<string>();
+  #hasWarned = false;
 
-  constructor(readonly agent: string, options: ConnectOptions) {
+  /** `grace` is the time that the agent's handlers get to end. */
+  constructor(readonly agent: string, options: ConnectOptions, readonly grace = 0) {
     if (options.node !== undefined && options.url !== undefined) {
       throw new Invalid("node and url both select a node", { hint: "pass only one of them" });
     }
-    const log = options.log ?? ((line) => console.error(`starling: ${line}`));
+    const log = (line: string): void => {
+      try {
+        if (options.log) return options.log(line);
+      } catch {
+        // The caller's work matters more than its log, and standard error still gets the line.
+      }
+      console.error(`starling: ${line}`);
+    };
     this.transport = new Transport(options, milliseconds("timeout", options.timeout ?? 5000), log);
   }
 
@@ -56,7 +71,16 @@ export class Session {
 
   /** An id with which a request can be resent. In a step, the node replaces it with its own. */
   freshId(): string {
+    this.#checkScope();
     return this.isInStep ? `auto:${randomId()}` : randomId();
+  }
+
+  /** A queue or a timer that steps share loses their scope, and nothing says whose call it is. */
+  #checkScope(): void {
+    if (this.#hasWarned || !runningSteps.size || scopes.getStore()) return;
+    this.#hasWarned = true;
+    this.transport.log("a call without an id was made outside every handler while a step ran; " +
+      "if a step has queued it, pass an id or use AsyncResource.bind(), or it can be repeated");
   }
 
   headers(): string {
@@ -64,9 +88,12 @@ export class Session {
     return causeHeader(scope) + (scope?.step?.headers?.() ?? "");
   }
 
-  call<T>(method: string, target: string, body?: object, sending: Sending = {}): Promise<T> {
+  async call<T>(method: string, target: string, body?: object, sending: Sending = {}): Promise<T> {
     sending.signal?.throwIfAborted();
-    const own = { headers: this.headers(), prepare: scopes.getStore()?.step?.prepare };
+    const { call, prepare } = scopes.getStore()?.step ?? {};
+    // Another try or another task may have the step's work, or its lock, by now.
+    if (call?.aborted && call.isInFunction && method !== "GET") throw call.aborted.reason;
+    const own = { headers: this.headers(), prepare };
     return this.transport.call(method, target, body, { ...sending, ...own });
   }
 
@@ -75,20 +102,14 @@ export class Session {
     return { agent: this.agent || undefined, trace: traceOf(scopes.getStore()) };
   }
 
-  /** A request with the fields that all writes share. */
-  write<T>(method: string, path: string, fields: object, options: WriteOptions): Promise<T> {
-    const { id, reason, copies, signal } = options;
-    if (id === "") throw new Invalid("the id is empty", { hint: "omit it", field: "id" });
-    const timeout_ms = limitOf("timeout", options.timeout);
-    const all = { ...this.signature(), id, reason, copies, timeout_ms, ...fields };
-    const sending = { safe: id !== undefined, signal, waits: this.longerWait(timeout_ms) };
-    if (method === "DELETE") return this.call(method, path + queryOf(all), undefined, sending);
-    return this.call(method, path, all, sending);
-  }
-
-  /** The `waits` of a request whose own timeout exceeds the client's. */
-  longerWait(ms?: number): number | undefined {
-    return ms !== undefined && ms > this.transport.timeout ? ms : undefined;
+  /** A request with the fields of WRITE_OPTIONS. */
+  write<T = Written>(method: string, path: string, fields: Fields, { signal }: Abortable) {
+    const [all, ms] = [{ ...this.signature(), ...fields }, Number(fields.timeout_ms)];
+    const safe = fields.id !== undefined;
+    const sending = { safe, signal, waits: ms > this.transport.timeout ? ms : undefined };
+    if (!safe) this.#checkScope();
+    if (method === "DELETE") return this.call<T>(method, path + queryOf(all), undefined, sending);
+    return this.call<T>(method, path, all, sending);
   }
 
   /** The items of every page of a listing. */

@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { Invalid } from "../generated/errors.js";
+import { Invalid } from "../errors.js";
 import { digestOf, encode } from "../values.js";
 
 /** What becomes of a recorded call that new code would repeat under another name. */

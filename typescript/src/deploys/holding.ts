@@ -23,23 +23,20 @@ const QUIET = 250; // milliseconds without a replayed call, after which other br
 const STEPS_WITHIN = 300_000; // for running steps to end; one of them may wait for the held call
 
 export class Holding {
-  readonly #log: StepLog;
   readonly #turns = new Turns(1); // I1
   readonly #held: Scope[] = [];
   #isStopping = false;
 
-  constructor(log: StepLog) {
-    this.#log = log;
-  }
+  constructor(private readonly log: StepLog) {}
 
   /** Returns if the call may be made. It may then have the name of its record. */
   async follow(call: Wanted, scope: Scope): Promise<void> {
-    const { path, attempt: { delivery } } = this.#log;
+    const { path, attempt: { delivery } } = this.log;
     const isNew = path.isNew(call);
     const { name } = call;
     if (!isNew) {
       const stop = path.claim(call);
-      if (stop) await this.#stop(stop, scope);
+      if (stop) await this.stop(stop, scope);
       if (call.name !== name) this.#withdraw(name, call);
       return;
     }
@@ -53,40 +50,40 @@ export class Holding {
 
   /** Returns if this build has made the record that it cannot use. */
   async stopIfDeploy(name: string, reason: string, advice: string, scope: Scope): Promise<void> {
-    const stop = this.#log.path.stopAt(name, reason, advice);
-    if (stop) await this.#stop(stop, scope);
+    const stop = this.log.path.stopAt(name, reason, advice);
+    if (stop) await this.stop(stop, scope);
   }
 
   /** The node has refused a call of this step, because of the receipt of other code. */
   stopInside(step: Call, refusal: Error, scope: Scope): void {
     const advice = `changed: {${encode(step.name)}: "reuse"}, or "repeat" to do it again`;
-    this.#log.attempt.delivery.remove(step);
-    void this.#stop({ reason: refusal.message, call: step.name, key: step.name, advice }, scope);
+    this.log.attempt.delivery.remove(step);
+    void this.stop({ reason: refusal.message, call: step.name, key: step.name, advice }, scope);
   }
 
-  #stop(stop: Stop, scope: Scope): Promise<void> {
+  stop(stop: Stop, scope: Scope): Promise<void> {
     return this.#hold(scope, () => this.#stopIf(() => true, stop));
   }
 
   async #hold(scope: Scope, decide: () => Promise<void>): Promise<void> {
-    const { attempt } = this.#log;
+    const { attempt } = this.log;
     attempt.pins++; // I2
     this.#held.push(scope);
     await this.#turns.run(decide);
     this.#held.splice(this.#held.indexOf(scope), 1);
     attempt.pins--;
-    if (attempt.delivery.isOver) await this.#log.freeze(scope);
+    if (attempt.delivery.isOver) await this.log.freeze(scope);
   }
 
   #twinOf(call: Wanted) {
-    const { path, attempt: { choices, delivery } } = this.#log;
+    const { path, attempt: { choices, delivery } } = this.log;
     const twin = path.twinOf(call);
     if (twin) delivery.held.set(call, choices.indexOfOutcome(twin.name)); // I4
     return twin;
   }
 
   async #decide(call: Wanted): Promise<void> {
-    const { path, attempt: { delivery } } = this.#log;
+    const { path, attempt: { delivery } } = this.log;
     let [claims, since] = [path.claims, performance.now()];
     for (let twin; !delivery.isOver && (twin = this.#twinOf(call));) {
       if (claims !== path.claims) [claims, since] = [path.claims, performance.now()];
@@ -104,7 +101,7 @@ export class Holding {
   }
 
   async #stopIf(stillHolds: () => boolean, stop: Stop): Promise<void> {
-    const { path, attempt, attempt: { choices, delivery } } = this.#log;
+    const { path, attempt, attempt: { choices, delivery } } = this.log;
     const until = performance.now() + STEPS_WITHIN;
     this.#isStopping = true;
     while (!delivery.isOver && stillHolds() && this.#hasWorkingSteps()) {
@@ -129,7 +126,7 @@ export class Holding {
 
   /** A step around a held call or an open wait cannot end by itself. */
   #hasWorkingSteps(): boolean {
-    const { open, running, listening, dormant } = this.#log.attempt.delivery;
+    const { open, running, listening, dormant } = this.log.attempt.delivery;
     const beginning = [...open.values()].filter((x) => x.kind === "step" && !x.outcome);
     const working = new Set([...running, ...beginning.filter((call) => !dormant.has(call))]);
     const waiting = [...listening.values()].map((call) => call.inside);
@@ -141,7 +138,7 @@ export class Holding {
 
   /** No code would read the answer to a question that has been replaced. */
   #withdraw(name: string, { kind }: Wanted): void {
-    const { recorded, attempt: { choices } } = this.#log;
+    const { recorded, attempt: { choices } } = this.log;
     if (kind !== "reservation") {
       const isOpen = choices.isOpen(name) && !recorded.has(name);
       if (isOpen) choices.note("gave_up", name, { open_ms: 0, kind }, true);

@@ -4,6 +4,7 @@
 // step covers its function's text, because JavaScript cannot read the values that it captures.
 
 import type { NewWait, TaskStepKind } from "../generated/routes.js";
+import type { Fields } from "../options.js";
 import type { Mark } from "../steps/call.js";
 import { digestOf, encode } from "../values.js";
 
@@ -55,10 +56,9 @@ function workOf(run: (context: never) => unknown): string {
 }
 
 /** The parts of a wait's digest, and those that messages quote. */
-function outlineOf(wait: NewWait): [unknown[], Record<string, unknown>?] {
+function outlineOf(wait: NewWait): [unknown[], Fields?] {
   const { kind, duration_ms: ms = 1 } = wait;
-  const said = Object(wait.task ?? wait.question ?? wait.vote ?? wait.reservation) as
-    Record<string, unknown>;
+  const said = Object(wait.task ?? wait.question ?? wait.vote ?? wait.reservation) as Fields;
   const { question, options, to } = said;
   // An odd duration probably comes from a clock.
   const duration = ms % 100 ? undefined : { ms };
@@ -72,7 +72,7 @@ function outlineOf(wait: NewWait): [unknown[], Record<string, unknown>?] {
     case "human":
       return [[kind, question, options, said.details, to, said.default], { question, options, to }];
     case "vote": {
-      const human = Object(said.human) as Record<string, unknown>;
+      const human = Object(said.human) as Fields;
       const rules = [said.rule, said.roles, said.weight, said.margin, said.min_confidence];
       const parts = [kind, question, options, said.data, [...(said.electors as string[])].sort()];
       return [[...parts, ...rules, human.to, human.default], { question, options }];

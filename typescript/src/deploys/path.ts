@@ -48,8 +48,6 @@ export interface Recorded extends RecordedCall {
 export class Path {
   /** The calls that this run has matched with their records. */
   claims = 0;
-  readonly #attempt: Attempt;
-  readonly #results: Map<string, Result>;
   readonly #calls = new Map<string, Recorded>();
   readonly #left = new Set<Recorded>();
   readonly #made = new Set<Recorded>();
@@ -61,9 +59,10 @@ export class Path {
   readonly #guesses = new Map<Recorded, string>(); // the call that "reuse" has given each to
   readonly #mismatched: string[] = [];
 
-  constructor(attempt: Attempt, results: Map<string, Result>, readonly build: Build) {
-    this.#attempt = attempt;
-    this.#results = results;
+  constructor(
+    private readonly attempt: Attempt, private readonly results: Map<string, Result>,
+    readonly build: Build,
+  ) {
     for (const entry of attempt.assignment.replay?.path ?? []) {
       if (isInternal(entry)) continue;
       const record = this.#recordOf(entry);
@@ -86,7 +85,7 @@ export class Path {
 
   isNew(call: Wanted): boolean {
     const name = (call.name = this.nameOf(call.name));
-    return !(this.#calls.has(name) || this.#attempt.choices.earlier.has(name) || isInternal(call));
+    return !(this.#calls.has(name) || this.attempt.choices.earlier.has(name) || isInternal(call));
   }
 
   /** The name under which a call is recorded, which `changed` can make another one. */
@@ -108,7 +107,7 @@ export class Path {
     const record = this.#calls.get(call.name);
     if (!record) return undefined;
     this.#made.add(record);
-    const runsAgain = record.kind === "step" && !this.#results.has(call.name);
+    const runsAgain = record.kind === "step" && !this.results.has(call.name);
     const isReused = [...this.#aliases.values()].includes(call.name);
     this.#compareDurations(call, record);
     const isSame = !differ(record.mark.work ?? "", call.mark.work);
@@ -131,7 +130,7 @@ export class Path {
   /** The record for which a new call must be held. `changed` may then reuse it. */
   twinOf(call: Wanted): Recorded | undefined {
     // Its failure was struck, so it is tried again.
-    if (this.#attempt.choices.failuresOf(call.name)) return undefined;
+    if (this.attempt.choices.failuresOf(call.name)) return undefined;
     const own = this.build.remedyFor(call.name);
     const twin = this.#twins(call).find((each) => {
       const remedy = own ?? this.build.remedyFor(each.name, each.label);
@@ -196,8 +195,8 @@ export class Path {
     const unused = names(due.filter((x) => !this.#made.has(x) && !this.#replaced.has(x.name) &&
       (hasEnded || !this.build.literals.has(x.name))));
     const altered = names(due.filter((x) => this.#altered.has(x) && this.#isDeploy(x)));
-    if (unused.length) this.#attempt.warn(`it has not used the recorded ${encode(unused)}`);
-    if (altered.length) this.#attempt.warn(`it has used ${encode(altered)} for other work`);
+    if (unused.length) this.attempt.warn(`it has not used the recorded ${encode(unused)}`);
+    if (altered.length) this.attempt.warn(`it has replayed ${encode(altered)}, whose code differs`);
     const changed = [...this.#mismatched, ...altered].slice(0, NAMES_MAX);
     if (!unused.length && !changed.length) return undefined;
     return { build: this.build.digest, unused, changed };
@@ -211,7 +210,7 @@ export class Path {
       const [build, work, literal] = packed?.split(".") ?? [];
       mark = { ...mark, build, work, literal };
     }
-    const [{ choices }, result, label] = [this.#attempt, this.#results.get(name), labelOf(name)];
+    const [{ choices }, result, label] = [this.attempt, this.results.get(name), labelOf(name)];
     const effects: Partial<Record<TaskStepKind, boolean>> = {
       step: true,
       sleep: false,
@@ -227,18 +226,18 @@ export class Path {
   #compareDurations({ name, mark }: Wanted, record: Recorded): void {
     const [old, now] = [record.mark.asked?.ms, mark.asked?.ms];
     if (typeof old !== "number" || typeof now !== "number" || old === now) return;
-    if (this.#results.has(name) || !this.#isDeploy(record)) return;
+    if (this.results.has(name) || !this.#isDeploy(record)) return;
     this.#mismatched.push(name);
-    this.#attempt.warn(`the wait "${name}" now lasts ${now} ms, but it began with ${old} ms and ` +
+    this.attempt.warn(`the wait "${name}" now lasts ${now} ms, but it began with ${old} ms and ` +
       "keeps its end; under a new name it would begin again");
   }
 
   /** An answer belongs to the question that was asked. */
   #claimQuestion(call: Wanted, record: Recorded): Stop | undefined {
-    const [{ name }, { choices }] = [call, this.#attempt];
+    const [{ name }, { choices }] = [call, this.attempt];
     const again = `${cut(name, 224)}/changed-${call.mark.work.slice(0, 8)}`;
     // Otherwise the mark is that of another try.
-    if (choices.willFail(name) || !(this.#results.has(name) || choices.isOpen(name))) {
+    if (choices.willFail(name) || !(this.results.has(name) || choices.isOpen(name))) {
       return undefined;
     }
     const [remedy, successor] = [this.build.remedyFor(name), this.#calls.get(again)];
@@ -253,7 +252,7 @@ export class Path {
         "apply the old outcome";
       return { reason, call: name, key: record.key, advice };
     } else if (!remedy) {
-      this.#attempt.warn(`${reason}; the outcome belongs to the recorded one`);
+      this.attempt.warn(`${reason}; the outcome belongs to the recorded one`);
       this.#mismatched.push(name);
     }
     this.#left.delete(record);
@@ -291,7 +290,7 @@ export class Path {
   }
 
   #counts(record: Recorded): boolean {
-    return this.#left.has(record) && !(record.before_save && this.#attempt.choices.hasReadSaved);
+    return this.#left.has(record) && !(record.before_save && this.attempt.choices.hasReadSaved);
   }
 
   #isUnreached(record: Recorded): boolean {

@@ -6,7 +6,7 @@
 import type { Session } from "../client/session.js";
 import { cut } from "../errors.js";
 import type { Agent, Task } from "../generated/routes.js";
-import { pathOf } from "../transport/peer.js";
+import { pathOf } from "../values.js";
 
 const PREFIX = "undecodable in build ";
 

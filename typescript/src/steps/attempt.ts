@@ -8,20 +8,23 @@
 //   I2  A run is suspended only on waits that it has opened under its present epoch, or on one
 //       sleep that the suspension opens. A suspension without waits hands the task over.
 
-import { errorOf, isPassing } from "../errors.js";
-import { NoQuorum, TimedOut, Unknown } from "../generated/errors.js";
+import type { Build } from "../deploys/build.js";
+import { errorOf, isPassing, NoQuorum, TimedOut, Unknown } from "../errors.js";
 import type { Assignment, BeginReport } from "../generated/routes.js";
+import type { Fields } from "../options.js";
 import { causeHeader, type Scope, scopeOf } from "../scope.js";
 import { after, LAST_PAUSE, pause, Turns } from "../timing.js";
-import { pathOf } from "../transport/peer.js";
 import type { Transport } from "../transport/transport.js";
+import { pathOf } from "../values.js";
 import type { Slots } from "../workers/slots.js";
 import { type Call, RunOver } from "./call.js";
 import { Choices, firstFitting } from "./choices.js";
 import { Delivery } from "./delivery.js";
 import { Listener } from "./listener.js";
 import { RunLocks } from "./locks.js";
+import { LooseEnds } from "./loose_ends.js";
 import { RunOutput } from "./output.js";
+import type { ErrorClasses } from "./stored_errors.js";
 
 const LIMIT_MARGIN = 5000; // that a suspension gets before the run limit, or half of a short one
 const SUSPENDED_WAITS_MAX = 256; // more may not fit the task's record
@@ -37,7 +40,7 @@ const AWARD_WITHIN = 5000; // for a node that has restarted to award the task ag
 
 export interface Report {
   action: "finish" | "fail" | "decline" | "suspend";
-  fields: Record<string, unknown>;
+  fields: Fields;
 }
 
 /** What the runs of one skill share. */
@@ -47,6 +50,10 @@ export interface Worker {
   slots: Slots;
   grace: number;
   suspendAfter: number;
+  build: Build;
+  errors: ErrorClasses;
+  /** Each says whether a function that has ignored its signal still runs. */
+  leftRunning: (() => boolean)[];
 }
 
 export class Attempt {
@@ -54,6 +61,7 @@ export class Attempt {
   readonly choices: Choices;
   readonly delivery: Delivery;
   readonly locks = new RunLocks(this);
+  readonly loose = new LooseEnds(this);
   readonly scope: Scope;
   /** When the run limit ends, on the clock of performance.now(). */
   readonly endsAt: number;
@@ -76,7 +84,7 @@ export class Attempt {
   /** The reasons for which it cannot be suspended. */
   pins = 0;
   readonly #stopping = new AbortController();
-  readonly #ending = new AbortController();
+  #ending?: AbortController;
   readonly #listener = new Listener(this);
   readonly #turns = new Turns(CALLS_MAX);
   readonly #began = performance.now();
@@ -85,7 +93,6 @@ export class Attempt {
   #idleSince = 0;
   #cancelTimer?: () => void;
   #isReturning = false;
-  #hasEndListeners = false;
 
   constructor(readonly assignment: Assignment, readonly worker: Worker) {
     const limit = assignment.run_limit_ms || Infinity;
@@ -107,7 +114,7 @@ export class Attempt {
 
   /** It is aborted when the run makes no more requests. */
   get ended(): AbortSignal {
-    this.#hasEndListeners = true;
+    this.#ending ??= new AbortController();
     if (this.delivery.isOver) this.#ending.abort(new RunOver());
     return this.#ending.signal;
   }
@@ -164,16 +171,21 @@ export class Attempt {
     step.abort(reason);
     const isGone = (): boolean => !delivery.running.has(step);
     void delivery.changed.until(isGone, worker.grace, false).then((hasEnded) => {
-      if (!hasEnded) this.warn(`the step "${step.name}" ignores its signal, and is left running`);
+      if (!hasEnded) this.leaveRunning(`the step "${step.name}"`, () => step.isInFunction);
       delivery.release(step);
     });
+  }
+
+  leaveRunning(what: string, isRunning: () => boolean): void {
+    this.warn(`${what} ignores its signal, and is left running`);
+    this.worker.leftRunning = [...this.worker.leftRunning.filter((each) => each()), isRunning];
   }
 
   end(): void {
     this.delivery.end();
     this.#listener.cancel();
     this.#cancelTimer?.();
-    if (this.#hasEndListeners) this.#ending.abort(new RunOver());
+    this.#ending?.abort(new RunOver());
   }
 
   /** If the run has lent its slot, this asks for one, and pokes the delivery when it comes. */
@@ -205,7 +217,7 @@ export class Attempt {
 
   /** Whether further steps are left to another worker. */
   handsOver(): boolean {
-    return this.isDraining && this.#maySuspend();
+    return this.isDraining && this.#maySuspend(false);
   }
 
   /** Passes each call to Delivery.begun() or Delivery.ended(). */
@@ -284,9 +296,7 @@ export class Attempt {
       try {
         report = await transport.call("POST", `${this.path}/${now}`, body, sending);
       } catch (error) {
-        if (!(isPassing(error) || error instanceof NoQuorum || error instanceof Unknown)) {
-          throw error;
-        }
+        if (!isPassing(error, NoQuorum, Unknown)) throw error;
         if (error instanceof TimedOut) waits = Infinity; // as without a quorum; this frees the pool
         await pause(LAST_PAUSE);
         continue;
@@ -333,10 +343,13 @@ export class Attempt {
     const patience = slots.lent > LENT_MAX ? 0 : this.#suspendAfter;
     const left = Math.min(this.#idleSince + patience, this.#suspendBy) - now;
     if (left <= 0 && this.#maySuspend()) this.#suspend({ names });
+    else if (this.handsOver()) this.#suspend({});
     else this.#cancelTimer = after(left > 0 ? left : PINNED_LOOK, () => this.delivery.poke());
   }
 
-  #maySuspend(): boolean {
+  /** A task that is only handed over runs again at once, so it loses no timer. */
+  #maySuspend(onWaits = true): boolean {
+    if (onWaits && this.loose.keepRun) return false;
     return !(this.pins || this.offers || this.delivery.dormant.size);
   }
 

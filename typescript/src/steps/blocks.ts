@@ -8,9 +8,9 @@
 //   I4  No new call builds on a call of its block that ran before another task held the lock, nor
 //       begins under another key than the one that the task has locked.
 
-import { cut } from "../errors.js";
-import { AmountInvalid, IdDiffers, Invalid, TimedOut } from "../generated/errors.js";
+import { AmountInvalid, cut, IdDiffers, Invalid } from "../errors.js";
 import type { NewWait } from "../generated/routes.js";
+import type { Fields } from "../options.js";
 import { type Guard, type Scope, scopes } from "../scope.js";
 import { Turns } from "../timing.js";
 import { shellWord } from "./failures.js";
@@ -106,16 +106,16 @@ abstract class Block implements Guard {
   /** I4 */
   protected checkContinuity?(): Promise<void>;
 
-  protected async wait(name: string, signal?: AbortSignal): Promise<void> {
-    await this.log.wait({ ...this.request, name }, { read: () => null, signal, scope: this.scope });
+  protected async wait(name: string): Promise<void> {
+    await this.log.wait({ ...this.request, name }, { read: () => null, scope: this.scope });
   }
 
   protected nameOf(number = this.number): string {
     return number ? `${this.request.name}/again-${number}` : this.request.name;
   }
 
-  protected detailsOf(number = this.number): Record<string, unknown> {
-    return Object(this.log.recorded.get(this.nameOf(number))?.details) as Record<string, unknown>;
+  protected detailsOf(number = this.number): Fields {
+    return Object(this.log.recorded.get(this.nameOf(number))?.details) as Fields;
   }
 
   protected get hasEnded(): boolean {
@@ -159,14 +159,9 @@ abstract class Block implements Guard {
 
 export class LockBlock extends Block {
   readonly lock: HeldLock;
-  readonly #timeout?: number;
 
-  constructor(log: StepLog, name: string, readonly lockedKey: string, timeout?: number) {
+  constructor(log: StepLog, name: string, readonly lockedKey: string) {
     super(log, { name, kind: "lock", key: lockedKey });
-    this.#timeout = timeout;
-    if (timeout !== undefined && timeout < 1000) { // even a free lock takes a round trip
-      throw new Invalid(`invalid timeout: ${timeout} ms`, { hint: "wait for at least a second" });
-    }
     if (this.scope.guards?.some((x) => x instanceof LockBlock && x.#holds(lockedKey))) {
       const message = `the lock "${name}" would wait for ever: a block around it holds its key`;
       throw new Invalid(message, { hint: "lock each key once; locks are not reentrant" });
@@ -179,27 +174,6 @@ export class LockBlock extends Block {
         throw new Invalid(`the lock "${name}" has a fencing token only inside a step of its block`);
       },
     };
-  }
-
-  protected override async wait(name: string): Promise<void> {
-    const [{ log, scope }, duration_ms] = [this, this.#timeout];
-    if (duration_ms === undefined) return super.wait(name);
-    const [race, timer] = [new AbortController(), this.#timerName(name)];
-    const read = (): never => {
-      throw new TimedOut(`the lock "${this.lockedKey}" was not free within ${duration_ms} ms`);
-    };
-    try {
-      await Promise.race([
-        super.wait(name, race.signal),
-        log.wait({ name: timer, kind: "sleep", duration_ms }, { read, signal: race.signal, scope }),
-      ]);
-    } catch (error) {
-      // Each new sleep would reset the count of attempts, so the task must not be retried.
-      if (error instanceof TimedOut) log.failures.add(error, { names: [timer], isFinal: true });
-      throw error;
-    } finally {
-      race.abort();
-    }
   }
 
   protected onAcquired(): void {
@@ -237,15 +211,6 @@ export class LockBlock extends Block {
 
   #holds(key: string): boolean {
     return this.isInside && this.lockedKey === key;
-  }
-
-  /** A timeout that is not replayed, as after a requeue, makes way for a new wait. */
-  #timerName(lock: string): string {
-    const { choices } = this.log.attempt;
-    let [name, number] = [`${lock}/within`, 1];
-    while (choices.failuresOf(name) && !choices.nextTry(name)) name = `${lock}/within-${++number}`;
-    if (number > 1 && !choices.nextTry(name) && choices.willFail(lock)) choices.strikeTry(lock);
-    return name;
   }
 }
 

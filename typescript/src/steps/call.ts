@@ -1,15 +1,9 @@
 // A step or wait of a run.
 
-import type { NewWait, TaskChoice, TaskStepKind } from "../generated/routes.js";
+import type { NewWait, TaskChoice, TaskStep, TaskStepKind } from "../generated/routes.js";
 
 /** The result of a step, or how a wait has ended. */
-export interface Result {
-  name: string;
-  kind: TaskStepKind;
-  value?: unknown;
-  details?: unknown;
-  at_ms?: number;
-}
+export type Result = Pick<TaskStep, "name" | "kind"> & Partial<TaskStep>;
 
 /** The value of a `began` choice (docs/internals/design/deploys.md). */
 export interface Mark {

@@ -13,6 +13,7 @@
 //   I3  A step's function starts only with a slot, and after all urgent choices are stored.
 //   I4  The delivery never waits for a call that the handler has not made.
 
+import { runningSteps } from "../client/session.js";
 import { after, Condition, pause } from "../timing.js";
 import type { Attempt } from "./attempt.js";
 import type { Call, Result } from "./call.js";
@@ -40,18 +41,13 @@ export class Delivery {
   isOver = false;
   /** The last outcome was a failure. */
   mayBeFailing = false;
-  readonly #attempt: Attempt;
-  readonly #choices: Choices;
   readonly #replays: Queue = [];
   readonly #outcomes: Queue = [];
   #blocks = 0;
   #isSettling = false;
   #isFlushing = false;
 
-  constructor(attempt: Attempt, choices: Choices) {
-    this.#attempt = attempt;
-    this.#choices = choices;
-  }
+  constructor(private readonly attempt: Attempt, private readonly choices: Choices) {}
 
   get isReplaying(): boolean {
     return this.#isSettling || this.#deliverable() === this.#replays;
@@ -126,6 +122,7 @@ export class Delivery {
   /** The step or save no longer needs the slot. */
   release(call: Call): void {
     if (!this.running.delete(call)) return;
+    runningSteps.delete(call);
     this.changed.notify();
     this.poke();
   }
@@ -158,20 +155,20 @@ export class Delivery {
     this.#isSettling = false;
     if (this.isOver || this.#blocks || (this.fresh.size && this.#beginFresh())) return;
     const queue = this.#deliverable();
-    if (queue && this.#attempt.hasSlot()) {
+    if (queue && this.attempt.hasSlot()) {
       queue.shift()?.call.deliver?.();
       this.poke();
       return;
     }
-    if (!this.#isFlushing && this.#choices.unsent().some((x) => x !== "began" && x !== "got")) {
+    if (!this.#isFlushing && this.choices.unsent().some((x) => x !== "began" && x !== "got")) {
       void this.#flush();
     }
-    this.#attempt.rest();
+    this.attempt.rest();
   };
 
   /** I3 */
   #mayStart(step: Call): boolean {
-    return (step.isNested || !this.#attempt.handsOver()) && this.#attempt.hasSlot();
+    return (step.isNested || !this.attempt.handsOver()) && this.attempt.hasSlot();
   }
 
   #beginFresh(): boolean {
@@ -180,15 +177,15 @@ export class Delivery {
     for (const call of calls) {
       this.fresh.delete(call);
       const kind = call.kind === "step" ? undefined : call.kind;
-      this.#choices.note("began", call.name, { kind, inside: call.inside?.name, value: call.mark });
+      this.choices.note("began", call.name, { kind, inside: call.inside?.name, value: call.mark });
     }
     this.mayBeFailing = false;
     const arePlain = calls.every((call) => call.kind === "step" && !call.mark?.changed);
-    if (arePlain && !this.#choices.areUrgent && this.#attempt.isCurrent()) {
+    if (arePlain && !this.choices.areUrgent && this.attempt.isCurrent()) {
       for (const call of calls) this.begun(call);
       if (this.open.size > calls.length) this.poke();
     } else {
-      void this.blocked(() => this.#attempt.begin(calls));
+      void this.blocked(() => this.attempt.begin(calls));
     }
     return true;
   }
@@ -196,11 +193,11 @@ export class Delivery {
   /** Sends failures and aborts although the handler makes no further call. */
   async #flush(): Promise<void> {
     this.#isFlushing = true;
-    const unsent = this.#choices.unsent();
+    const unsent = this.choices.unsent();
     const mayUnwind = unsent.includes("gave_up") && (this.mayBeFailing || !this.open.size);
     try {
-      if (mayUnwind || unsent.includes("released")) await pause(UNWINDING, this.#attempt.ended);
-      if (this.#choices.unsent().length) await this.#attempt.store("begin", {});
+      if (mayUnwind || unsent.includes("released")) await pause(UNWINDING, this.attempt.ended);
+      if (this.choices.unsent().length) await this.attempt.store("begin", {});
       this.poke();
     } catch {
       // The run is over, or its next call gets the same refusal.

@@ -1,12 +1,12 @@
 // Runs the functions of one run's steps, and stores their results.
 
-import { isSignal, reasonOf } from "../errors.js";
+import { runningSteps } from "../client/session.js";
 import {
-  CallChanged, Invalid, StepFailed, StepsFull, TimedOut, ValueTooLong,
-} from "../generated/errors.js";
+  CallChanged, Invalid, isSignal, reasonOf, StarlingError, StepFailed, StepsFull, TimedOut,
+  ValueTooLong,
+} from "../errors.js";
 import { validated } from "../options.js";
 import { type Scope, scopes, type StepScope } from "../scope.js";
-import { StarlingError } from "../starling_error.js";
 import { after } from "../timing.js";
 import { decode, encode } from "../values.js";
 import { type Call, type Result, RunOver } from "./call.js";
@@ -28,21 +28,25 @@ export type StepFunction<T> = (context: StepContext) => T | PromiseLike<T>;
 export class Executor {
   /** The results that the node has not confirmed, as JSON. */
   readonly sent = new Map<string, string>();
-  readonly #log: StepLog;
 
-  constructor(log: StepLog) {
-    this.#log = log;
-  }
+  constructor(private readonly log: StepLog) {}
 
   /** Sets the outcome of the step. */
   async execute(
     call: Call, run: StepFunction<unknown>, scope: Scope, options: Try<unknown>,
   ): Promise<void> {
-    const { attempt, attempt: { delivery } } = this.#log;
+    const { attempt, attempt: { delivery } } = this.log;
     const { runLimit } = options;
+    // An earlier try may ignore its signal, and the two must not work at the same time.
+    const isAlone = () => ![...delivery.running].some((x) => x !== call && x.name === call.name);
+    delivery.running.add(call);
+    if (this.log.attempt.choices.failuresOf(call.name) && !isAlone()) {
+      await delivery.changed.until(() => isAlone() || !delivery.isOpen(call) || delivery.isOver);
+      if (!delivery.isOpen(call) || delivery.isOver) return delivery.release(call);
+    }
     const cancelLimit = runLimit && after(runLimit, () => this.#timeOut(call, runLimit));
     call.hasRun = true;
-    delivery.running.add(call);
+    runningSteps.add(call);
     let hasReturned = false;
     try {
       // The node may already have the result of a try that was aborted too late.
@@ -59,7 +63,7 @@ export class Executor {
     } catch (thrown) {
       if (cancelLimit) cancelLimit();
       if (call.aborted || thrown instanceof RunOver) return;
-      if (thrown instanceof CallChanged) return this.#log.holding.stopInside(call, thrown, scope);
+      if (thrown instanceof CallChanged) return this.log.holding.stopInside(call, thrown, scope);
       if (call.retries) await this.#endNested(call, thrown);
       if (!hasReturned) delivery.returned(call);
       call.thrown = { value: thrown };
@@ -71,7 +75,7 @@ export class Executor {
   }
 
   async #run(call: Call, run: StepFunction<unknown>, outer: Scope): Promise<unknown> {
-    const { attempt, attempt: { choices, epoch }, path } = this.#log;
+    const { attempt, attempt: { choices, epoch }, path } = this.log;
     const [key, failures] = [choices.keyOf(call.name), choices.failuresOf(call.name)];
     const headers = (): string => {
       const { build, work = "", literal = "" } = call.mark ?? {};
@@ -98,22 +102,18 @@ export class Executor {
 
   async #store(call: Call, result: unknown, { returns }: Try<unknown>): Promise<Result> {
     const { name } = call;
-    const text = encode(result);
-    if (text.length > JSON_MAX) {
-      const hint = "store the data elsewhere, and return a reference to it";
-      throw new ValueTooLong(`the result of "${name}" exceeds the limit of 16 MiB`, { hint });
-    }
+    const text = encodeResult(name, result);
     if (returns) await validated(returns, decode(text), `the result of "${name}"`);
     const step: Result = { name, kind: "step", value: decode(text) };
     this.sent.set(name, text);
     try {
-      await this.#log.attempt.store("step", { name, value: step.value, took_ms: call.openMs });
+      await this.log.attempt.store("step", { name, value: step.value, took_ms: call.openMs });
     } catch (error) {
       if (error instanceof StarlingError && error.changed === "no") this.sent.delete(name);
       throw error;
     }
     this.sent.delete(name);
-    this.#log.recorded.set(name, step);
+    this.log.recorded.set(name, step);
     return step;
   }
 
@@ -121,21 +121,33 @@ export class Executor {
     if (call.aborted || !call.isInFunction) return;
     const message = `the step "${call.name}" exceeded its runLimit of ${runLimit} ms`;
     const error = new TimedOut(message, { changed: "unknown" });
-    const { attempt } = this.#log;
-    this.#log.abandonNested(call, error);
+    const { attempt } = this.log;
+    this.log.abandonNested(call, error);
     attempt.abortFunction(call, error);
     attempt.delivery.ended(call, error);
   }
 
   /** A failed try ends only with the calls inside it, because the next try uses their names. */
   async #endNested(step: Call, reason: unknown): Promise<void> {
-    const log = this.#log;
+    const log = this.log;
     const { delivery } = log.attempt;
     step.abort(reason);
     for (const call of log.nestedIn(step)) {
       if (call.kind !== "step") log.abandon(call, reason, false);
     }
     await delivery.changed.until(() => delivery.isOver || !log.nestedIn(step).length);
+  }
+}
+
+function encodeResult(name: string, result: unknown): string {
+  try {
+    const text = encode(result);
+    if (text.length <= JSON_MAX) return text;
+    const hint = "store the data elsewhere, and return a reference to it";
+    throw new ValueTooLong("it exceeds the limit of 16 MiB", { hint });
+  } catch (error) {
+    if (error instanceof Error) error.message = `the result of "${name}": ${error.message}`;
+    throw error;
   }
 }
 
@@ -162,13 +174,13 @@ export async function retried<T>(
     try {
       return await once();
     } catch (cause) {
-      const failure = log.failures.of(cause);
+      const failure = log.failures.get(cause);
       if (!failure?.number || failure.isUnfit || isSignal(cause)) throw cause;
       if (count === attempts) {
         const times = count === 1 ? "once" : `${count} times`;
         const message = `the step "${name}" failed ${times}: ${reasonOf(cause)}`;
         const error = new StepFailed(message, { changed: "unknown", cause });
-        log.failures.add(error, { names: failure.names, isFinal: true });
+        log.failures.set(error, { names: failure.names, isFinal: true });
         throw error;
       }
       if (!backoff) continue;

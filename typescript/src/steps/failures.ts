@@ -15,20 +15,10 @@ export interface Failure {
   number?: number;
 }
 
-export class Failures {
-  readonly #known = new Map<unknown, Failure>();
-
-  of(error: unknown): Failure | undefined {
-    return this.#known.get(error);
-  }
-
-  add(error: unknown, failure: Failure): void {
-    this.#known.set(error, failure);
-  }
-
+export class Failures extends Map<unknown, Failure> {
   /** Follows causes and aggregates, each as far as the first failure of a call. */
   behind(error: unknown, seen = new Set<unknown>()): Failure[] {
-    const known = this.#known.get(error);
+    const known = this.get(error);
     if (known) return [known];
     if (!(error instanceof Error) || seen.has(error)) return [];
     seen.add(error);

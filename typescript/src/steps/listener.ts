@@ -1,6 +1,6 @@
 // The requests that await the open waits of a run.
 
-import { WaitUnknown } from "../generated/errors.js";
+import { WaitUnknown } from "../errors.js";
 import type { Attempt } from "./attempt.js";
 import type { Call } from "./call.js";
 
@@ -13,16 +13,13 @@ interface Awaiting {
 }
 
 export class Listener {
-  readonly #attempt: Attempt;
   readonly #requests = new Set<Awaiting>();
 
-  constructor(attempt: Attempt) {
-    this.#attempt = attempt;
-  }
+  constructor(private readonly attempt: Attempt) {}
 
   /** Makes the requests agree with the open waits. `isIdle` lets the node lend the slot. */
   update(isIdle: boolean): void {
-    const missing = new Set(this.#attempt.delivery.listening.values());
+    const missing = new Set(this.attempt.delivery.listening.values());
     const isRight = (x: Awaiting) => x.isIdle === isIdle && x.calls.every((y) => missing.has(y));
     let kept = [...this.#requests].filter(isRight);
     // Each request has a connection, so small ones are merged with the new waits.
@@ -46,10 +43,10 @@ export class Listener {
   }
 
   async #await(request: Awaiting): Promise<void> {
-    const { delivery } = this.#attempt;
+    const { delivery } = this.attempt;
     const fields = { names: request.calls.map((call) => call.name), idle: request.isIdle };
     this.#requests.add(request);
-    const report = await this.#attempt.request("await", fields, request.controller.signal)
+    const report = await this.attempt.request("await", fields, request.controller.signal)
       .catch((error: Error) => error);
     if (!this.#requests.delete(request)) return;
     const steps = new Map(report instanceof Error ? [] : report.steps.map((x) => [x.name, x]));

@@ -7,25 +7,21 @@
 //   I1  In the block of a lock, a step begins only with the lock's lease.
 //   I2  A run that loses a lease is stopped and handed over, which costs no attempt.
 
-import { isPassing } from "../errors.js";
-import { Conflict, LeaseLost, NoQuorum, Unknown } from "../generated/errors.js";
+import { Conflict, isPassing, LeaseLost, NoQuorum, Unknown } from "../errors.js";
 import type { HoldStream } from "../generated/routes.js";
-import { Condition, LAST_PAUSE, pause, sinceBoot } from "../timing.js";
+import { after, Condition, LAST_PAUSE, pause, sinceBoot } from "../timing.js";
 import type { Connection } from "../transport/connection.js";
-import { pathOf, type Peer, queryOf } from "../transport/peer.js";
-import { randomId } from "../values.js";
+import type { Peer } from "../transport/peer.js";
+import { pathOf, queryOf, randomId } from "../values.js";
 import type { Attempt } from "./attempt.js";
 
 const TERM = 5000;
 const WAIT = 3_600_000; // of one request for the lease
 
 export class RunLocks {
-  readonly #attempt: Attempt;
   readonly #held = new Map<string, { blocks: Set<object>; lease?: Lease }>();
 
-  constructor(attempt: Attempt) {
-    this.#attempt = attempt;
-  }
+  constructor(private readonly attempt: Attempt) {}
 
   get lackLease(): boolean {
     return this.#held.size > 0 && [...this.#held.keys()].some((key) => !this.fence(key));
@@ -58,7 +54,7 @@ export class RunLocks {
   /** I1. It waits for an earlier run to release a lease, or for its expiry. */
   async takeLeases(): Promise<void> {
     for (const [key, held] of this.#held) {
-      const lease = (held.lease ??= new Lease(this.#attempt, key));
+      const lease = (held.lease ??= new Lease(this.attempt, key));
       await lease.changed.until(() => lease.fence > 0 || lease.isOver);
       if (!lease.refusal) continue;
       held.lease = undefined;
@@ -72,13 +68,11 @@ class Lease {
   fence = 0;
   refusal?: Error;
   readonly changed = new Condition();
-  readonly #attempt: Attempt;
   readonly #ending = new AbortController();
   #stream?: { peer: Peer; connection: Connection };
-  #expiry?: NodeJS.Timeout;
+  #cancelExpiry?: () => void;
 
-  constructor(attempt: Attempt, key: string) {
-    this.#attempt = attempt;
+  constructor(private readonly attempt: Attempt, key: string) {
     void this.#keep(pathOf("holds", `starling/task-lock/${key}`));
   }
 
@@ -87,15 +81,15 @@ class Lease {
   }
 
   release(): void {
-    clearTimeout(this.#expiry);
-    if (this.#attempt.worker.transport.isRemote) this.#stream?.connection.sayGoodbye();
+    this.#cancelExpiry?.();
+    if (this.attempt.worker.transport.isRemote) this.#stream?.connection.sayGoodbye();
     this.#ending.abort();
     this.changed.notify();
   }
 
   /** Resumes the stream with the fencing token when the node is gone. */
   async #keep(path: string): Promise<void> {
-    const { transport, agent } = this.#attempt.worker;
+    const { transport, agent } = this.attempt.worker;
     const fields = { holder: agent, term_ms: TERM, wait_ms: WAIT, session: randomId() };
     const onOpen = (peer: Peer, connection: Connection) => (this.#stream = { peer, connection });
     while (!this.isOver) {
@@ -110,8 +104,7 @@ class Lease {
           if (isGone && this.fence) this.#lose();
         }
       } catch (error) {
-        const passes =
-          isPassing(error) || [Conflict, NoQuorum, Unknown].some((x) => error instanceof x);
+        const passes = isPassing(error, Conflict, NoQuorum, Unknown);
         const isLost = error instanceof LeaseLost && this.fence > 0 && !transport.isRemote;
         if (!passes || isLost || transport.isClosed) this.#lose(error as Error);
       }
@@ -120,13 +113,9 @@ class Lease {
   }
 
   #renew(fence: number, untilBootMs: number): void {
-    const left = (this.#stream?.peer.localTime(untilBootMs) ?? 0) - sinceBoot();
-    clearTimeout(this.#expiry);
-    // The renewals that arrived while the event loop was blocked are read before the immediate.
-    const timer = setTimeout(() => setImmediate(() => {
-      if (this.#expiry === timer) this.#lose();
-    }), Math.min(left, TERM));
-    this.#expiry = timer;
+    const left = untilBootMs + (this.#stream?.peer.clockOffset ?? 0) - sinceBoot();
+    this.#cancelExpiry?.();
+    this.#cancelExpiry = after(Math.min(left, TERM), () => this.#lose());
     this.fence = fence;
     this.changed.notify();
   }
@@ -134,7 +123,7 @@ class Lease {
   /** I2 */
   #lose(cause?: Error): void {
     if (this.isOver) return;
-    if (this.fence) this.#attempt.stop("lost", { action: "suspend", fields: {} });
+    if (this.fence) this.attempt.stop("lost", { action: "suspend", fields: {} });
     else this.refusal = cause;
     this.release();
   }

@@ -6,10 +6,9 @@
 //   I3  Under a new award, a run sends again what a replay would emit. The node drops repetitions.
 //   I4  The node has a run's notices (include/starling/task_output.hpp) before what they concern.
 
-import { errorOf, isPassing } from "../errors.js";
-import { Unknown, ValueTooLong } from "../generated/errors.js";
+import { errorOf, Unknown, ValueTooLong } from "../errors.js";
 import type { Emission, EmitReports, EmittedChunk } from "../generated/routes.js";
-import { Condition, LAST_PAUSE, pause } from "../timing.js";
+import { Condition, pause } from "../timing.js";
 import type { Transport } from "../transport/transport.js";
 import { decode, encode } from "../values.js";
 import type { Attempt } from "./attempt.js";
@@ -32,7 +31,6 @@ const outboxes = new WeakMap<Transport, Outbox>();
 
 /** The chunks of one run. */
 export class RunOutput {
-  readonly #attempt: Attempt;
   readonly #outbox: Outbox;
   readonly #progress = new Condition();
   #sent: Chunk[] = []; // I3
@@ -45,10 +43,9 @@ export class RunOutput {
   #mayRepeatSaved: boolean;
   #hasForgotten = false;
 
-  constructor(attempt: Attempt) {
+  constructor(private readonly attempt: Attempt) {
     const { saved, feedback, steps } = attempt.assignment;
     const { transport } = attempt.worker;
-    this.#attempt = attempt;
     this.#mayRepeatSaved = (saved ?? null) !== null;
     this.#outbox = outboxes.get(transport) ?? new Outbox(transport);
     outboxes.set(transport, this.#outbox);
@@ -87,8 +84,8 @@ export class RunOutput {
     if (this.#unsent.length) this.#outbox.wake(this);
     let [epoch, until] = ["", 0];
     await this.#progress.until(() => {
-      if (epoch !== this.#attempt.epoch) {
-        epoch = this.#attempt.epoch;
+      if (epoch !== this.attempt.epoch) {
+        epoch = this.attempt.epoch;
         until = this.#done + this.#sending.length + this.#unsent.length;
       }
       return this.#done >= until && this.#sending.every((chunk) => this.#counts(chunk));
@@ -121,7 +118,7 @@ export class RunOutput {
       size += chunk.size + 64;
     }
     this.#unsent.splice(0, count);
-    const { assignment, epoch } = this.#attempt;
+    const { assignment, epoch } = this.attempt;
     const chunks = this.#sending.map((chunk) => chunk.fields);
     return [{ task: assignment.id, epoch, number: ++this.#number, chunks }, size];
   }
@@ -142,14 +139,14 @@ export class RunOutput {
 
   /** I4 */
   #tellOrigin(): void {
-    const isFromStart = this.#mayRepeatSaved && !this.#attempt.choices.hasReadSaved;
+    const isFromStart = this.#mayRepeatSaved && !this.attempt.choices.hasReadSaved;
     const origin = isFromStart ? FROM_START : FROM_SAVED;
     if (origin !== this.#origin) this.#unsent.push(notice((this.#origin = origin)));
   }
 
   /** Whether the try of its step may still be recorded. */
   #counts({ step }: Chunk): boolean {
-    const { delivery } = this.#attempt;
+    const { delivery } = this.attempt;
     if (!step || step.aborted) return !step;
     return delivery.isOpen(step) || (!delivery.isOver && delivery.running.has(step));
   }
@@ -160,13 +157,10 @@ function notice(part: string): Chunk {
 }
 
 class Outbox {
-  readonly #transport: Transport;
   readonly #due = new Set<RunOutput>();
   #isSending = false;
 
-  constructor(transport: Transport) {
-    this.#transport = transport;
-  }
+  constructor(private readonly transport: Transport) {}
 
   wake(run: RunOutput): void {
     this.#due.add(run);
@@ -193,18 +187,12 @@ class Outbox {
   async #send(parts: Map<RunOutput, Emission>): Promise<void> {
     const body = { runs: [...parts.values()] };
     try {
-      const reports = await this.#transport.call<EmitReports>("POST", "/v1/output", body, {
-        safe: true,
-      });
+      const reports = await this.transport.report<EmitReports>("/v1/output", body, Unknown);
       [...parts.keys()].forEach((run, index) => {
         const refusal = reports.items[index]?.error;
         run.acknowledge(refusal && errorOf(refusal));
       });
     } catch (error) {
-      if ((isPassing(error) || error instanceof Unknown) && !this.#transport.isClosed) {
-        await pause(LAST_PAUSE);
-        return this.#send(parts);
-      }
       for (const [run, part] of parts) { // only the run that has caused the error gets it
         if (parts.size > 1) await this.#send(new Map([[run, part]]));
         else run.acknowledge(error as Error);

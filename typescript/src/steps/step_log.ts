@@ -7,14 +7,13 @@
 //       the enclosing step has failed.
 //   I3  A stopped run makes no choice, and none of its calls settles.
 
-import type { Build } from "../deploys/build.js";
+import { isDeepStrictEqual } from "node:util";
 import { Holding } from "../deploys/holding.js";
 import { type Wanted, wantedOf } from "../deploys/marks.js";
 import { Path } from "../deploys/path.js";
-import { isSignal } from "../errors.js";
 import {
-  NeedsKey, StepMalformed, StepRepeated, UpgradeNeeded, ValueMismatch,
-} from "../generated/errors.js";
+  cut, isSignal, NeedsKey, reasonOf, StepMalformed, StepRepeated, UpgradeNeeded, ValueMismatch,
+} from "../errors.js";
 import type { Assignment, NewWait, TaskChoice } from "../generated/routes.js";
 import { type Schema, validated } from "../options.js";
 import { type Scope, scopes } from "../scope.js";
@@ -23,9 +22,10 @@ import { asStored, encode } from "../values.js";
 import type { Attempt } from "./attempt.js";
 import { Call, type Result, RunOver } from "./call.js";
 import { type ChoiceFields, firstFitting } from "./choices.js";
+import { stabilized } from "./computed.js";
 import { Executor, type StepFunction } from "./executor.js";
 import { type Failure, Failures, misledReport } from "./failures.js";
-import { type ErrorClass, lineageOf, replayedError, storedError } from "./stored_errors.js";
+import { lineageOf, missingClass, replayedError, storedError } from "./stored_errors.js";
 
 const ESCAPED_BYTES = 400;
 
@@ -41,6 +41,8 @@ export interface Waiting<T> {
   read: (result: Result) => T | Promise<T>;
   signal?: AbortSignal;
   scope?: Scope;
+  /** If `read` uses a validator, what it would return without. */
+  unchecked?: (result: Result) => unknown;
 }
 
 export class StepLog {
@@ -51,20 +53,18 @@ export class StepLog {
   readonly executor = new Executor(this);
   /** The latest saved value. */
   saved: unknown;
-  readonly #errors: readonly ErrorClass[];
   readonly #used = new Set<string>();
   readonly #opened = new Set<string>(); // the names of waits
   readonly #saving = new Turns(1); // the last call must win
-  #saves: string[]; // what the mesh may have as the saved value
+  #saves: unknown[]; // what the mesh may have as the saved value
   #hasEnded = false; // the handler
 
-  constructor(readonly attempt: Attempt, build: Build, errors: readonly ErrorClass[]) {
+  constructor(readonly attempt: Attempt) {
     const { steps = [], saved } = attempt.assignment;
     this.recorded = new Map(steps.map((step) => [step.name, step]));
     this.saved = saved ?? undefined;
-    this.#saves = [encode(saved)];
-    this.#errors = errors;
-    this.path = new Path(attempt, this.recorded, build);
+    this.#saves = [structuredClone(saved ?? null)];
+    this.path = new Path(attempt, this.recorded, attempt.worker.build);
     this.holding = new Holding(this);
   }
 
@@ -84,7 +84,7 @@ export class StepLog {
     return !isSaving &&
       [...this.recorded.keys()].every((name) => steps.has(name)) &&
       [...steps.values()].every(isOwn) &&
-      this.#saves.includes(encode(award.saved)) &&
+      this.#saves.some((each) => isDeepStrictEqual(each, award.saved ?? null)) &&
       (assignment.feedback ?? []).length === (award.feedback ?? []).length &&
       // The node has lost what `changed` says about the receipts of a running step.
       ![...delivery.running].some((call) => call.mark?.changed) &&
@@ -95,43 +95,54 @@ export class StepLog {
   async step<T>(name: string, run: StepFunction<unknown>, options: Try<T>): Promise<T> {
     const { scope } = this;
     const { returns, signal } = options;
-    const call = await this.#admit(wantedOf(name, run), scope, signal);
-    call.retries = options.retries === true;
-    call.start = () => void this.executor.execute(call, run, scope, options);
-    await this.#outcomeOf(call, scope, signal);
-    if (!call.hasRun && !(call.outcome instanceof Error)) this.attempt.output?.replayed(call);
-    return this.#take(call, ({ value }) => validated(returns, value, `the result of "${name}"`));
+    const read = ({ value }: Result) => validated(returns, value, `the result of "${name}"`);
+    const leave = this.attempt.loose.enter({ name }, signal);
+    try {
+      const call = await this.#admit(wantedOf(name, run), scope, signal);
+      call.retries = options.retries === true;
+      call.start = () => void this.executor.execute(call, run, scope, options);
+      await this.#outcomeOf(call, scope, signal);
+      if (!call.hasRun && !(call.outcome instanceof Error)) this.attempt.output?.replayed(call);
+      return await this.#take(call, { read, unchecked: returns && ((x) => x.value) });
+    } finally {
+      leave();
+    }
   }
 
-  async wait<T>(fields: NewWait, { read, signal, scope = this.scope }: Waiting<T>): Promise<T> {
+  async wait<T>(fields: NewWait, waiting: Waiting<T>): Promise<T> {
+    const { read, signal, scope = this.scope } = waiting;
     const request = asStored(fields) as NewWait;
-    const call = await this.#admit(wantedOf(fields.name, request), scope, signal);
-    const { name } = call;
-    call.fields = { ...request, name };
-    this.#opened.add(name);
-    await this.#outcomeOf(call, scope, signal);
-    // A value that has ended an earlier life of the task is passed over if it still does not fit.
-    const wasUnfit = this.attempt.assignment.replay?.unfit.includes(name);
-    while (wasUnfit && (await this.#isUnfit(call, read))) {
-      this.recorded.delete(name);
-      this.note("rejected", name);
-      call.outcome = undefined;
-      await this.#park(call, signal, () => this.attempt.delivery.begin(call));
+    const leave = this.attempt.loose.enter(request, signal);
+    try {
+      const call = await this.#admit(wantedOf(fields.name, request), scope, signal);
+      const { name } = call;
+      call.fields = { ...request, name };
+      this.#opened.add(name);
+      await this.#outcomeOf(call, scope, signal);
+      // A value that has ended an earlier life of the task is passed over if it is still unfit.
+      const wasUnfit = this.attempt.assignment.replay?.unfit.includes(name);
+      while (wasUnfit && (await this.#isUnfit(call, read))) {
+        this.recorded.delete(name);
+        this.note("rejected", name);
+        call.outcome = undefined;
+        await this.#park(call, signal, () => this.attempt.delivery.begin(call));
+      }
+      return await this.#take(call, waiting);
+    } finally {
+      leave();
     }
-    return this.#take(call, read);
   }
 
   async save(state: unknown): Promise<void> {
     const { attempt, attempt: { delivery }, scope } = this;
-    const [text, work] = [encode(state), new Call("", "step")];
-    const value = asStored(state);
+    const [value, work] = [asStored(state), new Call("", "step")];
     await this.check("task.save()", scope);
     await attempt.resume();
     delivery.running.add(work);
     await this.unlessOver(scope, this.#saving.run(async () => {
-      this.#saves.push(text);
+      this.#saves.push(value);
       await attempt.store("save", { value });
-      [this.saved, this.#saves] = [value ?? undefined, [text]];
+      [this.saved, this.#saves] = [structuredClone(value) ?? undefined, [value]];
       attempt.output?.forgetSaved();
     }).finally(() => {
       attempt.isSaving = false;
@@ -211,7 +222,7 @@ export class StepLog {
     if (!key) {
       const message = `${what} is refused: task ${id} was offered without a quorum or a key`;
       const error = new NeedsKey(message, { hint: "offer the task with an id" });
-      this.failures.add(error, { names: [], isFinal: true });
+      this.failures.set(error, { names: [], isFinal: true });
       throw error;
     }
     if (replay?.path) return undefined;
@@ -227,7 +238,7 @@ export class StepLog {
     delivery.remove(call);
     attempt.abortFunction(call, reason);
     this.#used.delete(call.name);
-    if (call.kind === "step") this.failures.add(reason, this.#failureOf(call, reason));
+    if (call.kind === "step") this.failures.set(reason, this.#failureOf(call, reason));
     const age = { open_ms: call.openMs, value: { run_ms: Math.round(attempt.age) } };
     if (call.choice) {
       if (call.choice.how === "gave_up") choices.passTry(call.name);
@@ -304,7 +315,8 @@ export class StepLog {
     delivery.open.set(call.name, call);
     return this.#park(call, signal, () => {
       if (choice?.how === "gave_up") return this.#keepPending(call, choice, scope);
-      call.outcome = choice?.how === "failed" ? replayedError(choice.value, this.#errors) : result;
+      const { errors } = this.attempt.worker;
+      call.outcome = choice?.how === "failed" ? replayedError(choice.value, errors) : result;
       if (choice && call.outcome) { // a requeue may have removed the result
         call.choice = choice;
         call.isUnfit = choice.how === "failed" && "unfit" in Object(choice.value);
@@ -354,7 +366,7 @@ export class StepLog {
   }
 
   /** Gives the handler the outcome. */
-  async #take<T>(call: Call, read: (result: Result) => T | Promise<T>): Promise<T> {
+  async #take<T>(call: Call, { read, unchecked }: Waiting<T>): Promise<T> {
     const { name, outcome = new Error("a call was delivered without an outcome") } = call;
     const { choices, delivery } = this.attempt;
     const { scope } = this;
@@ -366,7 +378,7 @@ export class StepLog {
     }
     this.recorded.set(name, outcome);
     // The handler may change the value, and another try of the enclosing step gets it again.
-    const own = call.inside ? { ...outcome, value: asStored(outcome.value) } : outcome;
+    const own = call.inside ? { ...outcome, value: structuredClone(outcome.value) } : outcome;
     let value: T;
     try {
       value = await delivery.blocked(async () => read(own));
@@ -381,7 +393,7 @@ export class StepLog {
     }
     const concurrent = delivery.open.size > call.depth || undefined;
     if (!call.choice) this.note("got", name, { concurrent });
-    return value;
+    return unchecked ? stabilized(this, name, await unchecked(own), value, () => read(own)) : value;
   }
 
   /** Throws the copy of the error. */
@@ -390,12 +402,19 @@ export class StepLog {
     const cause = call.thrown ? call.thrown.value : error;
     const misled = call.choice ? undefined : this.failures.misled(cause, choices);
     if (misled) attempt.stop("lost", misled);
+    const missing = missingClass(call.choice?.value, attempt.worker.errors);
+    if (missing) { // the handler would take another branch than the recorded one
+      const reason = `the recorded error of "${call.name}" has the class ${missing}`;
+      const advice = `errors: { ${missing} }`;
+      await this.holding.stop({ reason, advice, call: call.name, key: call.name }, scope);
+    }
     if (attempt.stopped) await this.freeze(scope);
     attempt.delivery.mayBeFailing = true;
     const failure = this.#failureOf(call, cause);
     const copy = call.choice ? error : this.#noteFailure(call, cause, failure.names.slice(0, -1));
+    if (attempt.stopped) await this.freeze(scope);
     failure.number = call.choice?.failures ?? choices.failuresOf(call.name);
-    this.failures.add(copy, failure);
+    this.failures.set(copy, failure);
     throw copy;
   }
 
@@ -411,17 +430,26 @@ export class StepLog {
 
   /** Returns the copy that later runs get. */
   #noteFailure(call: Call, error: unknown, escaped: string[]): Error {
-    const value = storedError(error);
-    const copy = replayedError(value, this.#errors);
+    const { errors, build } = this.attempt.worker;
+    const value = storedError(error, errors);
+    const copy = replayedError(value, errors);
+    const [lost] = Object.entries(errors)
+      .find(([, Kind]) => error instanceof Kind && !(copy instanceof Kind)) ?? [];
+    if (lost) { // the class has its own `instanceof`, as ZodError does
+      const reason = cut(`a copy of the error of "${call.name}" is no ${lost}; catch it in the ` +
+        `step, and return a value: ${reasonOf(error)}`);
+      const fields = { reason, retry: false, step: call.name, escaped: [call.name] };
+      this.attempt.stop("lost", { action: "fail", fields });
+    }
     if (error instanceof Error) copy.stack = error.stack;
     if (escaped.length) value.escaped = firstFitting(escaped, ESCAPED_BYTES);
     if (call.isUnfit) value.unfit = true;
     const retries = (call.retries && !call.isUnfit && !isSignal(error)) || undefined;
     this.note("failed", call.name, { open_ms: call.openMs, value, retries });
-    const lost = lineageOf(error).filter((name) => !lineageOf(copy).includes(name));
-    for (const name of lost.filter((each) => this.path.build.testedClasses.delete(each))) {
+    const unlisted = lineageOf(error).filter((name) => !lineageOf(copy).includes(name));
+    for (const name of unlisted.filter((each) => build.testedClasses.delete(each))) {
       this.attempt.warn(`the error of "${call.name}" is no instance of ${name} for the handler, ` +
-        `which gets a copy; add errors: [${name}] to the options of the skill`);
+        `which gets a copy; add errors: { ${name} } to the options of the skill`);
     }
     return copy;
   }

@@ -4,23 +4,27 @@
 // comes from this package, or is listed in the skill's `errors`. The first run gets the copy too,
 // so that a handler which depends on more does not only fail after a restart.
 
-import { cut, Decline, Reject, Retry } from "../errors.js";
-import { errorClasses } from "../generated/errors.js";
-import { decode, encode } from "../values.js";
+import { cut, Decline, errorClasses, Reject, Retry, StarlingError } from "../errors.js";
+import type { Fields } from "../options.js";
+import { decode, encode, isPlain } from "../values.js";
 
 /** A class of errors. Its constructor is never called. */
 export type ErrorClass = abstract new (...parameters: never[]) => Error;
 
+/** Classes by the names under which they are stored. */
+export type ErrorClasses = Readonly<Record<string, ErrorClass>>;
+
 const TEXT_BYTES = 4096;
 const PARTS_BYTES = 10 * 1024; // with the text, this stays below the 16 KiB of a choice
-const LEVELS = 2;
+const LEVELS = 3;
 const CREDENTIAL = /authoriz|cookie|secret|passw|credential|(api.?key|token|auth|pwd|dsn)$/i;
 const HAS_CREDENTIAL = /:\/\/[^/\s]*:[^/\s]*@|^(bearer|basic) \S+$|(key|token|secret|password)=/i;
 
-const OWN: ErrorClass[] = [
+const OWN: ErrorClasses = {
   Error, TypeError, RangeError, SyntaxError, ReferenceError, URIError, AggregateError,
-  Retry, Reject, Decline, ...Object.values(errorClasses),
-];
+  Retry, Reject, Decline, StarlingError,
+  ...Object.fromEntries(Object.values(errorClasses).map((Kind) => [Kind.name, Kind])),
+};
 
 export interface StoredError {
   type: string;
@@ -33,22 +37,28 @@ export interface StoredError {
 }
 
 interface Parts {
-  classes: string[];
+  /** The name of the nearest class that was known. */
+  kind?: string;
   members: Record<string, unknown>;
   /** Some libraries recognize their errors by a registered symbol. */
   symbols: string[];
   cause?: StoredError;
 }
 
-export function storedError(thrown: unknown, room = PARTS_BYTES): StoredError {
+export function storedError(
+  thrown: unknown, listed: ErrorClasses, room = PARTS_BYTES,
+): StoredError {
   try {
     if (typeof thrown !== "object" || thrown === null) {
       return { type: "Error", message: cut(String(thrown), TEXT_BYTES) };
     }
     const { name = "Error", message = "", cause } = thrown as Partial<Error>;
-    const parts: Parts = { classes: lineageOf(thrown), members: {}, symbols: symbolsOf(thrown) };
+    const known = Object.entries({ ...OWN, ...listed });
+    const [kind] = prototypesOf(thrown).flatMap((base) =>
+      known.find(([, Kind]) => Kind.prototype === base)?.[0] ?? []);
+    const parts: Parts = { kind, members: {}, symbols: symbolsOf(thrown) };
     const hasRoom = room > PARTS_BYTES / 8;
-    if (cause instanceof Error && hasRoom) parts.cause = storedError(cause, room / 4);
+    if (cause instanceof Error && hasRoom) parts.cause = storedError(cause, listed, room / 4);
     parts.members = fitting(thrown, room - Buffer.byteLength(encode(parts)));
     const text = cut(String(message), room === PARTS_BYTES ? TEXT_BYTES : 256);
     return { type: cut(String(name)), message: text, javascript: encode(parts) };
@@ -58,14 +68,13 @@ export function storedError(thrown: unknown, room = PARTS_BYTES): StoredError {
 }
 
 /** A worker in another language stores only the type and the message in a form that counts here. */
-export function replayedError(value: unknown, listed: readonly ErrorClass[]): Error {
+export function replayedError(value: unknown, listed: ErrorClasses): Error {
   const { type = "Error", message = "", javascript } = (value ?? {}) as Partial<StoredError>;
   const parts = javascript ? (decode(javascript) as Parts) : undefined;
-  const known = [...listed, ...OWN];
-  const kinds = (parts?.classes ?? [type]).map((name) => known.find((x) => x.name === name));
+  const Kind = classOf(parts ? (parts.kind ?? "Error") : type, listed) ?? Error;
   const cause = parts?.cause && { cause: replayedError(parts.cause, listed) };
   const error = new Error(message, cause);
-  Object.setPrototypeOf(error, (kinds.find(Boolean) ?? Error).prototype as object);
+  Object.setPrototypeOf(error, Kind.prototype as object);
   const define = (key: PropertyKey, value: unknown, enumerable: boolean): void => {
     Object.defineProperty(error, key, { value, enumerable, writable: true, configurable: true });
   };
@@ -75,14 +84,25 @@ export function replayedError(value: unknown, listed: readonly ErrorClass[]): Er
   return error;
 }
 
+/** The class of a stored error, if the skill no longer lists it. */
+export function missingClass(value: unknown, listed: ErrorClasses): string | undefined {
+  const { javascript } = Object(value) as Partial<StoredError>;
+  const kind = javascript && (decode(javascript) as Parts).kind;
+  return kind && !classOf(kind, listed) ? kind : undefined;
+}
+
+function classOf(name: string, listed: ErrorClasses): ErrorClass | undefined {
+  return [listed, OWN].find((each) => Object.hasOwn(each, name))?.[name];
+}
+
 /** The names of the object's class and of its bases. */
 export function lineageOf(thrown: unknown): string[] {
-  const names: string[] = [];
-  let base = Object.getPrototypeOf(Object(thrown)) as object | null;
-  for (; base && base !== Object.prototype; base = Object.getPrototypeOf(base) as object | null) {
-    names.push(base.constructor.name);
-  }
-  return names;
+  return prototypesOf(thrown).map((base) => base.constructor.name);
+}
+
+function prototypesOf(value: unknown): object[] {
+  const base = Object.getPrototypeOf(Object(value)) as object | null;
+  return base && base !== Object.prototype ? [base, ...prototypesOf(base)] : [];
 }
 
 function symbolsOf(thrown: object): string[] {
@@ -91,12 +111,18 @@ function symbolsOf(thrown: object): string[] {
   return marked.flatMap((symbol) => Symbol.keyFor(symbol) ?? []);
 }
 
-/** The members that can be stored. If there is not room for all, the smallest ones. */
-function fitting(thrown: object, room: number): Record<string, unknown> {
-  const sized = membersOf(thrown, LEVELS).flatMap(([key, value]) => {
+/**
+ * The members that can be stored, also those of getters, which may read private fields. If there
+ * is not room for all, the smallest ones.
+ */
+function fitting(thrown: object, room: number): Fields {
+  const keys = [thrown, ...prototypesOf(thrown)].flatMap((x) => Object.getOwnPropertyNames(x));
+  const sized = [...new Set(keys)].flatMap((key) => {
     try {
-      const isOwn = !["name", "message", "stack", "cause"].includes(key);
-      return isOwn ? [{ key, value, size: Buffer.byteLength(encode([key, value])) }] : [];
+      if (["name", "message", "stack", "cause"].includes(key) || CREDENTIAL.test(key)) return [];
+      const value = plain(Reflect.get(thrown, key), LEVELS);
+      if (value === undefined) return [];
+      return [{ key, value, size: Buffer.byteLength(encode([key, value])) }];
     } catch {
       return [];
     }
@@ -106,17 +132,14 @@ function fitting(thrown: object, room: number): Record<string, unknown> {
 }
 
 /** Errors of HTTP clients carry their requests, so this leaves out what looks like a credential. */
-function membersOf(object: object, levels: number): [string, unknown][] {
-  const members = Object.entries(object).filter(([key]) => !CREDENTIAL.test(key));
-  return members.map(([key, value]) => [key, plain(value, levels)] as [string, unknown])
-    .filter(([, value]) => value !== undefined);
-}
-
 function plain(value: unknown, levels: number): unknown {
   if (typeof value === "string") return HAS_CREDENTIAL.test(value) ? undefined : value;
   if (typeof value === "function" || typeof value === "symbol") return undefined;
   if (typeof value !== "object" || value === null) return value;
   if (!levels) return undefined;
   if (Array.isArray(value)) return value.map((item) => plain(item, levels - 1));
-  return lineageOf(value).length ? undefined : Object.fromEntries(membersOf(value, levels - 1));
+  if (value instanceof Error) return plain({ name: value.name, message: value.message }, levels);
+  if (!isPlain(value)) return undefined;
+  const members = Object.entries(value).filter(([key]) => !CREDENTIAL.test(key));
+  return Object.fromEntries(members.map(([key, x]) => [key, plain(x, levels - 1)]));
 }

@@ -3,9 +3,9 @@
 // node:http would cost more than all the rest of a step, and a node needs little of the protocol.
 
 import type { Socket } from "node:net";
-import { StringDecoder } from "node:string_decoder";
+import { PassThrough } from "node:stream";
 import { errorOf } from "../errors.js";
-import { Condition } from "../timing.js";
+import { after } from "../timing.js";
 import { decode } from "../values.js";
 
 export interface Reply {
@@ -27,8 +27,8 @@ export class Broken extends Error {
   }
 }
 
-const EMPTY = Buffer.alloc(0);
-const EVENTS_MAX = 256; // that wait for their reader; then the node waits
+/** The response has not come in time. */
+export class Late extends Broken {}
 
 /** The document of a reply. A reply that is an error is thrown. */
 export function documentIn({ status, isJson, body }: Reply): unknown {
@@ -39,11 +39,8 @@ export function documentIn({ status, isJson, body }: Reply): unknown {
 
 export class Connection {
   isOpen = true;
-  /** When the response is late. Whoever owns the connection looks at it. */
-  deadline = Infinity;
   idleSince = 0;
-  readonly #socket: Socket;
-  #input: Buffer = EMPTY; // an incomplete head, or line with the size of a chunk
+  #input: Buffer = Buffer.alloc(0); // an incomplete head, or line with the size of a chunk
   #head?: Reply;
   #framing: "length" | "chunks" | "close" = "length";
   #left = 0; // bytes of the body, or of its current chunk
@@ -51,30 +48,30 @@ export class Connection {
   #body: Buffer[] = [];
   #early?: Reply; // a node with too many connections responds before the request
   #answer?: { resolve(reply: Reply): void; reject(error: Broken): void };
-  #stream?: EventReader;
+  #cancelTimer?: () => void;
+  #stream?: PassThrough;
 
-  constructor(socket: Socket, onClosed: (connection: Connection) => void) {
-    this.#socket = socket;
+  constructor(private readonly socket: Socket, onClosed?: (connection: Connection) => void) {
     socket.on("data", (data: Buffer) => this.#read(data));
-    socket.on("error", () => undefined); // "close" follows
     socket.on("end", () => {
       if (this.#head && this.#framing === "close") this.#finish(this.#head);
       this.close();
     });
     socket.on("close", () => {
       this.close();
-      onClosed(this);
+      onClosed?.(this);
     });
   }
 
   /** A connection keeps the process alive only while a `wanted` request is open. */
-  ask(request: string, wanted = true): Promise<Reply> {
+  ask(request: string, patience = Infinity, wanted = true): Promise<Reply> {
     if (this.#early) return Promise.resolve(this.#early);
     if (!this.isOpen) return Promise.reject(new Broken(false));
     return new Promise((resolve, reject) => {
       this.#answer = { resolve, reject };
-      if (wanted) this.#socket.ref();
-      this.#socket.write(request);
+      if (patience < Infinity) this.#cancelTimer = after(patience, () => this.close(Late), false);
+      if (wanted) this.socket.ref();
+      this.socket.write(request);
     });
   }
 
@@ -83,30 +80,31 @@ export class Connection {
    * ends the stream, and throws Broken if the connection ends first.
    */
   async *events(request: string): AsyncGenerator<StreamEvent, Reply> {
-    const stream = (this.#stream = new EventReader());
+    const stream = new PassThrough({ encoding: "utf8" }).on("drain", () => this.socket.resume());
+    this.#stream = stream;
     const reply = this.ask(request);
-    const state = { isOver: false };
-    void reply.catch(() => undefined).then(() => {
-      state.isOver = true;
-      stream.changed.notify();
-    });
-    for (;;) {
-      await stream.changed.until(() => stream.events.length > 0 || state.isOver);
-      if (!stream.events.length) return await reply;
-      for (const each of stream.events.splice(0)) yield eventIn(each);
-      this.#socket.resume();
+    void reply.catch(() => undefined).then(() => stream.end());
+    let rest = "";
+    for await (const text of stream as AsyncIterable<string>) {
+      rest += text;
+      if (!text.includes("\n")) continue; // a long event is searched only once
+      const events = rest.split("\n\n");
+      rest = events.pop() ?? "";
+      for (const each of events.map(eventIn)) if (each.event || each.data) yield each;
     }
+    return reply;
   }
 
   /** Lets a remote node release the stream's lease at once, instead of at its expiry. */
   sayGoodbye(): void {
-    if (this.isOpen) this.#socket.write("\n");
+    if (this.isOpen) this.socket.write("\n");
   }
 
-  close(): void {
+  close(Why = Broken): void {
     this.isOpen = false;
-    this.#socket.destroy();
-    this.#answer?.reject(new Broken());
+    this.#cancelTimer?.();
+    this.socket.destroy();
+    this.#answer?.reject(new Why());
     this.#answer = undefined;
   }
 
@@ -138,17 +136,13 @@ export class Connection {
     this.#framing = length ? "length" : isChunked ? "chunks" : "close";
     this.#left = isChunked ? 0 : Number(length ?? Infinity);
     this.#closes = /\nconnection: *close/.test(text);
-    if (status === 200) this.#stream?.push("event: opened\n\n");
+    if (status === 200) this.#stream?.write("event: opened\n\n");
     if (length === "0") this.#finish(head);
   }
 
   #take(head: Reply, part: Buffer): void {
-    if (this.#stream && head.status === 200) {
-      this.#stream.push(part);
-      if (this.#stream.events.length >= EVENTS_MAX) this.#socket.pause();
-    } else {
-      this.#body.push(part);
-    }
+    if (!this.#stream || head.status !== 200) this.#body.push(part);
+    else if (!this.#stream.write(part)) this.socket.pause(); // the node waits for a slow reader
     if (!this.#left && this.#framing === "length") this.#finish(head);
   }
 
@@ -158,42 +152,16 @@ export class Connection {
     if (this.#answer) this.#answer.resolve(reply);
     else this.#early = reply;
     this.#answer = this.#head = undefined;
-    this.#socket.unref();
+    this.#cancelTimer?.();
+    this.socket.unref();
     if (this.#closes) this.close();
   }
 }
 
-/** Splits a stream into the texts of its events. */
-class EventReader {
-  readonly events: string[] = [];
-  readonly changed = new Condition();
-  readonly #decoder = new StringDecoder();
-  #event = "";
-  #line = "";
-
-  push(data: Buffer | string): void {
-    const lines = this.#decoder.write(data).split("\n");
-    const rest = lines.pop() ?? "";
-    for (const end of lines) {
-      const line = this.#line + end;
-      if (line && !line.startsWith(":")) this.#event += `${line}\n`;
-      if (!line && this.#event) this.events.push(this.#event);
-      if (!line) this.#event = "";
-      this.#line = "";
-    }
-    this.#line += rest;
-    this.changed.notify();
-  }
-}
-
 function eventIn(text: string): StreamEvent {
-  const found: StreamEvent = { event: "", data: undefined };
-  let data = "";
-  for (const line of text.split("\n")) {
-    if (line.startsWith("data: ")) data += line.slice(6);
-    else if (line.startsWith("event: ")) found.event = line.slice(7);
-    else if (line.startsWith("id: ")) found.id = line.slice(4);
-  }
-  if (data) found.data = decode(data);
-  return found;
+  const lines = text.split("\n");
+  const field = (name: string): string =>
+    lines.filter((x) => x.startsWith(name)).map((x) => x.slice(name.length)).join("");
+  const [event, data, id] = [field("event: "), field("data: "), field("id: ")];
+  return { event, data: data ? decode(data) : undefined, ...(id ? { id } : {}) };
 }

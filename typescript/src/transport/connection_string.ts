@@ -5,7 +5,7 @@
 // No error contains a part of the string, because a malformed one may have the token anywhere.
 
 import { readFileSync } from "node:fs";
-import { Invalid } from "../generated/errors.js";
+import { Invalid } from "../errors.js";
 import type { Endpoint } from "../generated/routes.js";
 
 export const SCHEME = "starling://";

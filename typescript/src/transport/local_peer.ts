@@ -1,18 +1,16 @@
-// A node on this machine, which is found as the program `starling` finds it.
+// Finds a node on this machine, as the program `starling` does.
 //
 // Each node leaves a file with its name, id and socket in the runtime directory, and so does
 // `starling dev` for its own. A named dev mesh has the subdirectory mesh-NAME.
 
 import { existsSync, lstatSync, readdirSync, readFileSync } from "node:fs";
-import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import {
-  AddressUnsupported, DevNotRunning, Invalid, NodeNotFound, NodeUnreachable, NoNode, SeveralNodes,
-} from "../generated/errors.js";
-import { connected, framed, type Message, type Peer } from "./peer.js";
+  AddressUnsupported, DevNotRunning, Invalid, NodeNotFound, NoNode, SeveralNodes,
+} from "../errors.js";
+import { Peer } from "./peer.js";
 
 const SERVICE_SOCKET = "/run/starling/node.sock";
-const DIAL_WITHIN = 5000;
 
 interface Listed {
   name: string;
@@ -21,41 +19,14 @@ interface Listed {
   isDev: boolean;
 }
 
-export class LocalPeer implements Peer {
-  readonly hasEnded = false;
-
-  constructor(readonly address: string) {}
-
-  async dial(): Promise<Socket> {
-    try {
-      return await connected(connect({ path: this.address }), "connect", DIAL_WITHIN);
-    } catch (cause) {
-      const hint = "start the node, or select another with the option node";
-      throw new NodeUnreachable(`no node is listening on ${this.address}`, { hint, cause });
-    }
-  }
-
-  frame(message: Message): string {
-    return framed(message, "Host: localhost\r\n");
-  }
-
-  isStale(): boolean {
-    return false;
-  }
-
-  localTime(bootMs: number): number {
-    return bootMs;
-  }
-}
-
 /** `wanted` is unix:PATH, a path, a name, the start of an id, 2, 2@shop, or empty. */
 export async function findLocalPeer(wanted: string): Promise<Peer> {
-  if (wanted.startsWith("unix:")) return new LocalPeer(wanted.slice(5));
+  if (wanted.startsWith("unix:")) return new Peer(wanted.slice(5));
   if (wanted.includes(":")) {
     const hint = "use unix:PATH, or the connection string that starling token create printed";
     throw new AddressUnsupported("the option node is an address of an unknown kind", { hint });
   }
-  if (wanted.includes("/")) return new LocalPeer(wanted);
+  if (wanted.includes("/")) return new Peer(wanted);
   let dev = process.env.STARLING_DEV ?? "";
   let nodes = await runningNodes(dev);
   const at = wanted.lastIndexOf("@");
@@ -68,9 +39,9 @@ export async function findLocalPeer(wanted: string): Promise<Peer> {
     const hint = `run starling dev --name ${dev} in another terminal`;
     throw new DevNotRunning(`no dev mesh called ${dev} is running`, { hint });
   }
-  if (nodes.length) return new LocalPeer(chosen(wanted, nodes).socket);
+  if (nodes.length) return new Peer(chosen(wanted, nodes).socket);
   const isOwnFolder = ![undefined, "", loginFolder()].includes(process.env.XDG_RUNTIME_DIR);
-  if (!wanted && !isOwnFolder && existsSync("/run/starling")) return new LocalPeer(SERVICE_SOCKET);
+  if (!wanted && !isOwnFolder && existsSync("/run/starling")) return new Peer(SERVICE_SOCKET);
   const hint = "run starling dev in another terminal, or set STARLING_URL";
   throw new NoNode("none of your nodes is running on this machine", { hint });
 }
@@ -121,7 +92,7 @@ function devNodes(folder: string): Listed[] {
 
 /** A node that was killed leaves its file behind. */
 async function listens(path: string): Promise<boolean> {
-  const socket = await new LocalPeer(path).dial().catch(() => undefined);
+  const socket = await new Peer(path).dial().catch(() => undefined);
   return Boolean(socket?.destroy());
 }
 

@@ -10,15 +10,15 @@ import { createHash } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { isIP, type Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
-import { NodeUnreachable, NotReady, ServerUntrusted } from "../generated/errors.js";
+import { NodeUnreachable, NotReady, ServerUntrusted, StarlingError } from "../errors.js";
 import type { Endpoints } from "../generated/routes.js";
-import { StarlingError } from "../starling_error.js";
-import { sinceBoot } from "../timing.js";
+import { after, sinceBoot } from "../timing.js";
 import { randomId } from "../values.js";
-import { Connection, documentIn, type Reply } from "./connection.js";
-import { type Address, addressOf, AUTHORITY_PIN, type ConnectionString } from
-  "./connection_string.js";
-import { connected, framed, type Message, type Peer } from "./peer.js";
+import { Connection, documentIn, Late, type Reply } from "./connection.js";
+import {
+  type Address, addressOf, AUTHORITY_PIN, type ConnectionString,
+} from "./connection_string.js";
+import { connected, Peer, type Request } from "./peer.js";
 
 const HEARTBEATS = 5; // in one term
 const QUICK = 1000; // milliseconds that a node gets in the first round
@@ -26,25 +26,21 @@ const DRIFT = 0.0005; // the most by which two clocks differ in speed
 const SLOWNESS_MAX = 8;
 const CALM = 30; // heartbeats after which the patience is normal again
 
-export class RemotePeer implements Peer {
-  hasEnded = false;
+export class RemotePeer extends Peer {
+  override clockOffset = -Infinity;
   node = "";
   /** Multiplies the patience, so that a request that stalls each node does not move for ever. */
   slowness = 1;
   onEnded?: () => void;
-  readonly #url: ConnectionString;
   readonly #parts: Address;
   readonly #headers: string;
   #heart?: Connection;
-  #timer?: NodeJS.Timeout;
-  #offset = -Infinity; // this machine's clock minus the node's, never too large
+  #cancelTimer?: () => void;
   #sampled = sinceBoot();
 
-  constructor(url: ConnectionString, readonly address: string, readonly ip: string) {
-    const parts = addressOf(address);
-    if (!parts) throw new RangeError("a connection string has only valid addresses");
-    this.#url = url;
-    this.#parts = parts;
+  constructor(private readonly url: ConnectionString, address: string, readonly ip: string) {
+    super(address);
+    this.#parts = addressOf(address) as Address; // a connection string has only valid ones
     this.#headers = `Host: ${address.replace(/\/.*/, "")}\r\n` +
       `Starling-Session: ${randomId()};term=${url.term}\r\n`;
   }
@@ -65,14 +61,14 @@ export class RemotePeer implements Peer {
   end(): void {
     if (this.hasEnded) return;
     this.hasEnded = true;
-    clearTimeout(this.#timer);
+    this.#cancelTimer?.();
     this.#heart?.close();
     this.onEnded?.();
   }
 
-  async dial(): Promise<Socket> {
+  override async dial(): Promise<Socket> {
     try {
-      return await this.#secure(this.#url.term / 4 * this.slowness);
+      return await this.#secure(this.url.term / 4 * this.slowness);
     } catch (cause) {
       // The node may have renewed its key, which it can name over the verified connection.
       if (cause instanceof ServerUntrusted) {
@@ -84,23 +80,19 @@ export class RemotePeer implements Peer {
     }
   }
 
-  frame(message: Message): string {
+  override frame(message: Request): string {
     const target = underPrefix(this.#parts.prefix, message.target);
-    return framed({ ...message, target }, this.#headers + this.#authorization());
+    return super.frame({ ...message, target }, this.#headers + this.#authorization());
   }
 
-  isStale({ status, body }: Reply, request: string): boolean {
+  override isStale({ status, body }: Omit<Reply, "isJson">, request: string): boolean {
     if (status === 401) return !request.includes(this.#authorization(0));
     // The node's own errors all have `changed`, so this is a proxy that has lost the node.
     return status >= 502 && status <= 504 && !body.includes('"changed"');
   }
 
-  localTime(bootMs: number): number {
-    return bootMs + this.#offset;
-  }
-
   #authorization(age?: number): string {
-    return `Authorization: Bearer ${this.#url.token(age)}\r\n`;
+    return `Authorization: Bearer ${this.url.token(age)}\r\n`;
   }
 
   /** I1 */
@@ -109,7 +101,7 @@ export class RemotePeer implements Peer {
     const servername = isIP(host) ? undefined : host;
     const options = { host: this.ip, port, servername, rejectUnauthorized: false };
     const socket = await connected(connect(options), "secureConnect", patience);
-    const { pins } = this.#url;
+    const { pins } = this.url;
     const key = socket.getPeerX509Certificate()?.publicKey.export({ type: "spki", format: "der" });
     const isPinned = key && pins.includes(createHash("sha256").update(key).digest("base64url"));
     const needsPin = pins.length > 0 && !pins.includes(AUTHORITY_PIN);
@@ -124,7 +116,7 @@ export class RemotePeer implements Peer {
       if (beat === CALM) this.slowness = 1;
       const path = beat % HEARTBEATS ? "/v1/endpoints?max=0" : "/v1/endpoints";
       try {
-        await this.#heartbeat(path, this.#url.term / 4 * this.slowness);
+        await this.#heartbeat(path, this.url.term / 4 * this.slowness);
       } catch (error) {
         // After any other refusal the node is alive, and the client's own calls report it.
         const isAlive = error instanceof StarlingError && !(error instanceof ServerUntrusted);
@@ -132,37 +124,29 @@ export class RemotePeer implements Peer {
       }
       if (!this.hasEnded) this.#schedule(beat + 1);
     };
-    this.#timer = setTimeout(() => void run(), this.#url.term / HEARTBEATS).unref();
+    this.#cancelTimer = after(this.url.term / HEARTBEATS, () => void run(), false);
   }
 
   async #heartbeat(target: string, patience: number): Promise<Endpoints> {
     if (!this.#heart?.isOpen) {
       // A proxy closes connections now and then, but by now the session may have expired.
-      if (this.#heart && sinceBoot() - this.#sampled > this.#url.term / 2) throw new Error("late");
-      this.#heart = new Connection(await this.#secure(patience), () => undefined);
+      if (this.#heart && sinceBoot() - this.#sampled > this.url.term / 2) throw new Error("late");
+      this.#heart = new Connection(await this.#secure(patience));
       if (this.hasEnded) this.#heart.close();
     }
-    const [heart, sent, request] =
-      [this.#heart, sinceBoot(), this.frame({ method: "GET", target })];
-    const waiting = { isOver: false };
-    // A response that arrived while the event loop was blocked is read before the immediate runs.
-    const timer = setTimeout(() => setImmediate(() => {
-      if (waiting.isOver) return;
-      this.slowness = Math.min(2 * this.slowness, SLOWNESS_MAX);
-      heart.close();
-    }), patience).unref();
-    const reply = await heart.ask(request, !this.node).finally(() => {
-      waiting.isOver = true;
-      clearTimeout(timer);
+    const [sent, request] = [sinceBoot(), this.frame({ method: "GET", target })];
+    const reply = await this.#heart.ask(request, patience, !this.node).catch((error: unknown) => {
+      if (error instanceof Late) this.slowness = Math.min(2 * this.slowness, SLOWNESS_MAX);
+      throw error;
     });
     if (reply.status !== 401 && this.isStale(reply, request)) throw new Error("its proxy failed");
     const document = documentIn(reply) as Endpoints;
     if (typeof document.boot_ms !== "number") throw new Error("it is not a Starling node");
     // The node reads its clock after this machine, so each sample is a lower bound.
-    const earlier = this.#offset - (sent - this.#sampled) * DRIFT;
-    this.#offset = Math.max(earlier, sent - document.boot_ms - 1);
+    const earlier = this.clockOffset - (sent - this.#sampled) * DRIFT;
+    this.clockOffset = Math.max(earlier, sent - document.boot_ms - 1);
     this.#sampled = sent;
-    this.#url.learn(document.items);
+    this.url.learn(document.items);
     return document;
   }
 }

@@ -4,24 +4,23 @@
 //   I1  A request whose response was lost is repeated only if that cannot do anything twice.
 //   I2  Once a response was lost, no error of the call says that nothing changed.
 
-import { errorOf, isPassing } from "../errors.js";
 import {
-  CommitStalled, ConnectionLost, DiskStalled, NodeUnreachable, NotReady, Overloaded, TimedOut,
-  TooManyConnections,
-} from "../generated/errors.js";
+  CommitStalled, ConnectionLost, DiskStalled, errorOf, isPassing, NodeUnreachable, NotReady,
+  Overloaded, StarlingError, TimedOut, TooManyConnections,
+} from "../errors.js";
 import type { Endpoints } from "../generated/routes.js";
-import { StarlingError } from "../starling_error.js";
-import { Backoff, LAST_PAUSE, onAbort, pause, Turns } from "../timing.js";
+import { backoffOf, LAST_PAUSE, onAbort, pause, Turns } from "../timing.js";
 import { encode } from "../values.js";
-import { Broken, Connection, documentIn, type Reply, type StreamEvent } from "./connection.js";
+import {
+  Broken, Connection, documentIn, Late, type Reply, type StreamEvent,
+} from "./connection.js";
 import { ConnectionString, SCHEME } from "./connection_string.js";
 import { findLocalPeer } from "./local_peer.js";
-import type { Message, Peer } from "./peer.js";
+import type { Peer, Request } from "./peer.js";
 import { findRemotePeer, RemotePeer } from "./remote_peer.js";
 
 const CONNECTIONS_MAX = 64; // for short requests; a node has 256 for all programs
 const IDLE_MAX = 20_000; // a node closes a connection that is idle for 60 s
-const LOOK = 100; // milliseconds between two checks of the deadlines
 const MARGIN = 500; // more than a node takes beyond the timeout of a request
 
 export interface Sending {
@@ -45,7 +44,7 @@ export interface Streaming extends Sending {
 export type Opened = { event: "opened"; data: undefined };
 
 interface Try extends Sending {
-  message: Message;
+  message: Request;
   /** The node that got the latest try. */
   peer?: Peer;
   loss?: ConnectionLost;
@@ -60,7 +59,7 @@ export class Transport {
   #idle: Connection[] = [];
   readonly #connections = new Map<Connection, Peer>();
   readonly #turns = new Turns(CONNECTIONS_MAX);
-  #looks?: NodeJS.Timeout;
+  #isAway = false; // as the log has said
 
   constructor(
     where: { node?: string; url?: string },
@@ -95,15 +94,15 @@ export class Transport {
     }
   }
 
-  /** Sends a worker's report until a node responds. Returns whether it counts. */
-  async report(target: string, body: unknown): Promise<boolean> {
-    for (;;) {
+  /** Sends a worker's report until a node responds with something else than these errors. */
+  async report<T = { counts?: boolean }>(
+    target: string, body: unknown, ...passing: (typeof StarlingError)[]
+  ): Promise<T> {
+    for (; ; await pause(LAST_PAUSE)) {
       try {
-        const report = await this.call<{ counts?: boolean }>("POST", target, body, { safe: true });
-        return report.counts === true;
+        return await this.call<T>("POST", target, body, { safe: true });
       } catch (error) {
-        if (this.isClosed || !isPassing(error)) throw error;
-        await pause(LAST_PAUSE);
+        if (this.isClosed || !isPassing(error, ...passing)) throw error;
       }
     }
   }
@@ -124,9 +123,11 @@ export class Transport {
       while (!(next = await events.next()).done) {
         signal?.throwIfAborted();
         if (next.value.event === "error") throw this.#refusal(next.value.data, peer, request);
+        if (this.#isAway) this.log("the node is back");
+        this.#isAway = false;
         yield next.value as E;
       }
-      if (peer.isStale(next.value, request)) throw new Broken();
+      if (peer.isStale?.(next.value, request)) throw new Broken();
       documentIn(next.value);
     } catch (error) {
       signal?.throwIfAborted();
@@ -139,8 +140,7 @@ export class Transport {
 
   /** Like stream(), but it opens the stream again whenever it ends. */
   async *events<E>(target: () => string, streaming: Streaming = {}): AsyncGenerator<E | Opened> {
-    let [backoff, wasTold] = [new Backoff(), false];
-    for (;;) {
+    for (let failures = 0; ; await pause(backoffOf(failures++), streaming.signal)) {
       let why = "it closed the stream";
       const began = performance.now();
       try {
@@ -152,10 +152,10 @@ export class Transport {
         why = (error as StarlingError).message;
       }
       streaming.onLost?.();
-      if (performance.now() - began > this.timeout) [backoff, wasTold] = [new Backoff(), false];
-      if (backoff.next === LAST_PAUSE && !wasTold) this.log(`waiting for the node: ${why}`);
-      wasTold ||= backoff.next === LAST_PAUSE;
-      await pause(backoff.take(), streaming.signal);
+      if (performance.now() - began > this.timeout) failures = 0;
+      if (backoffOf(failures) < LAST_PAUSE) continue;
+      if (!this.#isAway) this.log(`waiting for the node: ${why}`);
+      this.#isAway = true;
     }
   }
 
@@ -168,16 +168,15 @@ export class Transport {
 
   #refusal(document: unknown, peer: Peer, request: string): Error {
     const error = errorOf(document);
-    const unauthorized = { status: 401, isJson: true, body: "" };
-    const isRenewed = error.code.startsWith("token_") && peer.isStale(unauthorized, request);
+    const isRenewed =
+      error.code.startsWith("token_") && peer.isStale?.({ status: 401, body: "" }, request);
     return isRenewed ? new Broken() : error;
   }
 
   async #repeat(call: Try): Promise<unknown> {
     const { message, waits, signal } = call;
     const safe = call.safe === true || message.method === "GET";
-    let [began, backoff] = [performance.now(), new Backoff()];
-    for (;;) {
+    for (let [began, failures] = [performance.now(), 0]; ; failures++) {
       const sent = performance.now();
       let failure: unknown;
       try {
@@ -195,15 +194,16 @@ export class Transport {
         const reply = error instanceof Broken && error.wasSent && (await this.#askFirstNode(call));
         if (reply) return documentIn(reply);
         if (error instanceof Broken && performance.now() - sent > MARGIN) {
-          [began, backoff] = [performance.now(), new Backoff()]; // the node had been there for long
+          [began, failures] = [performance.now(), 0]; // the node had been there for long
         }
       }
-      if (this.isClosed || performance.now() - began + backoff.next > this.timeout) throw failure;
-      await pause(backoff.take(), signal);
+      const ms = backoffOf(failures);
+      if (this.isClosed || performance.now() - began + ms > this.timeout) throw failure;
+      await pause(ms, signal);
     }
   }
 
-  #mayRepeat(error: unknown, message: Message): boolean {
+  #mayRepeat(error: unknown, message: Request): boolean {
     // The next heartbeat ends the session with a node whose disk has stalled.
     const mayMove = (this.#url?.addresses.length ?? 0) > 1;
     if (error instanceof DiskStalled) return mayMove;
@@ -218,9 +218,9 @@ export class Transport {
   async #askFirstNode(call: Try): Promise<Reply | undefined> {
     const first = call.peer;
     if (!(this.#url && first instanceof RemotePeer && writesKey(call.message))) return undefined;
-    const [until, backoff] = [performance.now() + this.timeout, new Backoff()];
+    const until = performance.now() + this.timeout;
     const nothing = (): undefined => undefined;
-    while (!this.isClosed && performance.now() < until) {
+    for (let failures = 0; !this.isClosed && performance.now() < until; failures++) {
       const listed = await this.call<Endpoints>("GET", "/v1/endpoints?max=1000").catch(nothing);
       if (listed?.items.some((x) => x.node === first.node && x.state === "left")) return undefined;
       const again = new RemotePeer(this.#url, first.address, first.ip);
@@ -228,7 +228,7 @@ export class Transport {
       const reply = again.node === first.node && (await this.#exchange(call, again).catch(nothing));
       again.end();
       if (reply) return reply;
-      await pause(backoff.take(), call.signal);
+      await pause(backoffOf(failures), call.signal);
     }
     throw this.#lost(call.message);
   }
@@ -240,34 +240,22 @@ export class Transport {
     const request = peer.frame(call.message);
     const forget = call.signal && onAbort(call.signal, () => connection.close());
     call.peer = peer;
-    connection.deadline = performance.now() + patience + MARGIN;
-    this.#looks ??= setInterval(() => setImmediate(() => this.#endLateRequests()), LOOK).unref();
     try {
-      const reply = await connection.ask(request);
-      const isStale = peer.isStale(reply, request);
+      const reply = await connection.ask(request, patience + MARGIN);
+      const isStale = peer.isStale?.(reply, request);
       if (isStale || !isKept) connection.close();
       if (isStale) throw new Broken(reply.status !== 401);
       connection.idleSince = performance.now();
       if (connection.isOpen) this.#idle.push(connection);
       return reply;
     } catch (error) {
-      if (performance.now() < connection.deadline) throw error;
+      if (!(error instanceof Late)) throw error;
       const hint = "raise the option timeout, and check that the node's process is not paused";
       const message = `the node at ${peer.address} did not respond within ${patience} ms`;
       throw new TimedOut(message, { hint, changed: "unknown" });
     } finally {
-      connection.deadline = Infinity;
       forget?.();
     }
-  }
-
-  /** One timer serves all requests, because few of them need it. */
-  #endLateRequests(): void {
-    const limited = [...this.#connections.keys()].filter((each) => each.deadline < Infinity);
-    for (const each of limited) if (each.deadline <= performance.now()) each.close();
-    if (limited.length) return;
-    clearInterval(this.#looks);
-    this.#looks = undefined;
   }
 
   /** The one that was used last, so that the others fall idle and are closed. */
@@ -306,7 +294,7 @@ export class Transport {
     return peer;
   }
 
-  #lost({ method, target }: Message): ConnectionLost {
+  #lost({ method, target }: Request): ConnectionLost {
     const message = `the node at ${this.#peer?.address} closed the connection during ${method} ` +
       target.replace(/\?.*/, "");
     const hint = "it may have taken effect; check before you repeat it";
@@ -314,7 +302,7 @@ export class Transport {
   }
 }
 
-function writesKey({ method, target }: Message): boolean {
+function writesKey({ method, target }: Request): boolean {
   return method !== "GET" && target.startsWith("/v1/state");
 }
 

@@ -1,24 +1,23 @@
-// The handlers of events: a subscriber gets every event, and a group's consumers divide them.
+// The handler of events, as one of the consumers that divide those of a group.
 //
 // The node counts attempts, backs off and times handlers out. A consumer only reports each outcome.
 
-import { type Event, eventOf, type From, fromOf, readEvents } from "../client/events.js";
+import { type Event, eventOf, type From, fromOf } from "../client/events.js";
 import type { Session } from "../client/session.js";
-import { cut, isPassing, reasonOf } from "../errors.js";
-import { Invalid, ScopeMissing } from "../generated/errors.js";
+import { Invalid } from "../errors.js";
 import type { ConsumerStream, Delivery } from "../generated/routes.js";
-import { type Duration, limitOf, milliseconds, type Schema } from "../options.js";
+import { type Duration, fieldsOf, type Schema } from "../options.js";
 import { scopeOf } from "../scope.js";
-import { pathOf, queryOf } from "../transport/peer.js";
-import { AbortableJob, type HandlerContext, inputOf, type Outcome, Serving } from "./serving.js";
+import { pathOf, queryOf } from "../values.js";
+import { type HandlerContext, inputOf, Job, Serving } from "./serving.js";
 
 export interface EventOptions<T = unknown> {
-  /** Checks the data. A group dead-letters an event that does not fit, and others skip it. */
+  /** The name of the consumer group. */
+  group: string;
+  /** Checks the data. An event that does not fit is dead-lettered. */
   input?: Schema<T>;
-  /** Where a subscriber or a new group starts. The default is "now". */
+  /** Where a new group starts. The default is "now". */
   from?: From;
-  /** The consumer group. The options below need one. */
-  group?: string;
   /** The type under which the handler's return value is published, exactly once. */
   out?: string;
   /** How many events are handled at a time. The default is 4. */
@@ -33,117 +32,59 @@ export interface EventOptions<T = unknown> {
   ordered?: boolean;
 }
 
-export const GROUP_OPTIONS =
-  ["out", "slots", "attempts", "backoff", "runLimit", "ordered"] as const;
-
 export type EventHandler<T> = (event: Event<T>, context: HandlerContext) => unknown;
 
-export interface Subscription {
-  type: string;
-  options: EventOptions;
-  handler: EventHandler<unknown>;
-}
-
-abstract class EventWorker extends Serving {
-  constructor(session: Session, grace: number, protected readonly wanted: Subscription) {
-    const { type, options: { group } } = wanted;
-    super(group === undefined ? `events ${type}` : `group ${group}`, session, grace);
-  }
-
-  protected handle(event: Event, job: AbortableJob, traceparent: unknown): Promise<Outcome> {
-    const { handler, options } = this.wanted;
-    return this.outcomeOf(scopeOf(`event ${event.id}`, traceparent), async () =>
-      handler({ ...event, data: await inputOf(options.input, event.data) }, job));
-  }
-}
-
-export class Subscriber extends EventWorker {
-  constructor(session: Session, grace: number, wanted: Subscription) {
-    super(session, grace, wanted);
-    for (const name of GROUP_OPTIONS.filter((each) => wanted.options[each] !== undefined)) {
-      throw new Invalid(`the option ${name} has no effect without a group`, { field: name });
-    }
-  }
-
-  protected async read(): Promise<void> {
-    const { type, options: { from } } = this.wanted;
-    const options = { from, signal: this.closing.signal };
-    for await (const event of readEvents(this.session, type, options, () => this.onOpened())) {
-      if (this.isDraining) return;
-      const job = new AbortableJob();
-      this.begin(job, async () => {
-        const outcome = await this.handle(event, job, event.attributes.traceparent);
-        if (outcome.end !== "retry" && outcome.end !== "reject") return;
-        this.log(`event ${event.id} is skipped, as only a group redelivers: ${outcome.reason}`);
-      });
-      await this.changed.until(() => !this.jobs.size || this.isClosed);
-    }
-  }
-}
-
-export class Consumer extends EventWorker {
+export class Consumer extends Serving<ConsumerStream> {
   readonly #path: string;
-  readonly #query: string;
-  readonly #deliveries = new Map<string, AbortableJob>();
-  #consumer = ""; // the node's id of the stream
+  // The node delivers the events of a lost stream again, so their handlers must end first.
+  #lost: Job[] = [];
 
-  constructor(session: Session, grace: number, wanted: Subscription) {
-    super(session, grace, wanted);
-    const { group = "", out, slots, attempts, ordered, from, backoff, runLimit } = wanted.options;
-    this.#path = pathOf("groups", group);
-    this.#query = queryOf({
-      type: wanted.type, agent: session.agent, out, slots, ordered, max_attempts: attempts,
-      from: fromOf(from), grace_ms: Math.max(1, grace), limit_ms: limitOf("runLimit", runLimit),
-      backoff_ms: milliseconds("backoff", backoff),
-    });
-  }
-
-  protected override farewell(): [string, object] {
-    return [`${this.#path}/drain`, { consumer: this.#consumer }];
-  }
-
-  protected async read(): Promise<void> {
-    // The node delivers the events of a lost stream again, so their handlers must end first.
-    let earlier: AbortableJob[] = [];
-    const onLost =
-      (): void => (earlier = [...this.#deliveries.values()]).forEach((x) => x.stop("lost"));
-    const target = (): string => `${this.#path}/serve${this.#query}`;
-    const streaming = { signal: this.closing.signal, onLost };
-    for await (const item of this.session.transport.events<ConsumerStream>(target, streaming)) {
-      if (item.event === "work") {
-        const [job, { id }] = [new AbortableJob(), item.data];
-        this.#deliveries.set(id, job);
-        this.begin(job, () => this.#do(item.data, job, earlier).finally(() => {
-          if (this.#deliveries.get(id) === job) this.#deliveries.delete(id);
-        }));
-      } else if (item.event === "stop") {
-        this.#deliveries.get(item.data.id)?.stop(item.data.timed_out ? "run_limit" : "lost");
-      } else if (item.event === "member") {
-        this.#consumer = item.data.consumer;
-        this.onOpened();
-      }
+  constructor(
+    session: Session, type: string, private readonly options: EventOptions,
+    private readonly handler: EventHandler<unknown>,
+  ) {
+    const sent = ["out", "slots", "attempts", "backoff", "runLimit", "ordered"];
+    const { attempts: max_attempts, run_limit_ms: limit_ms, ...fields } =
+      fieldsOf("agent.on", options, sent, ["group", "input", "from"]);
+    if (!options.group) {
+      const hint = "mesh.events() yields every event, without retries";
+      throw new Invalid("agent.on() needs the option group", { hint, field: "group" });
     }
+    const path = pathOf("groups", options.group);
+    super(`group ${options.group}`, session, `${path}/serve` + queryOf({
+      ...fields, type, agent: session.agent, max_attempts, limit_ms, from: fromOf(options.from),
+      grace_ms: Math.max(1, session.grace),
+    }), "member");
+    this.#path = path;
   }
 
-  async #do(work: Delivery, job: AbortableJob, earlier: AbortableJob[]): Promise<void> {
-    const report = (fields: object): Promise<boolean> =>
-      this.session.transport.report(`${this.#path}/report`, { id: work.id, ...fields });
-    await this.changed.until(() => !earlier.some((each) => this.jobs.has(each)), this.grace);
+  protected override onLost(): void {
+    for (const job of (this.#lost = [...this.jobs])) job.stop("lost");
+  }
+
+  protected override onEvent({ event, data }: ConsumerStream): void {
+    if (event === "member") this.farewell = [`${this.#path}/drain`, { consumer: data.consumer }];
+    if (event === "stop") {
+      const why = data.timed_out ? "run_limit" : "lost";
+      for (const job of this.jobs) if (job.id === data.id) job.stop(why);
+    }
+    if (event !== "work") return;
+    const job = new Job(data.id);
+    this.begin(job, () => this.#do(data, job, this.#lost));
+  }
+
+  async #do(work: Delivery, { signal }: Job, earlier: Job[]): Promise<unknown> {
+    const { options: { input, out }, session: { transport, grace } } = this;
+    const report = (fields: object) =>
+      transport.report(`${this.#path}/report`, { id: work.id, ...fields });
+    await this.changed.until(() => !earlier.some((each) => this.jobs.has(each)), grace);
     const [event] = work.events.map((each) => eventOf(each, work.attempt));
-    const mayStart = event && !this.isDraining && !job.stopped;
-    const outcome = mayStart && (await this.handle(event, job, work.traceparent));
-    const { out } = this.wanted.options;
-    try {
-      if (!outcome || job.stopped) await report({ end: "released" });
-      else if (outcome.end === "retry") await report({ end: "retry", after_ms: outcome.after });
-      else if (outcome.end !== "done") await report(outcome);
-      else await report({ end: "done", output: out && (outcome.value ?? undefined) });
-    } catch (error) {
-      if (isPassing(error) || !outcome || outcome.end !== "done") throw error;
-      const reason = cut(`the output cannot be stored: ${reasonOf(error)}`);
-      this.log(reason);
-      // Another consumer may have the scope.
-      await report({ end: error instanceof ScopeMissing ? "failed" : "reject", reason });
-    }
+    if (!event || this.isDraining || signal.aborted) return report({ end: "released" });
+    const outcome = await this.outcomeOf(scopeOf(`event ${event.id}`, work.traceparent), async () =>
+      this.handler({ ...event, data: await inputOf(input, event.data) }, { signal }));
+    if (signal.aborted) return report({ end: "released" });
+    if (outcome.end === "retry") return report({ end: "retry", after_ms: outcome.after });
+    if (outcome.end !== "done") return report(outcome);
+    return this.reportValue(report, { end: "done", output: out && (outcome.value ?? undefined) });
   }
 }

@@ -1,13 +1,12 @@
 // The handler that casts an agent's votes.
 
 import type { Session } from "../client/session.js";
-import { isPassing, reasonOf } from "../errors.js";
-import { ConsultationAnswered, ConsultationOver } from "../generated/errors.js";
+import { ConsultationAnswered, ConsultationOver, isPassing, reasonOf } from "../errors.js";
 import type { Consultation, ConsultationStream, Vote } from "../generated/routes.js";
 import { scopeOf } from "../scope.js";
 import { after } from "../timing.js";
-import { pathOf, queryOf } from "../transport/peer.js";
-import { AbortableJob, type HandlerContext, Serving } from "./serving.js";
+import { pathOf, queryOf } from "../values.js";
+import { type HandlerContext, Job, Serving } from "./serving.js";
 
 /** What an elector is asked. */
 export interface VoteRequest<T = unknown> {
@@ -30,43 +29,30 @@ export type Ballot = string | { option: string; reason?: string; confidence?: nu
 export type VoteHandler<T> =
   (request: VoteRequest<T>, context: HandlerContext) => Ballot | PromiseLike<Ballot>;
 
-export class Elector extends Serving {
-  readonly #handler: VoteHandler<unknown>;
-  readonly #open = new Map<string, AbortableJob>();
-
-  constructor(session: Session, grace: number, handler: VoteHandler<unknown>) {
-    super("votes", session, grace);
-    this.#handler = handler;
+export class Elector extends Serving<ConsultationStream> {
+  constructor(session: Session, private readonly handler: VoteHandler<unknown>) {
+    const own = { session: session.id, topic: "vote" };
+    const query = queryOf({ ...own, agent: session.agent });
+    super("votes", session, `/v1/consultations${query}`, "ready");
+    this.farewell = ["/v1/session/drain-consultations", own];
   }
 
-  protected override farewell(): [string, object] {
-    return ["/v1/session/drain-consultations", { session: this.session.id, topic: "vote" }];
+  protected override onEvent({ event, data }: ConsultationStream): void {
+    if (event !== "asked" && event !== "withdrawn") return;
+    const open = [...this.jobs].find((each) => each.id === data.id && !each.signal.aborted);
+    if (event === "withdrawn") return open?.stop("withdrawn");
+    const job = new Job(data.id);
+    if (!open) this.begin(job, () => this.#answer(data, job)); // a restarted node asks again
   }
 
-  protected async read(): Promise<void> {
-    const { agent, id: session, transport } = this.session;
-    const target = () => "/v1/consultations" + queryOf({ agent, session, topic: "vote" });
-    const streaming = { signal: this.closing.signal };
-    for await (const item of transport.events<ConsultationStream>(target, streaming)) {
-      if (item.event === "ready") this.onOpened();
-      if (item.event === "withdrawn") this.#open.get(item.data.id)?.stop("withdrawn");
-      // A node that has restarted asks again.
-      if (item.event !== "asked" || this.#open.get(item.data.id)?.stopped === "") continue;
-      const job = new AbortableJob();
-      this.#open.set(item.data.id, job);
-      this.begin(job, () => this.#answer(item.data, job));
-    }
-  }
-
-  async #answer(
-    { id, data, within_ms, traceparent }: Consultation, job: AbortableJob,
-  ): Promise<void> {
+  async #answer({ id, data, within_ms, traceparent }: Consultation, job: Job): Promise<void> {
+    const { signal } = job;
     const cancelTimer = after(within_ms, () => job.stop("timed_out"));
     const scope = scopeOf(`the vote request ${id}`, traceparent);
-    const outcome = await this.outcomeOf(scope, () => this.#handler(data as VoteRequest, job));
+    const request = data as VoteRequest;
+    const outcome = await this.outcomeOf(scope, () => this.handler(request, { signal }));
     cancelTimer();
-    if (this.#open.get(id) === job) this.#open.delete(id);
-    if (job.stopped) return;
+    if (signal.aborted) return;
     const post = (path: string, fields: object): Promise<unknown> =>
       this.session.transport.report(pathOf("consultations", id) + path, fields).catch((error) => {
         if (!(error instanceof ConsultationOver || error instanceof ConsultationAnswered)) {

@@ -1,13 +1,11 @@
 // The handler of an agent's messages. The node counts attempts, backs off and gives up.
 
 import type { Session } from "../client/session.js";
-import { isPassing, reasonOf } from "../errors.js";
 import type { InboxStream, MessageDelivery } from "../generated/routes.js";
-import { type Duration, milliseconds, type Schema } from "../options.js";
+import { type Duration, fieldsOf, type Schema } from "../options.js";
 import { scopeOf } from "../scope.js";
-import { queryOf } from "../transport/peer.js";
-import { randomId } from "../values.js";
-import { AbortableJob, type HandlerContext, inputOf, Serving } from "./serving.js";
+import { encode, queryOf, randomId } from "../values.js";
+import { type HandlerContext, inputOf, Job, Serving } from "./serving.js";
 
 /** A message to this agent. */
 export type Message<T = unknown> = Omit<MessageDelivery, "data" | "work"> & { data: T };
@@ -23,71 +21,50 @@ export interface MailOptions<T = unknown> {
   backoff?: Duration;
 }
 
-class Reading extends AbortableJob {
+class Reading extends Job {
   isHandled = false;
 
   constructor(public delivery: MessageDelivery) {
-    super();
+    super(encode([delivery.sender, delivery.id]));
   }
 }
 
-export class Mailbox extends Serving<Reading> {
-  readonly #target: string;
-  readonly #reader?: string; // with it, a crash uses an attempt
-  readonly #options: MailOptions;
-  readonly #handler: MailHandler<unknown>;
-
+export class Mailbox extends Serving<InboxStream, Reading> {
   constructor(
-    session: Session, grace: number, options: MailOptions, handler: MailHandler<unknown>,
+    session: Session, private readonly options: MailOptions,
+    private readonly handler: MailHandler<unknown>,
   ) {
-    super("mail", session, grace);
-    this.#options = options;
-    this.#handler = handler;
-    this.#reader = options.attempts ? randomId() : undefined;
-    this.#target = "/v1/inbox" + queryOf({
-      agent: session.agent, max_attempts: options.attempts, reader: this.#reader,
-      backoff_ms: milliseconds("backoff", options.backoff),
-    });
+    const { attempts: max_attempts, backoff_ms } =
+      fieldsOf("agent.onMail", options, ["attempts", "backoff"], ["input"]);
+    const reader = max_attempts ? randomId() : undefined; // with it, a crash uses an attempt
+    const query = queryOf({ agent: session.agent, max_attempts, reader, backoff_ms });
+    super("mail", session, `/v1/inbox${query}`, "member");
+    if (reader) this.farewell = ["/v1/inbox/done", { work: reader, end: "released" }];
   }
 
-  protected override farewell(): [string, object] | undefined {
-    return this.#reader ? ["/v1/inbox/done", { work: this.#reader, end: "released" }] : undefined;
+  protected override onEvent({ event, data }: InboxStream): void {
+    // The end of the stream releases a message that comes during a drain.
+    if (event !== "mail" || this.isDraining) return;
+    const [job, earlier] = [new Reading(data), [...this.jobs]];
+    // A node that has restarted may deliver the message again whose handler runs.
+    const known = earlier.find((each) => each.id === job.id && !each.isHandled);
+    if (known) known.delivery = data;
+    else this.begin(job, () => this.#do(job, earlier));
   }
 
-  protected async read(): Promise<void> {
-    const streaming = { signal: this.closing.signal };
-    const events = this.session.transport.events<InboxStream>(() => this.#target, streaming);
-    for await (const item of events) {
-      if (item.event === "member") this.onOpened();
-      // The end of the stream releases a message that comes during a drain.
-      if (item.event !== "mail" || this.isDraining) continue;
-      const [{ id, sender }, earlier] = [item.data, [...this.jobs]];
-      // A node that has restarted may deliver the message again whose handler runs.
-      const known = earlier.find((x) => x.delivery.id === id && x.delivery.sender === sender);
-      const job = new Reading(item.data);
-      if (known && !known.isHandled) known.delivery = item.data;
-      else this.begin(job, () => this.#do(job, earlier));
-    }
-  }
-
-  async #do(job: Reading, earlier: Reading[]): Promise<void> {
+  async #do(job: Reading, earlier: Reading[]): Promise<unknown> {
     await this.changed.until(() => earlier.every((each) => !this.jobs.has(each)));
-    const { delivery } = job;
+    const [{ delivery, signal }, { input }] = [job, this.options];
     const scope = scopeOf(`message ${delivery.id}`, delivery.traceparent);
     const outcome = await this.outcomeOf(scope, async () =>
-      this.#handler({ ...delivery, data: await inputOf(this.#options.input, delivery.data) }, job));
+      this.handler({ ...delivery, data: await inputOf(input, delivery.data) }, { signal }));
     job.isHandled = true;
-    if (job.stopped) return;
-    const report = (fields: object): Promise<boolean> =>
+    if (signal.aborted) return;
+    const report = (fields: object) =>
       this.session.transport.report("/v1/inbox/done", { work: job.delivery.work, ...fields });
     if (outcome.end !== "done") {
-      await report(outcome.end === "retry" ? { again_ms: outcome.after } : outcome);
-      return;
+      return report(outcome.end === "retry" ? { again_ms: outcome.after } : outcome);
     }
-    await report({ reply: outcome.value ?? undefined }).catch((error: unknown) => {
-      if (isPassing(error)) throw error;
-      this.log(`the reply to message ${delivery.id} was not sent: ${reasonOf(error)}`);
-      return report({ end: "failed", reason: reasonOf(error) });
-    });
+    return this.reportValue(report, { reply: outcome.value ?? undefined });
   }
 }

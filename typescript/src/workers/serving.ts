@@ -3,8 +3,9 @@
 //     serving ──drain()──> draining: no new work ──close()──> closed: running work is stopped
 
 import type { Session } from "../client/session.js";
-import { isSignal, reasonOf, Reject, Retry } from "../errors.js";
-import { ValueMismatch } from "../generated/errors.js";
+import {
+  cut, isPassing, isSignal, reasonOf, Reject, Retry, ScopeMissing, ValueMismatch,
+} from "../errors.js";
 import { type Schema, validated } from "../options.js";
 import { type Scope, scopes } from "../scope.js";
 import { Condition } from "../timing.js";
@@ -17,8 +18,15 @@ export interface HandlerContext {
   readonly signal: AbortSignal;
 }
 
-export interface Job {
-  stop(why: string): void;
+/** The work on one event, message or vote. */
+export class Job extends AbortController {
+  constructor(readonly id: string) {
+    super();
+  }
+
+  stop(why: string): void {
+    this.abort(new DOMException(`the handler was stopped: ${why}`, "AbortError"));
+  }
 }
 
 export type Outcome =
@@ -26,15 +34,20 @@ export type Outcome =
   | { end: "retry"; after: number; reason: string }
   | { end: "reject" | "failed"; reason: string };
 
-export abstract class Serving<J extends Job = Job> {
+/** Reads the stream of one handler. The node has accepted it with the event `accepted`. */
+export class Serving<E = never, J extends Pick<Job, "stop"> = Job> {
   protected readonly jobs = new Set<J>();
   protected readonly changed = new Condition();
-  protected readonly closing = new AbortController();
   protected isDraining = false;
   protected isClosed = false;
-  #onReady?: () => void;
+  /** The path and fields that tell the node that this handler stops cleanly. */
+  protected farewell?: [string, object];
+  readonly #closing = new AbortController();
 
-  constructor(readonly name: string, protected readonly session: Session, readonly grace: number) {}
+  constructor(
+    readonly name: string, protected readonly session: Session, private readonly target: string,
+    private readonly accepted = "opened",
+  ) {}
 
   get isIdle(): boolean {
     return this.jobs.size === 0;
@@ -42,11 +55,17 @@ export abstract class Serving<J extends Job = Job> {
 
   /** Takes work until close(), also across restarts of the node. It throws the node's refusal. */
   async serve(onReady: () => void): Promise<void> {
-    this.#onReady = onReady;
+    const streaming = { signal: this.#closing.signal, onLost: () => this.onLost?.() };
+    const events = this.session.transport.events<{ event: string }>(() => this.target, streaming);
     try {
-      await this.read();
+      for await (const item of events) {
+        this.onEvent?.(item as E);
+        if (item.event !== this.accepted) continue;
+        onReady();
+        if (this.isDraining) void this.#sayFarewell(); // a new stream knows nothing of the drain
+      }
     } catch (error) {
-      if (!this.closing.signal.aborted) throw error;
+      if (!streaming.signal.aborted) throw error;
     }
   }
 
@@ -63,19 +82,11 @@ export abstract class Serving<J extends Job = Job> {
     for (const job of this.jobs) job.stop("closed");
     this.changed.notify();
     await this.changed.until(() => !this.jobs.size, FAREWELL);
-    this.closing.abort();
+    this.#closing.abort();
   }
 
-  protected abstract read(): Promise<void>;
-
-  /** The path and fields that tell the node that this handler stops cleanly. */
-  protected farewell?(): [string, object] | undefined;
-
-  /** The node has accepted the stream. It knows nothing of earlier work, or of a drain. */
-  protected onOpened(): void {
-    this.#onReady?.();
-    if (this.isDraining) void this.#sayFarewell();
-  }
+  protected onEvent?(item: E): void;
+  protected onLost?(): void;
 
   protected begin(job: J, work: () => Promise<unknown>): void {
     this.jobs.add(job);
@@ -103,27 +114,23 @@ export abstract class Serving<J extends Job = Job> {
     }
   }
 
+  /** Reports a handler's value. Another delivery would repeat its effects, and fail again. */
+  protected async reportValue(report: (fields: object) => Promise<unknown>, fields: object) {
+    await report(fields).catch((error: unknown) => {
+      if (isPassing(error)) throw error;
+      const reason = cut(`the handler's value cannot be stored: ${reasonOf(error)}`);
+      this.log(reason);
+      // Another worker may have the scope.
+      return report({ end: error instanceof ScopeMissing ? "failed" : "reject", reason });
+    });
+  }
+
   async #sayFarewell(): Promise<void> {
-    const [path, fields] = this.farewell?.() ?? [];
+    const [path, fields] = this.farewell ?? [];
     if (!path) return;
     const sending = { safe: true, signal: AbortSignal.timeout(FAREWELL) };
     // Without it, the node only takes the stop for a crash.
     await this.session.transport.call("POST", path, fields, sending).catch(() => undefined);
-  }
-}
-
-/** A job whose handler gets a signal. */
-export class AbortableJob implements Job, HandlerContext {
-  stopped = "";
-  readonly #controller = new AbortController();
-
-  get signal(): AbortSignal {
-    return this.#controller.signal;
-  }
-
-  stop(why: string): void {
-    this.stopped ||= why;
-    this.#controller.abort(new DOMException(`the handler was stopped: ${why}`, "AbortError"));
   }
 }
 

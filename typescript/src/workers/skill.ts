@@ -3,21 +3,24 @@
 // A task that comes again while its handler still runs, because the node has restarted, does not
 // run twice. The handler starts again only if another run has added to the history meanwhile.
 
+import { RETRY_OPTIONS, type RetryOptions } from "../client/offers.js";
 import type { Session } from "../client/session.js";
-import type { Build, Remedy } from "../deploys/build.js";
+import { Build, type Remedy } from "../deploys/build.js";
 import { rolloutDecline } from "../deploys/rollout.js";
-import { cut, Decline, isPassing, isSignal, reasonOf, Reject, Retry } from "../errors.js";
-import { FinishUnknown, Invalid } from "../generated/errors.js";
+import {
+  cut, Decline, FinishUnknown, Invalid, isPassing, isSignal, reasonOf, Reject, Retry, StarlingError,
+} from "../errors.js";
 import type { Assignment, BidRequest, TaskStop, WorkerStream } from "../generated/routes.js";
-import { type Duration, limitOf, milliseconds, type Schema } from "../options.js";
+import { type Duration, type Fields, fieldsOf, milliseconds, type Schema } from "../options.js";
 import { scopeOf, scopes } from "../scope.js";
-import { StarlingError } from "../starling_error.js";
 import { Attempt, type Report, type Worker } from "../steps/attempt.js";
+import type { Batch } from "../steps/choices.js";
+import { stabilized } from "../steps/computed.js";
+import { watchHandlers } from "../steps/loose_ends.js";
 import { StepLog } from "../steps/step_log.js";
-import type { ErrorClass } from "../steps/stored_errors.js";
+import type { ErrorClasses } from "../steps/stored_errors.js";
 import { Task } from "../task.js";
-import { pathOf, queryOf } from "../transport/peer.js";
-import { decode, digestOf, encode } from "../values.js";
+import { decode, digestOf, encode, isPlain, pathOf, queryOf } from "../values.js";
 import { inputOf, Serving, stackOf, UnfitInput } from "./serving.js";
 import { Slots } from "./slots.js";
 
@@ -40,7 +43,7 @@ export interface Bid {
   reason?: string;
 }
 
-export interface SkillOptions<Input = unknown, Payload = Input> {
+export interface SkillOptions<Input = unknown, Payload = Input> extends RetryOptions {
   /** Checks each payload. A task whose payload does not fit is dead-lettered. */
   input?: Schema<Input, Payload>;
   /** How many tasks run at a time. The default is 1. A task that waits uses no slot. */
@@ -53,30 +56,10 @@ export interface SkillOptions<Input = unknown, Payload = Input> {
   bid?: Bid | ((input: Input) => Bid | undefined | PromiseLike<Bid | undefined>);
   /** After this time, a handler that only waits is suspended. The default is 10 seconds. */
   suspendAfter?: Duration;
-  /** A task is dead-lettered after this many failures, unless its offer or the policy differs. */
-  attempts?: number;
-  /** A task is retried until this long after its first failure. */
-  retryFor?: Duration;
-  /** The delay after the first failure of a task. */
-  backoffMin?: Duration;
-  /** The longest delay after a failure. */
-  backoffMax?: Duration;
   /** Continues the tasks that a deploy has stopped, as in `{ pay: "reuse" }`. */
   changed?: Record<string, Remedy>;
-  /** The handler gets a copy of a step's error. List the classes that `instanceof` must find. */
-  errors?: readonly ErrorClass[];
-}
-
-export const SKILL_OPTIONS = [
-  "input", "slots", "description", "labels", "bid", "suspendAfter", "attempts", "retryFor",
-  "backoffMin", "backoffMax", "changed", "errors",
-];
-
-export interface Definition {
-  skill: string;
-  options: SkillOptions;
-  handler: (input: unknown, task: Task) => unknown;
-  build: Build;
+  /** The classes that `instanceof` must find in the copy of a step's error: `{ Declined }`. */
+  errors?: ErrorClasses;
 }
 
 interface Run {
@@ -90,35 +73,47 @@ interface Run {
   stop(why: string): void;
 }
 
-export class SkillWorker extends Serving<Run> {
-  readonly #definition: Definition;
+export class SkillWorker extends Serving<WorkerStream, Run> {
   readonly #worker: Worker;
-  readonly #labels: Record<string, unknown>;
-  readonly #target: string;
+  readonly #labels: Fields;
   readonly #newest = new Map<string, Run>(); // by the id of the task
   readonly #late = new Map<string, Report>();
 
-  constructor(session: Session, grace: number, definition: Definition) {
-    super(`skill ${definition.skill}`, session, grace);
-    const { skill, options, options: { slots = 1, bid }, build } = definition;
+  /** `texts` are the skill's code. */
+  constructor(
+    session: Session, skill: string, private readonly options: SkillOptions,
+    private readonly handler: (input: unknown, task: Task) => unknown, texts: string[],
+    version?: string,
+  ) {
+    const own = ["input", "slots", "labels", "bid", "suspendAfter", "changed", "errors"];
+    const fields = fieldsOf("agent.skill", options, [...RETRY_OPTIONS, "description"], own);
+    const [{ transport, agent, grace }, { slots = 1, bid, errors = {} }] = [session, options];
     if (!skill || skill.includes(",")) throw new Invalid(`invalid name of a skill: "${skill}"`);
-    const suspendAfter = milliseconds("suspendAfter", options.suspendAfter ?? SUSPEND_AFTER);
-    const { transport, agent } = session;
+    if (!isPlain(errors)) { // the key of a class outlasts a minifier, and its name does not
+      throw new Invalid("the option errors is an object such as { Declined }", { field: "errors" });
+    }
+    const build = new Build(texts, version, options.changed);
     const schema = jsonSchemaOf(options.input);
-    this.#definition = definition;
-    this.#worker = { transport, agent, slots: new Slots(slots), grace, suspendAfter };
     const code = { starling_build: build.digest, starling_payload: digestOf(schema ?? "", 8) };
-    this.#labels = { ...options.labels, ...code };
+    const labels = { ...options.labels, ...code };
     const target = "/v1/serve" + queryOf({
-      skill, slots, agent, session: session.id, grace_ms: Math.max(1, grace),
-      description: options.description, labels: this.#labels, attempts: options.attempts,
-      retry_for_ms: limitOf("retryFor", options.retryFor),
-      backoff_min_ms: limitOf("backoffMin", options.backoffMin),
-      backoff_max_ms: limitOf("backoffMax", options.backoffMax),
+      ...fields, skill, slots, agent, session: session.id, grace_ms: Math.max(1, grace), labels,
       ...(typeof bid === "function" ? { bidder: true } : { bid }),
     });
     const whole = target + queryOf({ schema }).replace("?", "&");
-    this.#target = whole.length <= TARGET_MAX ? whole : target;
+    super(`skill ${skill}`, session, whole.length <= TARGET_MAX ? whole : target);
+    const suspendAfter = milliseconds("suspendAfter", options.suspendAfter ?? SUSPEND_AFTER);
+    this.#worker = {
+      transport, agent, slots: new Slots(slots), grace, suspendAfter, build, errors,
+      leftRunning: [],
+    };
+    this.#labels = labels;
+    this.farewell = ["/v1/session/drain", { session: session.id }];
+    watchHandlers();
+  }
+
+  override get isIdle(): boolean {
+    return super.isIdle && !this.#worker.leftRunning.some((isRunning) => isRunning());
   }
 
   override drain(ms: number): Promise<void> {
@@ -126,20 +121,14 @@ export class SkillWorker extends Serving<Run> {
     return super.drain(ms);
   }
 
-  protected override farewell(): [string, object] {
-    return ["/v1/session/drain", { session: this.session.id }];
+  protected override onLost(): void {
+    for (const { attempt } of this.jobs) attempt.mayBeForgotten = true;
   }
 
-  protected async read(): Promise<void> {
-    const onLost = (): void => this.jobs.forEach(({ attempt }) => (attempt.mayBeForgotten = true));
-    const streaming = { signal: this.closing.signal, onLost };
-    const events = this.session.transport.events<WorkerStream>(() => this.#target, streaming);
-    for await (const item of events) {
-      if (item.event === "task") this.#take(item.data);
-      else if (item.event === "stop") this.#onStop(item.data);
-      else if (item.event === "bid") void this.#bid(item.data);
-      else if (item.event === "opened") this.onOpened();
-    }
+  protected override onEvent({ event, data }: WorkerStream): void {
+    if (event === "task") this.#take(data);
+    else if (event === "stop") this.#onStop(data);
+    else if (event === "bid") void this.#bid(data);
   }
 
   #onStop({ id, epoch, why }: TaskStop): void {
@@ -158,10 +147,8 @@ export class SkillWorker extends Serving<Run> {
     }
     earlier?.stop("lost");
     if (this.isClosed) return;
-    const { build, options } = this.#definition;
     const attempt = new Attempt(award, this.#worker);
-    const log = new StepLog(attempt, build, options.errors ?? []);
-    const run: Run = { attempt, log, stop: (why) => attempt.stop(why) };
+    const run: Run = { attempt, log: new StepLog(attempt), stop: (why) => attempt.stop(why) };
     this.#newest.set(award.id, run);
     this.begin(run, () => (run.done = this.#do(run, earlier)));
   }
@@ -202,11 +189,13 @@ export class SkillWorker extends Serving<Run> {
     let end: { value: unknown } | { error: unknown } | undefined;
     try {
       if (this.isDraining || !(await this.#worker.slots.take(attempt, patience))) return handOver;
-      const { handler, options } = this.#definition;
       void scopes.run(attempt.scope, async () => {
         try {
-          const input = await inputOf(options.input, assignment.payload);
-          end = { value: await handler(input, new Task(log)) };
+          const read = () => inputOf(this.options.input, assignment.payload);
+          const input = await stabilized(log, "", assignment.payload, await read(), read);
+          const value = await this.handler(input, new Task(log));
+          await attempt.loose.checkReturn();
+          end = { value };
         } catch (error) {
           end = { error };
         }
@@ -214,7 +203,7 @@ export class SkillWorker extends Serving<Run> {
       });
       await delivery.changed.until(() => end !== undefined || attempt.stopped !== "");
       if (attempt.stopped) await this.#awaitStop(run, () => end !== undefined);
-      const left = Math.min(this.grace, attempt.endsAt - REPORT_WITHIN - performance.now());
+      const left = Math.min(this.session.grace, attempt.endsAt - REPORT_WITHIN - performance.now());
       await log.close(end && "error" in end && !attempt.stopped ? Math.max(left, 0) : undefined);
     } finally {
       attempt.locks.close();
@@ -233,20 +222,16 @@ export class SkillWorker extends Serving<Run> {
 
   async #awaitStop({ attempt }: Run, hasEnded: () => boolean): Promise<void> {
     const isStill = (): boolean => hasEnded() || attempt.isFrozen;
-    if (await attempt.delivery.changed.until(isStill, this.grace, false)) return;
-    attempt.warn(`the handler ignores task.signal (${attempt.stopped}), and is left running`);
+    if (await attempt.delivery.changed.until(isStill, this.session.grace, false)) return;
+    attempt.leaveRunning("the handler", () => !isStill());
   }
 
   /** Tells the node what a stopped run has done, so that a compensation can see it. */
   async #sendLateWork({ attempt, log }: Run): Promise<void> {
     const post = (action: string, fields: object): Promise<unknown> => this.session.transport
       .report(`${attempt.path}/${action}`, { ...fields, epoch: attempt.epoch }).catch(String);
-    for (let hasMore = true; hasMore;) {
-      const batch = attempt.choices.batch();
-      if (batch.fields.choices.length) await post("begin", batch.fields);
-      attempt.choices.acknowledge(batch);
-      ({ hasMore } = batch);
-    }
+    const last = await this.#lastChoices(attempt);
+    if (last.choices.length) await post("begin", last);
     for (const [name, text] of log.executor.sent) await post("step", { name, value: decode(text) });
   }
 
@@ -276,13 +261,18 @@ export class SkillWorker extends Serving<Run> {
   async #report(run: Run, report: Report): Promise<{ counts: boolean; epoch: string }> {
     const [{ attempt }, { action, fields }] = [run, report];
     for (;;) {
-      const choices = await this.#lastChoices(attempt, action);
+      // The stored results imply the other choices of a run that finishes.
+      const needsChoices = action === "finish" ? attempt.choices.areUrgent :
+        action === "suspend" || (attempt.choices.all.length > 0 && !attempt.stopped);
+      const choices =
+        needsChoices && attempt.assignment.replay ? await this.#lastChoices(attempt) : {};
       await attempt.output?.flush();
       const { epoch } = attempt;
       try {
         if (action === "finish") attempt.output?.throwRefusal();
         const body = { ...fields, ...choices, epoch };
-        const counts = await this.session.transport.report(`${attempt.path}/${action}`, body);
+        const path = `${attempt.path}/${action}`;
+        const { counts = false } = await this.session.transport.report(path, body);
         if (counts || epoch === attempt.epoch) return { counts, epoch };
       } catch (error) {
         // The node keeps such a result, and goes on offering it.
@@ -301,12 +291,8 @@ export class SkillWorker extends Serving<Run> {
   }
 
   /** The choices that go with a report. Those that do not fit are sent ahead of it. */
-  async #lastChoices(attempt: Attempt, action: Report["action"]): Promise<object> {
-    const { choices, stopped, assignment } = attempt;
-    // The stored results imply the other choices of a run that finishes.
-    const isNeeded = action === "finish" ? choices.areUrgent :
-      action === "suspend" || (choices.all.length > 0 && !stopped);
-    while (isNeeded && assignment.replay) {
+  async #lastChoices(attempt: Attempt): Promise<Batch["fields"]> {
+    for (const { choices } = attempt; ;) {
       const [batch, { epoch }] = [choices.batch(), attempt];
       if (!batch.hasMore) return batch.fields;
       // The report matters more than the choices.
@@ -314,11 +300,10 @@ export class SkillWorker extends Serving<Run> {
         .catch(String);
       if (epoch === attempt.epoch) choices.acknowledge(batch);
     }
-    return {};
   }
 
   async #bid({ id, payload, task, traceparent }: BidRequest): Promise<void> {
-    const { input, bid } = this.#definition.options;
+    const { input, bid } = this.options;
     const scope = scopeOf(`a bid for task ${task}`, traceparent);
     const outcome = await this.outcomeOf(scope, async () => {
       try {
