@@ -93,7 +93,7 @@ export function checkOptions(call: string, options: unknown, known: readonly str
 export function fieldsOf(
   call: string, options: object, sent: readonly string[], own: readonly string[] = ["signal"],
 ): Fields {
-  checkOptions(call, options, [...sent, ...own]);
+  checkOptions(call, options, sent.concat(own));
   const given = Object.entries(options).filter(([name]) => sent.includes(name));
   return Object.fromEntries(given.map(([name, value]: [string, Duration]) => {
     const field = name.replace(/[A-Z]/g, "_$&").toLowerCase();

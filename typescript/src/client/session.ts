@@ -37,7 +37,7 @@ export interface WriteOptions extends Abortable {
 
 export const WRITE_OPTIONS = ["id", "reason", "copies", "timeout"];
 
-/** The steps that run in this process. */
+/** The steps whose functions run in this process. */
 export const runningSteps = new Set<Call>();
 
 export class Session {
@@ -88,7 +88,7 @@ export class Session {
     return causeHeader(scope) + (scope?.step?.headers?.() ?? "");
   }
 
-  async call<T>(method: string, target: string, body?: object, sending: Sending = {}): Promise<T> {
+  call<T>(method: string, target: string, body?: object, sending: Sending = {}): Promise<T> {
     sending.signal?.throwIfAborted();
     const { call, prepare } = scopes.getStore()?.step ?? {};
     // Another try or another task may have the step's work, or its lock, by now.

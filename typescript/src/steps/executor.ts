@@ -46,7 +46,6 @@ export class Executor {
     }
     const cancelLimit = runLimit && after(runLimit, () => this.#timeOut(call, runLimit));
     call.hasRun = true;
-    runningSteps.add(call);
     let hasReturned = false;
     try {
       // The node may already have the result of a try that was aborted too late.
@@ -88,6 +87,7 @@ export class Executor {
     const step: StepScope = { call, key, headers, prepare, names: new Map() };
     const context = { key, get signal() { return call.signal; } };
     call.isInFunction = true;
+    runningSteps.add(call);
     try {
       const value =
         await scopes.run({ ...outer, source: key, offers: new Map(), step }, run, context);
@@ -96,6 +96,7 @@ export class Executor {
       return value;
     } finally {
       call.isInFunction = false;
+      runningSteps.delete(call);
       step.prepare = undefined;
     }
   }

@@ -12,7 +12,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { cut, Reject } from "../errors.js";
 import type { NewWait } from "../generated/routes.js";
 import { scopes } from "../scope.js";
-import { ownTimers } from "../timing.js";
+import { isOwnTimer } from "../timing.js";
 import { encode } from "../values.js";
 import { stackOf } from "../workers/serving.js";
 import type { Attempt } from "./attempt.js";
@@ -42,7 +42,7 @@ export function watchHandlers(): void {
   isWatching = true;
   createHook({
     init(_id, type, _trigger, timer) {
-      const scope = type === "Timeout" ? scopes.getStore() : undefined;
+      const scope = type === "Timeout" && !isOwnTimer ? scopes.getStore() : undefined;
       if (scope && !scope.step) scope.attempt?.loose.addTimer(timer);
     },
   }).enable();
@@ -133,7 +133,7 @@ export class LooseEnds {
   }
 
   #pendingTimers(): Timer[] {
-    return this.#timers.filter((each) => !each._destroyed && !ownTimers.has(each));
+    return this.#timers.filter((each) => !each._destroyed);
   }
 
   /** I3. The loser of a race stays open unless its signal is aborted. */
