@@ -481,7 +481,8 @@ std::vector<TaskView> Custodian::views_after(const TaskId& after, ListFilter fil
         // Others may still take a task that was retried for the dead letter that it was.
         const bool was_dead = entry.record.home.life > 0;
         if (filter == ListFilter::dead && !dead && !was_dead) continue;
-        if (may_be_over(entry, now)) continue;
+        // Such a view only displaces the dead letter that the last runner remembers.
+        if (filter != ListFilter::dead && may_be_over(entry, now)) continue;
         views.push_back(*view(each->first, now));
     }
     const std::size_t most = views.size() + limit;

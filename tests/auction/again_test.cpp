@@ -295,6 +295,25 @@ TEST_CASE("a dead letter keeps what was to be done, and is tried again when it i
     CHECK(world.core(custodian).custodian().find(task)->record.spec.payload == spec.payload);
 }
 
+TEST_CASE("a dead letter leaves the list as soon as it is retried", "[auction][dead]") {
+    World world({.seed = GENERATE(range(1U, 4U))});
+    Workers workers;
+    workers.serve(world, bob);
+    world.run(200ms);
+    const TaskId task = world.offer(ann, invoice());
+    world.wait(ann, task);
+    REQUIRE(world.run_until([&] { return !world.finished.empty(); }, 10s));
+    world.run(20ms);
+    world.stop_serving(bob);
+    const DeadLetter letter = letter_of(world, eve, task);
+    world.step(GENERATE(ann, dan), [&](Auctions& core, Moment now, Effects& out) {
+        core.offers().retry(letter, CallId{9000}, now, out);
+    });
+    world.run(20ms);
+    CHECK_FALSE(is_final(world.show(fay, task)->state));
+    CHECK(world.list(fay, {.filter = ListFilter::dead, .after = {}}).views.empty());
+}
+
 TEST_CASE("a dropped dead letter is gone, whoever dies meanwhile", "[auction][dead]") {
     World world({.seed = GENERATE(range(1U, 11U))});
     Workers workers;
