@@ -13,6 +13,9 @@ foreach(bench durable_sets events limits)
     RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bench)
   target_compile_options(bench_${bench} PRIVATE -Wall -Wextra -Wpedantic)
   target_link_libraries(bench_${bench} PRIVATE starling::starling Threads::Threads)
+  if(TARGET PkgConfig::jemalloc)
+    target_link_libraries(bench_${bench} PRIVATE PkgConfig::jemalloc)  # as the program and Redis do
+  endif()
 endforeach()
 
 add_executable(bench_causes EXCLUDE_FROM_ALL causes.cpp)

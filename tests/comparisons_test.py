@@ -25,6 +25,7 @@ def invented(comparison: Comparison, peer: float = 500) -> figures.Result:
     """Returns three rounds in which Starling's median is 2,000 and every peer's is `peer`."""
     return figures.Result(
         commit="0123abcd",
+        build="the library",
         date="2026-01-02",
         machine="2 cores (Some CPU) with ext4",
         other_load_percent=1,
@@ -56,7 +57,8 @@ class Page(unittest.TestCase):
         self.assertIn("| Tasks, 64 in flight | 2,000/s | 500/s | **4.00** |", text)
         self.assertIn("| Detecting a kill, 100 nodes | 2.00 s | 500 ms | **0.25** |", text)
         self.assertIn("Redis 1.2.3", text)
-        self.assertEqual(text.count("Measured at 0123abcd on 2026-01-02"), len(COMPARISONS))
+        conditions = "Measured with the library of 0123abcd on 2026-01-02"
+        self.assertEqual(text.count(conditions), len(COMPARISONS))
 
     def test_the_handwritten_text_stays_and_a_page_without_marks_is_refused(self) -> None:
         text = page.render(all_invented(), EMPTY)[page.PAGE]

@@ -43,6 +43,7 @@ class Comparison:
     benchmarks: tuple[Benchmark, ...]
     systems: tuple[System, ...]  # Starling is the first
     measurements: tuple[Measurement, ...]
+    is_embedded: bool = False  # its benchmarks link the library instead of starting the program
 
 
 REDIS = Comparison(
@@ -67,6 +68,7 @@ REDIS = Comparison(
         Measurement(f"Writes, {count} in flight", "per_second", RATE, {"in_flight": count})
         for count in (1, 64, 512)
     ),
+    is_embedded=True,
 )
 
 NATS = Comparison(
@@ -100,6 +102,7 @@ NATS = Comparison(
         Measurement("The same in batches of 64", "group_batch_64_a_second", RATE, comparable=False),
         Measurement("Longest delay after a consumer dies", "killed_ms", "ms", comparable=False),
     ),
+    is_embedded=True,
 )
 
 ETCD = Comparison(

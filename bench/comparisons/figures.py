@@ -19,6 +19,7 @@ class ComparisonError(Exception):
 
 class Result(TypedDict):
     commit: str
+    build: str
     date: str
     machine: str
     other_load_percent: int  # of all cores, just before the comparison

@@ -102,6 +102,14 @@ def commit() -> str:
     return f"{name} with local changes" if changed else name
 
 
+def build(comparison: Comparison, setup: Setup) -> str:
+    if comparison.is_embedded:
+        return "the library"
+    # llvm-bolt leaves the original code in a section of this name.
+    is_reordered = ".bolt.org.text" in output_of(["readelf", "-SW", str(setup.program)])
+    return "the reordered program" if is_reordered else "the ordinary program"
+
+
 def other_load_percent() -> int:
     """Samples the use of all cores for a second, while no benchmark runs."""
 
@@ -131,6 +139,7 @@ def measure(comparison: Comparison, setup: Setup) -> Result:
     os.sync()  # so that the writes of earlier work do not delay the first system's syncs
     result = Result(
         commit=commit(),
+        build=build(comparison, setup),
         date=time.strftime("%Y-%m-%d"),
         machine=machine(),
         other_load_percent=other_load_percent(),

@@ -34,9 +34,9 @@ def table(comparison: Comparison, rows: list[Row]) -> str:
 
 def conditions(result: Result) -> str:
     sentences = (
-        f"Measured at {result['commit']} on {result['date']}, on {result['machine']}. Other work"
-        f" used {result['other_load_percent']}% of the cores just before. The comparison took"
-        f" {result['seconds']} s and ran:"
+        f"Measured with {result['build']} of {result['commit']} on {result['date']}, on"
+        f" {result['machine']}. Other work used {result['other_load_percent']}% of the cores just"
+        f" before. The comparison took {result['seconds']} s and ran:"
     )
     return "\n".join([textwrap.fill(sentences, 100), "", "```text", *result["commands"], "```"])
 
