@@ -25,6 +25,7 @@ constexpr std::uint64_t event_pace_stream = 0x65766e00ULL << 32U;
 constexpr std::uint64_t event_choice_stream = 0x65766e01ULL << 32U;
 constexpr std::uint64_t work_stream = 0x65766e02ULL << 32U;
 constexpr std::uint64_t reset_stream = 0x65766e03ULL << 32U;
+constexpr std::uint64_t prefetch_stream = 0x65766e04ULL << 32U;
 constexpr std::uint32_t members_most = 3;
 // A delivery waits for the node's next disk sync. On a slow disk, four slots handle about 60 events
 // per second, which is too few to replay a busy plan in time after a late reset.
@@ -74,6 +75,11 @@ GroupOptions group_options() {
     options.since_ms = 0;
     options.limit = 5s;
     return options;
+}
+
+// A member that prefetches has no timeout, so it must report every delivery.
+bool prefetches(std::uint64_t seed, std::uint32_t host) {
+    return Rng(seed, prefetch_stream + host).chance(1, 3);
 }
 
 // `shared`: the number of subjects that all hosts publish to; 0: each host has two of its own.
@@ -130,7 +136,10 @@ void GroupLoad::survey(Duration /*now*/, Clients& clients) {
 void GroupLoad::join(std::uint32_t host, Clients& clients) {
     GroupOptions options = group_options();
     if (setup_.rate > busy_event_rate) options.slots = busy_consumer_slots;
-    const auto call = clients.call(host, node::request_bytes(node::GroupServeAsk{options}));
+    const bool prefetch = prefetches(setup_.seed, host);
+    if (prefetch) options.limit = {};
+    const auto call =
+        clients.call(host, node::request_bytes(node::GroupServeAsk{options, prefetch}));
     if (call) members_[host] = *call;
 }
 
@@ -217,7 +226,7 @@ void GroupLoad::on_work(std::uint32_t host, const GroupWork& work, Duration now)
     }
     report.output = output_for(work.events.front());
     const std::uint64_t kind = choice.below(20);
-    if (kind == 0 && now < setup_.healed_at) return;
+    if (kind == 0 && now < setup_.healed_at && !prefetches(setup_.seed, host)) return;
     if (kind == 1) {
         report.end = WorkEnd::retry;
         report.after = 50ms;
