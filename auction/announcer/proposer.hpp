@@ -24,7 +24,7 @@ namespace starling::auction {
 
 class Proposer {
 public:
-    // What to do about other records of the same key: give in to `winner`, or else judge again at
+    // If the same key has other records, the proposer yields to `winner`, or else judges again at
     // `until`. The pointer is valid until the next change of the proposer.
     struct Ruling {
         const Record* winner = nullptr;

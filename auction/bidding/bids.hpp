@@ -117,7 +117,7 @@ struct Quote {
     static bool decode(Reader& in, Quote& quote);
 };
 
-// What the winner's node needs to tell whether a bid is stale, and whether a new one still wins.
+// The winner's node uses these to tell whether a bid is stale, and whether a new one still wins.
 struct BidBasis {
     std::uint64_t workload = 0;
     std::int64_t reliability = one_whole;

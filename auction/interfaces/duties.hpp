@@ -1,4 +1,4 @@
-// What a service may do as a voter: look at the suspended tasks that are due, and wake them.
+// The interface through which a voter's services find due suspended tasks, and wake them.
 //
 // Not thread safe.
 #pragma once

@@ -1,4 +1,4 @@
-// What a service may do for a client that offers a task, waits for it, shows it or cancels it.
+// The interface through which services offer, await, show and cancel a client's tasks.
 //
 // A request names its call, and the response is among the news of a later take.
 //

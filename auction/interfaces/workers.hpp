@@ -1,4 +1,4 @@
-// What a service may do for a local worker: its slots, its reports and the steps of its runs.
+// The interface through which services manage a local worker's slots, reports and steps.
 //
 // This class is the node's Participant, of which a service sees no frames and no timers. A function
 // that may concern the other parts passes through Auctions::step. The others are the participant's

@@ -93,7 +93,7 @@ struct Cores {
     Moment now;
 };
 
-// What a service needs a tick after. Bare heartbeats and tables of members wake no service.
+// The inputs after which a service ticks. Bare heartbeats and tables of members wake no service.
 enum class WakeOn : std::uint8_t {
     // Every service gets these: its requests, frames, fetched records and change hooks, the end of
     // any call, calls between services, and a change of the members, links, voters, policy or level

@@ -1,4 +1,4 @@
-// What the end of a turn ticks, and how the audit reports a missed wake-up.
+// Tests which services tick at the end of a turn, and how the audit reports a missed wake-up.
 #include "node/calls/events.hpp"
 #include "node/services/events/event_service.hpp"
 #include "tests/node/tamper.hpp"

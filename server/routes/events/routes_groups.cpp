@@ -201,8 +201,8 @@ const std::vector<Route> group_route_table{
       {"grace_ms", "how long a stopped handler may take to report before its events move",
        Field::duration},
       {"prefetch",
-       "also send up to 64 events beyond `slots`, which the consumer starts in order as its slots "
-       "become free; only while reports come within 50 ms, and without `limit_ms`",
+       "also send up to 64 events beyond `slots`, to be started in order; the node does so only "
+       "while the consumer reports each delivery within 50 ms, and never with `limit_ms`",
        Field::flag}},
      Answer::events},
     {"POST",

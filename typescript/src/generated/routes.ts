@@ -4889,8 +4889,8 @@ export interface Routes {
       /** how long a stopped handler may take to report before its events move */
       grace_ms?: number;
       /**
-       * also send up to 64 events beyond `slots`, which the consumer starts in order as its slots
-       * become free; only while reports come within 50 ms, and without `limit_ms`
+       * also send up to 64 events beyond `slots`, to be started in order; the node does so only
+       * while the consumer reports each delivery within 50 ms, and never with `limit_ms`
        */
       prefetch?: boolean;
     };
