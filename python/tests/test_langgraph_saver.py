@@ -13,6 +13,7 @@ from typing import Annotated, Any, TypedDict
 import pytest
 from conftest import NIGHTLY, PATIENCE
 from langgraph.channels.delta import DeltaChannel
+from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.checkpoint.conformance import checkpointer_test, validate
 from langgraph.graph import START, MessagesState, StateGraph
 
@@ -122,6 +123,30 @@ def test_chat_takes_space_in_proportion_to_its_length(mesh: Any, keep: int | Non
     assert other.get_state(config).values == last
     assert len(last["messages"]) == 2 * turns
     assert len(list(other.get_state_history(config))) == (keep or 3 * turns)
+
+
+async def test_small_checkpoints_stay_within_a_budget_of_requests_and_bytes(
+    dev: PrivateMesh, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    count, size = 100, 2000  # enough for one rewrite of the log
+    sent: list[int] = []
+    async with dev.connect(timeout=PATIENCE) as mesh:
+        call = mesh._node.call
+
+        async def counted(method: str, path: str, fields: Any = None, **options: Any) -> Any:
+            sent.append(len(json.dumps(fields)))
+            return await call(method, path, fields, **options)
+
+        monkeypatch.setattr(mesh._node, "call", counted)
+        saver, config = Saver(mesh, prefix=fresh_prefix()), thread()
+        for step in range(count):
+            checkpoint = empty_checkpoint()
+            checkpoint["channel_values"] = {"text": secrets.token_hex(size // 2)}
+            checkpoint["channel_versions"] = {"text": step}
+            config = await saver.aput(config, checkpoint, {"step": step}, {"text": step})
+    print(f"a checkpoint takes {len(sent) / count} requests and {sum(sent) // count} bytes")
+    assert count <= len(sent) < 1.6 * count
+    assert size * count < sum(sent) < 4.6 * size * count
 
 
 def test_overwritten_values_are_reclaimed_and_deletion_leaves_nothing(mesh: Any) -> None:
