@@ -45,7 +45,7 @@ class Event(Generic[T]):
     time: datetime | None  # by its writer's clock; None if it is not a time that Python can hold
     agent: str = ""  # who published it
     reason: str = ""
-    attempt: int = 1  # above 1: it was handled before, and may have had an effect
+    attempt: int = 1  # above 1: it was delivered before, and may have had an effect
     late: bool = False  # one with a later time was handled before it
     behind: bool = False  # it rests on state that this node does not have yet
     document: Document = field(default_factory=dict, compare=False)

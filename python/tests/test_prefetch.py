@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections import defaultdict
 from contextvars import ContextVar
 from typing import Any
@@ -11,7 +12,7 @@ import pytest
 
 import starling
 from starling.testing import PrivateMesh
-from starling.workers.prefetch import JointAcks, Prefetched
+from starling.workers.prefetch import WAIT_MAX, JointAcks, Prefetched
 
 SUBJECTS = 100
 note: ContextVar[str] = ContextVar("note", default="")
@@ -38,6 +39,18 @@ async def test_deliveries_start_in_order_as_slots_become_free() -> None:
         await asyncio.sleep(0.01)
     waiting.on_handler_ended()
     assert (started, returned) == (["a", "b", "d"], ["c", "e"])
+
+
+async def test_deliveries_that_waited_for_a_blocked_loop_go_back_unstarted() -> None:
+    started: list[str] = []
+    returned: list[str] = []
+    waiting = Prefetched(1, lambda work: started.append(work["id"]), returned.extend)
+    for id in "abc":
+        waiting.take({"id": id})
+    time.sleep(1.5 * WAIT_MAX)
+    waiting.on_handler_ended()
+    waiting.take({"id": "d"})
+    assert (started, returned) == (["a", "d"], ["b", "c"])
 
 
 @pytest.mark.parametrize("fails", [False, True])

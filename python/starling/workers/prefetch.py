@@ -47,6 +47,9 @@ class Prefetched:
             self._timer = self._loop.call_later(WAIT_MAX, self._check_oldest)
 
     def on_handler_ended(self) -> None:
+        # The timer is late if the handler has blocked the event loop.
+        if self._waiting and self._loop.time() >= self._expiry():
+            self._give_back(self.clear())
         if not self._waiting:
             self._free += 1
             return
@@ -66,13 +69,16 @@ class Prefetched:
             self._timer = None
         return ids
 
+    def _expiry(self) -> float:
+        arrived, _ = next(iter(self._waiting.values()))
+        return arrived + WAIT_MAX
+
     def _check_oldest(self) -> None:
         self._timer = None
         if not self._waiting:
             return
-        arrived, _ = next(iter(self._waiting.values()))
-        if self._loop.time() < arrived + WAIT_MAX:
-            self._timer = self._loop.call_at(arrived + WAIT_MAX, self._check_oldest)
+        if self._loop.time() < self._expiry():
+            self._timer = self._loop.call_at(self._expiry(), self._check_oldest)
         else:
             self._give_back(self.clear())
 
