@@ -68,6 +68,37 @@ TEST_CASE("a partition stops delivering while its commit is overdue", "[node][gr
     CHECK(mesh.outputs(1) == mesh.handled);
 }
 
+TEST_CASE("a partition does not deliver again between commits that fail", "[node][groups]") {
+    Mesh mesh(3);
+    Program ann = settled_consumer(mesh);
+    mesh.lost = {Kind::accept};
+    mesh.publish(0, "a", 1);
+    mesh.work_on({&ann}, 1100ms);
+    mesh.publish(0, "a", 2);
+    mesh.work_on({&ann}, 12s);
+    REQUIRE(mesh.outputs(1) == Texts{"a0"});
+    CHECK(mesh.handled == Texts{"a0", "a1"});
+    mesh.lost.clear();
+    mesh.work_on({&ann}, 6s);
+    CHECK(mesh.outputs(1) == Texts{"a0", "a1", "a2"});
+}
+
+TEST_CASE("a node that has lost its quorum starts no events, which others may have handled",
+          "[node][groups]") {
+    Mesh mesh(3);
+    Program ann = settled_consumer(mesh);
+    for (int number = 1; number < 4; ++number) mesh.publish(0, "a", number);
+    const GroupWork slow = mesh.next(ann);
+    mesh.deaf = {0};
+    mesh.run(4s);
+    mesh.finish(ann, slow, slow.events.front().data);
+    mesh.work_on({&ann}, 1s);
+    CHECK(mesh.handled == Texts{"a0"});
+    mesh.deaf.clear();
+    mesh.work_on({&ann}, 10s);
+    CHECK(mesh.outputs(1) == Texts{"a0", "a1", "a2", "a3"});
+}
+
 TEST_CASE("a report is confirmed before its replication only if several voters have it",
           "[node][groups]") {
     const std::size_t nodes = GENERATE(2U, 3U);  // two nodes have one voter

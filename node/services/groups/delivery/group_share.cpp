@@ -22,6 +22,12 @@ bool is_vacant(const SlotRecord& record) {
            !DeadLetters::has_requeued(record);
 }
 
+// I4. Another node may have taken the slot and handled its events. The next write clears
+// `has_failed`, and a slot with reports always makes one. Readers of a mailbox await each commit.
+bool cannot_commit(const GroupPartition& slot, const ConsumerLiveness& liveness) {
+    return !slot.is_mailbox && (liveness.is_cut_off() || (slot.has_failed && !slot.done.empty()));
+}
+
 }  // namespace
 
 void GroupShare::join(CallId call, const GroupServeAsk& ask) {
@@ -348,7 +354,7 @@ void GroupShare::tend_writing(std::uint32_t number, const Turn& turn) {
         owner != nullptr && may_work(slot, *owner) && slot.falls_to.is(owner->member);
     // After a death, deliveries wait for a commit anyway, and this one may end that caution.
     if (stays && turn.now.boot_time < slot.overlaps && slot.record.deaths == 0 &&
-        feed_.may_deliver(slot, turn)) {
+        !cannot_commit(slot, liveness_) && feed_.may_deliver(slot, turn)) {
         deliveries_.give(number, *owner, turn);  // I4
     }
     // With several voters, a commit is on two disks before its replica is.
@@ -386,7 +392,9 @@ std::optional<GroupWrite> GroupShare::tend_owned(std::uint32_t number, GroupCons
     if (!stays) slot.overlaps = {};  // the next write may release the slot
     if (!stays && !slot.hands_over) slot.hands_over = now + handover_awaited;
     const bool lingers = !stays && works && slot.queue.in_hand() > 0 && now >= *slot.hands_over;
-    if ((stays || lingers) && feed_.may_deliver(slot, turn)) deliveries_.give(number, owner, turn);
+    if ((stays || lingers) && !cannot_commit(slot, liveness_) && feed_.may_deliver(slot, turn)) {
+        deliveries_.give(number, owner, turn);
+    }
 
     // The last outputs must be replicated before new ones replace them in the record.
     const bool gave_out = !slot.record.outputs.empty() || !slot.record.sets.values.empty();

@@ -12,7 +12,7 @@
 //   I3  A slot moves only while it has nothing in flight, unless its owner is gone. A long handler
 //       that keeps it from moving does not delay its other subjects.
 //   I4  Handlers do not wait for commits. A slot pauses only while a write is overdue or follows a
-//       failed one, which bounds the duplicates of a node that has lost its quorum.
+//       failed one, or while the node is cut off. That bounds the duplicates of such a node.
 //
 // Not thread safe.
 #pragma once
