@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <cstddef>
 #include <exception>
 #include <iostream>
 #include <span>
@@ -22,10 +23,22 @@
 extern "C" {
 [[gnu::visibility("default")]] const char* malloc_conf =
     "narenas:1,oversize_threshold:0,dirty_decay_ms:1000";
+
+// Its address is null with sanitizers.
+[[gnu::weak]] int mallctl(const char* name, void* old_value, std::size_t* old_size, void* new_value,
+                          std::size_t new_size);
 }
 
 namespace starling::cli {
 namespace {
+
+// jemalloc returns free blocks above this size at once. Its first arena ignores the option and uses
+// 8 MiB, so every buffer of a large value would take its page faults again.
+void reuse_large_buffers() {
+    std::size_t bytes = 128UL << 20U;
+    if (mallctl != nullptr)
+        mallctl("arena.0.oversize_threshold", nullptr, nullptr, &bytes, sizeof bytes);
+}
 
 // Errors before a format is known still come as JSON to who asked for it.
 Format format_asked(const std::vector<std::string>& arguments) {
@@ -87,6 +100,7 @@ std::vector<std::string> take_arguments(std::span<char*> words) {
 
 int main(int count, char** words) {
     std::signal(SIGPIPE, SIG_IGN);
+    starling::cli::reuse_large_buffers();
     try {
         const auto arguments = starling::cli::take_arguments({words + 1, words + count});
         starling::cli::fork_under_init();

@@ -6,14 +6,15 @@ target_sources(starling_journal PRIVATE
   files.cpp
   journal.cpp
   journal_folding.cpp
-  journal_records.cpp
   log_check.cpp
   log_file.cpp
   mending.cpp
   options.cpp
   permissions.cpp
+  reads.cpp
   recent.cpp
   row.cpp
   shrinking.cpp
+  value_files.cpp
   vfs_shim.cpp
 )

@@ -1,7 +1,10 @@
 #include "journal/backup.hpp"
 
+#include "base/limits.hpp"
+
 #include "journal/cursor.hpp"
 #include "journal/journal.hpp"
+#include "journal/reads.hpp"
 #include <fcntl.h>
 #include <sqlite3.h>
 #include <unistd.h>
@@ -117,7 +120,7 @@ Result<void> Backup::connect() {
     int reserved = CheckedVfs::reserved_bytes;  // I3
     if (!failure_) sqlite3_file_control(copy_, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
     run(prepare_sql);
-    run(Journal::schema_sql);
+    run(Journal::schema_sql(Journal::format_without_files).c_str());
     for (const auto& [statement, sql] :
          {std::pair{&put_, "INSERT OR REPLACE INTO records VALUES (?1, ?2, ?3)"},
           std::pair{&erase_, "DELETE FROM records WHERE place = ?1 AND key BETWEEN ?2 AND ?3"},
@@ -140,7 +143,9 @@ bool Backup::is_copied(Table table, ByteView key) const {
 void Backup::follow(ByteView row) {
     while (!row.empty()) {
         const auto [table, kind, key, value] = take_record(row);
-        committed_bytes_ += key.size() + value.size() + bytes_per_record;
+        const bool is_inlined = table == value_references && !keeps_log_;
+        committed_bytes_ +=
+            key.size() + (is_inlined ? limits::blob_piece_bytes : value.size()) + bytes_per_record;
         if (!is_copied(table, key)) continue;
         if (kind == RowRecord::Kind::put) {
             put(table, key, value);
@@ -167,19 +172,18 @@ Result<bool> Backup::step() {
 
 Result<std::size_t> Backup::copy_page(std::size_t bytes) {
     const auto table = static_cast<Table>(table_);
-    const auto entries = source_.range(table, next_, Bytes(longest_key, 0xff), bytes);
+    const auto entries = Reads(source_).stored_range(table, next_, Bytes(longest_key, 0xff), bytes);
     if (!entries) return tl::unexpected<Error>(entries.error());
     std::size_t copied = 0;
     for (const Entry& entry : *entries) {
-        put(table, entry.key, entry.value);
-        copied += entry.key.size() + entry.value.size() + bytes_per_record;
+        copied += entry.key.size() + put(table, entry.key, entry.value) + bytes_per_record;
+        next_ = entry.key;
+        next_.push_back(0);
+        if (copied >= bytes && table == value_references) break;  // each may stand for a piece
     }
     if (entries->empty()) {
         ++table_;
         next_.clear();
-    } else {
-        next_ = entries->back().key;
-        next_.push_back(0);
     }
     return copied;
 }
@@ -187,6 +191,7 @@ Result<std::size_t> Backup::copy_page(std::size_t bytes) {
 Result<bool> Backup::finish() {
     if (mark_) put(Table::meta, mark_->first, mark_->second);
     if (keeps_log_) run(source_.log_position().sql().c_str());
+    if (has_references_) run(Journal::format_sql(Journal::format_with_files).c_str());
     run("COMMIT");
     close();
     if (failure_) return tl::unexpected<Error>(*failure_);
@@ -200,8 +205,17 @@ Result<bool> Backup::finish() {
     return true;
 }
 
-void Backup::put(Table table, ByteView key, ByteView value) {
-    change(is_bulk(table) ? put_bulk_ : put_, table, key, value);
+std::size_t Backup::put(Table table, ByteView key, ByteView value) {
+    if (table != value_references || keeps_log_) {
+        has_references_ = has_references_ || table == value_references;
+        change(is_bulk(table) ? put_bulk_ : put_, table, key, value);
+        return value.size();
+    }
+    const auto piece = source_.values_->read(key, value);  // I5
+    if (!piece && !failure_) failure_ = piece.error();
+    if (!piece || !*piece) return 0;
+    change(put_bulk_, Table::blob_pieces, key, **piece);
+    return (*piece)->size();
 }
 
 void Backup::erase(Table table, ByteView first, ByteView last) {

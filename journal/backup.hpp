@@ -9,9 +9,11 @@
 //   I2  An existing file is never touched, and nothing is at the path before the copy is complete.
 //   I3  The copy has its own checksums: a node opens it as its journal.
 //   I4  The copy has only live records, and no free pages to speak of.
+//   I5  The copy holds the pieces of value files itself, unless it is to replace the journal.
 //
-// Errors: file_exists, file_unwritable, which names path and cause.  After an error, or without the
-// last step, nothing is left of it.  Not thread safe; the journal outlives it.
+// Errors: file_exists, file_unwritable, which names path and cause, and those of reads.  After an
+// error, or without the last step, nothing is left of it.  Not thread safe; the journal
+// outlives it.
 #pragma once
 
 #include "base/bytes.hpp"
@@ -59,7 +61,7 @@ private:
     [[nodiscard]] Result<std::size_t> copy_page(std::size_t bytes);
     [[nodiscard]] Result<bool> finish();
     [[nodiscard]] bool is_copied(Table table, ByteView key) const;
-    void put(Table table, ByteView key, ByteView value);
+    std::size_t put(Table table, ByteView key, ByteView value);  // returns the bytes of the value
     void erase(Table table, ByteView first, ByteView last);
     void change(sqlite3_stmt* statement, Table table, ByteView key, ByteView other);
     void run(const char* sql);
@@ -80,6 +82,7 @@ private:
     std::size_t committed_bytes_ = 0;  // by the journal, since the last step
     std::optional<std::pair<Bytes, Bytes>> mark_;
     bool keeps_log_ = false;
+    bool has_references_ = false;
     std::optional<Error> failure_;
 };
 

@@ -1,13 +1,31 @@
 #include "journal/files.hpp"
 
+#include "journal/backup.hpp"
 #include "journal/options.hpp"
+#include <fcntl.h>
+#include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <cerrno>
 #include <filesystem>
 
 namespace starling::journal {
+namespace {
+
+constexpr std::array side_suffixes{log_suffixes[0], log_suffixes[1], log_suffixes[2],
+                                   values_suffix};
+
+std::error_code sync_path(const std::string& path) {
+    const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    const int code = fd < 0 || ::fsync(fd) != 0 ? errno : 0;
+    if (fd >= 0) ::close(fd);
+    return {code, std::generic_category()};
+}
+
+}  // namespace
 
 std::string link_target(const std::string& path) {
     constexpr int links_max = 40;  // as in Linux, which then reports the loop
@@ -33,7 +51,7 @@ std::string unused_path(const std::string& path, const char* ending) {
     const auto exists = [&](const char* suffix) {
         return ::access((unused + suffix).c_str(), F_OK) == 0;
     };
-    for (int number = 2; exists("") || std::ranges::any_of(log_suffixes, exists); ++number) {
+    for (int number = 2; exists("") || std::ranges::any_of(side_suffixes, exists); ++number) {
         unused = path + ending + '.' + std::to_string(number);
     }
     return unused;
@@ -41,11 +59,38 @@ std::string unused_path(const std::string& path, const char* ending) {
 
 std::error_code move_logs(const std::string& path, const std::string& to) {
     std::error_code error;
-    for (const char* suffix : log_suffixes) {
+    for (const char* suffix : side_suffixes) {
         if (error || !std::filesystem::exists(path + suffix, error)) continue;
         std::filesystem::rename(path + suffix, to + suffix, error);
     }
     return error;
+}
+
+std::error_code copy_values(const std::string& path, const std::string& to) {
+    std::error_code error;
+    if (!std::filesystem::exists(path + values_suffix, error)) return error;
+    const std::string directory = to + values_suffix;
+    make_private_directory(directory);
+    std::filesystem::copy(path + values_suffix, directory, error);
+    for (const std::string& file : files_in(directory)) {
+        if (!error) error = sync_path(file);
+    }
+    sync_directory_of(directory + '/');
+    return error;
+}
+
+std::vector<std::string> files_in(const std::string& directory) {
+    std::vector<std::string> paths;
+    std::error_code error;
+    for (std::filesystem::directory_iterator each(directory, error), end; !error && each != end;
+         each.increment(error)) {
+        paths.push_back(each->path().string());
+    }
+    return paths;
+}
+
+void make_private_directory(const std::string& path) {
+    if (::mkdir(path.c_str(), 0700) == 0) sync_directory_of(path);
 }
 
 Medium medium_of_type(std::uint32_t type) {

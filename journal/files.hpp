@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 #include <system_error>
+#include <vector>
 
 namespace starling::journal {
 
@@ -19,8 +20,19 @@ namespace starling::journal {
 // `path` with this ending, and with a number if a journal or one of its logs has that name.
 [[nodiscard]] std::string unused_path(const std::string& path, const char* ending);
 
-// Renames the logs that exist beside `path` to those of `to`. It stops at the first error.
+// Renames the logs and the large values that exist beside `path` to those of `to`. It stops at the
+// first error.
 [[nodiscard]] std::error_code move_logs(const std::string& path, const std::string& to);
+
+// Copies the large values beside `path`, if it has any, to those of `to`, and syncs them.
+[[nodiscard]] std::error_code copy_values(const std::string& path, const std::string& to);
+
+// The paths in a directory, as far as it can be read.
+[[nodiscard]] std::vector<std::string> files_in(const std::string& directory);
+
+// Creates a directory with mode 0700 if there is none, and makes its name durable. A failure shows
+// when a file is created in it.
+void make_private_directory(const std::string& path);
 
 enum class Medium : std::uint8_t { disk, memory, network };
 

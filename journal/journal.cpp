@@ -7,6 +7,7 @@
 #include "journal/log_check.hpp"
 #include "journal/log_file.hpp"
 #include "journal/permissions.hpp"
+#include "journal/reads.hpp"
 #include <sqlite3.h>
 
 #include <algorithm>
@@ -19,10 +20,9 @@ namespace {
 
 // "STRL": tells our files from other SQLite files.
 constexpr int application_id = 0x5354524C;
-constexpr int format_version = 9;
 // Formats 2 to 5 lack the table `bulk`, and formats up to 7 the deadlines of values. What their
 // records lack has a default. Formats up to 8 have no commit log: see fold_old_rows().
-// Format 1 had no sums.
+// Format 1 had no sums, and formats up to 9 have no value files.
 constexpr int oldest_format = 2;
 constexpr std::uint64_t logs_kept_max = 4;  // a log of so many usual lengths gives its room back
 constexpr std::uint64_t log_bytes_kept_max = 32ULL * 1024 * 1024;
@@ -42,21 +42,24 @@ int keep_page_count(void* count, sqlite3* /*database*/, const char* /*schema*/, 
 
 }  // namespace
 
-const char* const Journal::schema_sql =
-    "BEGIN IMMEDIATE;"
-    "CREATE TABLE IF NOT EXISTS records ("
-    " place INTEGER NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL,"
-    " PRIMARY KEY (place, key)) STRICT, WITHOUT ROWID;"
-    "CREATE TABLE IF NOT EXISTS log ("
-    " salt INTEGER NOT NULL, folded INTEGER NOT NULL, seen INTEGER NOT NULL) STRICT;"
-    "CREATE TABLE IF NOT EXISTS bulk ("
-    " place INTEGER NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL,"
-    " PRIMARY KEY (place, key)) STRICT;"
-    "PRAGMA application_id = 1398035020;"
-    "PRAGMA user_version = 9;"
-    "COMMIT;";
+std::string Journal::schema_sql(int format) {
+    static_assert(application_id == 1398035020);
+    return "BEGIN IMMEDIATE;"
+           "CREATE TABLE IF NOT EXISTS records ("
+           " place INTEGER NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL,"
+           " PRIMARY KEY (place, key)) STRICT, WITHOUT ROWID;"
+           "CREATE TABLE IF NOT EXISTS log ("
+           " salt INTEGER NOT NULL, folded INTEGER NOT NULL, seen INTEGER NOT NULL) STRICT;"
+           "CREATE TABLE IF NOT EXISTS bulk ("
+           " place INTEGER NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL,"
+           " PRIMARY KEY (place, key)) STRICT;"
+           "PRAGMA application_id = 1398035020;" +
+           format_sql(format) + "COMMIT;";
+}
 
-static_assert(application_id == 1398035020 && format_version == 9);
+std::string Journal::format_sql(int format) {
+    return "PRAGMA user_version = " + std::to_string(format) + ';';
+}
 
 void Journal::Closer::operator()(sqlite3* database) const {
     sqlite3_close_v2(database);
@@ -84,7 +87,7 @@ Result<void> Journal::open_file() {
         .and_then([&] { return run(setup_sql); })
         .and_then([&] { return check_version(); })
         .and_then([&] { return empty_log(); })  // before any commit: I5
-        .and_then([&] { return run(schema_sql); })
+        .and_then([&] { return run(schema_sql(format_).c_str()); })
         .and_then([&] { return prepare(); });
 }
 
@@ -146,7 +149,8 @@ Result<void> Journal::check_version() {
             "journal " + options_.path + ": the file is a database of another program",
             "choose another data directory with --dir");
     }
-    if (version < oldest_format || version > format_version) return other_format(version);
+    if (version < oldest_format || version > format_with_files) return other_format(version);
+    format_ = std::max(version, format_without_files);
     if (!vfs_.is_checked()) {
         return starling::failure(ErrorCode::failed, "journal_damaged",
                                  "journal " + options_.path + ": its first page has no checksum",
@@ -156,11 +160,11 @@ Result<void> Journal::check_version() {
 }
 
 tl::unexpected<Error> Journal::other_format(int version) const {
-    const bool newer = version > format_version;
+    const bool newer = version > format_with_files;
     return starling::failure(
         ErrorCode::failed, newer ? "journal_newer" : "journal_older",
         "journal " + options_.path + ": format " + std::to_string(version) +
-            ", but this version supports " + std::to_string(format_version),
+            ", but this version supports " + std::to_string(format_with_files),
         newer ? "start it with the version that wrote it, or a later one"
               : "start it with the version that wrote it, or choose another --dir");
 }
@@ -235,6 +239,22 @@ Result<Journal::Statement> Journal::compile(const char* sql) {
     return Statement(statement);
 }
 
+void Journal::scan(Table table, const Visit& visit) const {
+    if (const auto done = Reads(*this).scan(table, visit); !done) remember(done.error());
+}
+
+std::optional<Bytes> Journal::read(Table table, ByteView key) const {
+    auto value = Reads(*this).read(table, key);
+    if (value) return std::move(*value);
+    remember(value.error());
+    return std::nullopt;
+}
+
+Result<std::vector<Entry>> Journal::range(Table table, ByteView first, ByteView last,
+                                          std::size_t bytes_max) const {
+    return Reads(*this).range(table, first, last, bytes_max);
+}
+
 Result<void> Journal::checkpoint() {
     return checkpoint(SQLITE_CHECKPOINT_PASSIVE);
 }
@@ -285,8 +305,8 @@ tl::unexpected<Error> Journal::broken(const char* doing) const {
     return error_of(options_, doing, cause_in(database_.get()));
 }
 
-void Journal::remember(const char* doing) const {
-    if (!read_failure_) read_failure_ = broken(doing).value();
+void Journal::remember(const Error& error) const {
+    if (!read_failure_) read_failure_ = error;
 }
 
 }  // namespace starling::journal

@@ -1,6 +1,6 @@
 // The records that a node keeps over a restart: {table, key, value} in SQLite, behind a commit log.
 //
-//   Effects of turns ──row_of()──> log().append() ──> durable
+//   Effects of turns ──append()──> value_files.hpp, log() ──> durable
 //                                    └─apply()──> recent.hpp ──do_chores()──> SQLite's log
 //                                                                 └─checkpoint()──> main file
 //   scan() · read() · range() ──> what was applied
@@ -15,9 +15,9 @@
 //   I5  What is read is what was committed last, or an error (checked_vfs.hpp): bits that rotted,
 //       pages of another place, a log that lost more than a crash may take.  Damage at the end of
 //       the commit log looks like a crash (I3 of commit_log.hpp).
-//   I6  The main file of a journal that was closed without an error is complete by itself.
+//   I6  The main file of a journal that was closed without an error needs no log.
 //
-// One thread may append to log() while another one does everything else.
+// One thread may call append() and use_value_files() while another one does everything else.
 #pragma once
 
 #include "base/bytes.hpp"
@@ -33,6 +33,7 @@
 #include "journal/options.hpp"
 #include "journal/recent.hpp"
 #include "journal/row.hpp"
+#include "journal/value_files.hpp"
 
 #include <cstdint>
 #include <deque>
@@ -69,9 +70,13 @@ public:
     [[nodiscard]] Result<void> commit(std::span<const Effects* const> turns);
 
     // The two halves of commit(). REQUIRES: every commit of the log is applied, in order.
+    [[nodiscard]] Result<Commit> append(std::span<const Effects* const> turns);
+    void apply(Commit commit);
+
     [[nodiscard]] CommitLog& log() { return *log_; }
 
-    void apply(Commit commit);
+    // From now on, long blobs get files. The first one turns the journal into format 10.
+    void use_value_files() { values_->enable(); }
 
     // Folds everything into the main file and deletes the commit log, as the destructor does.
     // Afterwards the journal stays locked, and can only be read.
@@ -88,7 +93,8 @@ public:
 
     // Whether recent records wait to go into their tables, or trimmed ones to go away.
     [[nodiscard]] bool has_chores() const {
-        return recent_.has_pass() || recent_.passed() < fold_due_ || !trims_.empty();
+        return recent_.has_pass() || recent_.passed() < fold_due_ || !trims_.empty() ||
+               values_->has_dropped();
     }
 
     // Whether the chores may wait for more records, which makes a pass cheaper for each of them.
@@ -148,6 +154,9 @@ public:
     // Bytes of the main file; the write-ahead log is not counted.
     [[nodiscard]] std::uint64_t file_bytes() const;
 
+    // Bytes of the large values that have files.
+    [[nodiscard]] std::uint64_t value_file_bytes() const { return values_->bytes(); }
+
     // Bytes that an ordinary user may still write on this file system.
     [[nodiscard]] std::uint64_t free_bytes() const { return free_bytes_beside(options_); }
 
@@ -158,8 +167,15 @@ public:
 
 private:
     friend class Backup;
+    friend class Reads;
 
-    static const char* const schema_sql;
+    // A journal keeps the earlier format until it needs the later one, so that release 0.2.0 can
+    // open it until an upgrade is finished.
+    static constexpr int format_without_files = 9;
+    static constexpr int format_with_files = 10;
+
+    [[nodiscard]] static std::string schema_sql(int format);
+    [[nodiscard]] static std::string format_sql(int format);
 
     using Trim = Recent::Trim;
 
@@ -221,19 +237,15 @@ private:
         return {log_->salt(), recent_.passed(), recent_.newest()};
     }
 
-    // False: reading failed.
-    template <class Take>
-    bool merge(Cursor& stored, Table table, ByteView first, std::optional<ByteView> last,
-               const Take& visit) const;
-    [[nodiscard]] std::vector<const Trim*> trimmed(Table table, ByteView first,
-                                                   std::optional<ByteView> last) const;
     [[nodiscard]] tl::unexpected<Error> broken(const char* doing) const;
-    void remember(const char* doing) const;
+    void remember(const Error& error) const;
 
     Options options_;
     CheckedVfs vfs_;
     std::unique_ptr<sqlite3, Closer> database_;
     std::unique_ptr<CommitLog> log_;
+    std::unique_ptr<ValueFiles> values_;
+    int format_ = format_without_files;
     Access records_;
     Access bulk_;
     Transaction chore_;

@@ -25,11 +25,17 @@ int pages_read(sqlite3* database) {
 }  // namespace
 
 Result<void> Journal::commit(std::span<const Effects* const> turns) {
-    return log_->append(row_of(turns)).map([&](Commit commit) { apply(std::move(commit)); });
+    return append(turns).map([&](Commit commit) { apply(std::move(commit)); });
+}
+
+Result<Commit> Journal::append(std::span<const Effects* const> turns) {
+    return values_->row_for(turns).and_then(
+        [&](Bytes row) { return log_->append(std::move(row)); });
 }
 
 void Journal::apply(Commit commit) {
     if (copy_ != nullptr) copy_->follow(commit.row);
+    values_->follow(commit.row);
     if (commit.is_fold_due) fold_due_ = commit.number;
     recent_.add(commit.number, std::move(commit.row), trims_);
 }
@@ -40,6 +46,7 @@ void Journal::begin_pass() {
 
 Result<void> Journal::do_chores() {
     if (recent_.passed() < fold_due_) begin_pass();
+    values_->remove_some();
     return run(chore_.begin)
         .and_then([&] { return fold_some(); })
         .and_then([&] {
@@ -76,6 +83,10 @@ Result<void> Journal::fold_all() {
 }
 
 Result<void> Journal::put(Table table, ByteView key, ByteView value) {
+    if (table == value_references && format_ < format_with_files) {
+        format_ = format_with_files;
+        if (auto raised = run(format_sql(format_).c_str(), "write"); !raised) return raised;
+    }
     Cursor cursor(access(table).put.get(), table);
     cursor.with(2, key).with(3, value).next();
     if (!cursor.done()) return broken("write");
@@ -145,14 +156,16 @@ Result<void> Journal::fold_old_rows() {
 // One transaction folds all that the last process left, and another stores the salt of the new log.
 // Each needs a checkpoint, because corruption can silently take back the end of SQLite's log.
 Result<void> Journal::recover() {
+    values_ = std::make_unique<ValueFiles>(database_.get(), options_);
     auto commits = read_commits(database_.get(), options_);
     if (!commits) return tl::unexpected<Error>(std::move(commits.error()));
     auto done = run("BEGIN IMMEDIATE", "write").and_then([&] { return fold_old_rows(); });
     recent_ = {};
     for (Commit& commit : *commits) apply(std::move(commit));
-    auto log = done.and_then([&] { return fold_and_forget_log(); }).and_then([&] {
-        return CommitLog::open(database_.get(), options_);
-    });
+    auto log = done.and_then([&] { return fold_and_forget_log(); })
+                   .and_then([&] { return values_->references_in(database_.get(), {}); })
+                   .and_then([&](const auto& references) { return values_->recover(references); })
+                   .and_then([&] { return CommitLog::open(database_.get(), options_); });
     if (!log) return tl::unexpected<Error>(std::move(log.error()));
     recent_ = {};
     fold_due_ = 0;
@@ -172,6 +185,7 @@ Result<void> Journal::end_commits() {
     const std::unique_ptr<CommitLog> log = std::move(log_);
     return run("BEGIN IMMEDIATE", "write").and_then([&] { return fold_and_forget_log(); }).map([&] {
         log->remove();
+        while (values_->has_dropped()) values_->remove_some();
     });
 }
 

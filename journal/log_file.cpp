@@ -1,12 +1,17 @@
 #include "journal/log_file.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace starling::journal {
 
 LogFile::LogFile(sqlite3* database, const Options& options, std::size_t index)
+    : LogFile(options,
+              std::string(sqlite3_db_filename(database, "main")) + log_suffixes.at(index)) {}
+
+LogFile::LogFile(const Options& options, std::string path)
     : vfs_(sqlite3_vfs_find(options.vfs.empty() ? nullptr : options.vfs.c_str())),
-      path_(std::string(sqlite3_db_filename(database, "main")) + log_suffixes.at(index)),
+      path_(std::move(path)),
       memory_(static_cast<std::size_t>(vfs_->szOsFile) / sizeof(std::max_align_t) + 1) {}
 
 bool LogFile::is_missing() const {
@@ -16,8 +21,11 @@ bool LogFile::is_missing() const {
     return code == SQLITE_OK && is_there == 0;
 }
 
-int LogFile::open() {
-    constexpr int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_MAIN_JOURNAL;
+int LogFile::open(Mode mode) {
+    int flags = mode == Mode::read ? SQLITE_OPEN_READONLY : SQLITE_OPEN_READWRITE;
+    // A main journal takes its permissions from the main file, so it cannot be opened without that.
+    flags |= mode == Mode::create ? SQLITE_OPEN_CREATE | SQLITE_OPEN_MAIN_JOURNAL
+                                  : SQLITE_OPEN_SUPER_JOURNAL;
     int opened_as = 0;
     int code = vfs_->xOpen(vfs_, path_.c_str(), file(), flags, &opened_as);
     sqlite3_int64 size = 0;
@@ -28,10 +36,15 @@ int LogFile::open() {
 
 int LogFile::read_all(Bytes& to) {
     to.resize(size_);
+    return read(0, to);
+}
+
+int LogFile::read(std::uint64_t offset, std::span<std::uint8_t> to) {
     int code = SQLITE_OK;
     for (std::size_t at = 0; at < to.size() && code == SQLITE_OK; at += piece_bytes) {
         const auto count = static_cast<int>(std::min(piece_bytes, to.size() - at));
-        code = file()->pMethods->xRead(file(), &to[at], count, static_cast<sqlite3_int64>(at));
+        code = file()->pMethods->xRead(file(), &to[at], count,
+                                       static_cast<sqlite3_int64>(offset + at));
     }
     return code;
 }

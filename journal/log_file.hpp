@@ -1,5 +1,5 @@
-// One file of the commit log. It is opened through SQLite's VFS, so that the simulator and the
-// tests inject the same faults here as in the database.
+// One file of the commit log, or of a large value. It is opened through SQLite's VFS, so that the
+// simulator and the tests inject the same faults here as in the database.
 //
 // Functions return SQLite's result codes. Not thread safe.
 #pragma once
@@ -11,6 +11,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -21,8 +22,11 @@ public:
     // SQLite's VFS for Unix transfers less than 128 KiB at a time.
     static constexpr std::size_t piece_bytes = 64 * 1024;
 
+    enum class Mode : std::uint8_t { read, write, create };
+
     // The file with this index, 0 or 1, beside the main file of the database.
     LogFile(sqlite3* database, const Options& options, std::size_t index);
+    LogFile(const Options& options, std::string path);
     LogFile(const LogFile&) = delete;
     LogFile& operator=(const LogFile&) = delete;
 
@@ -31,7 +35,8 @@ public:
     [[nodiscard]] bool is_missing() const;
 
     // A new file gets the permissions of the main file, and its first sync makes its name durable.
-    [[nodiscard]] int open();
+    [[nodiscard]] int open(Mode mode = Mode::create);
+    [[nodiscard]] int read(std::uint64_t offset, std::span<std::uint8_t> to);
     [[nodiscard]] int read_all(Bytes& to);
     [[nodiscard]] int write(std::uint64_t offset, ByteView bytes);
     [[nodiscard]] int truncate(std::uint64_t size);

@@ -7,6 +7,7 @@
 #include "journal/files.hpp"
 #include "journal/log_check.hpp"
 #include "journal/permissions.hpp"
+#include "journal/value_files.hpp"
 #include <sqlite3.h>
 #include <unistd.h>
 
@@ -117,6 +118,19 @@ Result<Checked> sum_pages(sqlite3* database, const std::string& path, Mend mend)
     return checked;
 }
 
+Result<void> check_commits_and_values(sqlite3* database, const Options& options) {
+    const ValueFiles files(database, options);
+    const auto references = read_commits(database, options).and_then([&](const auto& commits) {
+        return files.references_in(database, commits);
+    });
+    if (!references) return tl::unexpected<Error>(references.error());
+    for (const auto& [key, reference] : *references) {
+        if (const auto piece = files.read(key, reference); !piece)
+            return tl::unexpected<Error>(piece.error());
+    }
+    return {};
+}
+
 }  // namespace
 
 Result<Checked> check_file(const std::string& path, Mend mend) {
@@ -141,8 +155,8 @@ Result<Checked> check_file(const std::string& path, Mend mend) {
     }
     const std::string found = answer_to(opened, "PRAGMA integrity_check(1)");  // I1
     if (found != "ok") return beyond_repair(path, found);
-    if (const auto commits = read_commits(opened, {path, {}}); !commits) {
-        return tl::unexpected<Error>(commits.error());
+    if (const auto whole = check_commits_and_values(opened, {path, {}}); !whole) {
+        return tl::unexpected<Error>(whole.error());
     }
     // I2: into the main file, with sums.
     if (sqlite3_wal_checkpoint_v2(opened, nullptr, SQLITE_CHECKPOINT_TRUNCATE, nullptr, nullptr) !=

@@ -6,6 +6,7 @@
 //   I1  Nothing is summed without being asked, or if SQLite's own check fails, or if a page in use
 //       is zeroed or truncated.
 //   I2  What was committed and is still in a log is kept; a log that lost a commit is refused.
+//   I3  A value file that is missing or does not match its checksums is refused.
 //
 // Bits that rotted inside a value pass SQLite's check: nobody finds them after this.
 // Thread safe: a function of the file system.

@@ -36,7 +36,7 @@ std::string hint_for(int code, std::uint64_t free_bytes) {
     if (is_damage(code)) {
         return "if another program such as sqlite3 opened the file, run starling journal check; "
                "otherwise run starling restore, or, if the mesh has other members, move it and its "
-               "-wal and -log files away to start the node as a new voter";
+               "-wal, -log and -values files away to start the node as a new voter";
     }
     return "check the disk and the directory's permissions, then start the node again";
 }

@@ -8,7 +8,9 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
+#include <vector>
 
 struct sqlite3;
 
@@ -23,6 +25,9 @@ inline constexpr std::uint64_t free_bytes_unknown = ~0ULL;
 // These files belong to a journal that is open or was not closed. Copy and move them with it.
 inline constexpr std::array<const char*, 3> log_suffixes = {"-log0", "-log1", "-wal"};
 
+// So does this directory, even if the journal is closed (value_files.hpp).
+inline constexpr const char* values_suffix = "-values";
+
 struct Options {
     std::string path;
     std::string vfs;  // name of a registered SQLite VFS; empty: the system's own
@@ -34,6 +39,8 @@ struct Options {
     // 4 MiB, most records share pages, and all of them take little memory.
     std::size_t log_file_bytes = 4U * 1024 * 1024;
     std::size_t chore_records = 2048;  // in one transaction; reads wait for it
+    // The paths in a directory, for a VFS that is not on the file system and has no directories.
+    std::function<std::vector<std::string>(const std::string& directory)> files_in{};
 };
 
 [[nodiscard]] std::uint64_t free_bytes_beside(const Options& options);

@@ -11,10 +11,14 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
+#include <system_error>
 #include <vector>
 
 namespace starling::cli {
 namespace {
+
+constexpr const char* dev_values_name = "/journal.db-values";
 
 // Returns the directories of the mesh's nodes. Error: journal_locked.
 Result<std::vector<std::string>> dev_node_directories(const std::string& directory,
@@ -40,6 +44,9 @@ std::vector<std::string> dev_data_files(const std::string& directory,
                                         const std::vector<std::string>& nodes) {
     std::vector<std::string> files;
     for (const std::string& node : nodes) {
+        std::error_code ignored;
+        const std::filesystem::directory_iterator values(node + dev_values_name, ignored);
+        for (const auto& value : values) files.push_back(value.path().string());
         for (const char* name :
              {"/journal.db-wal", "/journal.db-shm", "/journal.db-journal", "/journal.db",
               "/journal.db-log0", "/journal.db-log1", "/mesh.json", "/peers.json", ".log"}) {
@@ -79,7 +86,10 @@ Result<void> reset_dev(const std::string& directory) {
         error.changed = Changed::unknown;
         return tl::unexpected(error);
     }
-    for (const std::string& node : *nodes) ::rmdir(node.c_str());  // unless it has other files
+    for (const std::string& node : *nodes) {
+        ::rmdir((node + dev_values_name).c_str());
+        ::rmdir(node.c_str());  // unless it has other files
+    }
     return {};
 }
 

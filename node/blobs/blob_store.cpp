@@ -1,5 +1,6 @@
 #include "node/blobs/blob_store.hpp"
 
+#include "base/blob_place.hpp"
 #include "base/fetch_tags.hpp"
 #include "base/stored.hpp"
 
@@ -47,10 +48,10 @@ BlobStore::BlobStore(const RecordSource& records, Boot boot, BootTime now) : boo
 }
 
 Bytes BlobStore::piece_key(const Place& place, std::uint64_t number) {
-    Bytes key(24);
+    Bytes key(blob_piece_key_bytes);
     store_u64(std::span(key), place.boot.value);
     store_u64(std::span(key).subspan(8), place.serial);
-    store_u64(std::span(key).subspan(16), number);
+    store_u64(std::span(key).subspan(blob_place_bytes), number);
     return key;
 }
 
@@ -126,7 +127,8 @@ void BlobStore::add_piece(const BlobRef& ref, std::uint64_t number, ByteView pie
     Blob& blob = entry(ref);
     if (number == 0) {
         erase_pieces(ref, blob, out);
-        blob.place = {boot_, ++last_serial_, false};  // I2
+        const std::uint64_t mark = ref.bytes >= long_blob_bytes ? long_blob_bit : 0;
+        blob.place = {boot_, ++last_serial_ | mark, false};  // I2
         stored_bytes_ += ref.bytes;
         if (blob.events > 0) event_bytes_ += ref.bytes;
         out.persist(Table::blobs, ref.key(), blob.place);

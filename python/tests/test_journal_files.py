@@ -11,6 +11,7 @@ from mesh import await_true, free_ports
 from recovery_nodes import Node, make_mesh, must, refusal, run
 
 PAGE = 4096
+LARGE = "".join(f"{number:08}" for number in range(100_000))
 
 
 @pytest.fixture
@@ -91,6 +92,55 @@ def test_a_restore_keeps_a_journal_behind_its_link(node):
     assert f"kept as {target}.replaced\n" in run("restore", backup, "--dir", node.directory).stderr
     assert link.is_symlink()
     assert "paid" in exported(node)
+
+
+def store_large(node):
+    with node.connect() as mesh:
+        mesh.set("large", LARGE)
+    assert len(list((node.directory / "journal.db-values").iterdir())) == 1
+
+
+@pytest.mark.parametrize("source", ["backup", "crashed", "replaced"])
+def test_a_value_in_a_file_is_exported_and_restored(node, source):
+    node.must("backup", empty := node.directory.with_name("empty.db"))
+    store_large(node)
+    node.must("backup", file := node.directory.with_name("backup.db"))
+    node.kill()
+    must("journal", "check", "--dir", node.directory)
+    assert list(file.parent.glob("backup.db*")) == [file]
+    if source == "crashed":
+        file = node.directory / "journal.db"
+    if source == "replaced":
+        must("restore", empty, "--dir", node.directory)
+        file = node.directory / "journal.db.replaced"
+    is_exported = LARGE in run("export", "--backup", file).stdout
+    assert is_exported
+    must("restore", file, "--dir", node.directory)
+    is_restored = LARGE in exported(node)
+    assert is_restored
+
+
+def test_a_node_does_not_start_without_its_value_files(node):
+    store_large(node)
+    stop(node)
+    shutil.rmtree(node.directory / "journal.db-values")
+    for command in (("journal", "check"), ("node", "--http", node.address)):
+        said = refusal(*command, "--dir", node.directory)
+        assert "journal_damaged" in said
+        assert "journal.db-values/" in said
+
+
+@pytest.mark.parametrize("keeps_values", [False, True])
+def test_a_deleted_journal_is_saved_with_the_value_files_that_remain(node, keeps_values):
+    node.must("set", "order", "paid")
+    store_large(node)
+    (node.directory / "journal.db").unlink()
+    if not keeps_values:
+        shutil.rmtree(node.directory / "journal.db-values")
+    node.must("backup", backup := node.directory.with_suffix(".db"))
+    saved = run("export", "--backup", backup).stdout
+    found = ("paid" in saved, LARGE in saved)
+    assert found == (True, keeps_values)
 
 
 @pytest.mark.parametrize("is_empty", [False, True])

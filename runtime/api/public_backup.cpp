@@ -23,6 +23,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <system_error>
 #include <tuple>
@@ -58,6 +59,7 @@ void remove_journal_files(const std::string& path) {
     std::filesystem::remove(path, ignored);
     for (const char* suffix : journal::log_suffixes)
         std::filesystem::remove(path + suffix, ignored);
+    std::filesystem::remove_all(path + journal::values_suffix, ignored);
 }
 
 // The node's own checks come too late: its journal would have been replaced by then.
@@ -100,6 +102,7 @@ Result<OpenedJournal> open_copy(const std::string& file, const std::string& stag
         if (error || !io::file_exists(file + suffix)) continue;
         fs::copy_file(file + suffix, staged + suffix, error);
     }
+    if (!error) error = journal::copy_values(file, staged);
     if (!error) fs::permissions(staged, fs::perms::owner_read | fs::perms::owner_write, error);
     if (error) {
         return failure(ErrorCode::failed, "file_unwritable",
@@ -122,8 +125,10 @@ tl::unexpected<Error> backup_failure(const Error& error, const std::string& file
                    "use another copy of it, or an older backup");
 }
 
-// The copy has the node's keys, so its files are deleted as soon as it is open.
-Result<OpenedJournal> open_temporary_copy(const std::string& file) {
+// The copy has the node's keys, so its files are deleted as soon as it is open. Only the files of
+// large values stay while `use` runs.
+Result<void> use_temporary_copy(const std::string& file,
+                                const std::function<Result<void>(const journal::Journal&)>& use) {
     std::error_code error;
     std::string directory =
         std::filesystem::temp_directory_path(error) / ("starling-" + std::string(6, 'X'));
@@ -133,11 +138,21 @@ Result<OpenedJournal> open_temporary_copy(const std::string& file) {
                        "cannot create a temporary directory: " + error.message(),
                        "set TMPDIR to a directory with room for a copy of the backup");
     }
-    auto copy = open_copy(journal::link_target(file), directory + "/copy.db");
-    if (copy) std::ignore = (*copy)->end_commits();  // it has none
-    std::filesystem::remove_all(directory, error);
+    const auto remove_tree = [](const std::string* path) {
+        std::error_code ignored;
+        std::filesystem::remove_all(*path, ignored);
+    };
+    const std::unique_ptr<const std::string, decltype(remove_tree)> removal(&directory,
+                                                                            remove_tree);
+    const std::string staged = directory + "/copy.db";
+    const auto copy = open_copy(journal::link_target(file), staged);
     if (!copy) return backup_failure(copy.error(), file);
-    return copy;
+    std::ignore = (*copy)->end_commits();  // it has none
+    for (const std::string& path : journal::files_in(directory)) {
+        if (!path.ends_with(journal::values_suffix)) remove_tree(&path);
+    }
+    if ((*copy)->value_file_bytes() == 0) remove_tree(&directory);
+    return use(**copy);
 }
 
 // Where the backup's node listened, and where its mesh file expects it.
@@ -243,6 +258,10 @@ Result<void> replace_journal(const std::string& staged, const std::string& path)
         if (error) std::filesystem::rename(path, replaced, error);
     }
     if (!error) error = journal::move_logs(path, replaced);
+    if (!error && io::file_exists(staged + journal::values_suffix)) {
+        std::filesystem::rename(staged + journal::values_suffix, path + journal::values_suffix,
+                                error);
+    }
     if (!error) std::filesystem::rename(staged, path, error);
     journal::sync_directory_of(path);
     if (!error) return {};
@@ -261,16 +280,16 @@ Result<void> export_backup(const std::string& file, const std::string& prefix,
                            const OnKeyRecords& on_page) {
     const auto mark = backup_mark_of(file);
     if (!mark) return tl::unexpected<Error>(mark.error());
-    const auto copy = open_temporary_copy(file);
-    if (!copy) return tl::unexpected<Error>(copy.error());
     const WallTime taken = mark->taken_ms == 0
                                ? io::read_clocks().wall
                                : WallTime(std::chrono::milliseconds(mark->taken_ms));
     try {
-        auto done = check_backup_level(**copy).and_then(
-            [&] { return node::export_stored_keys(**copy, prefix, taken, on_page); });
-        if (const auto& damage = (*copy)->read_failure()) return tl::unexpected<Error>(*damage);
-        return done;
+        return use_temporary_copy(file, [&](const journal::Journal& copy) -> Result<void> {
+            auto done = check_backup_level(copy).and_then(
+                [&] { return node::export_stored_keys(copy, prefix, taken, on_page); });
+            if (const auto& damage = copy.read_failure()) return tl::unexpected<Error>(*damage);
+            return done;
+        });
     } catch (const UndecodableRecord& cause) {
         return failure(ErrorCode::failed, "record_undecodable", cause.what() + (" in " + file),
                        "run the release that wrote the backup");

@@ -25,7 +25,10 @@ tl::unexpected<Error> closed_before_backup() {
 }  // namespace
 
 FoldThread::FoldThread(journal::Journal& journal, Handlers handlers)
-    : journal_(journal), handlers_(std::move(handlers)), file_bytes_(journal.file_bytes()) {
+    : journal_(journal),
+      handlers_(std::move(handlers)),
+      file_bytes_(journal.file_bytes()),
+      value_file_bytes_(journal.value_file_bytes()) {
     journal::remove_partial_copies(journal_);
     thread_ = start_thread("starling-fold", [this] { run(); });
 }
@@ -143,6 +146,7 @@ void FoldThread::run() {
 
 Result<void> FoldThread::carry_out(Work& work) {
     for (journal::Commit& commit : work.commits) journal_.apply(std::move(commit));
+    value_file_bytes_ = journal_.value_file_bytes();
     for (auto& fetch : work.fetches) {
         const auto* order = std::get_if<FetchOrder>(&fetch);
         Result<Fetched> fetched =

@@ -76,7 +76,8 @@ public:
 
     [[nodiscard]] std::vector<Fetched> take_fetched();
 
-    [[nodiscard]] std::uint64_t file_bytes() const { return file_bytes_.load(); }
+    // Of the main file and the value files.
+    [[nodiscard]] std::uint64_t file_bytes() const { return file_bytes_ + value_file_bytes_; }
 
     // The part of the files that new records will use before they grow.
     [[nodiscard]] std::uint64_t unused_bytes() const { return unused_bytes_.load(); }
@@ -112,6 +113,7 @@ private:
     journal::Journal& journal_;
     Handlers handlers_;
     std::atomic<std::uint64_t> file_bytes_{0};
+    std::atomic<std::uint64_t> value_file_bytes_{0};
     std::atomic<std::uint64_t> unused_bytes_{0};
 
     std::mutex mutex_;

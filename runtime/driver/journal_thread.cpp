@@ -64,6 +64,12 @@ void JournalThread::fetch(FetchOrder order) {
     changed_.notify_one();
 }
 
+void JournalThread::use_value_files() {
+    if (std::exchange(uses_value_files_, true)) return;
+    const std::scoped_lock lock(mutex_);
+    waiting_.enables_value_files = true;
+}
+
 std::vector<Fetched> JournalThread::take_fetched() {
     wake_.quiet();
     return folding_.take_fetched();
@@ -108,6 +114,7 @@ std::optional<JournalThread::Work> JournalThread::await_work() {
 
 void JournalThread::run() {
     while (std::optional<Work> work = await_work()) {
+        if (work->enables_value_files) journal_->use_value_files();
         if (!work->turns.empty() && !commit(*work)) break;
         answer(std::move(work->fetches));
     }
@@ -116,7 +123,7 @@ void JournalThread::run() {
 }
 
 bool JournalThread::commit(const Work& work) {
-    auto commit = journal_->log().append(journal::row_of(work.turns));
+    auto commit = journal_->append(work.turns);
     if (!commit) {
         fail(commit.error());
         return false;

@@ -14,7 +14,7 @@
 //       called once, then the file is closed.
 //   I6  Commits wait while folding is far behind, which bounds the commit log and the memory.
 //
-// hand(), fetch(), take_fetched() and close() by one thread; the numbers and copy_to() by any.
+// Any thread may call copy_to() and read the numbers; one thread calls everything else.
 #pragma once
 
 #include "base/effects.hpp"
@@ -56,6 +56,8 @@ public:
     // Something waits for what was handed over.
     void hurry();
     void fetch(FetchOrder order);
+    // The turns handed over so far store a level that allows them (journal/value_files.hpp).
+    void use_value_files();
 
     // Copies the journal while it is written; any thread may ask.  `done` hears once, on the
     // journal's thread.  `mark`, unless empty, is stored in the copy alone: see node::BackupMark.
@@ -93,6 +95,7 @@ private:
         std::uint64_t last = 0;  // number of the last turn
         std::vector<FetchOrder> fetches{};
         bool is_awaited = false;
+        bool enables_value_files = false;
 
         [[nodiscard]] bool empty() const { return turns.empty() && fetches.empty(); }
     };
@@ -114,6 +117,8 @@ private:
     std::atomic<std::uint64_t> durable_{0};
     std::atomic<std::uint64_t> commits_{0};
     std::atomic<std::int64_t> busy_ns_{0};
+
+    bool uses_value_files_ = false;  // of the thread that calls hand()
 
     std::mutex mutex_;
     std::condition_variable changed_;

@@ -37,6 +37,7 @@ bool Watchdog::lacks_journal() const {
 void Watchdog::look_at_memory(std::uint64_t round) {
     constexpr std::uint64_t rounds_per_trim = 3;
     constexpr std::uint64_t rounds_per_limit = 30;  // a container can be resized while it runs
+    age_free_memory();
     if (is_memory_low_ && round % rounds_per_trim == 0) return_free_memory();
     if (round % rounds_per_limit == 0) memory_allowed_ = io::memory_allowed();
     memory_used_ = io::memory_used();

@@ -66,4 +66,8 @@ void return_free_memory() {
     }
 }
 
+void age_free_memory() {
+    if (mallctl != nullptr) mallctl("arena.4096.decay", nullptr, nullptr, nullptr, 0);
+}
+
 }  // namespace starling::io

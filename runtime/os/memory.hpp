@@ -19,4 +19,8 @@ namespace starling::io {
 // Returns the allocator's free pages to the system. It takes time in proportion to the heap.
 void return_free_memory();
 
+// Returns only those that have been free for long enough. jemalloc does that by itself only while
+// the process allocates.
+void age_free_memory();
+
 }  // namespace starling::io

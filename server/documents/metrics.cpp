@@ -57,7 +57,7 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"journal_batches", "Batches submitted to the journal."},
     {"journal_batches_waiting", "Batches that are not durable yet."},
     {"journal_busy_ns", "Time that the journal spent writing."},
-    {"journal_bytes", "Size of the journal file."},
+    {"journal_bytes", "Size of the journal file and its files of large values."},
     {"journal_commits", "Journal commits."},
     {"journal_oldest_batch_ns", "Age of the oldest batch that is not durable yet."},
     {"keys_denied", "Connections denied because their key belongs to no member."},

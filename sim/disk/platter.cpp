@@ -24,6 +24,14 @@ std::uint64_t Platter::size(std::string_view file) const {
     return found == nullptr ? 0 : found->bytes.size();
 }
 
+std::vector<std::string> Platter::files_in(const std::string& directory) const {
+    std::vector<std::string> names;
+    for (const File& file : files_) {
+        if (file.exists && file.name.starts_with(directory + '/')) names.push_back(file.name);
+    }
+    return names;
+}
+
 std::size_t Platter::read(std::string_view file, std::uint64_t offset,
                           std::span<std::uint8_t> to) const {
     const File* found = find(file);

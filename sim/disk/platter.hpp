@@ -48,6 +48,8 @@ public:
     [[nodiscard]] bool contains(std::string_view file) const;
     [[nodiscard]] std::uint64_t size(std::string_view file) const;
 
+    [[nodiscard]] std::vector<std::string> files_in(const std::string& directory) const;
+
     // As many bytes as there are from `offset` on, at most `to.size()`.
     std::size_t read(std::string_view file, std::uint64_t offset, std::span<std::uint8_t> to) const;
 

@@ -191,11 +191,13 @@ Result<void> JournalShelf::open() {
     journal_.reset();
     // A world is too short for what a journal usually waits for.
     constexpr std::size_t chore_records = 16;
+    const auto files_in = [this](const std::string& path) { return platter_.files_in(path); };
     auto opened = journal::Journal::open({journal_path, vfs_.name(), plenty, checkpoint_pages_,
-                                          checkpoint_pages_ * 64, chore_records});
+                                          checkpoint_pages_ * 64, chore_records, files_in});
     platter_.settle();
     if (!opened) return tl::unexpected<Error>(std::move(opened.error()));
     journal_ = std::move(*opened);
+    journal_->use_value_files();  // a simulated earlier release has this journal, too
     return {};
 }
 

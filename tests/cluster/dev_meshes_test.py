@@ -127,6 +127,8 @@ class StopAndResetTest(unittest.TestCase):
             for path in mine:
                 path.write_text("mine")
             (data / "dev-2" / "journal.db").write_bytes(b"damaged" * 1000)
+            (data / "dev-2" / "journal.db-values").mkdir()
+            (data / "dev-2" / "journal.db-values" / ("0" * 32)).write_text("large")
             dev.count = 1
             start_again(dev, "--reset", "--dir", str(data))
             self.assertIn("E303", starling("get", "k", env=dev.environment)[2])

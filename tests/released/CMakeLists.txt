@@ -6,7 +6,7 @@ starling_test(released_layouts PROGRAM released_test
   SOURCES layouts_test.cpp)
 
 if(TARGET starling_program)
-  foreach(topic node mesh policy services stop)
+  foreach(topic node mesh policy services stop values)
     starling_script_test(released_${topic} LABELS cluster TIMEOUT 240
       COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${topic}_test.py)
   endforeach()

@@ -31,6 +31,7 @@ starling_test(sim_parts PROGRAM sim_test SOURCES
   rumour_checks_test.cpp
   service_clients_test.cpp
   shelf_test.cpp
+  shelf_values_test.cpp
   shrink_odds_test.cpp
   shrink_test.cpp
   smaller_plan_test.cpp
