@@ -101,7 +101,8 @@ class Interpreter {
   }
 }
 
-const agent = new Agent(process.argv[2], { log: () => {} }); // handlers fail on purpose
+const log = () => {}; // handlers fail on purpose
+const agent = new Agent(process.argv[2], { log, timeout: "60s" });
 agent.skill("typescript", { slots: 64, suspendAfter: 0, errors: { Declined } }, (data, task) =>
   new Interpreter(task, data.ledger).run(JSON.parse(data.handler)));
 await agent.run();

@@ -13,9 +13,6 @@ export type { Remedy } from "./deploys/build.js";
 export { Decline, Reject, Retry } from "./errors.js";
 export * from "./generated/errors.js";
 export type * as api from "./generated/routes.js";
-export type {
-  Decision, HumanQuestion, Published, Routes, Sent, StreamRoute, Task as TaskInfo, Written,
-} from "./generated/routes.js";
 export { type Chunk, connect, Mesh } from "./mesh.js";
 export type { Abortable, Duration, Returns, Schema } from "./options.js";
 export { type ErrorDetails, StarlingError } from "./starling_error.js";

@@ -1,5 +1,6 @@
 // The checks of what callers pass: durations, options and schemas.
 
+import { isGeneratorFunction } from "node:util/types";
 import { Invalid, ValueMismatch } from "./generated/errors.js";
 
 /** Milliseconds, or a text such as "1500ms", "30s", "1h30m" or "7d". */
@@ -43,7 +44,7 @@ const UNITS: Record<string, number> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5
 const PART = /(\d+(?:\.\d+)?)(ms|s|m|h|d)/g;
 const DURATIONS = /^(timeout|ttl|keep|within|bidWithin|runLimit|retryFor|estimate|backoff.*)$/;
 // A call without one of these reaches more than was meant, as with `seen?.version`.
-const CONDITIONS = ["ifVersion", "if", "subject", "to"];
+const CONDITIONS = ["ifVersion", "subject", "to"];
 
 export function milliseconds(option: string, duration: Duration): number;
 export function milliseconds(option: string, duration?: Duration): number | undefined;
@@ -74,8 +75,10 @@ export function checkOptions(call: string, options: unknown, known: readonly str
   for (const [field, value] of Object.entries(options)) {
     const refusal = (problem: string, hint?: string) =>
       new Invalid(`the option ${field} of ${call}() ${problem}`, { hint, field });
-    if (value === undefined) {
-      if (CONDITIONS.includes(field)) throw refusal("is undefined; give it a value, or omit it");
+    if (CONDITIONS.includes(field) && (value ?? null) === null) {
+      throw refusal(`is ${value}; give it a value, or omit it`);
+    } else if (value === undefined) {
+      continue;
     } else if (!known.includes(field)) {
       throw refusal("is not supported", `use ${[...known, "mesh.call()"].join(", ")}`);
     } else if ((field === "returns" || field === "input") && !("~standard" in Object(value))) {
@@ -105,6 +108,7 @@ export function checkFunction(call: string, value: unknown): void {
   if (typeof value !== "function") {
     throw new TypeError(`${call} needs a function, but got a value of the type ${typeof value}`);
   }
+  if (isGeneratorFunction(value)) throw new TypeError(`${call} would never run a generator`);
 }
 
 /** The schema's output for a value. `what` names the value in the error. */

@@ -3,14 +3,15 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Attempt } from "./steps/attempt.js";
 import type { Call } from "./steps/call.js";
+import type { Promises } from "./steps/promises.js";
 
 /** One try of a step's function. */
 export interface StepScope {
   call: Call;
   /** The idempotency key of the step. */
   key: string;
-  /** The headers from which the node derives missing ids. They end when the function returns. */
-  headers?: () => string;
+  /** The headers from which the node derives missing ids, or "" once the step has ended. */
+  headers: () => string;
   /** Is awaited before each request. */
   prepare?: () => Promise<void>;
   /** How often the function has used each automatic name, and each id of an update. */
@@ -32,11 +33,13 @@ export interface Scope {
   /** How often the code has offered each id. */
   offers: Map<string, number>;
   attempt?: Attempt;
+  /** Only in the handler's own code, whose promises and timers are watched. */
+  promises?: Promises;
   step?: StepScope;
   guards?: readonly Guard[];
 }
 
-export const scopes = new AsyncLocalStorage<Scope>();
+export const scopes = new AsyncLocalStorage<Scope | undefined>();
 
 /** The scope of a handler. Any producer may have set the traceparent of an event. */
 export function scopeOf(source: string, traceparent: unknown): Scope {
@@ -57,4 +60,19 @@ export function countIn(counts: Map<string, number>, name: string): number {
   const count = (counts.get(name) ?? 0) + 1;
   counts.set(name, count);
   return count;
+}
+
+/** The newest frames of the stack, from the caller of `entry` on. */
+export function framesBelow(entry: (...parameters: never[]) => unknown, count: number) {
+  const holder: { stack?: NodeJS.CallSite[] } = {};
+  const [format, limit] = [Reflect.get(Error, "prepareStackTrace"), Error.stackTraceLimit];
+  Error.prepareStackTrace = (_error, sites) => sites;
+  Error.stackTraceLimit = count;
+  try {
+    Error.captureStackTrace(holder, entry);
+    return Array.isArray(holder.stack) ? holder.stack : [];
+  } finally {
+    Error.prepareStackTrace = format;
+    Error.stackTraceLimit = limit;
+  }
 }

@@ -131,7 +131,7 @@ export class Task {
     }
     checkName(name, 240); // the names of its pauses are longer
     const backoff = milliseconds("backoff", options.backoff ?? 1000);
-    return retried(this.#log, name, { attempts, backoff, signal }, once);
+    return retried(this.#log, name, attempts, backoff, once, signal);
   }
 
   /** The idempotency key of a step. Only a deliberate restart of the step changes it. */
@@ -273,16 +273,15 @@ export class Task {
   }
 
   /** `request` checks the call's arguments, and its errors reject the promise. */
-  #wait<T, R>(
+  async #wait<T, R>(
     options: Returns<R> & Abortable, read: (result: Result, how: Returns<R>) => T | Promise<T>,
     request: () => api.NewWait,
   ): Promise<T> {
-    const wait = async () => this.#log.wait(request(), {
+    return this.#log.wait(request(), {
       read: (result) => read(result, options),
       unchecked: options.returns && ((result) => read(result, {})),
       signal: options.signal,
     });
-    return this.#log.attempt.loose.watch(wait());
   }
 
   #signature(): { agent: string; trace?: string } {

@@ -6,9 +6,6 @@ import { uptime } from "node:os";
 export const LAST_PAUSE = 250;
 const TIMER_MAX = 2 ** 31 - 1; // Node.js fires a longer timer at once
 
-/** True while this package makes a timer, which does not keep a task on its worker. */
-export let isOwnTimer = false;
-
 /** Unlike the pause of Node.js, it throws the signal's own reason. */
 export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
   const ends: (() => void)[] = [];
@@ -31,9 +28,7 @@ export function after(ms: number, action: () => void, keepsAlive = true): () => 
   const fire = () => setImmediate(() => timer && action());
   const arm = (left: number): void => {
     const next = left > TIMER_MAX ? () => arm(left - TIMER_MAX) : fire;
-    isOwnTimer = true;
     timer = setTimeout(next, Math.max(1, Math.min(left, TIMER_MAX)));
-    isOwnTimer = false;
     if (!keepsAlive) timer.unref();
   };
   arm(ms);

@@ -5,6 +5,7 @@
 //   I2  The keys of an object are written in the node's order, so equal values have equal texts.
 
 import { createHash, randomUUID } from "node:crypto";
+import { isDate, isUint8Array } from "node:util/types";
 import { NumberInexact, TextNotUtf8, ValueTooDeep } from "./generated/errors.js";
 import type { Fields } from "./options.js";
 
@@ -12,7 +13,7 @@ const FORMS = new Set(["$base64", "$base64-text", "$double", "$map"]);
 const DEPTH_MAX = 64; // above the node's limit; it only ends a cycle
 const SURROGATE = /[\ud800-\udfff]/;
 const NEEDS_CARE = /\d{16}|"\$/;
-const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g; // a pattern for a whole string would overflow the stack
 const BIG = randomUUID(); // a key that no stored value has
 
 type Json =
@@ -65,10 +66,11 @@ function encodeNumber(number: number): string {
 
 function encodeObject(value: object, depth: number): string {
   if (depth > DEPTH_MAX) throw new ValueTooDeep("a value is too deep, or contains itself");
-  if (value instanceof Uint8Array) return `{"$base64":"${Buffer.from(value).toString("base64")}"}`;
+  if (isUint8Array(value)) return `{"$base64":"${Buffer.from(value).toString("base64")}"}`;
   if (Array.isArray(value) || (ArrayBuffer.isView(value) && Symbol.iterator in value)) {
     return `[${Array.from(value as unknown[], (item) => encode(item, depth)).join(",")}]`;
   }
+  if (isDate(value) && isNaN(+value)) throw new TypeError("an invalid date cannot be stored");
   const members = value as Fields;
   if (typeof members.toJSON === "function") {
     return encode((value as { toJSON(): unknown }).toJSON(), depth);
@@ -93,8 +95,10 @@ function byBytes(one: string, other: string): number {
 
 export function decode(text: string): unknown {
   if (!NEEDS_CARE.test(text)) return JSON.parse(text);
+  let isInText = false;
   const exact = text.replace(TOKEN, (token) => {
-    const isBig = /^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token));
+    if (token === '"') isInText = !isInText;
+    const isBig = !isInText && /^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token));
     return isBig ? `{"${BIG}":"${token}"}` : token;
   });
   return JSON.parse(exact, revive);
@@ -124,9 +128,10 @@ export function asStored(value: unknown): unknown {
   return decode(encode(value));
 }
 
+/** It also accepts the objects of another realm, as under Jest. */
 export function isPlain(value: unknown): value is Fields {
   if (typeof value !== "object" || value === null) return false;
-  return (Object.getPrototypeOf(value) ?? Object.prototype) === Object.prototype;
+  return Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype) === null;
 }
 
 export function digestOf(text: string, length = 16): string {

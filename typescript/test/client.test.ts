@@ -24,7 +24,8 @@ test("a key with any name is set, patched, listed and deleted", async () => {
   const { version } = await mesh.set(key, { left: 2 }, { reason: "stock", ifVersion: "" });
   await assert.rejects(mesh.set(key, 1, { ifVersion: "" }), Conflict);
   assert.equal((await mesh.entry(key))?.version, version);
-  await mesh.patch(key, { sold: 1 }, { if: ".left > 0" });
+  const body = { value: { sold: 1 }, agent: "ann" };
+  await mesh.call("PATCH /v1/state/{key}", { path: { key }, body });
   const listed = [];
   for await (const entry of mesh.list("odd/")) listed.push([entry.key, entry.value, entry.agent]);
   assert.deepEqual(listed, [[key, { left: 2, sold: 1 }, "ann"]]);

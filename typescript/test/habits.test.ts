@@ -1,14 +1,14 @@
 // Common JavaScript that must not lose work, repeat it or hang.
 
 import assert from "node:assert/strict";
-import { AsyncResource } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { runInNewContext } from "node:vm";
 import { z } from "zod";
-import { connect, type Mesh, type Task, type Transaction } from "../src/index.js";
-import { agentAt, gate, spawnShop, suspended } from "./harness.js";
+import { connect, type Mesh, type Transaction } from "../src/index.js";
+import { agentAt, spawnShop, suspended } from "./harness.js";
 import { eventually, type Nodes, startNodes } from "./nodes.js";
 
 const QUICK = { backoffMin: 1, backoffMax: 1, suspendAfter: 0 };
@@ -42,28 +42,14 @@ test("what a validator computes is equal in all runs, and a constant is not stor
   assert.doesNotMatch(JSON.stringify(await mesh.task("defaults")), /a secret/);
 });
 
-test("a task stays on its worker for a timer, and for work before it awaits a wait", async (t) => {
-  const [agent, worked] = [agentAt(t, nodes.address()), gate()];
-  const handlers: Record<string, (task: Task) => Promise<unknown>> = {
-    signal: (task) => task.waitEvent("wait", "none", { signal: AbortSignal.timeout(500) })
-      .catch((error) => error.name === "TimeoutError"),
-    timer: (task) => Promise.race([task.waitEvent("wait", "none"), sleep(500, true)]),
-    work: async (task) => {
-      const reply = task.waitEvent("wait", "reply");
-      await worked.opened;
-      await task.step("ask", () => agent.mesh.publish("reply", true));
-      return (await reply)?.data;
-    },
-  };
-  let runs = 0;
-  agent.skill("busy", QUICK, (name: string, task) => (runs++, handlers[name]?.(task)));
+test("a task stays on its worker for a timer", async (t) => {
+  const agent = agentAt(t, nodes.address());
+  agent.skill("timer", QUICK, (hasSignal: boolean, task) => hasSignal
+    ? task.waitEvent("wait", "none", { signal: AbortSignal.timeout(500) }).catch((x) => x.name)
+    : Promise.race([task.waitEvent("wait", "none"), sleep(500, "slept")]));
   await agent.start();
-  const results = Object.keys(handlers).map((name) => mesh.offer("busy", name, { id: name }));
-  await Promise.all(results.slice(0, 2));
-  await eventually(async () => (await mesh.task("work")).waits.length);
-  assert.equal(runs, 3);
-  worked.open();
-  assert.deepEqual(await Promise.all(results), [true, true, true]);
+  const results = await Promise.all([mesh.offer("timer", true), mesh.offer("timer", false)]);
+  assert.deepEqual(results, ["TimeoutError", "slept"]);
 });
 
 test("a rejection that is handled late or never does not end the worker", async (t) => {
@@ -144,22 +130,51 @@ test("forgotten calls and a loser that would take the next event are named", asy
   assert.match(agent.lines.join(), /returned before \["first"\]/);
 });
 
-test("a step cannot use an id twice, and a queue needs the step's scope", async (t) => {
-  const [agent, queue] = [agentAt(t, nodes.address()), [] as (() => void)[]];
-  const timer = setInterval(() => queue.shift()?.(), 5);
-  t.after(() => clearInterval(timer));
+test("a step cannot use an id twice", async (t) => {
+  const agent = agentAt(t, nodes.address());
   agent.skill("ids", QUICK, (_, task) => task.step("ids", async ({ key }) => {
     const raise = () => agent.mesh.update<number>("raised", (n = 0) => n + 1, { id: key });
     await raise();
     await assert.rejects(raise(), /needs an id of its own/);
-    await new Promise((done) => queue.push(AsyncResource.bind(() => done(mesh.add("bound")))));
     if (task.attempt === 1) throw new Error("again");
-    await new Promise((done) => queue.push(() => done(agent.mesh.add("unbound"))));
   }));
   await agent.start();
   await mesh.offer("ids");
-  assert.deepEqual([await mesh.get("raised"), await mesh.get("bound")], [1, 1]);
-  assert.match(agent.lines.join(), /outside every handler while a step ran/);
+  assert.equal(await mesh.get("raised"), 1);
+});
+
+test("a generator, whose body would never run, and a class that is none are refused", async (t) => {
+  const agent = agentAt(t, nodes.address());
+  assert.throws(() => agent.on("any", { group: "any" }, async function* () {}), /generator/);
+  await assert.rejects(mesh.transact(["strict/a"], function* () {}), /generator/);
+  assert.throws(() => agent.skill("any", { errors: { A: "A" as never } }, String), /errors/);
+});
+
+test("a handler of events that ignores its signal does not keep its slot", async (t) => {
+  const agent = agentAt(t, nodes.address(), "worker", { grace: 1 });
+  let calls = 0;
+  const options = { group: "stuck", slots: 1, runLimit: 50, attempts: 0, backoff: 1 };
+  agent.on("stuck", options, () => calls++ || new Promise(String));
+  await agent.start();
+  await mesh.publish("stuck");
+  await eventually(() => calls > 1 && agent.lines.join().includes("ignores its signal"));
+});
+
+test("values from another realm, as under Jest, and long texts keep their contents", async () => {
+  const text = `1234567890123456${"\n".repeat(7_000_000)}`;
+  await mesh.set("realm", { bytes: runInNewContext("new Uint8Array([7])"), text });
+  const validate = () => ({ value: runInNewContext("({ n: 1 })") });
+  const returns = { "~standard": { version: 1, vendor: "test", validate } } as const;
+  await mesh.update("realm", (value) => value, { returns });
+  assert.deepEqual(await mesh.get("realm"), { bytes: new Uint8Array([7]), n: 1, text });
+});
+
+test("a call that close() ends does not blame the node", async () => {
+  const client = await connect("bob", { node: nodes.address(), timeout: "30s" });
+  const ended = assert.rejects(client.result((await mesh.submit("unserved")).id), /was closed/);
+  await client.get("absent");
+  await client.close();
+  await ended;
 });
 
 test("a try that ignores its signal cannot write, and the next one waits for it", async (t) => {
@@ -179,6 +194,10 @@ test("an undefined condition, an empty id and an invalid date are refused", asyn
   const seen = await mesh.entry("absent");
   await assert.rejects(mesh.set("absent", 1, { ifVersion: seen?.version }), { field: "ifVersion" });
   assert.throws(() => mesh.events("any", { subject: undefined }), { field: "subject" });
+  await assert.rejects(mesh.set("absent", 1, { ifVersion: null as never }), { field: "ifVersion" });
+  await assert.rejects(mesh.events("any", { subject: "" }).next(), { field: "subject" });
+  await assert.rejects(mesh.get("absent", { signal: new AbortController() as never }), /signal/);
+  await assert.rejects(mesh.set("absent", [new Date("x")]), /invalid date/);
   await assert.rejects(mesh.submit("any", 1, { id: "" }), { field: "id" });
   await assert.rejects(mesh.submit("any", 1, { at: new Date("x") }), { field: "at" });
 });

@@ -1,6 +1,7 @@
 // Real nodes for tests. STARLING_PROGRAM names the program; the default is the release build.
 
 import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
@@ -91,10 +92,13 @@ export async function eventually<T>(look: () => T | Promise<T>): Promise<NonNull
   throw new Error(`this did not come true: ${look}`);
 }
 
+/** On a loopback address of their own, no other test takes the port of a node that is down. */
 async function freeAddresses(count: number): Promise<string[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
+  const own = [127, randomInt(1, 255), randomInt(255), randomInt(1, 255)].join(".");
+  const host = process.platform === "linux" ? own : "127.0.0.1";
+  const servers = Array.from({ length: count }, () => createServer().listen(0, host));
   await Promise.all(servers.map((server) => once(server, "listening")));
   const ports = servers.map((server) => (server.address() as AddressInfo).port);
   await Promise.all(servers.map((server) => once(server.close(), "close")));
-  return ports.map((port) => `127.0.0.1:${port}`);
+  return ports.map((port) => `${host}:${port}`);
 }

@@ -31,7 +31,8 @@ test("a token has its scopes, and is not sent to a node with another key", async
   await assert.rejects(mesh.set("stock/tea", 3), ScopeMissing);
   await mesh.close();
   for (const query of [`?pin=${"A".repeat(43)}`, ""]) {
-    await assert.rejects(connect("shop", { url: url.replace(/\?.*/, query) }), ServerUntrusted);
+    const options = { url: url.replace(/\?.*/, query), timeout: "30s" };
+    await assert.rejects(connect("shop", options), ServerUntrusted);
   }
   await assert.rejects(connect("shop", { url: "starling://secret@host" }), (error: Error) =>
     /invalid connection string/.test(error.message) && !error.message.includes("secret"));

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Agent } from "../src/index.js";
 
 const version = process.argv[2];
-const agent = new Agent("shop", { grace: version === "brief" ? 100 : undefined });
+const agent = new Agent("shop", { timeout: "30s", grace: version === "brief" ? 100 : undefined });
 const { mesh } = agent;
 
 agent.skill("ship", async (_, task) => {

@@ -1,51 +1,42 @@
 // Votes among agents, and questions to people.
 
 import { ConnectionLost, isPassing, NoQuorum } from "../errors.js";
-import type { Decision, HumanQuestion } from "../generated/routes.js";
+import type { Decision, HumanQuestion, Routes } from "../generated/routes.js";
 import {
   type Abortable, type Duration, type Fields, fieldsOf, type Returns, validated,
 } from "../options.js";
 import { LAST_PAUSE, pause } from "../timing.js";
 import type { Session } from "./session.js";
 
-export interface VoteOptions extends Abortable {
+type NewVote = Routes["POST /v1/votes"]["body"];
+type NewQuestion = Routes["POST /v1/questions"]["body"];
+
+export interface VoteOptions extends Abortable, Pick<NewVote, "rule" | "rounds" | "data"> {
   /** The names of the agents to ask. */
   electors: readonly string[];
-  /** "majority" (the default), "unanimous", or the least share of the vote, such as "2/3". */
-  rule?: string;
   /** With "confidence", each vote counts as much as its confidence. */
   weight?: "equal" | "confidence";
-  /** Up to 5. A later round shows the electors the votes of the round before. */
-  rounds?: number;
   /** How long the electors have in each round. The default is 5 minutes. */
   within?: Duration;
   /** Asks a person if no option wins. */
   human?: boolean | { default?: string; within?: Duration; to?: string };
-  /** Any value, for the electors. */
-  data?: unknown;
 }
 
-export interface QuestionOptions<T> extends Returns<T>, Abortable {
+export interface QuestionOptions<T>
+  extends Returns<T>, Abortable, Pick<NewQuestion, "to" | "details"> {
   /** The answer that applies if the question expires. */
   default?: T;
   /** How long people have to answer. The default is a day. */
   within?: Duration;
-  /** The only person who may answer. */
-  to?: string;
-  /** Any value, as evidence. */
-  details?: unknown;
 }
 
 /** How a question has ended. */
-export interface HumanAnswer<T = unknown> {
-  /** The id of the question. */
-  id: string;
+export interface HumanAnswer<T = unknown> extends Pick<HumanQuestion, "id" | "reason"> {
   state: "answered" | "expired" | "withdrawn";
   /** The person's answer, or the default if the question has expired. */
   answer: T | undefined;
   /** Who has answered, or "". */
   by: string;
-  reason: string;
 }
 
 /** `own` names the options that only this call has. */

@@ -1,5 +1,6 @@
 // Reading events.
 
+import { Invalid } from "../errors.js";
 import type * as api from "../generated/routes.js";
 import { type Abortable, type Returns, validated } from "../options.js";
 import { encode, queryOf } from "../values.js";
@@ -57,6 +58,7 @@ export async function* readEvents<T>(
   session: Session, type: string, options: EventsOptions<T>,
 ): AsyncGenerator<Event<T>> {
   const { transport } = session;
+  if (options.subject === "") throw new Invalid("the subject is empty", { field: "subject" });
   const query = { type, subject: options.subject, from: fromOf(options.from), after: "" };
   const target = () => "/v1/events/stream" + queryOf({ ...query, after: query.after || undefined });
   const seen = new Set<string>();

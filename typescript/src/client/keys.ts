@@ -38,14 +38,7 @@ export interface SetOptions extends WriteOptions {
 export type UpdateOptions<T> = WriteOptions & Returns<T> & Pick<SetOptions, "ttl">;
 
 /** The keys of `mesh.transact()` at one moment. Its changes are committed together. */
-export interface Transaction {
-  /** A copy of the value of one of the keys, with the changes so far. */
-  get<T = unknown>(key: string): T | undefined;
-  set(key: string, value: unknown, options?: { ttl?: Duration }): void;
-  delete(key: string): void;
-  /** Publishes an event if the transaction commits. */
-  publish(type: string, data?: unknown, options?: { subject?: string }): void;
-}
+export type Transaction = Pick<Draft, "get" | "set" | "delete" | "publish">;
 
 /** It returns undefined if another client has written first. */
 type Commit = (method: string, path: string, fields: Fields) => Promise<api.Written | undefined>;
@@ -128,17 +121,6 @@ export class Keys {
   async set(key: string, value: unknown, options: SetOptions = {}): Promise<api.Written> {
     const fields = { ...fieldsOf("mesh.set", options, SET_OPTIONS), value: value ?? null };
     return this.session.write("PUT", pathOf("state", key), fields, options);
-  }
-
-  /**
-   * Sets some fields of a value, where null removes one. With `if`, such as ".left > 0", the value
-   * must meet that condition.
-   */
-  async patch(
-    key: string, value: object, options: SetOptions & { if?: string } = {},
-  ): Promise<api.Written> {
-    const fields = { ...fieldsOf("mesh.patch", options, [...SET_OPTIONS, "if"]), value };
-    return this.session.write("PATCH", pathOf("state", key), fields, options);
   }
 
   /** Deletes a key. It throws `KeyMissing` if the key has no value. */
@@ -285,7 +267,7 @@ function withUnknown(typed: unknown, stored: unknown): unknown {
   return { ...stored, ...Object.fromEntries(members) };
 }
 
-class Draft implements Transaction {
+class Draft {
   readonly #steps = new Map<string, { if_version: string; action: string; value?: unknown }>();
   readonly #events: object[] = [];
   #copies: [key: string, copy: unknown][] = []; // from get(), since the key's last change
@@ -298,13 +280,14 @@ class Draft implements Transaction {
     }
   }
 
-  get<T>(key: string): T | undefined {
+  /** A copy of the value of one of the keys, with the changes so far. */
+  get<T = unknown>(key: string): T | undefined {
     const copy = structuredClone(this.#stepOf(key).value);
     this.#copies.push([key, copy]);
     return copy as T | undefined;
   }
 
-  set(key: string, value: unknown, options: object = {}): void {
+  set(key: string, value: unknown, options: { ttl?: Duration } = {}): void {
     const { ttl_ms } = fieldsOf("transaction.set", options, ["ttl"], []);
     this.#change(key, { action: "set", value: asStored(value), ttl_ms });
   }
@@ -314,7 +297,8 @@ class Draft implements Transaction {
     this.#change(key, { action, value: undefined, ttl_ms: undefined });
   }
 
-  publish(type: string, data?: unknown, options: object = {}): void {
+  /** Publishes an event if the transaction commits. */
+  publish(type: string, data?: unknown, options: { subject?: string } = {}): void {
     const fields = fieldsOf("transaction.publish", options, ["subject"], []);
     this.#checkOpen();
     this.#events.push({ ...fields, action: "publish", type, data: asStored(data) });

@@ -3,7 +3,7 @@
 import {
   ConnectionLost, DeadLettered, isPassing, NoQuorum, TaskCancelled, TimedOut, TooManyConnections,
 } from "../errors.js";
-import type { Task as TaskInfo } from "../generated/routes.js";
+import type { Routes, Task as TaskInfo } from "../generated/routes.js";
 import { type Abortable, type Duration, fieldsOf, type Returns, validated } from "../options.js";
 import { countIn, scopes } from "../scope.js";
 import { after, pause } from "../timing.js";
@@ -15,6 +15,7 @@ const REASON_WITHIN = 1000; // for the node to say why a task has not ended
 const HINT_AFTER = 3000;
 
 declare const types: unique symbol;
+type NewTask = Routes["POST /v1/tasks"]["body"];
 
 /** A skill with the types of its payload and result, as `agent.skill()` returns it. */
 export interface Skill<Payload = unknown, Result = unknown> {
@@ -24,9 +25,7 @@ export interface Skill<Payload = unknown, Result = unknown> {
 }
 
 /** A skill sets these for the tasks whose offer and policy do not. */
-export interface RetryOptions {
-  /** The task is dead-lettered after this many failures. */
-  attempts?: number;
+export interface RetryOptions extends Pick<NewTask, "attempts"> {
   /** The task is retried until this long after its first failure. */
   retryFor?: Duration;
   /** The delay after the first failure. */
@@ -38,15 +37,12 @@ export interface RetryOptions {
 export const RETRY_OPTIONS = ["attempts", "retryFor", "backoffMin", "backoffMax"];
 
 /** The terms of a task or a subtask. */
-export interface OfferOptions extends RetryOptions {
+export interface OfferOptions
+  extends RetryOptions, Pick<NewTask, "priority" | "require" | "check"> {
   /** The task is dead-lettered if it is unfinished after this time. */
   within?: Duration;
   /** The timeout of each attempt. */
   runLimit?: Duration;
-  /** From 0 to 9, where 9 is the highest. */
-  priority?: number;
-  /** A condition on a worker's labels and bid, such as `.gpu >= 16`. */
-  require?: string;
   /** How the bids are ranked: by a name, or by weights such as `{ cost: 1 }`. */
   prefer?: "cheapest" | "fastest" | "confident" | "reliable" | Record<string, number>;
   /** How long bid functions have to answer. The default is one second. */
@@ -61,8 +57,6 @@ export interface OfferOptions extends RetryOptions {
   after?: readonly string[];
   /** The task runs if all of `after` are "done" (the default), if one has "failed", or always. */
   when?: "done" | "failed" | "ended";
-  /** The skill of another agent that must accept the result. */
-  check?: string;
 }
 
 const OFFER_OPTIONS = [

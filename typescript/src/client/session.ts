@@ -1,7 +1,7 @@
 // An agent at its node. It gives each request its cause, and the context of the enclosing step.
 
 import { Invalid } from "../errors.js";
-import type { Written } from "../generated/routes.js";
+import type { Routes, Written } from "../generated/routes.js";
 import { type Abortable, type Duration, type Fields, milliseconds } from "../options.js";
 import { causeHeader, scopes, traceOf } from "../scope.js";
 import type { Call } from "../steps/call.js";
@@ -24,13 +24,10 @@ export interface ConnectOptions {
 
 export const CONNECT_OPTIONS = ["node", "url", "timeout", "log"];
 
-export interface WriteOptions extends Abortable {
+export interface WriteOptions
+  extends Abortable, Pick<Routes["PUT /v1/state/{key}"]["body"], "reason" | "copies"> {
   /** An idempotency key: repeating the call has no effect. In a step, the node derives one. */
   id?: string;
-  /** Why the write is made, for people. */
-  reason?: string;
-  /** Returns only when this many nodes have the write on disk. */
-  copies?: number;
   /** How long to wait for the replicas. */
   timeout?: Duration;
 }
@@ -66,7 +63,7 @@ export class Session {
   }
 
   get isInStep(): boolean {
-    return scopes.getStore()?.step?.headers !== undefined;
+    return Boolean(scopes.getStore()?.step?.headers());
   }
 
   /** An id with which a request can be resent. In a step, the node replaces it with its own. */
@@ -77,15 +74,17 @@ export class Session {
 
   /** A queue or a timer that steps share loses their scope, and nothing says whose call it is. */
   #checkScope(): void {
-    if (this.#hasWarned || !runningSteps.size || scopes.getStore()) return;
+    const scope = scopes.getStore();
+    const isLeftOver = scope?.step?.call.isInFunction === false || scope?.attempt?.delivery.isOver;
+    if (this.#hasWarned || !runningSteps.size || (scope && !isLeftOver)) return;
     this.#hasWarned = true;
-    this.transport.log("a call without an id was made outside every handler while a step ran; " +
+    this.transport.log("a call without an id was made by background code while a step ran; " +
       "if a step has queued it, pass an id or use AsyncResource.bind(), or it can be repeated");
   }
 
   headers(): string {
     const scope = scopes.getStore();
-    return causeHeader(scope) + (scope?.step?.headers?.() ?? "");
+    return causeHeader(scope) + (scope?.step?.headers() ?? "");
   }
 
   call<T>(method: string, target: string, body?: object, sending: Sending = {}): Promise<T> {

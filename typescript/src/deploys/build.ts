@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Invalid } from "../errors.js";
+import { framesBelow } from "../scope.js";
 import { digestOf, encode } from "../values.js";
 
 /** What becomes of a recorded call that new code would repeat under another name. */
@@ -74,21 +75,9 @@ export function sourcesOfCaller(entry: (...parameters: never[]) => unknown): str
       return;
     }
   };
-  visit([fileOfCaller(entry)]);
+  const caller = framesBelow(entry, 1)[0]?.getFileName() ?? "";
+  visit([caller.startsWith("file:") ? fileURLToPath(caller) : caller]);
   return [...texts.values()];
-}
-
-function fileOfCaller(entry: (...parameters: never[]) => unknown): string {
-  const holder: { stack?: NodeJS.CallSite[] } = {};
-  const format = Reflect.get(Error, "prepareStackTrace");
-  Error.prepareStackTrace = (_error, sites) => sites;
-  try {
-    Error.captureStackTrace(holder, entry);
-    const name = holder.stack?.[0]?.getFileName() ?? "";
-    return name.startsWith("file:") ? fileURLToPath(name) : name;
-  } finally {
-    Error.prepareStackTrace = format;
-  }
 }
 
 function textOf(file: string): string | undefined {

@@ -9,7 +9,6 @@ import type { Mark } from "../steps/call.js";
 import { digestOf, encode } from "../values.js";
 
 const ASKED_BYTES = 15 * 1024; // the value of a choice has at most 16 KiB
-const REMEMBERED_MAX = 4096;
 const LANGUAGE = "js:";
 
 /** A call that the handler is making. `changed` may give it the name of a record. */
@@ -20,8 +19,6 @@ export interface Wanted {
   label: string;
   mark: Mark & { work: string };
 }
-
-const works = new Map<string, string>(); // by the text of a function
 
 export function wantedOf(name: string, what: NewWait | ((context: never) => unknown)): Wanted {
   const label = labelOf(name);
@@ -46,13 +43,8 @@ export function differ(work: string, other: string): boolean {
 
 function workOf(run: (context: never) => unknown): string {
   const text = Function.prototype.toString.call(run);
-  let work = works.get(text);
-  if (work === undefined) {
-    // A bound function has no text of its own.
-    work = text.endsWith("[native code] }") ? "" : LANGUAGE + digestOf(text.replace(/\s+/g, ""));
-    if (works.size < REMEMBERED_MAX) works.set(text, work);
-  }
-  return work;
+  // A bound function has no text of its own.
+  return text.endsWith("[native code] }") ? "" : LANGUAGE + digestOf(text.replace(/\s+/g, ""));
 }
 
 /** The parts of a wait's digest, and those that messages quote. */

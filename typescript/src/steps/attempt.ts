@@ -9,7 +9,7 @@
 //       sleep that the suspension opens. A suspension without waits hands the task over.
 
 import type { Build } from "../deploys/build.js";
-import { errorOf, isPassing, NoQuorum, TimedOut, Unknown } from "../errors.js";
+import { cut, errorOf, isPassing, NoQuorum, TimedOut, Unknown } from "../errors.js";
 import type { Assignment, BeginReport } from "../generated/routes.js";
 import type { Fields } from "../options.js";
 import { causeHeader, type Scope, scopeOf } from "../scope.js";
@@ -31,11 +31,16 @@ const SUSPENDED_WAITS_MAX = 256; // more may not fit the task's record
 const SLEEP_MAX = 366 * 86_400_000;
 // Further waiting runs of a skill are suspended early, because each has a connection.
 const LENT_MAX = 64;
+// Runs may only seem busy, as with a queue of their own subtasks, and must not fill the node. So
+// further ones are handed over after a while. The earlier ones stay, and can finish their work.
+const BUSY_MAX = 128;
+const BUSY_FOR = 5000;
 const CALLS_MAX = 32; // concurrent requests of a run
 const NAMES_MAX = 1000; // in one request
 const BEGIN_BYTES = 256 * 1024;
 const CURRENT_FOR = 250; // milliseconds for which the mesh's confirmation replaces /begin
 const PINNED_LOOK = 100; // between two checks of a run that cannot be suspended yet
+const OVER = new RunOver("the run is over");
 const AWARD_WITHIN = 5000; // for a node that has restarted to award the task again
 
 export interface Report {
@@ -84,13 +89,14 @@ export class Attempt {
   /** The reasons for which it cannot be suspended. */
   pins = 0;
   readonly #stopping = new AbortController();
-  #ending?: AbortController;
+  readonly #ending = new AbortController();
   readonly #listener = new Listener(this);
   readonly #turns = new Turns(CALLS_MAX);
   readonly #began = performance.now();
   readonly #suspendBy: number;
   #confirmed: number;
   #idleSince = 0;
+  #yieldAt = Infinity;
   #cancelTimer?: () => void;
   #isReturning = false;
 
@@ -114,8 +120,6 @@ export class Attempt {
 
   /** It is aborted when the run makes no more requests. */
   get ended(): AbortSignal {
-    this.#ending ??= new AbortController();
-    if (this.delivery.isOver) this.#ending.abort(new RunOver());
     return this.#ending.signal;
   }
 
@@ -157,6 +161,12 @@ export class Attempt {
     this.worker.slots.changed.notify();
   }
 
+  /** Dead-letters the task because of this call, whatever the handler catches. */
+  refuse(step: string, reason: string): void {
+    const fields = { reason: cut(reason), retry: false, step, escaped: [step] };
+    this.stop("lost", { action: "fail", fields });
+  }
+
   /** The handler, or the function of this step, will never get further. */
   freeze(step?: Call): void {
     this.isFrozen = true;
@@ -185,7 +195,7 @@ export class Attempt {
     this.delivery.end();
     this.#listener.cancel();
     this.#cancelTimer?.();
-    this.#ending?.abort(new RunOver());
+    this.#ending.abort(OVER);
   }
 
   /** If the run has lent its slot, this asks for one, and pokes the delivery when it comes. */
@@ -315,7 +325,7 @@ export class Attempt {
       if (action === "step" || action === "save") this.#confirmed = sentAt; // by a quorum
       return report;
     }
-    throw new RunOver("the run is over");
+    throw OVER;
   }
 
   /** The handler has settled, and nothing can be delivered. */
@@ -337,13 +347,15 @@ export class Attempt {
     if (!this.isLent) {
       this.#idleSince = now;
       slots.lend(this);
+      this.#yieldAt = slots.lent > BUSY_MAX ? now + BUSY_FOR : Infinity;
     }
     const names = this.#isReturning ? undefined : [...this.delivery.listening.keys()];
     if (names && names.length > SUSPENDED_WAITS_MAX) return;
     const patience = slots.lent > LENT_MAX ? 0 : this.#suspendAfter;
     const left = Math.min(this.#idleSince + patience, this.#suspendBy) - now;
-    if (left <= 0 && this.#maySuspend()) this.#suspend({ names });
-    else if (this.handsOver()) this.#suspend({});
+    const mustYield = now > this.#yieldAt && slots.lent > BUSY_MAX && !this.loose.hasTimer;
+    if (left <= 0 && this.#maySuspend(Boolean(names))) this.#suspend({ names });
+    else if ((this.isDraining || mustYield) && this.#maySuspend(false)) this.#suspend({});
     else this.#cancelTimer = after(left > 0 ? left : PINNED_LOOK, () => this.delivery.poke());
   }
 

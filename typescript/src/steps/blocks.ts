@@ -8,7 +8,7 @@
 //   I4  No new call builds on a call of its block that ran before another task held the lock, nor
 //       begins under another key than the one that the task has locked.
 
-import { AmountInvalid, cut, IdDiffers, Invalid } from "../errors.js";
+import { AmountInvalid, IdDiffers, Invalid } from "../errors.js";
 import type { NewWait } from "../generated/routes.js";
 import type { Fields } from "../options.js";
 import { type Guard, type Scope, scopes } from "../scope.js";
@@ -202,10 +202,8 @@ export class LockBlock extends Block {
     } else if (!first || this.oldest >= this.began(this.nameOf(first))) {
       return;
     }
-    const reason = cut(`lock_interrupted: ${cause}; to repeat the block and its effects, ` +
+    log.attempt.refuse(name, `lock_interrupted: ${cause}; to repeat the block and its effects, ` +
       `requeue it with --from-step ${shellWord(name)}`);
-    const fields = { reason, retry: false, step: name, escaped: [name] };
-    log.attempt.stop("lost", { action: "fail", fields });
     await log.freeze(scope);
   }
 

@@ -42,7 +42,7 @@ export class Call {
   isUnfit = false;
   /** Why the step's function must stop. */
   aborted?: { reason: unknown };
-  #controller?: AbortController;
+  readonly controller = new AbortController();
 
   /** `inside` is the step whose function has made the call. */
   constructor(readonly name: string, readonly kind: TaskStepKind, readonly inside?: Call) {}
@@ -59,16 +59,9 @@ export class Call {
     return Math.round(performance.now() - this.since);
   }
 
-  /** It is made on first use, because a signal is costly and most functions take none. */
-  get signal(): AbortSignal {
-    this.#controller ??= new AbortController();
-    if (this.aborted) this.#controller.abort(this.aborted.reason);
-    return this.#controller.signal;
-  }
-
   abort(reason: unknown): void {
     this.aborted ??= { reason };
-    this.#controller?.abort(reason);
+    this.controller.abort(reason);
   }
 }
 

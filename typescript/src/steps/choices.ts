@@ -145,6 +145,14 @@ export class Choices {
       !exempt.has(each.name) && !each.name.startsWith("starling/"))?.name;
   }
 
+  /** Whether an earlier run made a call while this one was open, and this run has not. */
+  wasOvertaken(name: string): boolean {
+    const end = Math.min(this.indexOfOutcome(name), this.#firstOwn);
+    const begun = this.all.slice(0, end).filter((x) => x.how === "began" && !x.inside);
+    const own = begun.findIndex((each) => each.name === name);
+    return own >= 0 && begun.slice(own).some((each) => !this.#called.has(each.name));
+  }
+
   /** Returns the calls inside a step that has failed, which its next try makes again. */
   rewind(step: string): Set<string> {
     const names = new Set([step]);

@@ -11,15 +11,17 @@
 //   I1  The handler settles between any two deliveries, and before a call begins.
 //   I2  Nothing is delivered while calls begin, because one of them may have ended earlier.
 //   I3  A step's function starts only with a slot, and after all urgent choices are stored.
-//   I4  The delivery never waits for a call that the handler has not made.
+//   I4  The delivery waits for a call that the handler has not made only while that is busy.
 
 import { runningSteps } from "../client/session.js";
+import { scopes } from "../scope.js";
 import { after, Condition, pause } from "../timing.js";
 import type { Attempt } from "./attempt.js";
 import type { Call, Result } from "./call.js";
 import type { Choices } from "./choices.js";
 
 const PATIENCE = 10_000; // by which a given-up call may outlast the run that gave it up
+const LOOK = 100;
 const UNWINDING = 1000; // for a handler to fail, before its aborts are sent
 
 type Queue = { order: number; call: Call }[];
@@ -148,14 +150,19 @@ export class Delivery {
   poke(): void {
     if (this.#isSettling || this.isOver) return;
     this.#isSettling = true;
-    setImmediate(this.#settle);
+    scopes.run(this.attempt.scope, setImmediate, this.#settle); // not as work of the handler
   }
 
   readonly #settle = (): void => {
     this.#isSettling = false;
+    if (!this.isOver) this.attempt.loose.checkRivals();
     if (this.isOver || this.#blocks || (this.fresh.size && this.#beginFresh())) return;
     const queue = this.#deliverable();
-    if (queue && this.attempt.hasSlot()) {
+    const next = queue?.[0]?.call;
+    if (next && this.attempt.loose.hasLostBefore(next)) {
+      next.cancelTimer?.();
+      next.cancelTimer = after(LOOK, () => this.poke());
+    } else if (queue && this.attempt.hasSlot()) {
       queue.shift()?.call.deliver?.();
       this.poke();
       return;

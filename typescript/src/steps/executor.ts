@@ -13,6 +13,7 @@ import { type Call, type Result, RunOver } from "./call.js";
 import type { StepLog, Try } from "./step_log.js";
 
 const JSON_MAX = 6 * 16 * 1024 * 1024; // a node may close the connection instead of refusing more
+const LEFTOVER = 3_600_000; // as long as a node remembers the id of a write
 const BACKOFF_MAX = 60_000; // the pauses double up to this, unless the first one is longer
 
 /** What the function of a step receives. */
@@ -76,7 +77,9 @@ export class Executor {
   async #run(call: Call, run: StepFunction<unknown>, outer: Scope): Promise<unknown> {
     const { attempt, attempt: { choices, epoch }, path } = this.log;
     const [key, failures] = [choices.keyOf(call.name), choices.failuresOf(call.name)];
+    let endsAt = Infinity;
     const headers = (): string => {
+      if (performance.now() > endsAt) return "";
       const { build, work = "", literal = "" } = call.mark ?? {};
       const mark = `mark.${build}.${work}.${literal}.`; // a crash may keep it out of the choices
       return `Starling-Step: ${encodeURIComponent(`${epoch};${failures};${key}`)}\r\n` +
@@ -85,16 +88,17 @@ export class Executor {
     const mayHaveReceipts = failures > 0 || choices.earlier.has(call.name);
     const prepare = mayHaveReceipts ? attempt.awaitReceipts : undefined;
     const step: StepScope = { call, key, headers, prepare, names: new Map() };
-    const context = { key, get signal() { return call.signal; } };
+    const context = { key, get signal() { return call.controller.signal; } };
     call.isInFunction = true;
     runningSteps.add(call);
     try {
-      const value =
-        await scopes.run({ ...outer, source: key, offers: new Map(), step }, run, context);
-      // After a failure the next try makes the same calls, so leftover code keeps its ids.
-      if (!call.aborted) step.headers = undefined;
+      const scope = { ...outer, source: key, offers: new Map(), step, promises: undefined };
+      const value = await scopes.run(scope, run, context);
+      if (!call.aborted) endsAt = 0;
       return value;
     } finally {
+      // After a failure the next try makes the same calls, so leftover code keeps its ids.
+      endsAt = Math.min(endsAt, performance.now() + LEFTOVER);
       call.isInFunction = false;
       runningSteps.delete(call);
       step.prepare = undefined;
@@ -158,18 +162,13 @@ function isOfNode(error: unknown): boolean {
   return error instanceof StarlingError && !isOfValue;
 }
 
-export interface Retries {
-  attempts: number;
-  backoff: number;
-  signal?: AbortSignal;
-}
-
 /**
  * Each try is an ordinary try of the step's name, and each pause is a sleep of the task. A later
  * run replays both, so it continues with the attempts that are left.
  */
 export async function retried<T>(
-  log: StepLog, name: string, { attempts, backoff, signal }: Retries, once: () => Promise<T>,
+  log: StepLog, name: string, attempts: number, backoff: number, once: () => Promise<T>,
+  signal?: AbortSignal,
 ): Promise<T> {
   for (let count = 1; ; count++) {
     try {

@@ -9,14 +9,18 @@
 
 import { createHook } from "node:async_hooks";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Event } from "../client/events.js";
 import { cut, Reject } from "../errors.js";
 import type { NewWait } from "../generated/routes.js";
-import { scopes } from "../scope.js";
-import { isOwnTimer } from "../timing.js";
+import { type Scope, scopes } from "../scope.js";
 import { encode } from "../values.js";
 import { stackOf } from "../workers/serving.js";
 import type { Attempt } from "./attempt.js";
+import type { Call } from "./call.js";
+import { shellWord } from "./failures.js";
+import { type Link, Promises, watchPromises } from "./promises.js";
 
+const IO_WITHIN = 60_000; // of a run; I/O that wins a race again may also never end
 const OWN_MODE = /--unhandled-rejections[= ](warn|none)/;
 
 /** The members of a timer of Node.js that say whether it will fire once more. */
@@ -25,12 +29,15 @@ interface Timer {
   _repeat?: number | null;
 }
 
-/** A call whose promise has not settled. */
+/** A call of the handler. */
 interface Made {
   fields: Partial<NewWait> & { name: string };
   signal?: AbortSignal;
   /** The calls that had ended before it was made. */
   ended: number;
+  /** Equal for the waits that the handler starts together. */
+  turn: number;
+  link: Link;
 }
 
 const unhandled = new WeakMap<object, () => void>(); // forgets the rejection of a promise
@@ -40,10 +47,11 @@ let isWatching = false;
 export function watchHandlers(): void {
   if (isWatching) return;
   isWatching = true;
+  watchPromises();
   createHook({
     init(_id, type, _trigger, timer) {
-      const scope = type === "Timeout" && !isOwnTimer ? scopes.getStore() : undefined;
-      if (scope && !scope.step) scope.attempt?.loose.addTimer(timer);
+      const scope = type === "Timeout" ? scopes.getStore() : undefined;
+      if (scope?.promises && !scope.step) scope.attempt?.loose.addTimer(timer);
     },
   }).enable();
   process.on("rejectionHandled", (promise) => unhandled.get(promise)?.());
@@ -56,35 +64,24 @@ export function watchHandlers(): void {
   });
 }
 
-/** `await` calls the method `then` of every promise but the built-in one. */
-class Watched<T> extends Promise<T> {
-  static override readonly [Symbol.species] = Promise;
-  onAwaited?: () => void;
-
-  override then<A, B>(...callbacks: Parameters<Promise<T>["then"]>): Promise<A | B> {
-    this.onAwaited?.();
-    return super.then(...callbacks) as Promise<A | B>;
-  }
-}
-
 export class LooseEnds {
-  readonly #made = new Set<Made>();
-  readonly #overtaken = new Set<Made>(); // by a sleep that began with them, as in a race
-  readonly #unawaited = new Set<object>();
+  readonly promises = new Promises();
+  readonly #made = new Set<Made>(); // whose promises have not settled
+  readonly #taken: [Made, Event][] = [];
   readonly #rejections = new Map<object, unknown>();
   #timers: Timer[] = [];
   #ended = 0;
+  #turn = 0;
 
   constructor(private readonly attempt: Attempt) {}
 
-  /** I1. Without a wait that it awaits, the handler is busy with something else. */
+  /** I1 */
   get keepRun(): boolean {
-    const { size } = this.#unawaited;
-    return this.#pendingTimers().some((x) => !x._repeat) || (size > 0 && size >= this.#made.size);
+    return this.promises.areBusy || this.hasTimer;
   }
 
   addTimer(timer: object): void {
-    this.#timers = [...this.#pendingTimers(), timer];
+    this.#timers = [...this.#timers.filter((each) => !each._destroyed), timer];
   }
 
   /** I2 */
@@ -94,29 +91,26 @@ export class LooseEnds {
     unhandled.set(promise, () => this.#rejections.delete(promise));
   }
 
-  /** The promise of a wait, which notices when the handler awaits it. */
-  watch<T>(wait: Promise<T>): Promise<T> {
-    const forget = (): void => void this.#unawaited.delete(wait);
-    const watched = new Watched<T>((resolve) => resolve(wait.finally(forget)));
-    this.#unawaited.add(wait);
-    watched.onAwaited = forget;
-    return watched;
-  }
-
-  /** Notes a call. Returns a function for its end. */
-  enter(fields: Made["fields"], signal?: AbortSignal): () => void {
-    const made = { fields, signal, ended: this.#ended };
-    if (fields.kind === "event" && !this.attempt.choices.earlier.has(fields.name)) {
-      this.#checkRivals(fields);
-    }
-    this.#made.add(made);
-    return () => {
-      this.#made.delete(made);
-      this.#ended++;
-      for (const other of fields.kind === "sleep" ? this.#made : []) {
-        if (other.ended === made.ended) this.#overtaken.add(other);
+  /** Makes a call of the handler, whose own promises and timers are not watched. */
+  make<T>(fields: Made["fields"], scope: Scope, work: () => Promise<T>, signal?: AbortSignal) {
+    const promise = scopes.run({ ...scope, promises: undefined }, async () => {
+      try {
+        const value = await work();
+        if (fields.kind === "event" && value) this.#taken.push([made, value as unknown as Event]);
+        return value;
+      } finally {
+        this.#made.delete(made);
+        this.#ended++;
       }
-    };
+    });
+    const link = this.promises.addCall(promise);
+    const made = { fields, signal, link, ended: this.#ended, turn: this.#turn };
+    this.#made.add(made);
+    if (fields.kind !== "event") return promise;
+    process.nextTick(() => this.#turn++);
+    // Most steps have no race of events, and watching would slow their work.
+    if (scope.step) scope.promises = this.promises;
+    return promise;
   }
 
   /** I2 and I3, for a handler that has returned. The calls that are open will be cancelled. */
@@ -132,18 +126,38 @@ export class LooseEnds {
     this.attempt.warn(`the handler has returned before ${names}, which is cancelled`);
   }
 
-  #pendingTimers(): Timer[] {
-    return this.#timers.filter((each) => !each._destroyed);
+  /** A recorded outcome must not win the race that it has lost to a timer or to I/O. */
+  hasLostBefore({ name, kind }: Call): boolean {
+    const { age, choices } = this.attempt;
+    if (!choices.earlier.has(name) || !this.keepRun) return false;
+    const { link, signal } = [...this.#made].find((each) => each.fields.name === name) ?? {};
+    // The link does not show a race around an async function, and I3 needs that for an event.
+    if (!link?.isInRace() && (kind !== "event" || signal)) return false;
+    return (this.hasTimer || age < IO_WITHIN) && choices.wasOvertaken(name);
   }
 
   /** I3. The loser of a race stays open unless its signal is aborted. */
-  #checkRivals({ name, types = [], subject }: Made["fields"]): void {
-    const older = [...this.#made].filter((each) => each.ended < this.#ended);
-    const rival = [...older, ...this.#overtaken].find(({ fields, signal }) =>
-      !signal && fields.types?.some((type) => types.includes(type)) &&
-      (fields.subject ?? subject) === (subject ?? fields.subject));
-    if (!rival) return;
-    throw new Reject(`the wait "${rival.fields.name}" may take the event of "${name}"; give it ` +
-      "a signal, and abort that if it loses a race");
+  checkRivals(): void {
+    const { choices, delivery } = this.attempt;
+    for (const { fields: { name, types, subject, since_ms }, turn, link } of this.#made) {
+      if (!types || delivery.open.get(name)?.choice || link.isLost()) continue;
+      const fits = (type: string, about = subject): boolean =>
+        types.includes(type) && (subject ?? about) === about;
+      const [loser] = this.#taken.find(([made, event]) =>
+        made.fields.name !== name && fits(event.type, event.subject) &&
+        event.time >= String(since_ms ?? "") && made.link.isLost()) ?? [];
+      const rival = loser ?? [...this.#made].find(({ fields, ...made }) =>
+        fields.types?.some((type) => fits(type, fields.subject)) && !choices.earlier.has(name) &&
+        ((made.turn < turn && !made.signal) || made.link.isLost()));
+      if (!rival) continue;
+      const old = rival.fields.name;
+      const deed = loser ? "has lost a race, and then taken" : "may take";
+      return this.attempt.refuse(old, `the wait "${old}" ${deed} the event of "${name}"; abort ` +
+        `its signal after the race, and requeue the task with --from-step ${shellWord(old)}`);
+    }
+  }
+
+  get hasTimer(): boolean {
+    return this.#timers.some((each) => !each._destroyed && !each._repeat);
   }
 }

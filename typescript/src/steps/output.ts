@@ -8,6 +8,7 @@
 
 import { errorOf, Unknown, ValueTooLong } from "../errors.js";
 import type { Emission, EmitReports, EmittedChunk } from "../generated/routes.js";
+import { scopes } from "../scope.js";
 import { Condition, pause } from "../timing.js";
 import type { Transport } from "../transport/transport.js";
 import { decode, encode } from "../values.js";
@@ -164,7 +165,7 @@ class Outbox {
 
   wake(run: RunOutput): void {
     this.#due.add(run);
-    if (!this.#isSending) void this.#sendAll();
+    if (!this.#isSending) void scopes.run(undefined, () => this.#sendAll()); // it serves all runs
   }
 
   async #sendAll(): Promise<void> {

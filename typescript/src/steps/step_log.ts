@@ -12,7 +12,7 @@ import { Holding } from "../deploys/holding.js";
 import { type Wanted, wantedOf } from "../deploys/marks.js";
 import { Path } from "../deploys/path.js";
 import {
-  cut, isSignal, NeedsKey, reasonOf, StepMalformed, StepRepeated, UpgradeNeeded, ValueMismatch,
+  isSignal, NeedsKey, reasonOf, StepMalformed, StepRepeated, UpgradeNeeded, ValueMismatch,
 } from "../errors.js";
 import type { Assignment, NewWait, TaskChoice } from "../generated/routes.js";
 import { type Schema, validated } from "../options.js";
@@ -92,28 +92,24 @@ export class StepLog {
   }
 
   /** One try of a step. */
-  async step<T>(name: string, run: StepFunction<unknown>, options: Try<T>): Promise<T> {
+  step<T>(name: string, run: StepFunction<unknown>, options: Try<T>): Promise<T> {
     const { scope } = this;
     const { returns, signal } = options;
     const read = ({ value }: Result) => validated(returns, value, `the result of "${name}"`);
-    const leave = this.attempt.loose.enter({ name }, signal);
-    try {
+    return this.attempt.loose.make({ name }, scope, async () => {
       const call = await this.#admit(wantedOf(name, run), scope, signal);
       call.retries = options.retries === true;
       call.start = () => void this.executor.execute(call, run, scope, options);
       await this.#outcomeOf(call, scope, signal);
       if (!call.hasRun && !(call.outcome instanceof Error)) this.attempt.output?.replayed(call);
-      return await this.#take(call, { read, unchecked: returns && ((x) => x.value) });
-    } finally {
-      leave();
-    }
+      return this.#take(call, { read, unchecked: returns && ((x) => x.value) });
+    }, signal);
   }
 
-  async wait<T>(fields: NewWait, waiting: Waiting<T>): Promise<T> {
+  wait<T>(fields: NewWait, waiting: Waiting<T>): Promise<T> {
     const { read, signal, scope = this.scope } = waiting;
     const request = asStored(fields) as NewWait;
-    const leave = this.attempt.loose.enter(request, signal);
-    try {
+    return this.attempt.loose.make(request, scope, async () => {
       const call = await this.#admit(wantedOf(fields.name, request), scope, signal);
       const { name } = call;
       call.fields = { ...request, name };
@@ -127,10 +123,8 @@ export class StepLog {
         call.outcome = undefined;
         await this.#park(call, signal, () => this.attempt.delivery.begin(call));
       }
-      return await this.#take(call, waiting);
-    } finally {
-      leave();
-    }
+      return this.#take(call, waiting);
+    }, signal);
   }
 
   async save(state: unknown): Promise<void> {
@@ -436,10 +430,8 @@ export class StepLog {
     const [lost] = Object.entries(errors)
       .find(([, Kind]) => error instanceof Kind && !(copy instanceof Kind)) ?? [];
     if (lost) { // the class has its own `instanceof`, as ZodError does
-      const reason = cut(`a copy of the error of "${call.name}" is no ${lost}; catch it in the ` +
-        `step, and return a value: ${reasonOf(error)}`);
-      const fields = { reason, retry: false, step: call.name, escaped: [call.name] };
-      this.attempt.stop("lost", { action: "fail", fields });
+      this.attempt.refuse(call.name, `a copy of the error of "${call.name}" is no ${lost}; ` +
+        `catch it in the step, and return a value: ${reasonOf(error)}`);
     }
     if (error instanceof Error) copy.stack = error.stack;
     if (escaped.length) value.escaped = firstFitting(escaped, ESCAPED_BYTES);

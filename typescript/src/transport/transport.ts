@@ -9,6 +9,7 @@ import {
   Overloaded, StarlingError, TimedOut, TooManyConnections,
 } from "../errors.js";
 import type { Endpoints } from "../generated/routes.js";
+import { scopes } from "../scope.js";
 import { backoffOf, LAST_PAUSE, onAbort, pause, Turns } from "../timing.js";
 import { encode } from "../values.js";
 import {
@@ -21,6 +22,7 @@ import { findRemotePeer, RemotePeer } from "./remote_peer.js";
 
 const CONNECTIONS_MAX = 64; // for short requests; a node has 256 for all programs
 const IDLE_MAX = 20_000; // a node closes a connection that is idle for 60 s
+const CLOSED = "this connection to the mesh was closed";
 const MARGIN = 500; // more than a node takes beyond the timeout of a request
 
 export interface Sending {
@@ -277,7 +279,9 @@ export class Transport {
   #currentPeer(): Peer | Promise<Peer> {
     if (this.isClosed) throw closed();
     if (this.#peer && !this.#peer.hasEnded) return this.#peer;
-    return (this.#finding ??= this.#findPeer().finally(() => (this.#finding = undefined)));
+    // The heartbeats are no work of the handler whose call has needed a node.
+    const find = () => this.#findPeer().finally(() => (this.#finding = undefined));
+    return (this.#finding ??= scopes.run(undefined, find));
   }
 
   async #findPeer(): Promise<Peer> {
@@ -295,8 +299,9 @@ export class Transport {
   }
 
   #lost({ method, target }: Request): ConnectionLost {
-    const message = `the node at ${this.#peer?.address} closed the connection during ${method} ` +
-      target.replace(/\?.*/, "");
+    const cause =
+      this.isClosed ? CLOSED : `the node at ${this.#peer?.address} closed the connection`;
+    const message = `${cause} during ${method} ${target.replace(/\?.*/, "")}`;
     const hint = "it may have taken effect; check before you repeat it";
     return new ConnectionLost(message, { hint, changed: "unknown" });
   }
@@ -307,5 +312,5 @@ function writesKey({ method, target }: Request): boolean {
 }
 
 function closed(): NodeUnreachable {
-  return new NodeUnreachable("this connection to the mesh was closed", { hint: "connect again" });
+  return new NodeUnreachable(CLOSED, { hint: "connect again" });
 }

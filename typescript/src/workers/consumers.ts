@@ -8,6 +8,7 @@ import { Invalid } from "../errors.js";
 import type { ConsumerStream, Delivery } from "../generated/routes.js";
 import { type Duration, fieldsOf, type Schema } from "../options.js";
 import { scopeOf } from "../scope.js";
+import { after, onAbort } from "../timing.js";
 import { pathOf, queryOf } from "../values.js";
 import { type HandlerContext, inputOf, Job, Serving } from "./serving.js";
 
@@ -80,9 +81,12 @@ export class Consumer extends Serving<ConsumerStream> {
     await this.changed.until(() => !earlier.some((each) => this.jobs.has(each)), grace);
     const [event] = work.events.map((each) => eventOf(each, work.attempt));
     if (!event || this.isDraining || signal.aborted) return report({ end: "released" });
-    const outcome = await this.outcomeOf(scopeOf(`event ${event.id}`, work.traceparent), async () =>
+    const handling = this.outcomeOf(scopeOf(`event ${event.id}`, work.traceparent), async () =>
       this.handler({ ...event, data: await inputOf(input, event.data) }, { signal }));
-    if (signal.aborted) return report({ end: "released" });
+    const late = new Promise<void>((end) => onAbort(signal, () => after(grace, end, false)));
+    const outcome = await Promise.race([handling, late]);
+    if (!outcome) this.log(`the handler of ${event.id} ignores its signal, and is left running`);
+    if (!outcome || signal.aborted) return report({ end: "released" }).then(() => handling);
     if (outcome.end === "retry") return report({ end: "retry", after_ms: outcome.after });
     if (outcome.end !== "done") return report(outcome);
     return this.reportValue(report, { end: "done", output: out && (outcome.value ?? undefined) });

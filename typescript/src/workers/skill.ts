@@ -10,7 +10,7 @@ import { rolloutDecline } from "../deploys/rollout.js";
 import {
   cut, Decline, FinishUnknown, Invalid, isPassing, isSignal, reasonOf, Reject, Retry, StarlingError,
 } from "../errors.js";
-import type { Assignment, BidRequest, TaskStop, WorkerStream } from "../generated/routes.js";
+import type * as api from "../generated/routes.js";
 import { type Duration, type Fields, fieldsOf, milliseconds, type Schema } from "../options.js";
 import { scopeOf, scopes } from "../scope.js";
 import { Attempt, type Report, type Worker } from "../steps/attempt.js";
@@ -34,14 +34,7 @@ const ESCAPED_MAX = 1000;
 const HAND_OVER: Report = { action: "suspend", fields: {} };
 
 /** What a worker offers for a task. An offer's `prefer` and `require` use it. */
-export interface Bid {
-  cost?: number;
-  /** The expected run time. */
-  seconds?: number;
-  /** From 0 to 1. */
-  confidence?: number;
-  reason?: string;
-}
+export type Bid = Partial<Omit<api.Bid, "declined">>;
 
 export interface SkillOptions<Input = unknown, Payload = Input> extends RetryOptions {
   /** Checks each payload. A task whose payload does not fit is dead-lettered. */
@@ -66,14 +59,14 @@ interface Run {
   attempt: Attempt;
   log: StepLog;
   /** The newest award, if the task has come again. */
-  award?: Assignment;
+  award?: api.Assignment;
   /** The node has stopped it. */
   wasNotified?: boolean;
   done?: Promise<void>;
   stop(why: string): void;
 }
 
-export class SkillWorker extends Serving<WorkerStream, Run> {
+export class SkillWorker extends Serving<api.WorkerStream, Run> {
   readonly #worker: Worker;
   readonly #labels: Fields;
   readonly #newest = new Map<string, Run>(); // by the id of the task
@@ -89,7 +82,8 @@ export class SkillWorker extends Serving<WorkerStream, Run> {
     const fields = fieldsOf("agent.skill", options, [...RETRY_OPTIONS, "description"], own);
     const [{ transport, agent, grace }, { slots = 1, bid, errors = {} }] = [session, options];
     if (!skill || skill.includes(",")) throw new Invalid(`invalid name of a skill: "${skill}"`);
-    if (!isPlain(errors)) { // the key of a class outlasts a minifier, and its name does not
+    // The key of a class outlasts a minifier, and its name does not.
+    if (!isPlain(errors) || Object.values(errors).some((Kind) => typeof Kind !== "function")) {
       throw new Invalid("the option errors is an object such as { Declined }", { field: "errors" });
     }
     const build = new Build(texts, version, options.changed);
@@ -125,20 +119,20 @@ export class SkillWorker extends Serving<WorkerStream, Run> {
     for (const { attempt } of this.jobs) attempt.mayBeForgotten = true;
   }
 
-  protected override onEvent({ event, data }: WorkerStream): void {
+  protected override onEvent({ event, data }: api.WorkerStream): void {
     if (event === "task") this.#take(data);
     else if (event === "stop") this.#onStop(data);
     else if (event === "bid") void this.#bid(data);
   }
 
-  #onStop({ id, epoch, why }: TaskStop): void {
+  #onStop({ id, epoch, why }: api.TaskStop): void {
     const run = this.#newest.get(id);
     if (run?.attempt.epoch !== epoch) return;
     run.wasNotified = !run.attempt.delivery.isOver;
     run.stop(why);
   }
 
-  #take(award: Assignment): void {
+  #take(award: api.Assignment): void {
     const earlier = this.#newest.get(award.id);
     if (earlier && !earlier.attempt.stopped && earlier.log.continuesAs(award)) {
       earlier.award = award;
@@ -193,7 +187,8 @@ export class SkillWorker extends Serving<WorkerStream, Run> {
         try {
           const read = () => inputOf(this.options.input, assignment.payload);
           const input = await stabilized(log, "", assignment.payload, await read(), read);
-          const value = await this.handler(input, new Task(log));
+          const watched = { ...attempt.scope, promises: attempt.loose.promises };
+          const value = await scopes.run(watched, this.handler, input, new Task(log));
           await attempt.loose.checkReturn();
           end = { value };
         } catch (error) {
@@ -302,7 +297,7 @@ export class SkillWorker extends Serving<WorkerStream, Run> {
     }
   }
 
-  async #bid({ id, payload, task, traceparent }: BidRequest): Promise<void> {
+  async #bid({ id, payload, task, traceparent }: api.BidRequest): Promise<void> {
     const { input, bid } = this.options;
     const scope = scopeOf(`a bid for task ${task}`, traceparent);
     const outcome = await this.outcomeOf(scope, async () => {
