@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <utility>
 
 namespace starling::journal {
@@ -186,7 +187,12 @@ Result<std::optional<Bytes>> ValueFiles::read(ByteView key, ByteView reference) 
     LogFile file(options_, path_of(key));
     if (const int code = file.open(LogFile::Mode::read); code != SQLITE_OK) {
         const Cause cause = file.cause_of(code);
-        if (!file.is_missing()) return error_of(options_, "read a large value", cause);
+        if (!file.is_missing()) {
+            auto failed = error_of(options_, "read a large value", cause);
+            if (cause.system == EMFILE || cause.system == ENFILE)
+                failed.value().code = ErrorCode::overloaded;
+            return failed;
+        }
         if (LogFile(options_, main_path_).is_missing()) return std::nullopt;
         return damage(file.path(), " is missing or not accessible");
     }

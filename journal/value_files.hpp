@@ -67,6 +67,7 @@ public:
     void follow(ByteView row);
 
     // Nothing: the file was deleted with the journal, whose other records can still be saved.
+    // An error with the code `overloaded` lasts only until the process has a free descriptor.
     [[nodiscard]] Result<std::optional<Bytes>> read(ByteView key, ByteView reference) const;
 
     [[nodiscard]] bool has_dropped() const { return !dropped_.empty(); }

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import itertools
 import os
+import resource
 import shutil
 import subprocess
+import threading
 
 import pytest
 from mesh import await_true, free_ports
@@ -118,6 +121,22 @@ def test_a_value_in_a_file_is_exported_and_restored(node, source):
     must("restore", file, "--dir", node.directory)
     is_restored = LARGE in exported(node)
     assert is_restored
+
+
+def test_a_node_without_free_descriptors_reads_a_value_file_once_it_has_one(node):
+    store_large(node)
+    pid = node.process.pid
+    limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+    with node.connect() as mesh:
+        mesh.get("small")  # the connection is open from here on
+        used = set(map(int, os.listdir(f"/proc/{pid}/fd")))
+        first_free = next(number for number in itertools.count() if number not in used)
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, (first_free, limits[1]))
+        relief = threading.Timer(0.5, resource.prlimit, (pid, resource.RLIMIT_NOFILE, limits))
+        relief.start()
+        is_whole = mesh.get("large").value == LARGE
+        relief.join()
+    assert is_whole
 
 
 def test_a_node_does_not_start_without_its_value_files(node):

@@ -15,6 +15,7 @@ constexpr std::chrono::milliseconds collects_commits{200};
 constexpr std::size_t collected_bytes_max = 64 * 1024;
 constexpr std::chrono::seconds idle_before_pass{1};
 constexpr std::chrono::seconds rest_after_pass{1};
+constexpr std::chrono::milliseconds descriptor_awaited{20};
 
 tl::unexpected<Error> closed_before_backup() {
     return failure(ErrorCode::failed, "node_closed",
@@ -160,8 +161,18 @@ Result<void> FoldThread::carry_out(Work& work) {
     return {};
 }
 
-Result<Fetched> FoldThread::read(const FetchOrder& order) const {
-    auto entries = journal_.range(order.table, order.first, order.last, limits::fetch_bytes);
+Result<Fetched> FoldThread::read(const FetchOrder& order) {
+    const auto read_range = [&] {
+        return journal_.range(order.table, order.first, order.last, limits::fetch_bytes);
+    };
+    auto entries = read_range();
+    // A value file needs a descriptor. A burst of connections must not stop the node.
+    while (!entries && entries.error().code == ErrorCode::overloaded) {
+        std::unique_lock lock(mutex_);
+        if (changed_.wait_for(lock, descriptor_awaited, [this] { return closing_; })) break;
+        lock.unlock();
+        entries = read_range();
+    }
     if (!entries) return tl::unexpected<Error>(std::move(entries.error()));
     Fetched fetched{order.tag, {}};
     for (journal::Entry& entry : *entries) {

@@ -103,7 +103,7 @@ private:
     [[nodiscard]] bool is_chore_due() const;
     void await_work(std::unique_lock<std::mutex>& lock);
     [[nodiscard]] Result<void> carry_out(Work& work);
-    [[nodiscard]] Result<Fetched> read(const FetchOrder& order) const;
+    [[nodiscard]] Result<Fetched> read(const FetchOrder& order);
     void free_space_if_low();
     [[nodiscard]] Result<void> do_chore();
     [[nodiscard]] Result<void> shrink_some();
