@@ -189,7 +189,7 @@ Result<std::size_t> Backup::copy_page(std::size_t bytes) {
 }
 
 Result<bool> Backup::finish() {
-    if (mark_) put(Table::meta, mark_->first, mark_->second);
+    if (mark_) put(Table::meta, mark_->first, mark_->second(lacks_values_));
     if (keeps_log_) run(source_.log_position().sql().c_str());
     if (has_references_) run(Journal::format_sql(Journal::format_with_files).c_str());
     run("COMMIT");
@@ -213,6 +213,7 @@ std::size_t Backup::put(Table table, ByteView key, ByteView value) {
     }
     const auto piece = source_.values_->read(key, value);  // I5
     if (!piece && !failure_) failure_ = piece.error();
+    lacks_values_ = lacks_values_ || !piece || !*piece;
     if (!piece || !*piece) return 0;
     change(put_bulk_, Table::blob_pieces, key, **piece);
     return (*piece)->size();

@@ -23,6 +23,7 @@
 #include "journal/checked_vfs.hpp"
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -42,8 +43,11 @@ public:
     Backup& operator=(const Backup&) = delete;
     ~Backup();
 
-    // Adds a record to Table::meta of the copy alone.
-    void add_mark(ByteView key, ByteView value) { mark_.emplace(copy_of(key), copy_of(value)); }
+    // Adds a record to Table::meta of the copy alone. The last step asks for its value, and says
+    // whether value files were lacking.
+    using Mark = std::function<Bytes(bool lacks_values)>;
+
+    void add_mark(ByteView key, Mark value) { mark_.emplace(copy_of(key), std::move(value)); }
 
     // Copies about a MiB, which takes some milliseconds.  True: that was the last one.
     [[nodiscard]] Result<bool> step();
@@ -80,7 +84,8 @@ private:
     unsigned table_ = 1;  // all records before this table and `next_` are copied
     Bytes next_;
     std::size_t committed_bytes_ = 0;  // by the journal, since the last step
-    std::optional<std::pair<Bytes, Bytes>> mark_;
+    std::optional<std::pair<Bytes, Mark>> mark_;
+    bool lacks_values_ = false;
     bool keeps_log_ = false;
     bool has_references_ = false;
     std::optional<Error> failure_;

@@ -1,10 +1,13 @@
 #include "journal/mending.hpp"
 
+#include "base/blob_place.hpp"
 #include "base/bytes.hpp"
+#include "base/codec.hpp"
 
 #include "journal/checked_vfs.hpp"
 #include "journal/commit_log.hpp"
 #include "journal/files.hpp"
+#include "journal/journal.hpp"
 #include "journal/log_check.hpp"
 #include "journal/permissions.hpp"
 #include "journal/value_files.hpp"
@@ -12,6 +15,9 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <cerrno>
+#include <map>
 #include <memory>
 #include <set>
 #include <string_view>
@@ -118,17 +124,52 @@ Result<Checked> sum_pages(sqlite3* database, const std::string& path, Mend mend)
     return checked;
 }
 
-Result<void> check_commits_and_values(sqlite3* database, const Options& options) {
+// The first key of each place whose file is lost, and the file's path.
+using LostFiles = std::map<Bytes, std::string>;
+
+Result<LostFiles> check_commits_and_values(sqlite3* database, const Options& options, Mend mend) {
     const ValueFiles files(database, options);
     const auto references = read_commits(database, options).and_then([&](const auto& commits) {
         return files.references_in(database, commits);
     });
     if (!references) return tl::unexpected<Error>(references.error());
+    const std::string directory = link_target(options.path) + values_suffix;
+    const bool may_give_up = mend == Mend::yes && ::access(directory.c_str(), W_OK) == 0;  // I3
+    LostFiles lost;
     for (const auto& [key, reference] : *references) {
-        if (const auto piece = files.read(key, reference); !piece)
+        const auto piece = files.read(key, reference);
+        if (piece) continue;
+        const std::string path = files.path_of(key);
+        const bool is_forbidden = ::access(path.c_str(), R_OK | W_OK) != 0 && errno != ENOENT;
+        if (!may_give_up || is_forbidden || piece.error().name != "journal_damaged")
             return tl::unexpected<Error>(piece.error());
+        Bytes first = copy_of(ByteView(key).first(blob_place_bytes));
+        first.resize(blob_piece_key_bytes);
+        lost.emplace(std::move(first), path);
     }
-    return {};
+    return lost;
+}
+
+// Without its record in Table::blobs, a node fetches the value again or reports it as unavailable.
+Result<void> give_up_values(const std::string& path, const LostFiles& lost) {
+    for (const auto& [first, file] : lost) create_private(file);  // a journal needs them to open
+    const auto journal = Journal::open({path, {}});
+    if (!journal) return tl::unexpected<Error>(journal.error());
+    Effects records;
+    Decoder decoder;
+    (*journal)->scan(Table::blobs, [&](ByteView key, ByteView value) {
+        const auto place = decoded<BlobPlace>(decoder, value);
+        if (place && lost.contains(place->piece_key(0))) records.erase(Table::blobs, key);
+    });
+    if (const auto& failed = (*journal)->read_failure()) return tl::unexpected<Error>(*failed);
+    for (const auto& [first, file] : lost) {
+        Bytes last = first;
+        store_u64(std::span(last).subspan(blob_place_bytes), UINT64_MAX);
+        records.trim(Table::blob_pieces, first, last);
+    }
+    return (*journal)->commit(std::array<const Effects*, 1>{&records}).and_then([&] {
+        return (*journal)->end_commits();
+    });
 }
 
 }  // namespace
@@ -143,7 +184,7 @@ Result<Checked> check_file(const std::string& path, Mend mend) {
     sqlite3* opened = nullptr;
     const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
     const int code = sqlite3_open_v2(path.c_str(), &opened, flags, vfs.name().c_str());
-    const Database database(opened);
+    Database database(opened);
     if (code != SQLITE_OK) return broken(opened, path);
     restrict_to_owner(opened);
     constexpr const char* setup_sql =
@@ -155,9 +196,8 @@ Result<Checked> check_file(const std::string& path, Mend mend) {
     }
     const std::string found = answer_to(opened, "PRAGMA integrity_check(1)");  // I1
     if (found != "ok") return beyond_repair(path, found);
-    if (const auto whole = check_commits_and_values(opened, {path, {}}); !whole) {
-        return tl::unexpected<Error>(whole.error());
-    }
+    const auto lost = check_commits_and_values(opened, {path, {}}, mend);
+    if (!lost) return tl::unexpected<Error>(lost.error());
     // I2: into the main file, with sums.
     if (sqlite3_wal_checkpoint_v2(opened, nullptr, SQLITE_CHECKPOINT_TRUNCATE, nullptr, nullptr) !=
         SQLITE_OK) {
@@ -165,7 +205,11 @@ Result<Checked> check_file(const std::string& path, Mend mend) {
     }
     auto checked = sum_pages(opened, path, Mend::no);  // I1
     if (!checked || mend == Mend::no) return checked;
-    return sum_pages(opened, path, mend);
+    checked = sum_pages(opened, path, mend);
+    if (!checked || lost->empty()) return checked;
+    database.reset();
+    checked->lost_values = lost->size();
+    return give_up_values(path, *lost).map([&] { return *checked; });
 }
 
 }  // namespace starling::journal

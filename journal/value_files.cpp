@@ -61,7 +61,9 @@ std::string ValueFiles::path_of(ByteView key) const {
 }
 
 tl::unexpected<Error> ValueFiles::damage(const std::string& path, const char* what) const {
-    return error_of(options_, "read a large value", {SQLITE_CORRUPT, 0, path + what});
+    auto failed = error_of(options_, "read a large value", {SQLITE_CORRUPT, 0, path + what});
+    failed.value().hint = lost_values_hint;
+    return failed;
 }
 
 // --------------------------------------------------------------------------------------- recovery
@@ -85,7 +87,7 @@ Result<ValueFiles::References> ValueFiles::references_in(sqlite3* database,
     const bool is_valid = std::ranges::all_of(references, [](const auto& each) {
         return is_piece_of_long_blob(each.first) && each.second.size() == reference_bytes;
     });
-    if (!is_valid) return damage(main_path_, " has an invalid reference to a file");
+    if (!is_valid) return error_of(options_, "read", {SQLITE_CORRUPT, 0, "a reference is invalid"});
     return references;
 }
 

@@ -41,6 +41,10 @@ namespace starling::journal {
 // It has the references, under the keys of their pieces. No table of a node has this number.
 inline constexpr Table value_references{255};
 
+inline constexpr const char* lost_values_hint =
+    "if journal.db-values was moved or not copied, put it back; otherwise create that directory "
+    "if it is missing, and run starling journal check --mend, which gives up the lost values";
+
 class LogFile;
 
 class ValueFiles {
@@ -78,10 +82,11 @@ public:
     // Without the files that wait for remove_some().
     [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
 
+    [[nodiscard]] std::string path_of(ByteView key) const;
+
 private:
     using OpenFiles = std::map<std::string, LogFile>;
 
-    [[nodiscard]] std::string path_of(ByteView key) const;
     [[nodiscard]] LogFile* file_for(ByteView key, OpenFiles& files) const;
     [[nodiscard]] Result<void> store(const Effects& turn, const Stored& stored, OpenFiles& files,
                                      Effects& out) const;

@@ -181,6 +181,12 @@ Result<Exit> recover_mesh(const Invocation& call, Terminal& terminal) {
 }
 
 std::string text_of(const JournalCheck& found, const std::string& directory) {
+    if (found.lost_values > 0) {
+        return fmt::format(
+            "repaired: large values given up: {}; pages with new checksums: {}\n"
+            "The node fetches these values from its peers, if they have them.\n",
+            found.lost_values, found.without_sum);
+    }
     if (found.without_sum == 0) return fmt::format("intact: {} pages\n", found.pages);
     if (found.mended) {
         return fmt::format("repaired: {} of {} pages have new checksums\n", found.without_sum,
@@ -202,7 +208,8 @@ Result<Exit> check(const Invocation& call, Terminal& terminal) {
     terminal.result({{"directory", *directory},
                      {"pages", static_cast<std::int64_t>(found->pages)},
                      {"without_sum", static_cast<std::int64_t>(found->without_sum)},
-                     {"mended", found->mended}},
+                     {"mended", found->mended},
+                     {"lost_values", static_cast<std::int64_t>(found->lost_values)}},
                     [&] { return text_of(*found, *directory); });
     return found->without_sum == 0 || found->mended ? Exit::ok : Exit::failed;
 }
@@ -260,7 +267,8 @@ const std::vector<Command> backup_table{
      .notes = "A node refuses to open a journal that another program has modified. After a crash, "
               "even reading the file with another program modifies it. A journal that fails "
               "SQLite's own integrity check cannot be repaired. Otherwise --mend makes the node "
-              "accept the file as it is, including any values that the disk has corrupted.",
+              "accept the file as it is, including any values that the disk has corrupted. It "
+              "also gives up the large values whose files are missing or corrupt.",
      .run = check},
 };
 

@@ -18,6 +18,7 @@ struct JournalCheck {
     std::uint64_t pages = 0;
     std::uint64_t without_sum = 0;  // not as a node wrote them: then it refuses the journal
     bool mended = false;            // it takes them now
+    std::uint64_t lost_values = 0;  // large values whose files were lost, and that `mend` gave up
 };
 
 // Looks at the journal of a node that does not run.  With `mend` it accepts pages that another

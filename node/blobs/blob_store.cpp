@@ -48,11 +48,7 @@ BlobStore::BlobStore(const RecordSource& records, Boot boot, BootTime now) : boo
 }
 
 Bytes BlobStore::piece_key(const Place& place, std::uint64_t number) {
-    Bytes key(blob_piece_key_bytes);
-    store_u64(std::span(key), place.boot.value);
-    store_u64(std::span(key).subspan(8), place.serial);
-    store_u64(std::span(key).subspan(blob_place_bytes), number);
-    return key;
+    return BlobPlace{place.boot, place.serial}.piece_key(number);
 }
 
 BlobStore::Blob& BlobStore::entry(const BlobRef& ref) {

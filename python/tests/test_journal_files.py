@@ -146,7 +146,40 @@ def test_a_node_does_not_start_without_its_value_files(node):
     for command in (("journal", "check"), ("node", "--http", node.address)):
         said = refusal(*command, "--dir", node.directory)
         assert "journal_damaged" in said
-        assert "journal.db-values/" in said
+        assert "put it back" in said
+    assert "put it back" in refusal("journal", "check", "--mend", "--dir", node.directory)
+
+
+def test_a_node_stops_when_its_value_files_are_deleted(node):
+    store_large(node)
+    stop(node)
+    node.start()  # so that the node need not first notice the new directory
+    node.wait_for(ready=True)
+    shutil.rmtree(node.directory / "journal.db-values")
+    assert node.process.wait(60) != 0
+
+
+@pytest.mark.parametrize("is_missing", [False, True])
+def test_mending_gives_up_only_the_values_whose_files_are_lost(node, is_missing):
+    store_large(node)
+    (file,) = (node.directory / "journal.db-values").iterdir()
+    with node.connect() as mesh:
+        mesh.set("other", LARGE + "2")
+    node.kill()
+    if is_missing:
+        file.unlink()
+    else:
+        file.write_bytes(file.read_bytes().replace(b"00000007", b"0000000x"))
+    assert "--mend" in refusal("journal", "check", "--dir", node.directory)
+    assert must("journal", "check", "--mend", "--dir", node.directory)["lost_values"] == 1
+    assert must("journal", "check", "--mend", "--dir", node.directory)["lost_values"] == 0
+    assert not file.exists()
+    node.start()
+    node.wait_for(ready=True)
+    with node.connect() as mesh:
+        is_whole = mesh.get("other").value == LARGE + "2"
+    assert is_whole
+    assert "no node holds" in run("doctor", "--node", node.address).stdout
 
 
 @pytest.mark.parametrize("keeps_values", [False, True])
@@ -156,7 +189,8 @@ def test_a_deleted_journal_is_saved_with_the_value_files_that_remain(node, keeps
     (node.directory / "journal.db").unlink()
     if not keeps_values:
         shutil.rmtree(node.directory / "journal.db-values")
-    node.must("backup", backup := node.directory.with_suffix(".db"))
+    taken = node.must("backup", backup := node.directory.with_suffix(".db"))
+    assert taken["complete"] == keeps_values
     saved = run("export", "--backup", backup).stdout
     found = ("paid" in saved, LARGE in saved)
     assert found == (True, keeps_values)

@@ -9,7 +9,8 @@ Result<JournalCheck> check_journal(const std::string& data_dir, bool mend) {
     const auto found = journal::check_file(data_dir + "/journal.db",
                                            mend ? journal::Mend::yes : journal::Mend::no);
     if (!found) return tl::unexpected<Error>(found.error());
-    return JournalCheck{found->pages, found->without_sum, mend && found->without_sum > 0};
+    return JournalCheck{found->pages, found->without_sum, mend && found->without_sum > 0,
+                        found->lost_values};
 }
 
 Pending<Unit> Node::backup(const std::string& file) const {

@@ -29,6 +29,12 @@ Error stalled(Duration within) {
         "this is a bug: please report it with the log", Changed::unknown};
 }
 
+// A node that went on would tell its peers that it has these values.
+Error values_deleted() {
+    return {ErrorCode::failed, "journal_damaged", "journal.db-values has been deleted or moved",
+            journal::lost_values_hint, Changed::unknown};
+}
+
 LogRecord stall_record(Duration waited) {
     return {
         LogLevel::error, 0, "node.disk_stalled", {{"waited_ms", std::to_string(count_ms(waited))}}};
@@ -206,6 +212,8 @@ void DriverLoop::turn() {
         journal_->close();  // so that the next start knows it too
         return end_by_itself(*why);
     }
+    if (journal_->has_value_files() && watchdog_->are_values_deleted())
+        return end_by_itself(values_deleted());
     release(now);
     watchdog_->turned();
     publish(now, read_clocks().boot_time - now.boot_time);

@@ -1,5 +1,6 @@
 #include "runtime/driver/fold_thread.hpp"
 
+#include "base/codec.hpp"
 #include "base/limits.hpp"
 #include "node/calls/recovery.hpp"
 #include "runtime/os/thread.hpp"
@@ -16,6 +17,13 @@ constexpr std::size_t collected_bytes_max = 64 * 1024;
 constexpr std::chrono::seconds idle_before_pass{1};
 constexpr std::chrono::seconds rest_after_pass{1};
 constexpr std::chrono::milliseconds descriptor_awaited{20};
+
+Bytes marked_incomplete(ByteView bytes) {
+    Decoder decoder;
+    auto mark = decoded<node::BackupMark>(decoder, bytes).value_or(node::BackupMark());
+    mark.is_complete = false;
+    return encoded(mark);
+}
 
 tl::unexpected<Error> closed_before_backup() {
     return failure(ErrorCode::failed, "node_closed",
@@ -221,7 +229,10 @@ void FoldThread::copy_some(const Copy& copy) {
         auto begun = journal_.begin_backup(copy.path);
         if (!begun) return end_copy(tl::unexpected<Error>(std::move(begun.error())));
         copying_ = std::move(*begun);
-        if (!copy.mark.empty()) copying_->add_mark(view_of(node::backup_mark_key), copy.mark);
+        const auto mark = [bytes = copy.mark](bool lacks_values) {
+            return lacks_values ? marked_incomplete(bytes) : bytes;
+        };
+        if (!copy.mark.empty()) copying_->add_mark(view_of(node::backup_mark_key), mark);
     }
     const auto done = copying_->step();
     if (done && !*done) return;

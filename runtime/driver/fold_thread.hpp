@@ -79,6 +79,8 @@ public:
     // Of the main file and the value files.
     [[nodiscard]] std::uint64_t file_bytes() const { return file_bytes_ + value_file_bytes_; }
 
+    [[nodiscard]] bool has_value_files() const { return value_file_bytes_ > 0; }
+
     // The part of the files that new records will use before they grow.
     [[nodiscard]] std::uint64_t unused_bytes() const { return unused_bytes_.load(); }
 

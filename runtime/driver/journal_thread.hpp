@@ -59,6 +59,8 @@ public:
     // The turns handed over so far store a level that allows them (journal/value_files.hpp).
     void use_value_files();
 
+    [[nodiscard]] bool has_value_files() const { return folding_.has_value_files(); }
+
     // Copies the journal while it is written; any thread may ask.  `done` hears once, on the
     // journal's thread.  `mark`, unless empty, is stored in the copy alone: see node::BackupMark.
     using OnCopied = FoldThread::OnCopied;

@@ -15,7 +15,7 @@ namespace starling::io {
 Watchdog::Watchdog(WatchdogOptions options)
     : options_(std::move(options)),
       directory_(::open(options_.directory.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)),
-      had_journal_(!lacks_journal()),
+      had_journal_(!lacks(options_.journal)),
       free_bytes_(journal::free_bytes_at(options_.directory)) {
     look_at_memory(0);
     thread_ = start_thread("starling-watch", [this] { run(); });
@@ -30,8 +30,15 @@ Watchdog::~Watchdog() {
     thread_.join();
 }
 
-bool Watchdog::lacks_journal() const {
-    return ::faccessat(directory_.get(), options_.journal.c_str(), F_OK, 0) != 0 && errno == ENOENT;
+bool Watchdog::lacks(const std::string& name) const {
+    return ::faccessat(directory_.get(), name.c_str(), F_OK, 0) != 0 && errno == ENOENT;
+}
+
+// It waits for a second round, because the whole data directory may be being deleted. It then looks
+// again, because the journal creates the directory when it needs it.
+bool Watchdog::are_values_deleted() const {
+    return rounds_without_values_ > 1 && !is_journal_deleted_ &&
+           lacks(options_.journal + journal::values_suffix);
 }
 
 void Watchdog::look_at_memory(std::uint64_t round) {
@@ -54,10 +61,15 @@ void Watchdog::run() {
     std::uint64_t round = 0;
     std::uint64_t seen = turns_.load();
     unsigned silent = 0;
+    const std::string values = options_.journal + journal::values_suffix;
+    bool had_values = had_journal_ && !lacks(values);
     std::unique_lock lock(mutex_);
     while (!changed_.wait_for(lock, options_.round, [&] { return ended_; })) {
         free_bytes_ = journal::free_bytes_at(options_.directory);
-        is_journal_deleted_ = had_journal_ && lacks_journal();
+        is_journal_deleted_ = had_journal_ && lacks(options_.journal);
+        const bool has_values = had_journal_ && !lacks(values);
+        rounds_without_values_ = had_values && !has_values ? rounds_without_values_ + 1 : 0;
+        had_values = had_values || has_values;
         look_at_memory(++round);
         const std::uint64_t turns = turns_.load();
         silent = turns == seen ? silent + 1 : 0;  // I1

@@ -42,6 +42,9 @@ public:
 
     [[nodiscard]] bool is_journal_deleted() const { return is_journal_deleted_.load(); }
 
+    // The directory of the value files has gone, and the journal has not.
+    [[nodiscard]] bool are_values_deleted() const;
+
     [[nodiscard]] std::uint64_t memory_used() const { return memory_used_.load(); }
 
     [[nodiscard]] std::uint64_t memory_allowed() const { return memory_allowed_.load(); }
@@ -56,12 +59,13 @@ public:
 private:
     void run();
     void look_at_memory(std::uint64_t round);
-    [[nodiscard]] bool lacks_journal() const;
+    [[nodiscard]] bool lacks(const std::string& name) const;
 
     WatchdogOptions options_;
     Descriptor directory_;  // it stays valid if the directory is renamed
     bool had_journal_;      // false if the journal is not on the file system
     std::atomic<bool> is_journal_deleted_{false};
+    std::atomic<unsigned> rounds_without_values_{0};
     std::atomic<std::uint64_t> turns_{0};
     std::atomic<std::uint64_t> free_bytes_;
     std::atomic<std::uint64_t> memory_used_{0};

@@ -184,8 +184,12 @@ TEST_CASE("a changed, truncated or missing value file is damage", "[journal][val
     CHECK_FALSE(story.journal->read(Table::blob_pieces, key));
     CHECK(story.journal->read_failure());
     story.journal.reset();
-    check_damage(check_file(story.path, Mend::yes));
+    check_damage(check_file(story.path, Mend::no));
     if (!fs::exists(file)) check_damage(Journal::open(story.options));
+    CHECK(check_file(story.path, Mend::yes).value().lost_values == 1);
+    CHECK(check_file(story.path, Mend::no));
+    story.reopen();
+    CHECK(tests::pieces_in(*story.journal).empty());
 }
 
 TEST_CASE("a backup is one file with the blobs of its last step", "[journal][value_files]") {
