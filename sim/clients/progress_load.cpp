@@ -175,8 +175,10 @@ void ProgressLoad::add_task(std::uint64_t /*number*/) {
     const Duration bound = bound_ + (sort == Sort::limited ? node::permit_memory : 0s);
     if (const FaultPeriod* period = period_that_owes(periods_, ends, now_, bound)) {
         const Duration left = std::max(now_, period->from) + bound - now_;
-        after(std::max(Duration{}, left - progress_repeat_after),
-              [this, number] { look_up(number); });
+        // On a slow disk, the response to the last look can come after the deadline.
+        for (const Duration early : {4 * progress_repeat_after, progress_repeat_after}) {
+            after(std::max(Duration{}, left - early), [this, number] { look_up(number); });
+        }
         after(left, [this, number, period] { judge(number, *period); });
     }
     start(number);
