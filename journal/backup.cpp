@@ -211,7 +211,8 @@ std::size_t Backup::put(Table table, ByteView key, ByteView value) {
         change(is_bulk(table) ? put_bulk_ : put_, table, key, value);
         return value.size();
     }
-    const auto piece = source_.values_->read(key, value);  // I5
+    // A backup is one file, so it gets the piece instead of its reference.
+    const auto piece = source_.values_->read(key, value);
     if (!piece && !failure_) failure_ = piece.error();
     lacks_values_ = lacks_values_ || !piece || !*piece;
     if (!piece || !*piece) return 0;

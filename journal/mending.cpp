@@ -134,7 +134,8 @@ Result<LostFiles> check_commits_and_values(sqlite3* database, const Options& opt
     });
     if (!references) return tl::unexpected<Error>(references.error());
     const std::string directory = link_target(options.path) + values_suffix;
-    const bool may_give_up = mend == Mend::yes && ::access(directory.c_str(), W_OK) == 0;  // I3
+    // A missing directory may only have been left out of a copy, so its values are not discarded.
+    const bool may_give_up = mend == Mend::yes && ::access(directory.c_str(), W_OK) == 0;
     LostFiles lost;
     for (const auto& [key, reference] : *references) {
         const auto piece = files.read(key, reference);

@@ -103,7 +103,8 @@ Result<void> ValueFiles::recover(const References& references) {
     is_enabled_ = !sizes_.empty();
     const std::string directory = main_path_ + values_suffix;
     const auto paths = options_.files_in ? options_.files_in(directory) : files_in(directory);
-    for (const std::string& path : paths) {  // I2
+    // A crash can leave files that no commit refers to.
+    for (const std::string& path : paths) {
         const bool is_ours = path.size() == directory.size() + 1 + 2 * blob_place_bytes;
         if (is_ours && !sizes_.contains(path)) LogFile(options_, path).remove();
     }
@@ -122,7 +123,8 @@ Result<Bytes> ValueFiles::row_for(std::span<const Effects* const> turns) const {
                 return tl::unexpected<Error>(std::move(done.error()));
         }
     }
-    for (auto& [path, file] : files) {  // I1
+    // The pieces must be durable before the commit that refers to them.
+    for (auto& [path, file] : files) {
         if (const int code = file.sync(); code != SQLITE_OK)
             return error_of(options_, "write a large value", file.cause_of(code));
     }
@@ -151,7 +153,8 @@ Result<void> ValueFiles::store(const Effects& turn, const Stored& stored, OpenFi
     return {};
 }
 
-// Null: I3. Files are closed after each commit, or a deleted one would keep its space.
+// Returns null if the piece must stay in its commit. Files are closed after each commit, or a
+// deleted one would keep its space.
 LogFile* ValueFiles::file_for(ByteView key, OpenFiles& files) const {
     const std::string path = path_of(key);
     if (const auto open = files.find(path); open != files.end()) return &open->second;
