@@ -42,8 +42,8 @@ inline constexpr std::chrono::nanoseconds quorum_timeout = std::chrono::seconds(
 [[nodiscard]] STARLING_EXPORT Stream<Unit> attach(const std::string& agent,
                                                   const std::string& session = {});
 [[nodiscard]] STARLING_EXPORT Request<AgentPage> agents(const std::string& after = {});
-// Only the agents that serve this skill. From protocol level 15, the newest of its workers at each
-// node that has a WorkerInfo::schema comes with it.
+// Only the agents that serve this skill. The newest of its workers at each node that has a
+// WorkerInfo::schema comes with it.
 [[nodiscard]] STARLING_EXPORT Request<AgentPage> agents_of_skill(const std::string& skill,
                                                                  const std::string& after = {});
 [[nodiscard]] STARLING_EXPORT Request<Unit> drain();

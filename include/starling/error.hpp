@@ -44,7 +44,7 @@ struct Error {
     std::vector<std::string> cycle{};  // of a deadlock: the ids of the tasks that wait
 
     // The field or option of the request that the node refused, such as "labels". It is empty if
-    // the error does not single one out, and always for a node of release 0.2.0 or earlier.
+    // the error does not single one out.
     std::string field{};
 };
 

@@ -174,7 +174,7 @@ namespace calls {
 [[nodiscard]] STARLING_EXPORT Request<GroupList> groups();
 
 // Replays the events published since then, including dead letters. Older dead letters remain.
-// Errors: group_missing, upgrade_needed.
+// Error: group_missing.
 [[nodiscard]] STARLING_EXPORT Request<GroupChanged> reset_group(const std::string& group,
                                                                 std::uint64_t since_ms);
 

@@ -124,14 +124,14 @@ struct Options {
 
     // The voters remove this node for ever once it has been gone for this time, 1 s to 12 h. It
     // never votes, and its directory keeps the choice. 0: it remains a member until it is removed.
-    // Errors: invalid, voter_needed, upgrade_needed.
+    // Errors: invalid, voter_needed.
     std::chrono::nanoseconds ephemeral{};
 
     // host:port at which this node relays connections to members that use `via`.
     std::string relay{};
 
     // At most four relays, through which others reach a node that nobody can dial. The node never
-    // votes, and cannot have `advertise` or `relay`. Errors: invalid, voter_needed, upgrade_needed.
+    // votes, and cannot have `advertise` or `relay`. Errors: invalid, voter_needed.
     std::vector<std::string> via{};
 
     // With starling::local_socket(), the command line, the console and Python can use this node.

@@ -146,7 +146,7 @@ struct Overview {
     std::vector<OverviewAgent> agents{};     // up to 100, by name
     std::vector<AttentionItem> attention{};  // up to 20, the worst first
     std::uint64_t attention_total = 0;
-    std::vector<OverviewSkill> skills{};  // up to 100, by name; empty below protocol level 15
+    std::vector<OverviewSkill> skills{};  // up to 100, by name
 };
 
 struct FeedItem {

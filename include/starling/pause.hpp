@@ -66,7 +66,7 @@ namespace calls {
 // Call this with true while a handler waits for an act, a lease or a claim, and then with false.
 // Meanwhile handlers that return from a wait may use its permit of `max_running`, because one of
 // them may hold the lock. New tasks may not. With false, the call returns when there is room again.
-// Without such a limit, or below protocol level 14, it changes nothing.
+// Without such a limit, it changes nothing.
 [[nodiscard]] STARLING_EXPORT Request<TaskReport> yield_permit(const Award& award, bool yields);
 
 // Call this with true when a handler has done nothing for a second but wait for a quorum, so that

@@ -34,7 +34,7 @@ enum class QuestionState : std::uint8_t { open, answered, expired, withdrawn };
 
 // Where evidence comes from. The node sets it, and ignores what a request says.
 enum class EvidenceSource : std::uint8_t {
-    unknown,   // asked below protocol level 14, or the node could not read the key
+    unknown,   // the stored question has no source, or the node could not read the key
     asker,     // the asker supplied it, and the node has not confirmed it
     mesh,      // the node read it from the mesh
     withheld,  // the reader's access token may not read it

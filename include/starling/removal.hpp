@@ -75,7 +75,7 @@ namespace calls {
 
 // Hands over this node's vote and reservations, finishes its work, and removes it for ever.  Close
 // the node then.  Work that has not finished after `timeout` goes to other nodes.
-// Errors: voter_needed, not_ready, timed_out, upgrade_needed.
+// Errors: voter_needed, not_ready, timed_out.
 [[nodiscard]] STARLING_EXPORT Request<Unit> leave_forever(std::chrono::nanoseconds timeout,
                                                           const LeaveOptions& options);
 [[nodiscard]] STARLING_EXPORT Request<Unit> leave_forever(

@@ -86,15 +86,15 @@ struct TaskOffer {
 
     // With false, only this node stores the task, and auctions it among the nodes that it reaches.
     // The task waits while this node is off, and is lost with its disk. Its key names it at this
-    // node only, and it has no steps or waits. Errors: invalid, needs_key, upgrade_needed.
+    // node only, and it has no steps or waits. Errors: invalid, needs_key.
     bool quorum = true;
 
     // A task that fails is tried again until this long after its first failure, or after the first
     // one since its last recorded step. Without `attempts`, any number of failures is allowed.
     std::chrono::nanoseconds retry_for{};
     // Tasks with the same value, of at most 256 bytes, run one at a time in the order of their
-    // offers. A requeued task goes to the end. It needs a key. Errors: needs_key, upgrade_needed,
-    // deadlock (a task that waits for this one has the value), lock_queue_full (1,000 have it).
+    // offers. A requeued task goes to the end. It needs a key. Errors: needs_key, deadlock
+    // (a task that waits for this one has the value), lock_queue_full (1,000 have it).
     std::string order_key{};
 };
 
@@ -239,9 +239,9 @@ struct ServeOptions {
     std::function<void(const BidRequest& request)> on_bid_request{};
     // How long the dependents of a task wait for a handler that was told to stop; zero: 30 s.
     std::chrono::nanoseconds grace{};
-    TaskRetries retries{};  // for tasks of these skills. Errors: worker_refused, upgrade_needed.
-    // The JSON Schema of the payloads, a map of at most 32 KiB. From protocol level 15 it describes
-    // the tool of a skill that has no contract. The node checks no payload against it.
+    TaskRetries retries{};  // for tasks of these skills. Error: worker_refused.
+    // The JSON Schema of the payloads, a map of at most 32 KiB. It describes the tool of a skill
+    // that has no contract. The node checks no payload against it.
     Value schema{};
 };
 
@@ -335,7 +335,7 @@ public:
     [[nodiscard]] const std::vector<TaskStep>& inputs() const;
     // The reasons for which the acceptance check has rejected results, the oldest first.
     [[nodiscard]] const std::vector<std::string>& feedback() const;
-    // The choices of earlier runs. Empty if the task has no key, or the mesh is below level 14.
+    // The choices of earlier runs. Empty if the task has no key or no quorum.
     [[nodiscard]] const std::optional<TaskReplay>& replay() const;
     // All of the above as one value (starling/agent.hpp).
     [[nodiscard]] const Assignment& assignment() const;
@@ -343,8 +343,8 @@ public:
     // Runs `function` and records its result, or returns what an earlier run got: the result, or an
     // error that the handler went past. An exception becomes the error `failed`. This blocks, so
     // move the task to a thread of your own first.
-    // Errors: those of the function and of record(), step_repeated, upgrade_needed,
-    // would_deadlock. task_ended: the run was replaced, handed over by a draining worker, or
+    // Errors: those of the function and of record(), step_repeated, would_deadlock.
+    // task_ended: the run was replaced, handed over by a draining worker, or
     // suspended for a backoff. No further step runs then, so return.
     [[nodiscard]] Result<Value> step(const std::string& name, const StepFunction& function,
                                      const StepOptions& options = {});
@@ -352,7 +352,7 @@ public:
     [[nodiscard]] std::string step_key(const std::string& name) const;
 
     // The same after the id of the mesh and a slash, for an outside system that several meshes use.
-    // Error: upgrade_needed.
+    // Error: needs_key.
     struct WithMesh {};
 
     [[nodiscard]] Result<std::string> step_key(const std::string& name, WithMesh) const;
@@ -365,7 +365,7 @@ public:
 
     // Returns what the wait of this name has acquired: a lock, or a reservation with
     // {"spent": AMOUNT} as the value. Call it in every run: a new step or wait between recorded()
-    // and this call acquires the lock or reservation again. Error: upgrade_needed.
+    // and this call acquires the lock or reservation again. Error: needs_key.
     Pending<TaskReport> end_block(const std::string& name, const Value& value = {});
 
     // See calls::record_step and calls::save_task. Wait for the answer before the next effect.

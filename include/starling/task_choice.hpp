@@ -108,10 +108,10 @@ struct TaskReplay {
     // When the node sent this, in milliseconds since 1970; 0 if the lease was in doubt.
     std::uint64_t sent_ms = 0;
     bool predates_choices = false;  // the task's first call was recorded without choices
-    std::string mesh{};             // the id of the mesh; empty from a node of release 0.2
+    std::string mesh{};             // the id of the mesh
 
-    // The version of the rules for strikes. Under 2, which tasks get that make their first call at
-    // level 15, a failure that was built on is only tried again if it ends the handler.
+    // The version of the rules for strikes. Under 2, which every new task gets, a failure that was
+    // built on is only tried again if it ends the handler. A stored task may have version 1.
     std::uint32_t rules = 1;
     std::uint32_t saved_at = 0;  // the number of the first choice after the last save
     std::string build{};         // the last one that a mark has named

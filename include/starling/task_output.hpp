@@ -37,7 +37,6 @@ struct EmittedChunk {
 };
 
 // A worker says how its run relates to earlier runs by restarting one of these parts, without data.
-// Nodes before release 0.3.0 ignore them.
 namespace output_notice {
 
 // The run restarts each recorded step that it skips. With its result, the steps of a rejected
@@ -58,7 +57,7 @@ struct Emission {
 
 struct EmitReport {
     bool counts = false;           // false: the run is over
-    std::optional<Error> error{};  // needs_key, output_full, step_malformed or upgrade_needed
+    std::optional<Error> error{};  // needs_key, output_full or step_malformed
 };
 
 struct EmitReports {

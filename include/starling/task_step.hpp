@@ -30,8 +30,8 @@ enum class TaskStepKind : std::uint8_t {
     dependency,  // a task in TaskOffer::after
     check,       // the acceptance check of a result
     offer,       // a task that the handler awaits without recording it
-    // A lock, a reservation or a vote. It has no value of its own, because a released client could
-    // not decode one. TaskStep::details, and the field `owned` of the other types, say which it is.
+    // A lock, a reservation or a vote. Stored steps have this value, which it shares with `offer`.
+    // TaskStep::details, and the field `owned` of the other types, say which it is.
     owned = offer,
 };
 

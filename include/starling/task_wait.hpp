@@ -68,10 +68,10 @@ struct STARLING_EXPORT TaskWait {
 
     // The task holds a lock or a reservation until it ends, or until the choice `released` with
     // this name (Task::end_block). For a reservation, its value may be {"spent": "12.5"}.
-    // Errors: upgrade_needed, lock_queue_full, lock_interrupted, limit_reached, limit_missing.
+    // Errors: lock_queue_full, lock_interrupted, limit_reached, limit_missing.
     [[nodiscard]] static TaskWait lock(std::string name, std::string key);
     [[nodiscard]] static TaskWait reserve(std::string name, std::string limit, LimitAmount amount);
-    // The vote closes when the task ends. Errors: upgrade_needed, and those of calls::decide.
+    // The vote closes when the task ends. Errors: those of calls::decide.
     [[nodiscard]] static TaskWait vote(std::string name, Motion motion);
 };
 
@@ -147,7 +147,7 @@ struct RunFailure {
 namespace calls {
 
 // Call this before the function of a step. It checks that the run still counts, stores the choices
-// on which the new calls depend, and opens the waits. Error: upgrade_needed.
+// on which the new calls depend, and opens the waits.
 [[nodiscard]] STARLING_EXPORT Request<BeginReport> begin_calls(const Award& award,
                                                                const NewCalls& begun,
                                                                const RunChoices& choices);
@@ -197,12 +197,11 @@ namespace calls {
                                                           const std::string& name);
 
 // Returns the assignment that the next run of an unfinished or dead-lettered task would get,
-// without an epoch. It changes nothing. Errors: task_not_found, no_quorum, upgrade_needed.
+// without an epoch. It changes nothing. Errors: task_not_found, no_quorum.
 [[nodiscard]] STARLING_EXPORT Request<Assignment> task_replay(const std::string& id);
 
 // Requeues a dead letter, which forgets this call, the steps that enclose it, and all calls that
-// began later. They get new keys. Errors: step_not_found, upgrade_needed, and those of
-// Node::requeue_dead_letter.
+// began later. They get new keys. Errors: step_not_found, and those of Node::requeue_dead_letter.
 [[nodiscard]] STARLING_EXPORT Request<TaskInfo> requeue_from_step(const std::string& id,
                                                                   const std::string& name);
 
@@ -213,8 +212,7 @@ namespace calls {
 
 // Runs the handler of a suspended task again, although none of its waits has ended, so that new
 // code can wait for something else. This uses no attempt. The response lists no task if this one
-// is running, has not started, awaits its check or has ended. Errors: task_not_found, no_quorum,
-// upgrade_needed.
+// is running, has not started, awaits its check or has ended. Errors: task_not_found, no_quorum.
 [[nodiscard]] STARLING_EXPORT Request<WokenTasks> wake_task(const std::string& id);
 
 // The same for a page of the suspended tasks of a skill. `after` is the `last` of the page before.

@@ -31,7 +31,7 @@ namespace calls {
 // The steps are set, patch, del, check and publish. If any step is `derived`, a retry under the
 // same WriteOptions::id may carry other steps for the same keys. Written::version is that of the
 // last key that changed, or empty.
-// Errors: those of a strict write, key_not_strict, key_repeated, too_large and upgrade_needed.
+// Errors: those of a strict write, key_not_strict, key_repeated and too_large.
 [[nodiscard]] STARLING_EXPORT Request<Written> transact(const std::vector<WriteStep>& steps,
                                                         const WriteOptions& options = {});
 

@@ -16,11 +16,10 @@
 
 namespace starling::node {
 
-// Keep the layout of every release. After a change of a call, add or replace one unreleased layout.
+// Keep the layout of the previous release. After a change of a call, add or replace one unreleased
+// layout.
 inline constexpr auto call_layouts = std::to_array<std::string_view>({
-    "0d7d1191173e3c60",  // defe4e27
-    "04fcaeed4394f750",  // 9372c7f2
-    "1dea576be75cf454",  // unreleased
+    "1dea576be75cf454",  // 0.3.0
 });
 
 }  // namespace starling::node

@@ -106,7 +106,7 @@ struct ReserveAsk {
     STARLING_FIELDS(limit, amount, options)
 };
 
-// `revise` also replaces an earlier settlement. It is for the reservations of tasks, at level 14.
+// `revise` also replaces an earlier settlement. It is for the reservations of tasks.
 enum class SettlementKind : std::uint8_t { settle, end_hold, give_back, revise };
 
 constexpr SettlementKind last_of(SettlementKind) {

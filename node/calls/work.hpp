@@ -474,7 +474,6 @@ struct TaskStepAsk {
     STARLING_FIELDS(task, step)
 };
 
-// Level 15.
 struct TaskReplayAsk {
     static constexpr Call call{498, Effect::none};
     using Answer = Assignment;
