@@ -98,7 +98,7 @@ Backup::~Backup() {
 
 Result<std::unique_ptr<Backup>> Backup::begin(Journal& source, std::string path) {
     if (::access(path.c_str(), F_OK) == 0) {  // I2
-        return failure(ErrorCode::invalid, "file_exists", path + " already exists",
+        return failure(ErrorCode::conflict, "file_exists", path + " already exists",
                        "choose another path: files are never overwritten");
     }
     std::unique_ptr<Backup> backup(new Backup(source, std::move(path)));

@@ -177,7 +177,7 @@ Result<void> give_up_values(const std::string& path, const LostFiles& lost) {
 
 Result<Checked> check_file(const std::string& path, Mend mend) {
     if (::access(path.c_str(), F_OK) != 0) {
-        return failure(ErrorCode::not_found, "journal_missing", "there is no journal " + path,
+        return failure(ErrorCode::failed, "journal_missing", "there is no journal " + path,
                        "pass a node's data directory with --dir");
     }
     if (is_absent(path)) return beyond_repair(path, "it is empty");  // SQLite would delete its log

@@ -58,7 +58,7 @@ Result<void> name_agent_by_token(Invocation& call) {
 
 std::optional<Error> moved_during_listing(const std::string& path, std::uint64_t before) {
     if (node_moves(path) == before) return std::nullopt;
-    return Error{ErrorCode::failed, "connection_lost",
+    return Error{ErrorCode::unknown, "connection_lost",
                  "the node was lost during the listing, and its cursor is not valid at another",
                  "run the command again", Changed::no};
 }

@@ -116,7 +116,7 @@ Result<void> check_out(const Invocation& call) {
     if (!std::filesystem::exists(call.text("out"), ignored)) return {};
     return tl::unexpected(no_mesh_file(
         call,
-        {ErrorCode::failed, "file_exists",
+        {ErrorCode::conflict, "file_exists",
          printable(call.text("out")) + " already exists and was not changed", "", Changed::no}));
 }
 

@@ -97,7 +97,7 @@ Result<std::string> test_path_for(const std::string& path, bool for_older_packag
     const std::string test = agent.parent_path() / ("test_" + agent.filename().string());
     std::error_code unknown;
     if (!fs::exists(fs::symlink_status(test, unknown))) return test;
-    return failure(ErrorCode::failed, "file_exists", printable(test) + " already exists",
+    return failure(ErrorCode::conflict, "file_exists", printable(test) + " already exists",
                    "choose another name; files are never overwritten");
 }
 

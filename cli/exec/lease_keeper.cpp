@@ -51,7 +51,7 @@ bool interrupts_lease(const Error& error) {
 }
 
 Error lost(const std::string& name) {
-    return {ErrorCode::failed, "lease_lost",
+    return {ErrorCode::conflict, "lease_lost",
             fmt::format("lease {} was lost while the program ran", shell_word(printable(name))),
             "see starling status; systems that check the fencing token are safe", Changed::unknown};
 }

@@ -151,7 +151,7 @@ Result<Exit> verdict_of(const TenantEnd& end, const std::string& lease,
             end.refusal->hint, Changed::unknown);
     }
     if (end.lost) {
-        return failure(ErrorCode::failed, "lease_lost",
+        return failure(ErrorCode::conflict, "lease_lost",
                        fmt::format("lease {} was lost while {} ran, so the program was stopped",
                                    shell_word(printable(lease)), shell_word(printable(program))),
                        "see starling status; systems that check the fencing token are safe",

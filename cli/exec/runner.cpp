@@ -167,7 +167,7 @@ Result<Exit> serve_with(Runner& runner, const HttpClient& client, const Invocati
     const auto error = RunLoop(runner, client, call, work).run(signals);
     if (!error) return Exit::interrupted;
     if (error->name != "connection_lost") return tl::unexpected(*error);
-    return failure(ErrorCode::failed, "connection_lost",
+    return failure(ErrorCode::unknown, "connection_lost",
                    fmt::format("the node ended the stream of {}", work.noun), "starling status");
 }
 

@@ -123,7 +123,7 @@ Result<RunLog> RunLog::open() {
         return run;
     }
     return failure(
-        ErrorCode::failed, "task_ended",
+        ErrorCode::invalid, "task_ended",
         fmt::format("the task's program has ended, or the files of its worker in /proc/{}/fd "
                     "cannot be opened",
                     printable(parts[0])),

@@ -32,7 +32,7 @@ Error step_name_taken(const std::string& name, std::string_view cause) {
 
 // I4.
 tl::unexpected<Error> program_is_stopping() {
-    return failure(ErrorCode::failed, "task_ended",
+    return failure(ErrorCode::invalid, "task_ended",
                    "the worker is stopping this program, so the command has no effect",
                    "the task's next run continues with its steps, locks and reservations");
 }

@@ -15,7 +15,7 @@ namespace starling::detail {
 namespace {
 
 Error lock_lost(const std::string& name) {
-    return {ErrorCode::failed, "lease_lost",
+    return {ErrorCode::conflict, "lease_lost",
             "the lock " + printable(name) + " was lost, so the work under it was cancelled",
             "check starling status, and acquire the lock again", Changed::unknown};
 }

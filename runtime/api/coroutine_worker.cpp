@@ -148,8 +148,7 @@ private:
 
     // A handler that ignored such an error would finish without the step or the wait.
     co::Async<> refuse(const Error& error) {
-        return fail({error.name + ": " + error.message + "; " + error.hint,
-                     error.name == "upgrade_needed"});
+        return fail({error.name + ": " + error.message + "; " + error.hint, false});
     }
 
     co::Async<> admit_step() {

@@ -268,11 +268,8 @@ std::string Task::step_key(const std::string& name) const {
 }
 
 Result<std::string> Task::step_key(const std::string& name, WithMesh) const {
-    if (replay() && !replay()->mesh.empty()) return replay()->mesh + '/' + step_key(name);
-    return failure(ErrorCode::invalid, "upgrade_needed",
-                   "a step key with the id of the mesh needs a node of release 0.3, protocol level "
-                   "14, and a task that was offered with a key",
-                   "upgrade all nodes, and then run: starling upgrade finish");
+    if (const auto lack = assigned_->lack_of_replay()) return tl::unexpected(*lack);
+    return replay()->mesh + '/' + step_key(name);
 }
 
 Pending<TaskReport> Task::end_block(const std::string& name, const Value& value) {

@@ -16,9 +16,15 @@ constexpr std::chrono::milliseconds step_request_repeated_after{100};
 constexpr std::chrono::seconds slot_awaited_for{10};  // then the run is handed over
 
 tl::unexpected<Error> run_is_over() {
-    return failure(ErrorCode::failed, "task_ended",
+    return failure(ErrorCode::invalid, "task_ended",
                    "this run of the task has ended, was suspended or was replaced",
                    "return from the handler");
+}
+
+// Whether no further request of this run can succeed.
+bool ends_run(const Error& error) {
+    return error.code == ErrorCode::failed || error.name == "connection_lost" ||
+           error.name == "task_ended";
 }
 
 tl::unexpected<Error> step_name_used(const std::string& name) {
@@ -50,7 +56,7 @@ co::Async<Result<Report>> StepRunner::ask(calls::Request<Report> request) {
             continue;
         }
         is_over_ = report || report.error().changed == Changed::unknown ||  // I2
-                   report.error().code == ErrorCode::failed;
+                   ends_run(report.error());
         co_return is_over_ ? run_is_over() : tl::unexpected(report.error());
     }
 }
@@ -80,7 +86,7 @@ co::Async<> StepRunner::reclaim_slot() {
     const std::function<void()> nothing = [] {};
     while (host_->time() < until) {
         const auto report = STARLING_AWAIT(host_->report(request, nothing));
-        if (!report || report->counts) co_return;  // an older node lends nothing
+        if (!report || report->counts) co_return;
         STARLING_AWAIT(host_->pause(step_request_repeated_after));
     }
     STARLING_AWAIT(end_with(run_.hand_over_request()));
@@ -104,15 +110,13 @@ co::Async<Result<void>> StepRunner::reopen_blocks(std::string call) {
 co::Async<Result<void>> StepRunner::take_leases() {
     while (const auto key = run_.blocks->key_without_lease()) {
         auto lease = STARLING_AWAIT(host_->hold(*key, slot_lender()));
-        // A node of release 0.2.0 grants such a lease only to an admin token.
-        if (lease || lease.error().message.find("a reserved lease") != std::string::npos) {
-            run_.blocks->keep_lease(*key, lease ? std::move(*lease) : nullptr);
+        if (lease) {
+            run_.blocks->keep_lease(*key, std::move(*lease));
             continue;
         }
-        const ErrorCode code = lease.error().code;
-        is_over_ = code == ErrorCode::failed;
+        is_over_ = ends_run(lease.error());
         if (is_over_) co_return run_is_over();
-        if (code == ErrorCode::invalid) co_return tl::unexpected(lease.error());
+        if (lease.error().code == ErrorCode::invalid) co_return tl::unexpected(lease.error());
         STARLING_AWAIT(host_->pause(step_request_repeated_after));
     }
     co_return {};

@@ -165,7 +165,7 @@ void TaskBlocks::drop_leases() {
 bool TaskBlocks::has_lost_lease() {
     const std::scoped_lock held(lock_);
     for (const auto& [key, lease] : leases_) {
-        has_lost_lease_ = has_lost_lease_ || (lease && lease->is_lost());
+        has_lost_lease_ = has_lost_lease_ || lease->is_lost();
     }
     return has_lost_lease_;
 }
@@ -181,10 +181,7 @@ Result<std::uint64_t> TaskBlocks::fence(const std::string& name) {
                        "no step runs under a lock named '" + printable(name) + "'",
                        "pass the name of the lock's wait, and read the token inside a step");
     }
-    if (lease->second) return lease->second->fence();
-    return failure(ErrorCode::invalid, "upgrade_needed",
-                   "this node gives no fencing token to a worker with this access token",
-                   "upgrade the node");
+    return lease->second->fence();
 }
 
 }  // namespace starling::detail

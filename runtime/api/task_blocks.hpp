@@ -58,11 +58,10 @@ public:
 
     // The key of a lock that the task holds, and whose lease this run lacks.
     [[nodiscard]] std::optional<std::string> key_without_lease();
-    // `lease` is null if the node cannot grant one.
     void keep_lease(const std::string& key, std::unique_ptr<LockLease> lease);
     void drop_leases();
     [[nodiscard]] bool has_lost_lease();
-    // Errors: step_malformed, upgrade_needed.
+    // Error: step_malformed.
     [[nodiscard]] Result<std::uint64_t> fence(const std::string& name);
 
 private:

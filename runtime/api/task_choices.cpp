@@ -37,7 +37,7 @@ void TaskChoices::note_outcome(const TaskStep& step) {
     const std::scoped_lock held(lock_);
     const Value error = stored_failure(step);
     last_failure_ = {error.is_null() ? "" : step.name};
-    // Results from before level 14 need no choice, and there may be more than fit into a request.
+    // A stored result without a choice needs none, and there may be more than fit into a request.
     if (!made_.contains({ChoiceKind::began, step.name})) return;
     const ChoiceKind how = error.is_null() ? ChoiceKind::got : ChoiceKind::failed;
     note_once({.how = how, .name = step.name, .value = error});

@@ -25,14 +25,10 @@ std::optional<calls::Request<TaskReport>> notice_after_rejection(const Assignmen
 
 std::optional<Error> TaskRun::lack_of_replay() const {
     if (assignment.replay) return std::nullopt;
-    if (assignment.key.empty()) {
-        return Error{ErrorCode::invalid, "needs_key",
-                     "a task that was offered without a key or without a quorum cannot have a step "
-                     "or a wait",
-                     "offer the task with a key, and with a quorum"};
-    }
-    return Error{ErrorCode::invalid, "upgrade_needed", "this call needs protocol level 14",
-                 "upgrade the mesh, or use Task::recorded and Task::record"};
+    return Error{ErrorCode::invalid, "needs_key",
+                 "a task that was offered without a key or without a quorum cannot have a step or "
+                 "a wait",
+                 "offer the task with a key, and with a quorum"};
 }
 
 void TaskRun::note_need_of_key(const std::string& call) const {

@@ -13,7 +13,7 @@ namespace {
 constexpr std::chrono::milliseconds lease_wait_interval{100};
 
 tl::unexpected<Error> stopped_before_lease() {
-    return failure(ErrorCode::failed, "task_ended", "the run was stopped, or its node has closed");
+    return failure(ErrorCode::invalid, "task_ended", "the run was stopped, or its node has closed");
 }
 
 class ThreadLease final : public LockLease {

@@ -123,7 +123,7 @@ private:
     }
 
     void on_end() override {
-        Error why = goodbye_.value_or(Error{ErrorCode::failed, "connection_lost",
+        Error why = goodbye_.value_or(Error{ErrorCode::unknown, "connection_lost",
                                             "its process exited or was killed",
                                             "connect again when it is running", Changed::no});
         why.message = "the connection to the node at unix:" + path_ + " ended: " + why.message;

@@ -139,7 +139,7 @@ Result<void> upgrade_to_frames(const Descriptor& socket, const std::string& path
         if (problem) return tl::unexpected(refusal_of_upgrade(*problem, path));
     }
     if (!response.empty()) return tl::unexpected(refusal_of_upgrade({}, path));
-    return failure(ErrorCode::failed, "connection_lost",
+    return failure(ErrorCode::unknown, "connection_lost",
                    "the node at unix:" + path + " closed the connection without a response",
                    "check that it is running: starling status");
 }
@@ -150,7 +150,7 @@ namespace starling {
 
 Result<void> detail::check_client_layout(const std::string& layout) {
     if (std::ranges::count(node::call_layouts, layout) > 0) return {};
-    return failure(ErrorCode::invalid, "version_mismatch",
+    return failure(ErrorCode::failed, "version_mismatch",
                    fmt::format("the client was built from another version than the node, which is "
                                "{} (call layout {}, expected {})",
                                version(), Value(layout).json(), node::call_layouts.back()),

@@ -17,7 +17,7 @@ namespace {
 constexpr std::chrono::milliseconds goodbye_within{100};
 
 Error node_was_stopped() {
-    return {ErrorCode::failed, "connection_lost", "the node was stopped",
+    return {ErrorCode::unknown, "connection_lost", "the node was stopped",
             "connect again when it is running", Changed::no};
 }
 

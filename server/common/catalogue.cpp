@@ -114,6 +114,9 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
     {"E234", "stream_ended", Kind::failed, Exit::failed,
      "A C++ coroutine read past the last item of a stream.",
      "stop reading, or open the stream again"},
+    {"E235", "node_too_old", Kind::failed, Exit::failed,
+     "The node runs a release that is older than those that this client supports.",
+     "upgrade the node, or use a client of the node's release"},
     {"E240", "server_untrusted", Kind::invalid, Exit::not_permitted,
      "No node has a certificate that the connection string accepts. The token was not sent.",
      "run starling endpoints on a node for the current addresses and pins"},
@@ -167,9 +170,6 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
     {"E317", "copies_missing", Kind::unknown, Exit::timed_out,
      "The write is durable on this node, but too few replicas acknowledged it in time.",
      "check starling members; replication continues in the background"},
-    {"E318", "log_full", Kind::overloaded, Exit::failed,
-     "The change log of a node that runs an older version is full. Nothing changed.",
-     "upgrade the nodes; this version discards the oldest changes automatically"},
     {"E319", "origin_reused", Kind::failed, Exit::failed,
      "Another process writes with this node's identity: its data directory was copied or rolled "
      "back.",
@@ -451,7 +451,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "The idempotency key was already used with a different payload or skill. Nothing changed.",
      "use a different key for each distinct task"},
     {"E522", "payload_missing", Kind::not_found, Exit::failed,
-     "An earlier version dead-lettered this task without storing its payload.",
+     "The dead letter was stored without its payload.",
      "offer the task again with its key and payload"},
     {"E523", "backoff_out_of_range", Kind::invalid, Exit::usage,
      "The maximum backoff must be at least the minimum, and at most 30 days.",
@@ -668,8 +668,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "read the message and the node's log"},
     {"E703", "system_failed", Kind::failed, Exit::failed, "A system call failed.",
      "see the message for the call and the cause"},
-    {"E704", "call_unknown", Kind::invalid, Exit::failed,
-     "The node runs an older version that does not support this request.",
+    {"E704", "call_unknown", Kind::invalid, Exit::failed, "The node does not support this request.",
      "compare the output of starling version with the node's version"},
     {"E705", "call_malformed", Kind::invalid, Exit::failed,
      "The node could not decode the request.",
@@ -822,28 +821,6 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "The churn is outside the simulator's range.", "use a value within the range in the message"},
 });
 
-// Released programs give these names with a second or third code, and clients branch on the code.
-// Never add a row: an error that needs another code needs another name.
-constexpr auto exceptions = std::to_array<ReleasedKind>({
-    {"act_over", Kind::not_found},
-    {"connection_lost", Kind::failed},
-    {"file_exists", Kind::failed},
-    {"file_exists", Kind::invalid},
-    {"file_missing", Kind::invalid},
-    {"file_unreadable", Kind::invalid},
-    {"file_unwritable", Kind::invalid},
-    {"journal_missing", Kind::not_found},
-    {"key_missing", Kind::invalid},
-    {"lease_lost", Kind::failed},
-    {"not_ready", Kind::failed},
-    {"reservation_unreachable", Kind::unknown},
-    {"task_ended", Kind::failed},
-    {"timed_out", Kind::overloaded},
-    {"tool_unknown", Kind::invalid},
-    {"upgrade_needed", Kind::invalid},
-    {"version_mismatch", Kind::invalid},
-});
-
 bool equal_but_case(std::string_view a, std::string_view b) {
     return std::ranges::equal(
         a, b, [](unsigned char x, unsigned char y) { return std::toupper(x) == std::toupper(y); });
@@ -853,10 +830,6 @@ bool equal_but_case(std::string_view a, std::string_view b) {
 
 std::span<const CatalogueEntry> catalogue() {
     return entries;
-}
-
-std::span<const ReleasedKind> released_kinds() {
-    return exceptions;
 }
 
 const CatalogueEntry* entry_of(std::string_view code_or_name) {

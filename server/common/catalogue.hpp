@@ -45,14 +45,6 @@ struct CatalogueEntry {
 
 [[nodiscard]] std::span<const CatalogueEntry> catalogue();
 
-// A further ErrorCode with which a released program gives a name.
-struct ReleasedKind {
-    std::string_view name;
-    ErrorCode kind{};
-};
-
-[[nodiscard]] std::span<const ReleasedKind> released_kinds();
-
 // By code, in any case, or by name; null when there is no such entry.
 [[nodiscard]] const CatalogueEntry* entry_of(std::string_view code_or_name);
 

@@ -57,7 +57,7 @@ std::optional<Error> clear_path(const std::string& path) {
 
     if (::lstat(path.c_str(), &found) != 0) return std::nullopt;
     if (!S_ISSOCK(found.st_mode)) {
-        return Error{ErrorCode::invalid, "file_exists", path + " exists and is not a socket",
+        return Error{ErrorCode::conflict, "file_exists", path + " exists and is not a socket",
                      "choose another path", Changed::no};
     }
     if (connect_unix(path)) {

@@ -24,7 +24,7 @@ Error file_error(const std::string& name, const std::string& path, int number) {
     std::string look_at = path;
     if (number == ENOENT) look_at = fs::path(path).parent_path().string();
     if (look_at.empty()) look_at = ".";
-    return Error{ErrorCode::invalid, name,
+    return Error{ErrorCode::failed, name,
                  fmt::format("{}: {}", path, std::system_category().message(number)),
                  "ls -l " + look_at, Changed::no};
 }
@@ -79,23 +79,25 @@ Result<void> check_writable(const std::string& path) {
 }
 
 Result<void> write_new_text(const std::string& path, std::string_view text) {
-    const auto refused = [&path](const char* name, int cause, const char* next) {
-        return failure(
-            ErrorCode::failed, name,
-            fmt::format("{}: {}", printable(path), std::system_category().message(cause)), next);
+    const auto text_of = [&path](int cause) {
+        return fmt::format("{}: {}", printable(path), std::system_category().message(cause));
+    };
+    const auto unwritable = [&text_of](int cause) {
+        return failure(ErrorCode::failed, "file_unwritable", text_of(cause), "choose another path");
     };
     constexpr mode_t anybody = 0666;  // but for the umask
     const Descriptor file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, anybody));
     if (!file.is_open() && errno == EEXIST) {
-        return refused("file_exists", EEXIST, "choose another name; files are never overwritten");
+        return failure(ErrorCode::conflict, "file_exists", text_of(EEXIST),
+                       "choose another name; files are never overwritten");
     }
-    if (!file.is_open()) return refused("file_unwritable", errno, "choose another path");
+    if (!file.is_open()) return unwritable(errno);
     if (::write(file.get(), text.data(), text.size()) == static_cast<ssize_t>(text.size())) {
         return {};
     }
     const int cause = errno;
     ::unlink(path.c_str());
-    return refused("file_unwritable", cause, "choose another path");
+    return unwritable(cause);
 }
 
 Result<void> make_private_directories(const std::string& path) {

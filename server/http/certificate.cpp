@@ -120,7 +120,7 @@ Result<ServerCertificate> ServerCertificate::with_key(const std::string& key_fil
         PEM_read_bio_PrivateKey(reader_of_pem(*text).get(), nullptr, no_passphrase, nullptr),
         EVP_PKEY_free);
     if (made.key_) return made;
-    return failure(ErrorCode::invalid, "file_unreadable",
+    return failure(ErrorCode::failed, "file_unreadable",
                    printable(key_file) + " does not contain a private key without a passphrase",
                    "use a key in PEM format without a passphrase");
 }
@@ -157,7 +157,7 @@ Result<ServerCertificate> ServerCertificate::given(const std::string& chain_file
 Result<void> ServerCertificate::use_chain(const std::string& chain_file) {
     static_cast<void>(take_tls_error());
     if (SSL_CTX_use_certificate_chain_file(context_.get(), chain_file.c_str()) != 1) {
-        return failure(ErrorCode::invalid, "file_unreadable",
+        return failure(ErrorCode::failed, "file_unreadable",
                        fmt::format("{} does not contain a usable certificate: {}",
                                    printable(chain_file), take_tls_error()),
                        "use PEM format, with the node's certificate before any intermediate ones");
@@ -166,7 +166,7 @@ Result<void> ServerCertificate::use_chain(const std::string& chain_file) {
         SSL_CTX_check_private_key(context_.get()) == 1) {
         return {};
     }
-    return failure(ErrorCode::invalid, "file_unreadable",
+    return failure(ErrorCode::failed, "file_unreadable",
                    "the certificate in " + printable(chain_file) + " belongs to another key",
                    "pass its key with --tls-key");
 }

@@ -35,14 +35,6 @@ unsigned status_of(const Error& error) {
     return 500;
 }
 
-// A node of release 0.2.0 or earlier names a field that it does not know only in the message.
-std::string field_in_released_text(const Error& error) {
-    constexpr std::string_view unknown = "unknown field ";
-    if (error.name != "query_malformed" || !error.message.starts_with(unknown)) return {};
-    return error.message.substr(unknown.size(),
-                                error.message.find(' ', unknown.size()) - unknown.size());
-}
-
 }  // namespace
 
 HttpResponse problem(const Error& error) {
@@ -64,7 +56,6 @@ Error error_of_problem(std::string_view body) {
                 text_at(*document, "rule")};
     error.code = entry_of(error).kind;  // the document has only the name
     error.field = text_at(*document, "field");
-    if (error.field.empty()) error.field = field_in_released_text(error);
     const std::string changed = text_at(*document, "changed");
     if (changed == "yes") error.changed = Changed::yes;
     if (changed == "unknown") error.changed = Changed::unknown;

@@ -292,7 +292,7 @@ Result<void> RemoteMesh::greet(const std::string& address, RemoteTarget target, 
     auto endpoints = send_heartbeat(*session, *socket, "/v1/endpoints", patience);
     if (!endpoints) return tl::unexpected(endpoints.error());
     if (round == Round::quick && at(*endpoints, "ready") != Value(true)) {
-        return failure(ErrorCode::failed, "not_ready", "it has not joined its mesh");
+        return failure(ErrorCode::overloaded, "not_ready", "it has not joined its mesh");
     }
     // Only this node's key is accepted from now on, even if the name leads to others too.
     if (!session->pins.empty()) session->pins = {socket->tls.peer_pin()};

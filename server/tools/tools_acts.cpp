@@ -147,7 +147,7 @@ void end_model_act(ToolCall& call) {
     const auto* held = call.acts->find(handle);
     if (held == nullptr || held->key.empty()) {
         return call.answer.refuse(
-            {ErrorCode::not_found, "act_over", "no act is running under this handle",
+            {ErrorCode::conflict, "act_over", "no act is running under this handle",
              "state_get shows the record; act_begin begins a new act", Changed::no});
     }
     call.node.ask(calls::end_act(held->key, handle, {failed ? Value() : changes, true, failed}))
@@ -155,6 +155,7 @@ void end_model_act(ToolCall& call) {
             const bool may_repeat = !written && (written.error().changed == Changed::unknown ||
                                                  written.error().code == ErrorCode::no_quorum ||
                                                  written.error().code == ErrorCode::overloaded ||
+                                                 written.error().name == "timed_out" ||
                                                  written.error().name == "not_owner" ||
                                                  written.error().name == "broken_contract");
             if (!may_repeat) acts->end(handle);

@@ -151,11 +151,6 @@ TEST_CASE("every error in the tree has the code that the catalogue gives its nam
     Pairs allowed;
     for (const CatalogueEntry& entry : catalogue())
         allowed.emplace(entry.name, name_of(entry.kind));
-    for (const ReleasedKind& each : released_kinds()) {
-        INFO(each.name << " is no exception with ErrorCode::" << name_of(each.kind));
-        CHECK(entry_of(each.name) != nullptr);
-        CHECK(allowed.emplace(each.name, name_of(each.kind)).second);
-    }
     for (const auto& [pair, file] : pairs) {
         INFO(file << " gives " << pair.first << " with ErrorCode::" << pair.second);
         CHECK(allowed.contains(pair));

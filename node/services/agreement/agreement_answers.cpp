@@ -44,7 +44,7 @@ constexpr auto refusals = std::to_array<Refusal>({
      "starling doctor shows what fills it; raise storage.registers in the policy"},
     {Reason::overloaded, ErrorCode::overloaded, "too many requests are waiting for the voters",
      "wait, then retry"},
-    {Reason::deadline, ErrorCode::overloaded, "the voters did not respond in time",
+    {Reason::deadline, ErrorCode::unknown, "the voters did not respond in time",
      "retry with a longer --timeout"},
     {Reason::expired, ErrorCode::unknown,
      "the operation is too old for its outcome to be looked up",
@@ -163,7 +163,7 @@ Error error_of(Reason reason, Outcome outcome, const std::string& name,
     const Refusal& why = found == refusals.end() ? refusals.back() : *found;
     const std::string_view word =
         reason == Reason::deadline ? "timed_out" : quorum::name_of(reason);
-    const bool is_open = why.code == ErrorCode::unknown ||
+    const bool is_open = (why.code == ErrorCode::unknown && reason != Reason::deadline) ||
                          (reason == Reason::table_full && outcome == Outcome::unknown);
     return {why.code, std::string(word), name + ": " + why.cause, why.hint,
             is_open ? Changed::unknown : Changed::no};

@@ -24,8 +24,7 @@ Error reservation_ambiguous(const Reservation& one, const Reservation& other) {
 
 Error reservation_unreached(const std::string& id, const std::string& nodes, Changed changed) {
     return {
-        changed == Changed::no ? ErrorCode::no_quorum : ErrorCode::unknown,
-        "reservation_unreachable",
+        ErrorCode::no_quorum, "reservation_unreachable",
         "the reservation '" + id + "' may be at a node that did not respond: " + nodes,
         "retry when that node is back, or run starling limit reconcile if it is gone; until then "
         "the reservation counts in full",

@@ -21,7 +21,7 @@ constexpr Duration import_call_time = std::chrono::seconds(1);
 constexpr int import_races_max = 3;
 
 Failed transfer_not_ready() {
-    return {Error{ErrorCode::failed, "not_ready",
+    return {Error{ErrorCode::overloaded, "not_ready",
                   "the node has not yet received the state of its mesh",
                   "wait with starling status --wait, then retry", Changed::no}};
 }

@@ -37,7 +37,7 @@ Result<std::string> read_port_token(const std::string& path) {
     }
     token->erase(token->find_last_not_of(" \r\n") + 1);
     if (token->size() >= token_digits / 2) return token;
-    return failure(ErrorCode::invalid, "file_unreadable", path + " does not contain a token",
+    return failure(ErrorCode::failed, "file_unreadable", path + " does not contain a token",
                    "delete it; the next start creates a new token");
 }
 
