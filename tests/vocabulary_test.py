@@ -2,6 +2,8 @@
 
 The list has only phrases that have no ordinary sense in these texts. Code, and names of options and
 fields, are exempt. CONTRIBUTING.md explains the vocabulary.
+
+The manual describes one release, so only two pages name the number of a protocol level.
 """
 
 import json
@@ -55,6 +57,8 @@ PATTERNS = {
     for phrase, instead in PRIVATE_PHRASES.items()
 }
 CODE = re.compile(r"^ *```.*?^ *```|`[^`]+`", re.S | re.M)
+LEVEL_NUMBER = re.compile(r"\blevels?\s+\d+", re.I)
+PAGES_ON_LEVELS = ("docs/operations/upgrade.md", "docs/internals/protocol.md", "CHANGELOG.md")
 
 
 def findings(source, text):
@@ -63,6 +67,12 @@ def findings(source, text):
         for match in pattern.finditer(prose):
             line = prose.count("\n", 0, match.start()) + 1
             yield f"{source}:{line}: {' '.join(match[0].split())!r}; write: {instead}"
+
+
+def level_numbers(source, text):
+    for match in LEVEL_NUMBER.finditer(text):
+        line = text.count("\n", 0, match.start()) + 1
+        yield f"{source}:{line}: {' '.join(match[0].split())!r}; describe the current behaviour"
 
 
 def output_of(*arguments):
@@ -82,6 +92,17 @@ class Vocabulary(unittest.TestCase):
         pages = [ROOT / "README.md", ROOT / "python/README.md", *sorted(ROOT.glob("docs/**/*.md"))]
         self.assert_none([each for page in pages
                           for each in findings(page.relative_to(ROOT), page.read_text())])
+
+    def test_a_level_number_is_found_across_lines_but_a_depth_is_not(self):
+        text = "Values nest 14 levels deep.\nFrom [Level\n15](upgrade.md), it waits."
+        self.assertEqual(list(level_numbers("a.md", text)),
+                         ["a.md:2: 'Level 15'; describe the current behaviour"])
+
+    def test_only_the_pages_on_upgrades_name_a_level_number(self):
+        patterns = ("*.md", "*/README.md", "docs/**/*.md")
+        pages = {page.relative_to(ROOT) for each in patterns for page in ROOT.glob(each)}
+        self.assert_none([each for page in sorted(pages) if str(page) not in PAGES_ON_LEVELS
+                          for each in level_numbers(page, (ROOT / page).read_text())])
 
     @unittest.skipUnless(PROGRAM, "STARLING_PROGRAM is not set")
     def test_the_help_has_no_private_phrase(self):
