@@ -139,8 +139,6 @@ public:
         announcer_.set_joint_windows(std::move(window_of));
     }
 
-    void set_level(std::uint8_t level) { members_.set_level(level); }
-
     void set_retention(RetentionRules rules) { custodian_.set_retention(std::move(rules)); }
 
     void set_stuck_test(StuckTest test) { custodian_.set_stuck_test(std::move(test)); }

@@ -28,7 +28,7 @@ QueryAnswer Auctions::answer_of(const Query& query, BootTime now) const {
             view = run;
         }
     }
-    answer.more = !view && !members_.votes() && members_.has_level_14();
+    answer.more = !view && !members_.votes();
     if (view) answer.views.push_back(std::move(*view));
     const Custody* custody = custodian_.find(task);
     if (custody != nullptr) answer.record = custody->record;

@@ -13,7 +13,7 @@ enum class Kind : std::uint8_t {
     // links (node/)
     hello = 1,
     reject = 2,
-    bye = 3,
+    // 3 is not used
     mark = 4,      // how far my journal is
     recalled = 5,  // how far yours was, as I know
 
@@ -55,7 +55,7 @@ enum class Kind : std::uint8_t {
     read = 35,
     read_ok = 36,
     decision_opened = 37,  // to its electors: look at this decision
-    lease_freed = 38,      // to the voters, and on to nodes that wait: look at this lease
+    lease_freed = 38,      // sent by release 0.3.0, and ignored
     seats = 39,            // who votes, and what a voter that takes a seat must know
 
     // auction (FIPA names on the wire)

@@ -16,17 +16,15 @@
 
 namespace starling {
 
-// The level of a journal or a mesh file that names none. Earlier protocols had no levels.
+// The level of a stored journal or mesh file that names none.
 inline constexpr std::uint8_t first_level = 13;
 
-// The level of release 0.2.0.
-inline constexpr std::uint8_t level_14 = 14;
+// The lowest level that this release speaks, which is the level of the release before it. A node
+// raises a lower stored level to this one when it starts.
+inline constexpr std::uint8_t protocol = 15;
 
-// The level of the changes since release 0.2.0.
-inline constexpr std::uint8_t level_15 = 15;
-
-// The lowest level that this release speaks.
-inline constexpr std::uint8_t protocol = first_level;
+// The level of this release's changes.
+inline constexpr std::uint8_t level_16 = 16;
 
 // A request of node/calls that a node refuses while its mesh is below `level`.
 struct GatedCall {

@@ -51,7 +51,7 @@ public:
         Dot version;
         std::uint64_t since_ms = 0;  // by this node's wall clock
         std::uint64_t agreed = 0;    // of a strict key: the version that the write made; 0: unknown
-        std::uint64_t sent_ms = 0;   // level 15, of a message: by its sender's clock
+        std::uint64_t sent_ms = 0;   // of a message: by its sender's clock
         bool is_past = false;        // its hour has ended, so it only identifies twins
     };
 

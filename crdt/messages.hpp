@@ -37,7 +37,7 @@ struct Batches {
 
     Freshness freshness{};
     std::vector<SealedBatch> batches;
-    // From level 15, the volatile write of the batches' origin that their events follow. A log does
+    // The volatile write of the batches' origin that their events follow. A log does
     // not store it, so a node that serves its log names the last one that it has reached.
     std::uint64_t volatile_write = 0;
 

@@ -76,7 +76,6 @@ struct WriteInfo {
     std::string trace;
     std::string idempotency_key;
     std::uint64_t copies = 1;  // above 1: take_copies() tells when so many nodes hold the batch
-    bool keeps_mail_rising = false;  // a message is not dated before the last; for level 13
     std::size_t bytes_max = limits::batch_bytes;  // of its batch with the pieces
 };
 
@@ -452,7 +451,6 @@ private:
     const Verifier& verifier_;
     Decoder decoder_;
     HybridClock clock_;
-    HybridTime mail_time_;  // of the last message that this boot has written
     Origins origins_;
     Volumes volumes_;
     Pieces pieces_;

@@ -61,12 +61,6 @@ Result<void> checked(const std::vector<Operation>& operations, const WriteInfo& 
     return {};
 }
 
-// A node of level 13 raises a mailbox's floor in the order of an origin's times, and would skip an
-// unread message that is dated after its successors.
-bool is_mailbox_event(const Operation& operation) {
-    return operation.type == Type::event && operation.key.starts_with("starling/mail/");
-}
-
 }  // namespace
 
 Result<Dot> Store::write(std::vector<Operation> operations, const WriteInfo& info,
@@ -75,9 +69,6 @@ Result<Dot> Store::write(std::vector<Operation> operations, const WriteInfo& inf
     if (auto first = given(operations, info, now)) return std::move(*first);
     if (auto may = writable(info); !may) return tl::unexpected(may.error());
     const Step step{links, now, out};
-    const bool has_mail =
-        info.keeps_mail_rising && std::ranges::any_of(operations, is_mailbox_event);
-    if (has_mail && open_ && open_->time < mail_time_) seal(out);
     if (!open_) open_batch(step);
     Draft draft(values_, {own_, next_counter()});
     for (Operation& operation : operations) {
@@ -90,9 +81,6 @@ Result<Dot> Store::write(std::vector<Operation> operations, const WriteInfo& inf
                     info.idempotency_key, info.copies, draft.take()};
     if (auto fits = make_room(section, info.bytes_max, step); !fits)
         return tl::unexpected(fits.error());
-    const bool is_postdated = has_mail && open_->time < mail_time_;
-    if (is_postdated) open_->time.packed = mail_time_.packed + 1;
-    if (has_mail) mail_time_ = open_->time;
     const std::uint64_t first = next_counter();
     if (!open_->sections.empty()) STARLING_PROBE(writes_joined);
     open_operations_ += static_cast<std::uint32_t>(section.operations.size());
@@ -103,7 +91,6 @@ Result<Dot> Store::write(std::vector<Operation> operations, const WriteInfo& inf
         copy_waits_.add(version.counter, info.copies, now.boot_time);
         if (!copies_due_) copies_due_ = now.boot_time + limits::copies_period;
     }
-    if (is_postdated) seal(out);  // other writes must not share its time
     return version;
 }
 

@@ -7,9 +7,9 @@
 // Subscribers therefore see one event. Consumer groups need both, because their checkpoints name
 // events by dot, and each node may have shown another twin. Mailboxes are such groups.
 //
-// From level 15, an event whose write has an id carries a hash of that id, its *spread*, after its
-// contents. Twins have the same spread, so an unordered group puts them into one partition. It also
-// tells every node that the rules of level 15 apply to the event, whatever level that node knows.
+// An event whose write has an id carries a hash of that id, its *spread*, after its contents. Twins
+// have the same spread, so an unordered group puts them into one partition. Events that were stored
+// before release 0.3.0 have none, and keep their partitions.
 // Readers of the contents and the comparison of ids skip it.
 //
 // Without a spread, a node drops a later twin if its type is reserved or long, or if it is not the

@@ -47,7 +47,7 @@ struct ClaimTerms {
     std::uint8_t protocol_min = protocol;  // the levels that its release speaks
     std::uint8_t protocol_max = protocol;
     Bytes attributes;
-    // From level 14 on. A voter removes a node that has been gone for this time; 0: it never does.
+    // A voter removes a node that has been gone for this time; 0: it never does.
     Duration ephemeral{};
     Signature removal{};  // of the Removal that such a node has signed in advance
 

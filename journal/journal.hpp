@@ -169,8 +169,7 @@ private:
     friend class Backup;
     friend class Reads;
 
-    // A journal keeps the earlier format until it needs the later one, so that release 0.2.0 can
-    // open it until an upgrade is finished.
+    // A journal has the later format from its first value file. A backup never has one.
     static constexpr int format_without_files = 9;
     static constexpr int format_with_files = 10;
 

@@ -11,12 +11,6 @@
 namespace starling::quorum {
 namespace {
 
-using namespace std::chrono_literals;
-
-constexpr Duration look_every_min = 50ms;
-constexpr Duration look_every_max = 1s;
-constexpr Duration look_after = 5ms;  // its term has passed, and no voter that answered knew it
-
 const Lease* lease_of(const Finished& finished) {
     return std::get_if<Lease>(&finished.snapshot.contents);
 }
@@ -25,8 +19,8 @@ const Lease* lease_of(const Finished& finished) {
 
 void LeaseCalls::acquire(const Caller& caller, const AcquireRequest& request, Moment now,
                          Effects& out) {
-    Flow flow{Question::acquire_lease,      caller, request, Step::change, now.boot_time,
-              now.boot_time + request.wait, {}};
+    Flow flow{Question::acquire_lease,     caller, request, Step::change, now.boot_time,
+              now.boot_time + request.wait};
     const bool texts_fit =
         request.agent.size() <= limits::name_bytes && request.purpose.size() <= limits::name_bytes;
     if (!is_name(caller.name)) return refuse(flow, Reason::bad_name);
@@ -42,41 +36,41 @@ void LeaseCalls::acquire(const Caller& caller, const AcquireRequest& request, Mo
 
 void LeaseCalls::renew(const Caller& caller, std::uint64_t fence, std::optional<Duration> term,
                        Moment now, Effects& out) {
-    Flow flow{Question::renew_lease, caller, {}, Step::change, now.boot_time, {}, {}};
+    Flow flow{Question::renew_lease, caller, {}, Step::change, now.boot_time, {}};
     if (term && !is_term(*term)) return refuse(flow, Reason::invalid);
     start(std::move(flow), RenewLease{{place_.self, fence}, term}, now, out);
 }
 
 void LeaseCalls::renew(const Caller& caller, const SessionId& session, Moment now, Effects& out) {
-    Flow flow{Question::renew_lease, caller, {}, Step::change, now.boot_time, {}, {}};
+    Flow flow{Question::renew_lease, caller, {}, Step::change, now.boot_time, {}};
     start(std::move(flow), RenewLease{{place_.self, 0, session}, std::nullopt}, now, out);
 }
 
 void LeaseCalls::release(const Caller& caller, std::uint64_t fence, Moment now, Effects& out) {
-    Flow flow{Question::release_lease, caller, {}, Step::change, now.boot_time, {}, {}};
+    Flow flow{Question::release_lease, caller, {}, Step::change, now.boot_time, {}};
     start(std::move(flow), ReleaseLease{{place_.self, fence}}, now, out);
 }
 
 void LeaseCalls::release(const Caller& caller, const SessionId& session, Moment now, Effects& out) {
-    Flow flow{Question::release_lease, caller, {}, Step::change, now.boot_time, {}, {}};
+    Flow flow{Question::release_lease, caller, {}, Step::change, now.boot_time, {}};
     start(std::move(flow), ReleaseLease{{place_.self, 0, session}}, now, out);
 }
 
 void LeaseCalls::take_over(const Caller& caller, std::uint64_t fence, std::optional<Duration> term,
                            Moment now, Effects& out) {
-    Flow flow{Question::renew_lease, caller, {}, Step::change, now.boot_time, {}, {}};
+    Flow flow{Question::renew_lease, caller, {}, Step::change, now.boot_time, {}};
     if (term && !is_term(*term)) return refuse(flow, Reason::invalid);
     start(std::move(flow), RenewLease{{place_.self, fence, {}, true}, term, place_.boot}, now, out);
 }
 
 void LeaseCalls::release_anywhere(const Caller& caller, std::uint64_t fence, Moment now,
                                   Effects& out) {
-    Flow flow{Question::release_lease, caller, {}, Step::change, now.boot_time, {}, {}};
+    Flow flow{Question::release_lease, caller, {}, Step::change, now.boot_time, {}};
     start(std::move(flow), ReleaseLease{{place_.self, fence, {}, true}}, now, out);
 }
 
 void LeaseCalls::show(const Caller& caller, Moment now, Effects& out) {
-    const Flow flow{Question::show_lease, caller, {}, Step::look, now.boot_time, {}, {}};
+    const Flow flow{Question::show_lease, caller, {}, Step::look, now.boot_time, {}};
     if (!is_name(caller.name)) return refuse(flow, Reason::bad_name);
     const Ticket ticket = place_.tickets.next(Part::leases);
     flows_.emplace(ticket, flow);
@@ -126,8 +120,8 @@ void LeaseCalls::try_acquire(Ticket ticket, Flow& flow, Moment now, Effects& out
                             now, out);
 }
 
-bool LeaseCalls::may_join_line(const Flow& flow, BootTime now) const {
-    return uses_lines_ && flow.question == Question::acquire_lease && now < flow.patience;
+bool LeaseCalls::may_join_line(const Flow& flow, BootTime now) {
+    return flow.question == Question::acquire_lease && now < flow.patience;
 }
 
 void LeaseCalls::join_line(Ticket ticket, Flow& flow, Moment now) {
@@ -169,21 +163,15 @@ void LeaseCalls::on_finished(const Finished& finished, Moment now, Effects& out)
     }
 }
 
-// Somebody holds it: look again later, or say so.
+// Another holder has the lease, so the acquire waits in line until its patience ends.
 void LeaseCalls::on_held(Ticket ticket, const Finished& finished, Moment now, Effects& out) {
     STARLING_PROBE(lease_held_by_other);
     Flow& flow = flows_.at(ticket);
-    const Lease& lease = *lease_of(finished);
-    flow.last = finished;
-    flow.last.outcome = Outcome::not_applied;
-    flow.last.reason = Reason::held;
-    if (now.boot_time >= flow.patience) return end(ticket, Finished(flow.last), now, out);
-    if (uses_lines_) return join_line(ticket, flow, now);
-    flow.step = Step::pause;
-    const Duration every = std::clamp<Duration>(lease.term / 4, look_every_min, look_every_max);
-    const Duration left = std::max(taken_after(lease.term) - finished.unchanged, look_after);
-    const Duration rest = std::exchange(flow.again, false) ? Duration{} : std::min(left, every);
-    timers_.set(ticket, std::min(flow.patience, now.boot_time + rest));
+    if (now.boot_time < flow.patience) return join_line(ticket, flow, now);
+    Finished refusal = finished;
+    refusal.outcome = Outcome::not_applied;
+    refusal.reason = Reason::held;
+    end(ticket, refusal, now, out);
 }
 
 void LeaseCalls::on_looked(Ticket ticket, const Finished& finished, Moment now, Effects& out) {
@@ -196,34 +184,9 @@ void LeaseCalls::on_looked(Ticket ticket, const Finished& finished, Moment now, 
     on_held(ticket, finished, now, out);
 }
 
-// Acquirers that wait here need not wait for their next look.
-void LeaseCalls::wake(const std::string& name, Moment now) {
-    for (auto& [ticket, flow] : flows_) {
-        if (flow.caller.name != name || flow.question != Question::acquire_lease) continue;
-        if (flow.step == Step::pause)
-            timers_.set(ticket, now.boot_time);
-        else
-            flow.again = true;
-    }
-}
-
-void LeaseCalls::on_read(const NodeId& from, const std::string& register_name, BootTime now) {
-    const std::string_view name = leased_name(register_name);
-    if (!name.empty() && from != place_.self) lookers_.note(std::string(name), from, now);
-}
-
-void LeaseCalls::on_freed(const std::string& name, Moment now, Effects& out) {
-    wake(name, now);
-    out.send_all(lookers_.take(name, now.boot_time), LeaseFreed{name});
-}
-
 void LeaseCalls::on_tick(Moment now, Effects& out) {
     while (const auto ticket = timers_.take_due(now.boot_time)) {
         Flow& flow = flows_.at(*ticket);
-        if (flow.step == Step::pause && now.boot_time >= flow.patience) {
-            end(*ticket, Finished(flow.last), now, out);
-            continue;
-        }
         lines_.leave(flow.caller.name, *ticket);
         look(*ticket, flow, now, out);
     }
@@ -252,12 +215,6 @@ void LeaseCalls::end(Ticket ticket, const Finished& finished, Moment now, Effect
     flows_.erase(found);
     lines_.leave(flow.caller.name, ticket);
     place_.ended.push_back(std::move(ended));
-    const bool freed = finished.outcome == Outcome::applied;
-    if (!freed || flow.question != Question::release_lease) return;
-    on_freed(flow.caller.name, now, out);
-    for (const NodeId& voter : place_.registers.voter_nodes()) {
-        if (voter != place_.self) out.send(voter, LeaseFreed{flow.caller.name});
-    }
 }
 
 // Keeps what this node holds; until when it may rely on the lease that was asked for.

@@ -1,11 +1,10 @@
 // Leases as local programs ask for them: acquires, waits for its turn, renews, releases, shows.
 //
 //   acquire ──> change ──free, or its own──> granted: fence, and how long it counts
-//                 ^ └────held──────────────> waits: reads now and then
+//                 ^ └────held──────────────> waits in a line (lease_lines.hpp)
 //                 └── free, or its term has passed ──┘
 //
-// From protocol level 14 on, an acquire that waits does so in a line (lease_lines.hpp), and reads
-// only once more when its wait is over.
+// An acquire whose wait is over reads the lease once more.
 //
 // Invariants:
 //   I1  What a holder is told to rely on began before its request was first sent (lease.hpp, I2).
@@ -17,7 +16,6 @@
 #include "base/timers.hpp"
 #include "quorum/asked.hpp"
 #include "quorum/lease_lines.hpp"
-#include "quorum/lookers.hpp"
 #include "quorum/registers.hpp"
 
 #include <map>
@@ -30,8 +28,6 @@ namespace starling::quorum {
 class LeaseCalls {
 public:
     explicit LeaseCalls(const Place& place) : place_(place), lines_(place.registers) {}
-
-    void use_lines(bool uses) { uses_lines_ = uses; }
 
     void acquire(const Caller& caller, const AcquireRequest& request, Moment now, Effects& out);
     void renew(const Caller& caller, std::uint64_t fence, std::optional<Duration> term, Moment now,
@@ -50,11 +46,6 @@ public:
     // One of this part's tickets ended.
     void on_finished(const Finished& finished, Moment now, Effects& out);
 
-    // At a voter: somebody looked at a register.
-    void on_read(const NodeId& from, const std::string& register_name, BootTime now);
-    // The lease came free: acquirers that wait here look at once, and so do nodes that looked here.
-    void on_freed(const std::string& name, Moment now, Effects& out);
-
     void on_queue(const NodeId& from, const LeaseQueue& message, Moment now);
     // Another node proposes for this register, so acquires that can wait get into line.
     void on_rival(const std::string& register_name, Moment now);
@@ -66,7 +57,7 @@ public:
     }
 
 private:
-    enum class Step : std::uint8_t { change, look, pause, in_line };  // only an acquire waits
+    enum class Step : std::uint8_t { change, look, in_line };  // only an acquire waits
 
     struct Flow {
         Question question{};
@@ -75,8 +66,6 @@ private:
         Step step = Step::change;
         BootTime asked{};     // when the change was handed over
         BootTime patience{};  // an acquire waits until then
-        Finished last;        // why it is still waiting
-        bool again = false;   // it came free while this looked
     };
 
     struct Held {
@@ -87,7 +76,7 @@ private:
     void start(Flow flow, Change change, Moment now, Effects& out);
     void refuse(const Flow& flow, Reason reason);
     void try_acquire(Ticket ticket, Flow& flow, Moment now, Effects& out);
-    [[nodiscard]] bool may_join_line(const Flow& flow, BootTime now) const;
+    [[nodiscard]] static bool may_join_line(const Flow& flow, BootTime now);
     void join_line(Ticket ticket, Flow& flow, Moment now);
     void look(Ticket ticket, Flow& flow, Moment now, Effects& out);
     void on_held(Ticket ticket, const Finished& finished, Moment now, Effects& out);
@@ -96,16 +85,13 @@ private:
     [[nodiscard]] std::optional<BootTime> note_result(const Flow& flow, const Finished& finished,
                                                       Moment now, Effects& out);
     void hold(const std::string& name, const Held& held, Moment now);
-    void wake(const std::string& name, Moment now);
     [[nodiscard]] SessionId new_session();
 
     Place place_;
     std::map<Ticket, Flow> flows_;
     std::map<std::string, Held> held_;
     Timers<Ticket> timers_;
-    Lookers lookers_;
     LeaseLines lines_;
-    bool uses_lines_ = false;
 };
 
 }  // namespace starling::quorum

@@ -8,7 +8,7 @@
 //       repeated expires, so a waiter that crashed delays the others by place_kept at most.
 //   I2  A node has one place in a queue. It orders its own acquires itself (lease_lines.hpp).
 //
-// The frames need protocol level 14. Not thread safe.
+// Not thread safe.
 #pragma once
 
 #include "base/effects.hpp"

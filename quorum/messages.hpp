@@ -182,7 +182,8 @@ struct DecisionOpened {
     static bool decode(Reader& in, DecisionOpened& message);
 };
 
-// From who released a lease to the voters, and from them to who looked at it of late.  A hint.
+// Release 0.3.0 sends this when it releases a lease. It has no effect, and is read so that a node
+// does not report unknown frames during a rolling upgrade.
 struct LeaseFreed {
     static constexpr Kind kind = Kind::lease_freed;
     std::string name;  // as the program gave it

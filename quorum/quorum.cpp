@@ -250,7 +250,6 @@ Verdict Quorum::on_purge(const NodeId& from, const Purge& message, Moment now, E
 }
 
 Verdict Quorum::on_read(const NodeId& from, const Read& message, Moment now, Effects& out) {
-    leases_.on_read(from, message.name, now.boot_time);
     return after(verdict_of(registers_.on_read(from, message, now, out)), now, out);
 }
 
@@ -305,9 +304,8 @@ Verdict Quorum::on_decision_opened(const NodeId&, const DecisionOpened& message,
     return after(Verdict::handled, now, out);
 }
 
-Verdict Quorum::on_lease_freed(const NodeId&, const LeaseFreed& message, Moment now, Effects& out) {
-    leases_.on_freed(message.name, now, out);
-    leases_.on_tick(now, out);
+Verdict Quorum::on_lease_freed(const NodeId& /*from*/, const LeaseFreed& /*message*/, Moment now,
+                               Effects& out) {
     return after(Verdict::handled, now, out);
 }
 

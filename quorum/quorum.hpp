@@ -116,9 +116,6 @@ public:
                             Effects& out);
     Verdict on_lease_queue(const NodeId& from, const LeaseQueue& message, Moment now, Effects& out);
 
-    // The mesh has reached protocol level 14.
-    void use_lease_queues(bool uses) { leases_.use_lines(uses); }
-
     Verdict on_electorate(const NodeId& from, const ElectorateNews& message, Moment now,
                           Effects& out);
     Verdict on_seats(const NodeId& from, const Seats& message, Moment now, Effects& out);

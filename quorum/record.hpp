@@ -9,7 +9,7 @@
 // Only one agent at a time may begin an act: a lease sees to that.  Others write the value
 // meanwhile.  The record notes which fields they change, and refuses an end that names one of them.
 // A write is the act's own if it has the act's agent and one of its marks, and is no transaction.
-// An act without marks began below level 15 or at an older client, and the name alone decides.
+// An act has no marks if its client sent none, and then the name alone decides.
 //
 // The bytes are a list whose first element is the value, so that a plain register reads as a record
 // without an author, and a record as a plain register.
@@ -64,7 +64,7 @@ struct RecordedAct {
     std::uint64_t began_ms = 0;  // by the wall clock of its node
     bool runs = false;           // false: nobody told how it ended
     ForeignChanges foreign{};    // empty unless it runs
-    ActMarks marks{};            // level 15; empty unless it runs
+    ActMarks marks{};            // empty unless it runs
 
     friend bool operator==(const RecordedAct&, const RecordedAct&) = default;
 };
@@ -161,7 +161,7 @@ struct Edit {
     const Rules* rules = nullptr;  // outlives the edit
     bool reclaims = false;         // it only removes an expired value, which no rule forbids
     std::optional<IntentEdit> transaction{};
-    ActMarks marks{};  // level 15: of the act that begins, or of those around a write
+    ActMarks marks{};  // of the act that begins, or of those around a write
 };
 
 // What the value of a record becomes, if nothing refuses the edit.

@@ -57,8 +57,7 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
 }
 
 void Announcer::send_award(const Work& work, BootTime now, Effects& out) const {
-    const Duration alone_for =
-        shared_.members.has_level_15() ? time_alone(work.attempts, work.epoch()) : Duration{0};
+    const Duration alone_for = time_alone(work.attempts, work.epoch());
     out.send(work.winner->node,
              AcceptProposal{work.record, work.epoch(), work.winner->boot, shared_.timing.lease,
                             work.winner->task, left_until(work.deadline, now),

@@ -29,8 +29,7 @@ void Announcer::conclude(Work& work, const Outcome& outcome, Moment now, Effects
     replies_.report_end(work, outcome, shared_.members.self());
     tell_participants(work, outcome, out);
     // Voters take the closing writes of a stopped run only when they know of the end.
-    if (outcome.ending != Ending::done && work.winner && shared_.members.has_level_15())
-        work.is_awaited = true;
+    if (outcome.ending != Ending::done && work.winner) work.is_awaited = true;
     replies_.answer_calls(work, outcome);
     concluded_.add(work, outcome, last_view(work, outcome, now), now.boot_time, out);
     erase(task);

@@ -101,7 +101,7 @@ void Announcer::try_round(Work& work, Busy busy, Moment now, Effects& out) {
     ++collecting_[spec.skill];
     const Duration left = left_until(work.deadline, now.boot_time);
     Cfp call{task, work.epoch(), spec.skill, spec.estimate, within, left};
-    if (shared_.members.has_level_14()) call.priority = work.rank.priority();
+    call.priority = work.rank.priority();
     out.send_all(invited, call);
     out.trace(Event::task_called, task.prefix(), work.epoch().round, invited.size());
     work.act_at = work.round->deadline();

@@ -103,7 +103,7 @@ struct Quote {
     std::int64_t reliability = one_whole;
     std::uint32_t free = 0;  // slots, when the request arrived
     std::uint32_t slots = 0;
-    // From level 15, of a bid function: RosterEntry::workload when it was called. Otherwise zero.
+    // Of a bid function: RosterEntry::workload when it was called. Otherwise zero.
     std::uint64_t workload = 0;
     // The runner fills these in. They are not sent.
     NodeId node{};

@@ -40,7 +40,7 @@ bool TasksWaiting::decode(Reader& in, TasksWaiting& message) {
 // ------------------------------------------------------------------------------------------ demand
 
 void Demand::on_change(bool has_waiting, BootTime now) {
-    if (!members_.has_level_14() || (!has_waiting && sent_.empty())) return;
+    if (!has_waiting && sent_.empty()) return;
     const auto members = static_cast<Duration::rep>(members_.count());
     if (!add_at_) add_at_ = now + std::max(demand_pause, demand_pause_per_member * members);
     send_at_ = earlier(send_at_, sent_.empty() ? *add_at_ : now + withdrawal_pause);

@@ -53,7 +53,7 @@ void Digests::set_own(const std::string& skill, std::uint32_t free, std::uint32_
     }
     const auto shown = shown_free_.find(skill);
     const bool was_free = shown != shown_free_.end() && shown->second;
-    const bool is_brief = free == 0 && was_free && count.flooded > 0 && members_.has_level_14();
+    const bool is_brief = free == 0 && was_free && count.flooded > 0;
     count = {{skill, free, total, marks}, is_brief ? 1 : free};
     if (is_brief) {
         const auto members = static_cast<Duration::rep>(members_.count());
@@ -107,11 +107,7 @@ FreeWorkers Digests::tell_none(const NodeId& to, const std::string& skill) {
 // I3
 void Digests::note_told_none(const NodeId& to, const std::string& skill) {
     if (!known_.at(members_.self()).skills.contains(skill)) return;
-    if (!members_.has_level_14()) {
-        shown_free_[skill] = false;
-    } else if (to != members_.self()) {
-        told_none_[skill].insert(to);
-    }
+    if (to != members_.self()) told_none_[skill].insert(to);
 }
 
 std::uint32_t Digests::free_at(const NodeId& node, const SkillCount& count) const {
@@ -125,7 +121,7 @@ bool Digests::on_news(const DigestNews& message, BootTime now) {
     const Duration pause = all_linked() ? timing_.relay_pause : timing_.digest_pause;
     bool news = false;
     for (const NodeDigest& digest : message.digests) {
-        const bool is_urgent = !members_.has_level_14() || changes_choices(digest);
+        const bool is_urgent = changes_choices(digest);
         if (digest.node == members_.self() || !learn(digest)) continue;
         fresh_.insert(digest.node);
         flood_within(is_urgent ? pause : timing_.idle_look, now);

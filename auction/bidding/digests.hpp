@@ -5,15 +5,15 @@
 //   flood heard    ──> a newer (boot, sequence) is kept and passed on, seldom where all are linked
 //   bids, refusals and agreements carry the count too: between floods it reaches who needs it
 //
-// A flood costs every node a frame, so from level 14 a short task causes none: floods show a skill
-// as free until it has been busy for a while.
+// A flood costs every node a frame, so a short task causes none: floods show a skill as free
+// until it has been busy for a while.
 //
 // Invariants:
 //   I1  Of a node's digests the highest (boot, sequence) is kept; an older one changes nothing.
 //   I2  Candidates are alive, not behind with their disk or loop, advertise the skill, and have a
 //       worker free as far as is known.
-//   I3  A node that told anybody "none free" tells them as soon as one is free again. From level 14
-//       it sends them a notice, and floods only later, in case that is lost.
+//   I3  A node that told anybody "none free" tells them as soon as one is free again. It sends
+//       them a notice, and floods only later, in case that is lost.
 //   I4  Nodes and skills per node are bounded; what is over a bound is not advertised.
 //   I5  A node that has missed three rounds in a row is silent until it answers one, however late.
 //       It may be alive behind a broken link. After each further miss its workers count as busy

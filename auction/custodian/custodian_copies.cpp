@@ -16,8 +16,7 @@ constexpr std::size_t copies_page_bytes = 96 * 1024;        // and one task more
 constexpr std::size_t copies_large = 64;                    // requested at a time
 constexpr std::size_t copies_large_bytes = limits::link_queue_bytes / 2;
 
-TaskCopy copy_from(const Custody& entry, const Retention& retention, const Members& members,
-                   BootTime now) {
+TaskCopy copy_from(const Custody& entry, const Retention& retention, BootTime now) {
     TaskCopy copy{entry.record,
                   entry.highest,
                   entry.held,
@@ -36,7 +35,6 @@ TaskCopy copy_from(const Custody& entry, const Retention& retention, const Membe
     }
     if (!entry.accepted) return copy;
     for (Attempt& attempt : copy.attempts) attempt.bids.clear();  // the table is on the disk
-    if (!members.has_level_14()) return copy;
     const Duration age = entry.retained ? retention.age_of(*entry.retained, now) : Duration{};
     copy.age_ms = std::min(static_cast<std::uint64_t>(count_ms(age)), task_age_max_ms);
     return copy;
@@ -84,7 +82,7 @@ Verdict Custodian::on_wanted(const NodeId& from, const TasksWanted& message, Boo
     if (entry != nullptr && !entry->record.spec.key.empty()) {
         if (lacks_payload(*entry)) return await_payload(message.task, {from, message}, out);
         if (is_away(*entry)) return await(*entry, from, message, out);
-        given.tasks.push_back(copy_from(*entry, retention_, members_, now));
+        given.tasks.push_back(copy_from(*entry, retention_, now));
     }
     if (message.is_page) fill_page(given, now);
     tombstones_.add_to(given);
@@ -125,7 +123,7 @@ void Custodian::fill_page(TasksGiven& given, BootTime now) const {
                 std::max(large_size_of(entry), lacks_payload(entry) ? done_payload_bytes : 0);
             if (size > 0) add_large(size, entry.record.home.life);
             if (size == 0) {
-                given.tasks.push_back(copy_from(entry, retention_, members_, now));
+                given.tasks.push_back(copy_from(entry, retention_, now));
                 bytes += encoded(given.tasks.back()).size();
             }
         }

@@ -51,8 +51,8 @@ struct TaskFilter {
     std::string text{};
     std::vector<NodeId> text_nodes{};  // those whose names contain `text`
     bool is_stuck = false;
-    TaskId follows{};          // their parent, or one of their predecessors
-    bool is_diverged = false;  // level 15
+    TaskId follows{};  // their parent, or one of their predecessors
+    bool is_diverged = false;
 
     [[nodiscard]] static std::uint8_t bit_of(TaskState state) {
         return static_cast<std::uint8_t>(1U << static_cast<unsigned>(state));

@@ -21,7 +21,7 @@ struct LogWrite {
     HeadPtr head;             // never null
     Bytes segment{};          // the head's last one, if it is new
     Attempts attempts{};      // of a run that suspends the task: its own
-    bool is_closing = false;  // from level 15: the run was told to stop (steps/closing_logs.hpp)
+    bool is_closing = false;  // the run was told to stop (steps/closing_logs.hpp)
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, LogWrite& message);

@@ -159,7 +159,7 @@ struct Cfp {
     Duration estimate{};
     Duration reply_within{};
     Duration deadline_left{};                // zero: none
-    std::optional<std::uint8_t> priority{};  // from level 14; without it no worker is withheld
+    std::optional<std::uint8_t> priority{};  // without it no worker is withheld
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Cfp& message);
@@ -227,7 +227,7 @@ struct AcceptProposal {
     std::uint32_t run = 0;     // of the task's runs the one that begins now, from 1; zero: unknown
     std::optional<Chosen> chosen{};  // after quotes; empty: the node picks the worker
     HeadPtr head{};                  // a majority has stored it under this epoch
-    Duration alone_for{};  // from level 15; zero: the task is no suspect (task/suspects.hpp)
+    Duration alone_for{};            // zero: the task is no suspect (task/suspects.hpp)
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, AcceptProposal& message);
@@ -250,7 +250,7 @@ struct Agree {
     Epoch epoch;
     FreeWorkers free;
     WorkerName worker{};
-    std::optional<Price> price{};  // level 15: the awarded bid was stale, and this one replaced it
+    std::optional<Price> price{};  // the awarded bid was stale, and this one replaced it
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Agree& message);
@@ -277,8 +277,8 @@ struct Failure {
     FreeWorkers free;
     std::optional<Duration> retry_after{};  // see Fault
     WorkerName worker{};
-    Retries retries{};      // level 15: those of the policy and the worker
-    Duration outage_for{};  // level 15: see Fault
+    Retries retries{};      // those of the policy and the worker
+    Duration outage_for{};  // see Fault
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Failure& message);
@@ -376,7 +376,7 @@ enum class DutyNote : std::uint8_t {
     finished,   // runner to custodian: the outcome stored under this epoch is accepted
     suspended,  // voter to voter: the task is suspended here under this epoch
     outdated,   // the reply of a voter that knows a later state
-    roused,     // from level 15, to a voter: wake the task if it is suspended under this epoch
+    roused,     // to a voter: wake the task if it is suspended under this epoch
 };
 
 struct Duty {
@@ -408,7 +408,7 @@ struct Query {
     std::uint32_t limit = 0;
     bool watches = false;  // whoever runs the task answers once more when it has ended
     bool seeks_handlers = false;
-    bool wants_head = false;  // level 15
+    bool wants_head = false;
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Query& message);
@@ -457,7 +457,7 @@ struct DigestNews {
     static constexpr Kind kind = Kind::digest;
 
     std::vector<NodeDigest> digests;
-    bool is_notice = false;  // from level 14: some skills of the sender, not to be passed on
+    bool is_notice = false;  // some skills of the sender, not to be passed on
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, DigestNews& message);

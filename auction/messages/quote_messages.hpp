@@ -27,7 +27,7 @@ struct QuoteWanted {
     Epoch epoch;
     TaskSpec spec;        // without the payload if the runner knows of no bids
     Duration within{};    // for bid functions; zero: none is asked
-    Builds stopped_by{};  // level 15: workers of these builds do not match
+    Builds stopped_by{};  // workers of these builds do not match
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, QuoteWanted& message);

@@ -49,7 +49,7 @@ struct TaskCopy {
     std::uint64_t finished_ms = 0;
     Duration deadline_left{};               // zero: none
     HeadPtr head{};                         // its segments are read separately
-    std::optional<std::uint64_t> age_ms{};  // Retention::age_of, from level 14
+    std::optional<std::uint64_t> age_ms{};  // Retention::age_of
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, TaskCopy& copy);

@@ -128,7 +128,7 @@ public:
                           Effects& out);
     // The handler has started. It is stuck if it neither waits nor makes progress for so long.
     void expect_progress(const Award& award, Duration within, BootTime now);
-    // The report of a failure carries these to the task's coordinator. REQUIRES: level 15.
+    // The report of a failure carries these to the task's coordinator.
     void set_retries(const Award& award, const Retries& retries);
     // What the handler of this task waits for in one call. Without waits, that call has ended.
     void set_waits(const TaskId& task, CallId call, std::vector<Wait> waits, BootTime now);

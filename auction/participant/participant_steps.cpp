@@ -187,7 +187,7 @@ void Participant::give_up_log(Job& job, Moment now, Effects& out) {
 }
 
 void Participant::begin_closing(const Job& job, bool has_worker) {
-    if (!members_.has_level_15() || job.record.spec.key.empty() || job.unstarted) return;
+    if (job.record.spec.key.empty() || job.unstarted) return;
     closing_.begin({{job.record.id, job.given},
                     job.record,
                     job.log,

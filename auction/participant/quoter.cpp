@@ -87,7 +87,7 @@ void Quoter::on_wanted(const NodeId& from, const QuoteWanted& message, const Quo
         if (!shared) shared = std::make_shared<const QuoteWanted>(message);
         wanted_.push_back({{number, id}, shared});
         ++worker.open_requests;
-        if (members_.has_level_15()) quotes.back().workload = worker.workload;
+        quotes.back().workload = worker.workload;
         request.asked.emplace(id, quotes.size() - 1);
         if (!is_slow) request.awaited.insert(id);
     }

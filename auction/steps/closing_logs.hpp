@@ -1,4 +1,4 @@
-// Writes the end of the step log of each local run that was told to stop, from level 15.
+// Writes the end of the step log of each local run that was told to stop.
 //
 //   told to stop ──> open: the worker adds what the run has done ──it reports──> sealed
 //   sealed ──all is confirmed, or the voters refuse it──> forgotten

@@ -69,7 +69,6 @@ struct LoggedChoices {
     std::optional<FailureTrace> failure{};  // the attempt has failed
     std::string restart{};                  // the task was requeued from this call
 
-    // Level 15.
     Bytes receipts{};         // see node/services/steps/receipts.hpp
     std::string gap{};        // the key of a step that lacked receipts; a requeue accepts that
     std::uint32_t rules = 0;  // TaskReplay::rules, with the first choice of the task
@@ -165,7 +164,7 @@ struct LogHead {
     bool has_questions = false;
     bool has_only_choices = false;  // it has segments, but no step or wait
     bool has_output = false;        // so voters copy the log even after the task has ended
-    // Level 15. Runs of these builds have stopped the task since it last got ahead, so it waits for
+    // Runs of these builds have stopped the task since it last got ahead, so it waits for
     // a worker of another one.
     Builds stopped_by{};
 

@@ -16,7 +16,6 @@
 #include "base/ids.hpp"
 #include "base/interner.hpp"
 #include "base/moment.hpp"
-#include "base/protocol.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -86,13 +85,6 @@ public:
 
     [[nodiscard]] bool is_seated(const NodeId& node) const;
 
-    // All members understand the frames of this protocol level.
-    void set_level(std::uint8_t level) { level_ = level; }
-
-    [[nodiscard]] bool has_level_14() const { return level_ >= level_14; }
-
-    [[nodiscard]] bool has_level_15() const { return level_ >= level_15; }
-
     // Whether this node votes on tasks with a key (custodian/copying.hpp).
     void set_votes(bool votes) { votes_ = votes; }
 
@@ -140,7 +132,6 @@ private:
     std::set<NodeId> behind_;  // alive, but slow
     Seats seats_;
     bool votes_ = true;
-    std::uint8_t level_ = 0;
     mutable std::set<NodeId> disagreeing_;
 };
 

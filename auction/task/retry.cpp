@@ -108,7 +108,7 @@ void inherit(Attempt& attempt, const Attempts& earlier) {
     if (attempt.retry.is_set()) attempt.retry.since_ms = failing_since_ms(earlier);
 }
 
-// Below level 15 nothing but the offer's `attempts` can be set, and so nothing is stored.
+// Nothing is stored if only the offer's `attempts` applies.
 void set_limits(Attempt& failed, const TaskSpec& spec, const Retries& of_worker,
                 Duration outage_for) {
     const bool is_outage = outage_for > Duration{0};

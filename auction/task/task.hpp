@@ -107,7 +107,6 @@ struct TaskSpec {
     // Set for a task that only its offering node stores. Unless empty, it names the task there.
     std::optional<std::string> local_key{};
 
-    // Level 15.
     Duration retry_for{};       // zero: `attempts_max` is the limit
     bool has_attempts = false;  // the offer has chosen `attempts_max`, although it is the default
     std::string order_key{};    // tasks with the same one run in the order of their offers
@@ -268,7 +267,7 @@ enum class AttemptEnd : std::uint8_t {
 [[nodiscard]] std::string_view name_of(AttemptEnd end);
 
 // The limits that applied to a task's latest failure. Each attempt inherits them, because only the
-// worker's node knows those of its skill. Level 15; empty: `attempts_max` of the offer applies.
+// worker's node knows those of its skill. Empty: `attempts_max` of the offer applies.
 struct RetryLimits {
     std::uint32_t attempts = 0;  // zero: any number
     Duration retry_for{};        // zero: any time

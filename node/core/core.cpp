@@ -352,9 +352,7 @@ FrameVerdict NodeCore::open(const NodeId& from, const FrameHeader& header, ByteV
         early ? FrameVerdict::handled : row->handle(*parts_, {from, header, now}, reader, out);
     if (verdict != FrameVerdict::handled || from == id()) return verdict;
     parts_->gossip.on_heard(from, now, out);
-    if (is_exchange(header.kind) && level() >= level_14) {
-        parts_->gossip.on_exchange(from, now.boot_time, out);
-    }
+    if (is_exchange(header.kind)) parts_->gossip.on_exchange(from, now.boot_time, out);
     return verdict;
 }
 

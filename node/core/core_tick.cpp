@@ -96,8 +96,6 @@ void NodeCore::Parts::tick_services(Moment now, Effects& out) {
     services_touched = false;
     services_looked = now.boot_time;
     look_who_answers();
-    auctions.set_level(level.current());
-    quorum.use_lease_queues(level.current() >= level_14);
     // A call between services is an input, so every service gets another tick after it.
     for (int round = 1;; ++round) {
         ticks.tick(turn(now, out));

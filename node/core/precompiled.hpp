@@ -14,7 +14,6 @@
 #include "node/calls/state.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/carried_causes.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service_type.hpp"

@@ -90,7 +90,6 @@ void on(const Serving& request, const TaskFailAsk& ask);
 void on(const Serving& request, const TaskFailAndPauseAsk& ask);
 void on(const Serving& request, const TaskDeclineAsk& ask);
 void on(const Serving& request, const TaskHandBackAsk& ask);
-void on(const Serving& request, const DeadLetterRequeueAsk& ask);
 void on(const Serving& request, const TaskServeAsk& ask);
 
 // Serves an offer that an earlier execution of its step has made, unless the mesh has forgotten

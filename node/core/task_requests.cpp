@@ -56,7 +56,7 @@ void report_divergence(const Serving& request, const Award& named, Divergence gi
     RunSteps* run = award ? request.parts.the<StepService>().run_of(*award, request.turn) : nullptr;
     if (run == nullptr) return;
     const Divergence kept = trimmed_divergence(std::move(given));
-    if (request.parts.level.current() < level_15 || run->note_divergence(stored_divergence(kept)))
+    if (run->note_divergence(stored_divergence(kept)))
         request.parts.the<WorkerService>().publish_diverged(*award, kept);
 }
 
@@ -78,7 +78,7 @@ void stop_run(const Serving& request, const Award& named, const std::optional<Ru
     steps.prepare_end(named, choices, std::nullopt, turn);
     report_divergence(request, named, stop);
     const auto award = award_of(named);
-    if (!award || parts.level.current() < level_15 || steps.run_of(*award, turn) == nullptr)
+    if (!award || steps.run_of(*award, turn) == nullptr)
         return workers.on(call, TaskDeclineAsk{named, stop.reason}, turn);
     const auto suspend = [&workers, asked = call](const auction::Award& ended,
                                                   Result<std::vector<auction::Wait>> waits,
@@ -98,10 +98,9 @@ void end_without_result(const Serving& request, const Ask& ask, const FailureTra
     request.parts.the<WorkerService>().on(request.call, ask, request.turn);
 }
 
-std::optional<Error> fault_in_outage(const Serving& request, const TaskFailAsk& ask) {
+std::optional<Error> fault_in_outage(const TaskFailAsk& ask) {
     if (ask.retry_for == Duration{0}) return std::nullopt;
-    if (ask.retry_for > Duration{0} && ask.retry_after)
-        return request.parts.level.refusal(level_15, request.parts.gossip);
+    if (ask.retry_for > Duration{0} && ask.retry_after) return std::nullopt;
     return Error{
         ErrorCode::invalid, "invalid",
         "the retry_for of a failure must be positive, needs retry_after, and excludes pause",
@@ -245,18 +244,7 @@ void on(const Serving& request, const TaskHandBackAsk& ask) {
     request.parts.the<WorkerService>().on(request.call, ask, request.turn);
 }
 
-void on(const Serving& request, const DeadLetterRequeueAsk& ask) {
-    const auto& [parts, call, turn] = request;
-    auto fault = ask.from_step.empty() ? std::nullopt : parts.level.refusal(level_14, parts.gossip);
-    if (fault) return refuse_with(request, *fault);
-    parts.the<TaskService>().on(call, ask, turn);
-}
-
 void on(const Serving& request, const TaskServeAsk& ask) {
-    if (ask.options.retries != TaskRetries{}) {
-        const auto fault = request.parts.level.refusal(level_15, request.parts.gossip);
-        if (fault) return refuse_with(request, *fault);
-    }
     WorkerService& workers = request.parts.the<WorkerService>();
     workers.on(request.call, ask, request.turn);
     if (!workers.is_serving(request.call)) return;  // refused
@@ -297,7 +285,7 @@ void serve_report(const Serving& request, TaskFinishAsk ask) {
 }
 
 void serve_report(const Serving& request, TaskFailAsk ask) {
-    if (const auto fault = fault_in_outage(request, ask)) return refuse_with(request, *fault);
+    if (const auto fault = fault_in_outage(ask)) return refuse_with(request, *fault);
     if (!ends_in_doubt(request, ask)) report_when_settled(request, std::move(ask));
 }
 

@@ -47,7 +47,8 @@ MeshLevel::MeshLevel(const Levels& release, std::uint8_t of_mesh_file, const Rec
         stored_ =
             loaded_record<StoredLevel>(decoder, Table::meta, view_of(stored_level_key), *bytes);
     }
-    record_ = merged_levels(stored_.record, {.level = of_mesh_file});
+    // A finish converts no data, so a mesh from before the lowest level needs no other migration.
+    record_ = merged_levels(stored_.record, {.level = std::max(of_mesh_file, release_.min)});
     if (current() > release_.max) {
         refuse_release(of_mesh_file > release_.max ? "the mesh file is at" : "the mesh is at",
                        current(), install_newer_release);
@@ -55,17 +56,13 @@ MeshLevel::MeshLevel(const Levels& release, std::uint8_t of_mesh_file, const Rec
         refuse_release("this node has confirmed an upgrade to", required(),
                        "start the newer release; to roll back, run starling upgrade finish "
                        "--cancel while it is running");
-    } else if (current() < release_.min) {
-        refuse_release("the journal and the mesh file are at", current(),
-                       "finish the upgrade to an earlier release first, or use a new mesh file");
     }
 }
 
 void MeshLevel::refuse_release(const std::string& cause, std::uint8_t level, std::string hint) {
     fault_ = Error{ErrorCode::invalid, "level_unsupported",
-                   cause + " level " + std::to_string(level) + ", but this release supports " +
-                       (level > release_.max ? "at most level " + std::to_string(release_.max)
-                                             : "at least level " + std::to_string(release_.min)),
+                   cause + " level " + std::to_string(level) +
+                       ", but this release supports at most level " + std::to_string(release_.max),
                    std::move(hint), Changed::no};
 }
 

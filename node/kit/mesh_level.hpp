@@ -49,7 +49,8 @@ struct LevelRecord {
 
 class MeshLevel {
 public:
-    // `of_mesh_file` is the level that the mesh had when that file was written.
+    // `of_mesh_file` is the level that the mesh had when that file was written. A level below the
+    // range of the release is raised to its lowest.
     MeshLevel(const Levels& release, std::uint8_t of_mesh_file, const RecordSource& records);
 
     [[nodiscard]] std::uint8_t current() const { return record_.level; }

@@ -10,7 +10,7 @@
 // Invariants:
 //   I1  clear: every value that the sender could read when it spoke, or one that replaced it, can
 //       be read here.
-//       From level 15, look() also waits for the volatile keys that the sender has written.
+//       look() also waits for the volatile keys that the sender has written.
 //   I2  Nothing is early for longer than `patience`.
 //   I3  What is malformed is behind: it claims nothing.
 //

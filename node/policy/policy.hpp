@@ -33,7 +33,6 @@
 #include "auction/task/task.hpp"
 #include "base/bytes.hpp"
 #include "base/condition.hpp"
-#include "base/protocol.hpp"
 #include "node/policy/conflicts.hpp"
 #include "node/policy/contracts.hpp"
 #include "node/policy/key_storage.hpp"
@@ -86,9 +85,6 @@ public:
     [[nodiscard]] const VoterRules& voters() const { return voters_; }
 
     [[nodiscard]] const StorageRules& storage() const { return storage_; }
-
-    // The lowest protocol level at which every node knows all of its fields.
-    [[nodiscard]] std::uint8_t level() const { return level_; }
 
     // LangGraph's threads are on the disk unless a rule says otherwise.
     [[nodiscard]] KeyStorage storage_of(std::string_view key) const;
@@ -242,7 +238,6 @@ private:
     std::vector<std::string> vector_prefixes_;
     VoterRules voters_;
     StorageRules storage_;
-    std::uint8_t level_ = first_level;
     // Names of contracts, by what is governed and its name; of records they stand in records_.
     std::map<Governed, std::map<std::string, std::string, std::less<>>> governed_;
     std::map<std::string, std::string> contracts_;

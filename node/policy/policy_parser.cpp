@@ -136,29 +136,15 @@ private:
         return names;
     }
 
-    void require_level(std::uint8_t level) { policy_.level_ = std::max(policy_.level_, level); }
-
-    // A node of level 14 reads only sizes such as "64K" and "2GiB".
-    static bool is_spelt_as_released(const Value& size) {
-        const auto* text = size.as<std::string>();
-        if (text == nullptr) return true;
-        std::string_view unit = *text;
-        unit.remove_prefix(std::min(unit.find_first_not_of("0123456789"), unit.size()));
-        if (unit.ends_with("iB")) unit.remove_suffix(2);
-        return unit.size() <= 1 && unit.find_first_not_of("KkMmGgTt") == std::string_view::npos;
-    }
-
     void take_storage(const Value& part) {
         const auto* sizes = map_at("storage", part);
         if (sizes == nullptr) return;
-        require_level(level_14);
         for (const auto& [name, value] : *sizes) {
             const auto fields = StorageRules::fields();
             if (std::ranges::find(fields, name) == fields.end())
                 return unknown(below("storage", name), fields);
             if (const auto mistake = policy_.storage_.take(name, value))
                 fault(below("storage", name), *mistake);
-            if (!is_spelt_as_released(value)) require_level(level_15);
         }
     }
 
@@ -226,7 +212,6 @@ private:
         constexpr Duration window_max = std::chrono::seconds{10};
         const std::string place = below(below("skills", skill), field);
         const auto* is_joint = rules["joint"].as<bool>();
-        require_level(level_15);
         if (field == "joint") {
             if (is_joint == nullptr) return fault(place, "expected true or false");
             if (*is_joint) policy_.joint_windows_.try_emplace(skill);
@@ -245,7 +230,6 @@ private:
         const std::string place = below(below("skills", skill), "keep");
         const Duration keep = policy_.task_keeps_[skill] = time_at(place, value);
         if (keep < std::chrono::hours{1}) fault(place, "expected at least 1h");
-        require_level(level_14);
     }
 
     void take_retries(const std::string& skill, const std::string& field, const Value& value) {
@@ -261,13 +245,11 @@ private:
             retries.attempts = static_cast<std::uint32_t>(*count);
         }
         if (const auto mistake = auction::fault_in(retries)) fault(place, *mistake);
-        require_level(level_15);
     }
 
     void take_skill_limit(const std::string& skill, const std::string& field, const Value& rules) {
         const auto mistake = policy_.skill_limits_[skill].take(field, rules);
         if (mistake) fault(below(below("skills", skill), field), *mistake);
-        if (rules["max_running"].is_null() && rules["rate"].is_null()) require_level(level_14);
     }
 
     Duration time_at(const std::string& place, const Value& value) {
@@ -289,7 +271,6 @@ private:
             const bool refuses = policy_.refusing_[type] = rules[field] == Value("refuse");
             if (!refuses && rules[field] != Value("drop"))
                 fault(place, R"(expected "drop" or "refuse")");
-            require_level(level_14);
         } else if (field == "notify") {
             const auto& groups = policy_.notices_[type].groups = names_at(place, rules[field]);
             if (!std::ranges::all_of(groups, is_group_name))
@@ -347,7 +328,6 @@ private:
                 records.on_disk = value == Value("disk");
                 if (!*records.on_disk && value != Value("memory"))
                     fault(where, R"(expected "disk" or "memory")");
-                require_level(level_14);
             } else {
                 unknown(where, {"strict", "owners", "defer", "conflicts", "contract", "ttl",
                                 "vector", "storage", "volatile"});
@@ -373,7 +353,6 @@ private:
     void take_volatile(const std::string& place, const Value::Map& fields, Records& records) {
         const std::string where = below(place, "volatile");
         const auto* flag = fields.at("volatile").as<bool>();
-        require_level(level_14);
         if (flag == nullptr) return fault(where, "expected true or false");
         if (!*flag) return;
         records.is_volatile = true;

@@ -39,14 +39,10 @@ void check_resources() {
 }
 
 // The core must not read records of a level that this release does not support.
-Result<void> check_level(const DriverOptions& options, const node::Setup& setup,
-                         const journal::Journal& journal) {
+Result<void> check_level(const node::Setup& setup, const journal::Journal& journal) {
     const node::MeshLevel level(setup.levels, setup.level, journal);
     if (const auto& fault = level.fault()) return tl::unexpected<Error>(*fault);
-    if (options.via.empty() || level.current() >= level_14) return {};
-    return failure(ErrorCode::conflict, "upgrade_needed",
-                   "--via needs protocol level 14, which this mesh has not reached",
-                   "run this node without --via until starling upgrade finish has succeeded");
+    return {};
 }
 
 // The file lets a node that restarts during an outage of the name servers find its peers.
@@ -162,7 +158,7 @@ Result<std::unique_ptr<Driver>> Driver::open(const DriverOptions& options) {
     (*log)->write(journal_warnings(*ground));
 
     node::Setup setup = setup_of(*ground, options);
-    const auto settled = check_level(options, setup, *ground->journal.journal).and_then([&] {
+    const auto settled = check_level(setup, *ground->journal.journal).and_then([&] {
         return settle_ephemeral(options, *ground, setup);
     });
     if (!settled) return tl::unexpected<Error>(settled.error());

@@ -299,7 +299,6 @@ void DriverLoop::carry_out(TurnStore::Turn turn, Moment now) {
     } else if (promises) {
         journal_->hurry();
     }
-    if (core_->level() >= level_15) journal_->use_value_files();
     order_fetches(wanted);
     log_.write(transport_->take_traced());
     if (promises || !wanted.stored().empty()) {

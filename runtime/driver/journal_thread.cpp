@@ -64,12 +64,6 @@ void JournalThread::fetch(FetchOrder order) {
     changed_.notify_one();
 }
 
-void JournalThread::use_value_files() {
-    if (std::exchange(uses_value_files_, true)) return;
-    const std::scoped_lock lock(mutex_);
-    waiting_.enables_value_files = true;
-}
-
 std::vector<Fetched> JournalThread::take_fetched() {
     wake_.quiet();
     return folding_.take_fetched();
@@ -113,8 +107,8 @@ std::optional<JournalThread::Work> JournalThread::await_work() {
 }
 
 void JournalThread::run() {
+    journal_->use_value_files();
     while (std::optional<Work> work = await_work()) {
-        if (work->enables_value_files) journal_->use_value_files();
         if (!work->turns.empty() && !commit(*work)) break;
         answer(std::move(work->fetches));
     }

@@ -56,8 +56,6 @@ public:
     // Something waits for what was handed over.
     void hurry();
     void fetch(FetchOrder order);
-    // The turns handed over so far store a level that allows them (journal/value_files.hpp).
-    void use_value_files();
 
     [[nodiscard]] bool has_value_files() const { return folding_.has_value_files(); }
 
@@ -97,7 +95,6 @@ private:
         std::uint64_t last = 0;  // number of the last turn
         std::vector<FetchOrder> fetches{};
         bool is_awaited = false;
-        bool enables_value_files = false;
 
         [[nodiscard]] bool empty() const { return turns.empty() && fetches.empty(); }
     };
@@ -119,8 +116,6 @@ private:
     std::atomic<std::uint64_t> durable_{0};
     std::atomic<std::uint64_t> commits_{0};
     std::atomic<std::int64_t> busy_ns_{0};
-
-    bool uses_value_files_ = false;  // of the thread that calls hand()
 
     std::mutex mutex_;
     std::condition_variable changed_;

@@ -169,8 +169,7 @@ SendVerdict Transport::send(const NodeId& to, Kind kind, ByteView body, Moment n
         return SendVerdict::no_link;
     }
     const node::FrameHeader header{level_, kind, link.id(), node::sent_ms_of(now.boot_time)};
-    const bool is_bundled =
-        level_ >= level_15 && rule.delay <= Duration{0} && Bundle::may_hold(kind, body.size());
+    const bool is_bundled = rule.delay <= Duration{0} && Bundle::may_hold(kind, body.size());
     if (!is_bundled || !link.bundle.has_room_for(body.size())) put_bundle(link);  // I10
     if (is_bundled) {
         link.bundle.add(node::header_bytes(header), body);

@@ -97,7 +97,7 @@ public:
     // One of the commands that a core made.  `address` is only looked at by dial and probe.
     void run(const LinkCommand& command, std::string_view address, Moment now);
 
-    // From level 15 on, a small frame waits in a bundle until flush().
+    // A small frame waits in a bundle until flush().
     SendVerdict send(const NodeId& to, Kind kind, ByteView body, Moment now);
     void flush();
 

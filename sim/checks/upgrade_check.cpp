@@ -70,14 +70,14 @@ void UpgradeCheck::on_traced(std::uint32_t host, const TraceRecord& record, Dura
     member.level = static_cast<std::uint8_t>(record.fields[0]);
     member.level_batch = world_.host(host).disk().written() + 1;  // traces precede their records
     // A new journal also rises to the level at which the mesh was founded.
-    if (member.level < world_.releases().second_level()) return;
+    if (member.level < second_level) return;
     on_level_used(host, "it adopted the second level", now);
 }
 
 void UpgradeCheck::on_batch(std::uint32_t host, const TraceRecord& record, Duration now) {
     const Writer writer{record.fields[0], record.fields[3]};
     const std::uint64_t counter = record.fields[1];
-    const bool is_upgraded = members_[host].level == world_.releases().second_level();
+    const bool is_upgraded = members_[host].level == second_level;
     if (record.event == Event::batch_committed) {
         if (is_upgraded && now > repeats_until_) first_new_counters_.try_emplace(writer, counter);
         return;
@@ -106,12 +106,12 @@ void UpgradeCheck::on_started(std::uint32_t host, Boot /*boot*/, Duration now) {
 void UpgradeCheck::on_fault(const Fault& fault, Phase phase, Duration /*now*/) {
     if (phase != Phase::begins) return;
     if (ends_membership(fault.kind)) members_[fault.host].is_removed = true;
-    if (forgets(fault.kind)) members_[fault.host].durable_level = first_level;
+    if (forgets(fault.kind)) members_[fault.host].durable_level = protocol;
 }
 
 // A scenario has no `flip` if one bit can turn its first level into the second (sim/plan/flaw.cpp).
 void UpgradeCheck::on_frame(const FrameSeen& frame) {
-    if (frame.level != world_.releases().second_level()) return;
+    if (frame.level != second_level) return;
     on_level_used(frame.to, "it was sent a frame of the second level", frame.arrived);
 }
 
@@ -124,8 +124,7 @@ void UpgradeCheck::on_said(const Told& frame) {
     if (frame.durable >= member.level_batch) member.durable_level = member.level;
     if (frame.kind != node::LevelCheck::kind) return;
     const auto response = decoded<node::LevelCheck>(decoder_, frame.body);
-    if (response && response->required >= world_.releases().second_level())
-        member.has_confirmed = true;
+    if (response && response->required >= second_level) member.has_confirmed = true;
 }
 
 }  // namespace starling::sim

@@ -62,8 +62,8 @@ public:
 
 private:
     struct Member {
-        std::uint8_t level = first_level;  // of the process, in the order of its trace
-        std::uint8_t durable_level = first_level;
+        std::uint8_t level = protocol;  // of the process, in the order of its trace
+        std::uint8_t durable_level = protocol;
         std::uint64_t level_batch = 0;  // the batch of records that stores `level`
         bool has_confirmed = false;     // since it last ran the old release
         bool is_removed = false;

@@ -73,7 +73,6 @@ BidLoad::BidLoad(const LoadSetup& setup, const Plan& plan, const TaskCheck& move
     : PacedLoad(setup, findings, Pace(setup, bid_pace_stream)),
       moves_(moves),
       is_joint_(plan.load.joint),
-      expects_fresh_bids_(!has_upgrade(plan)),
       conduct_(setup.seed, bid_conduct_stream),
       next_round_(setup.from) {
     if (setup.rate > 0) expect({workers_meet_require, only_valid_bids_win, tasks_with_bids_end});
@@ -191,7 +190,7 @@ void BidLoad::check_assignment(std::uint32_t host, const Worker& worker,
     }
     findings_.looked(only_valid_bids_win);
     if (!cost) return findings_.violated(only_valid_bids_win, violation);
-    if (worker.has_function && expects_fresh_bids_) {
+    if (worker.has_function) {
         findings_.looked(bids_are_fresh);
         if (!worker.priced.contains(task) || cost != cost_of(host, task, worker.assigned))
             findings_.violated(bids_are_fresh, violation);

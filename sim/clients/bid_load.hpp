@@ -81,7 +81,6 @@ private:
 
     const TaskCheck& moves_;
     bool is_joint_;
-    bool expects_fresh_bids_;  // nodes renew stale bids from level 15
     bool has_policy_ = false;
     std::set<CallKey> policy_writes_;
     Rng conduct_;

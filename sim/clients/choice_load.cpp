@@ -260,8 +260,7 @@ void ChoiceLoad::on_news(std::uint32_t host, const node::AssignmentNews& news) {
     const auto id = TaskId::from_hex(assignment.award.task);
     if (news.stop != TaskStop::none || !id) return;
     note_progress(*id, "assigned");
-    if (assignment.replay) return start(host, *id, assignment);
-    ask(host, node::TaskFinishAsk{assignment.award, {}}, [](const auto&) {});
+    start(host, *id, assignment);
 }
 
 void ChoiceLoad::start(std::uint32_t host, const TaskId& id, const Assignment& assignment) {

@@ -6,7 +6,6 @@
 //   lock      runs a step under a lock that all tasks share, and may end without releasing it
 //
 // Until the mesh heals, runs fail and are handed over, and a client cancels and requeues tasks.
-// Below level 14 a run has no choices, and finishes at once.
 //
 // Invariants, besides those of sim/checks/choice_account.hpp and sim/checks/step_account.hpp:
 //   subtasks_resume     a wait has one subtask in all lives of its task, which thus keeps its steps

@@ -5,7 +5,7 @@
 //
 // Every run records fresh values, a few of them blobs. It awaits its waits or suspends. Until the
 // mesh heals it sometimes fails, and some runs go on after they were told to stop. The workers
-// send no choices, like released clients; those of choice_load.hpp do.
+// send no choices, like plain HTTP workers; those of choice_load.hpp do.
 //
 // Invariants, besides those of sim/checks/step_account.hpp:
 //   tasks_follow_predecessors  a task starts after its predecessors have ended, and if they had to

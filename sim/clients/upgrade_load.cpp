@@ -111,7 +111,7 @@ void UpgradeLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool
 
 void UpgradeLoad::on_finish_response(std::uint32_t host, ByteView body, Duration now) {
     const auto status = node::answer_from<UpgradeStatus>(decoder_, body);
-    if (status && status->level == world_.releases().second_level()) {
+    if (status && status->level == second_level) {
         is_finished_ = true;
         check_.on_level_used(host, "it reported the second level", now);
     } else if (status || status.error().name == "upgrade_blocked" ||
@@ -126,10 +126,10 @@ void UpgradeLoad::on_feature_response(std::uint32_t host, const Request& request
     if (!mark && mark.error().name != "upgrade_needed") return;
     findings_.looked(feature_follows_level);
     if (mark) check_.on_level_used(host, "it accepted the new feature", now);
-    if (mark && world_.host(host).level() != world_.releases().second_level()) {
+    if (mark && world_.host(host).level() != second_level) {
         findings_.violated(feature_follows_level,
                            {now, host, "it was accepted at the first level"});
-    } else if (!mark && request.level == world_.releases().second_level()) {
+    } else if (!mark && request.level == second_level) {
         findings_.violated(feature_follows_level,
                            {now, host, "it was refused at the second level"});
     }
@@ -155,7 +155,7 @@ void UpgradeLoad::conclude(Duration now) {
     }
     if (world_.plan().healed_at > last_request_at_) return;
     std::optional<std::uint8_t> expected;
-    if (is_finished_) expected = world_.releases().second_level();
+    if (is_finished_) expected = second_level;
     for (std::uint32_t host = 0; host < world_.plan().nodes; ++host) {
         if (world_.host(host).state() != ProcessState::running) continue;
         const std::uint8_t level = world_.host(host).level();

@@ -197,7 +197,7 @@ Result<void> JournalShelf::open() {
     platter_.settle();
     if (!opened) return tl::unexpected<Error>(std::move(opened.error()));
     journal_ = std::move(*opened);
-    journal_->use_value_files();  // a simulated earlier release has this journal, too
+    journal_->use_value_files();
     return {};
 }
 

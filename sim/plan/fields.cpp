@@ -117,7 +117,7 @@ constexpr auto fields = std::to_array<PlanField>({
     time<&Plan::duration>({"run", "duration"}, plan_duration_min, plan_duration_max),
     time<&Plan::healed_at>({"run", "healed_at"}, 0s, plan_duration_max),
     number<&Plan::buggify>({"run", "buggify"}, 0, 1),
-    number<&Plan::upgrade_from>({"run", "upgrade_from"}, first_level, level_14),
+    number<&Plan::upgrade_from>({"run", "upgrade_from"}, first_level, protocol),
     time<net, &NetworkModel::latency_min>({"network", "latency"}, 0s, delay_max),
     time<net, &NetworkModel::latency_spread>({"network", "spread"}, 0s, delay_max),
     time<net, &NetworkModel::jitter_mean>({"network", "jitter"}, 0s, delay_max),

@@ -159,14 +159,6 @@ std::optional<PlanFlaw> flaw_of_ephemeral(const Plan& plan) {
                     "ephemeral applies to the last host, which must not be a first voter"};
 }
 
-// Levels 14 and 15 differ in one bit, so a flipped frame would prove an upgrade that never ended.
-std::optional<PlanFlaw> flaw_of_upgrade(const Plan& plan) {
-    const auto flip = std::ranges::find(plan.faults, FaultKind::flip, &Fault::kind);
-    if (plan.upgrade_from == first_level || flip == plan.faults.end()) return std::nullopt;
-    return PlanFlaw{PlanPart::target, static_cast<std::size_t>(flip - plan.faults.begin()),
-                    "flip needs upgrade_from=13, because one bit turns level 14 into level 15"};
-}
-
 std::optional<PlanFlaw> flaw_of_guests(const Plan& plan) {
     if (plan.network.guests <= guests_max(plan)) return std::nullopt;
     const auto field = std::ranges::find(plan_fields(), "relayed", &PlanField::name);
@@ -184,7 +176,6 @@ std::optional<PlanFlaw> flaw_of(const Plan& plan) {
     }
     if (auto flaw = flaw_of_guests(plan)) return flaw;
     if (auto flaw = flaw_of_ephemeral(plan)) return flaw;
-    if (auto flaw = flaw_of_upgrade(plan)) return flaw;
     return flaw_of_moves(plan);
 }
 

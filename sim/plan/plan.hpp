@@ -97,8 +97,8 @@ struct Plan {
     std::uint32_t nodes = 0;
     Duration duration{};
     Duration healed_at{};
-    bool buggify = false;  // the nodes take legal but rare turns (base/buggify.hpp)
-    std::uint8_t upgrade_from = first_level;  // the level of the old release in an upgrade
+    bool buggify = false;                  // the nodes take legal but rare turns (base/buggify.hpp)
+    std::uint8_t upgrade_from = protocol;  // the level in the mesh file of an upgrade
     NetworkModel network;
     DiskModel disk;
     ProcessModel process;

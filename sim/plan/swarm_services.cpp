@@ -22,8 +22,8 @@ void add_services(Plan& plan, Focus focus, Rng rng) {
     if (forgets_a_disk(plan) && load.puts + load.edits > 0) load.large = 0;
     // These clients replace the policy.
     if (load.conflicts + load.expiries > 0) load.limited = 0;
-    const bool may_set_policy = load.conflicts + load.expiries + load.limited == 0 &&
-                                focus == Focus::none && !has_upgrade(plan);
+    const bool may_set_policy =
+        load.conflicts + load.expiries + load.limited == 0 && focus == Focus::none;
     load.joint = focus == Focus::joint || (load.bids > 0 && may_set_policy && rng.chance(1, 2));
 }
 

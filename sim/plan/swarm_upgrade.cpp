@@ -89,8 +89,7 @@ void upgrade_hosts(Plan& plan, Rng rng) {
     UpgradeAuthor author(plan, rng);
     for (Duration at = author.roll_out(); at < plan.healed_at;) at = author.finish(at);
     std::ranges::stable_sort(plan.faults, {}, &Fault::at);
-    const bool has_flips = std::ranges::count(plan.faults, FaultKind::flip, &Fault::kind) > 0;
-    if (!has_flips && rng.chance(2, 3)) plan.upgrade_from = level_14;
+    if (rng.chance(1, 4)) plan.upgrade_from = first_level;
 }
 
 }  // namespace starling::sim

@@ -333,8 +333,8 @@ private:
     void schedule(Happening what, Duration at);
 
     HostSetup setup_;
-    ReleaseChoice release_;                      // empty: the release of this program
-    std::uint8_t founding_level_ = first_level;  // of the mesh, if there is a `release_`
+    ReleaseChoice release_;                   // empty: the release of this program
+    std::uint8_t founding_level_ = protocol;  // of the mesh, if there is a `release_`
     const Surroundings& around_;
     HostClock clock_;
     Disk disk_;

@@ -8,8 +8,8 @@
 namespace starling::sim {
 namespace {
 
-constexpr std::array marks_at_14{GatedCall{node::MarkAddAsk::call.number, level_14}};
-constexpr std::array marks_at_15{GatedCall{node::MarkAddAsk::call.number, level_15}};
+constexpr Levels old_release{protocol, protocol};
+constexpr std::array gated_marks{GatedCall{node::MarkAddAsk::call.number, second_level}};
 
 }  // namespace
 
@@ -29,18 +29,17 @@ void Releases::keep_new(std::uint32_t host) {
 // Applies the test that the driver applies before it creates a core.
 Levels Releases::start(std::uint32_t host, const RecordSource& disk) {
     Installation& machine = hosts_.at(host);
-    const Levels old_release{protocol, old_level_};
-    const node::MeshLevel stored(old_release, old_level_, disk);
+    const node::MeshLevel stored(old_release, protocol, disk);
     machine.old_one_could_start = !stored.fault();
     if (machine.installed == Release::old_one && stored.fault()) {  // I2
         machine.installed = Release::new_one;
-        machine.is_past_rollback = stored.current() == second_level();
+        machine.is_past_rollback = stored.current() == second_level;
         ++refusals_;
     }
     if (machine.installed == Release::old_one && runs_new(host)) ++rollbacks_;
     machine.started = machine.installed;
     if (!runs_new(host)) return old_release;
-    return {protocol, second_level(), second_level() == level_14 ? marks_at_14 : marks_at_15};
+    return {protocol, second_level, gated_marks};
 }
 
 }  // namespace starling::sim

@@ -1,8 +1,8 @@
 // The release that each host runs in a scenario with an upgrade.
 //
-// The old release supports levels up to the first level of the scenario, at which the mesh begins.
-// The new one also supports the next, called the second level. It treats adding a mark as a feature
-// of that level, so that a load can observe the gate.
+// The old release supports only the lowest level, at which the mesh begins. The new one also
+// supports the next, called the second level. It treats adding a mark as a feature of that level,
+// so that a load can observe the gate.
 //
 // Invariants:
 //   I1  Every host has the old release until install() or keep_new() replaces it.
@@ -21,6 +21,8 @@
 
 namespace starling::sim {
 
+inline constexpr std::uint8_t second_level = protocol + 1;
+
 enum class Release : std::uint8_t { old_one, new_one };
 
 class Releases {
@@ -33,11 +35,7 @@ public:
         bool is_past_rollback = false;
     };
 
-    Releases(std::uint32_t hosts, std::uint8_t old_level) : hosts_(hosts), old_level_(old_level) {}
-
-    [[nodiscard]] std::uint8_t second_level() const {
-        return static_cast<std::uint8_t>(old_level_ + 1);
-    }
+    explicit Releases(std::uint32_t hosts) : hosts_(hosts) {}
 
     // Returns whether the host needs a restart to run that release.
     bool install(std::uint32_t host, Release release);
@@ -61,7 +59,6 @@ public:
 
 private:
     std::vector<Installation> hosts_;
-    std::uint8_t old_level_;
     std::uint64_t rollbacks_ = 0;
     std::uint64_t refusals_ = 0;
 };

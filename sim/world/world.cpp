@@ -36,7 +36,7 @@ World::World(Plan plan, BootClocks clocks)
       adversary_(identities_, plan_.seed),
       newcomers_(plan_.seed, identities_, [this](std::uint32_t host) { start(host); }),
       electorates_(identities_.genesis.voters),
-      releases_(plan_.nodes, plan_.upgrade_from),
+      releases_(plan_.nodes),
       network_(plan_.network, plan_.seed, timetable_, bodies_, *this) {
     network_.end_loss_at(loss_end(plan_));
     network_.let_lie(adversary_);

@@ -4,10 +4,9 @@
 namespace starling::auction::part {
 namespace {
 
-// A node of level 14 whose one worker has just become busy.
+// A node whose one worker has just become busy.
 struct BusyNode : Parts {
     BusyNode() {
-        members.set_level(level_14);
         digests.link_up(bob, out);
         digests.link_up(eve, out);
         digests.set_own("quote", 1, 1, BootTime{59min});

@@ -102,7 +102,6 @@ TEST_CASE("a new voter does not vote before it has copied from a quorum", "[auct
 TEST_CASE("a voter that has not copied the tasks does not show that one is missing",
           "[auction][voters]") {
     Story story;
-    story.core(dan).set_level(level_14);
     story.drop(Kind::tasks_given, bob, dan);
     story.seat({ann, bob});
     story.seat({ann, bob, dan});

@@ -1,5 +1,4 @@
-// Which writes are an act's own: by its scope from level 15, and by its agent's name otherwise.
-#include "base/protocol.hpp"
+// Which writes are an act's own: by its scope, or by its agent's name if it has none.
 #include "node/calls/locks.hpp"
 #include "tests/node/calling_village.hpp"
 
@@ -15,7 +14,7 @@ using Map = Value::Map;
 const std::string account = "account/a";
 
 struct Billing : CallingVillage {
-    explicit Billing(std::uint8_t level) : CallingVillage(3, {protocol, level}) {
+    Billing() : CallingVillage(3) {
         const Value policy = Map{{"records", Map{{"account/", Map{{"strict", true}}}}}};
         value(0, WriteAsk{{WriteStep::set("starling/policy", policy)}});
     }
@@ -56,27 +55,20 @@ TEST_CASE("only a write with the scope of an act is its own", "[node][acts]") {
         {"", "b", ""},
         {"-", "", ""},
     }));
-    Billing mesh(level_15);
+    Billing mesh;
     mesh.begin(of_act);
     mesh.deposit({.act = of_write});
     CHECK(mesh.end() == error);
 }
 
 TEST_CASE("a write without a scope is an act's own if the act caused it", "[node][acts]") {
-    Billing mesh(level_15);
+    Billing mesh;
     mesh.deposit({.traceparent = mesh.begin("a").traceparent});
     CHECK(mesh.end().empty());
 }
 
-TEST_CASE("an act below level 15 keeps the rule by name", "[node][acts][upgrade]") {
-    Billing mesh(level_14);
-    mesh.begin("a");
-    mesh.deposit({.act = "b"});
-    CHECK(mesh.end().empty());
-}
-
 TEST_CASE("a transaction is never an act's own write", "[node][acts]") {
-    Billing mesh(GENERATE(level_14, level_15));
+    Billing mesh;
     const std::string scope = GENERATE("", "a");
     mesh.begin(scope);
     mesh.deposit({.act = scope}, true);

@@ -267,14 +267,13 @@ TEST_CASE("a distant task starts after 128 younger ones have overtaken it", "[no
     CHECK(worker.tasks.size() == 1 + 128 + 1);
 }
 
-TEST_CASE("the policy's joint settings need level 15, and name their mistakes", "[node][joint]") {
+TEST_CASE("the policy's joint settings name their mistakes", "[node][joint]") {
     const auto fault = [](const Value::Map& rules) {
         return Policy::parse(skill_policy(rules)).error().message;
     };
     CHECK_THAT(fault({{"joint", "yes"}}), Catch::Contains("work.joint: expected true or false"));
     CHECK_THAT(fault({{"joint_window", "5ms"}}), Catch::Contains(R"(needs "joint": true)"));
     CHECK_THAT(fault({{"joint", true}, {"joint_window", "11s"}}), Catch::Contains("at most 10s"));
-    CHECK(Policy::parse(skill_policy({{"joint", true}}))->level() == level_15);
     CHECK_FALSE(Policy::parse(skill_policy({{"joint", false}}))->joint_window(bidding::skill));
 }
 

@@ -95,7 +95,7 @@ TEST_CASE("only a task without calls takes the second rules", "[call_history]") 
     SECTION("a choice") {
         log.choose("+a");
     }
-    SECTION("a result from before level 14") {
+    SECTION("a result from before release 0.2.0") {
         log.record("a");
     }
     CallHistory history = log.history();

@@ -371,18 +371,5 @@ TEST_CASE("a malformed choice is refused, but does not prevent a failure", "[cho
     CHECK(must(mesh.reply(3, TaskFailAsk{award, "", true, {}, sent})).counts);
 }
 
-TEST_CASE("a mesh at level 13 stores no choices", "[choices]") {
-    Mesh mesh(1, Levels{});
-    Worker ann = mesh.serve(0);
-    const Run run = mesh.begin(ann);
-    CHECK_FALSE(run.replay);
-    CHECK(error_of(mesh.reply(0, CallsBeginAsk{run.award})) == "upgrade_needed");
-    const RunChoices sent{{TaskChoice{0, ChoiceKind::failed, "a"}}};
-    must(mesh.reply(0, TaskFailAsk{run.award, "", false, {}, sent, {{"a"}, "a", "line 7"}}));
-    mesh.end_of("job", 0);
-    CHECK(mesh.rows(0, Table::task_steps) == 0);
-    CHECK(error_of(mesh.reply(0, DeadLetterRequeueAsk{"job", "a"})) == "upgrade_needed");
-}
-
 }  // namespace
 }  // namespace starling::node::step_mesh::choices_test

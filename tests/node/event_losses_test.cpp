@@ -24,8 +24,8 @@ constexpr std::uint64_t large = 64 * small;
 constexpr int full = 16;  // events that fill the small log
 
 struct Shop : group_mesh::Mesh {
-    explicit Shop(const std::vector<std::uint64_t>& sizes_in, Levels release = release_levels())
-        : Mesh(sizes_in.size(), release), sizes(sizes_in) {
+    explicit Shop(const std::vector<std::uint64_t>& sizes_in)
+        : Mesh(sizes_in.size()), sizes(sizes_in) {
         for (std::size_t index = 0; index < sizes.size(); ++index) restart(index);
     }
 
@@ -309,22 +309,6 @@ TEST_CASE("a type that refuses when full keeps its events, and other types go on
     CHECK(std::ssize(shop.got) == shop.orders);
     shop.apply({{"storage", Value::Map{{"events", "2M"}}}, {"events", rules}});
     shop.send("order", 1);
-}
-
-TEST_CASE("at level 13 a deleted gap event is counted by the next one", "[node][losses]") {
-    Shop shop({small}, {.min = first_level, .max = first_level});
-    const Value policy = Value::Map{{"storage", Value::Map{{"events", "1G"}}}};
-    const auto applied =
-        shop.ask<Written>(0, WriteAsk{{WriteStep::set("starling/policy", policy)}});
-    REQUIRE_FALSE(applied);
-    CHECK(applied.error().name == "upgrade_needed");
-    shop.create_group();
-    for (int wave = 0; wave < 3; ++wave) {
-        shop.send("order", 4 * full);
-        shop.skip(31s);
-    }
-    CHECK(shop.info(0, "billing").lost == 0);
-    shop.consume(0);
 }
 
 }  // namespace

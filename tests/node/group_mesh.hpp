@@ -27,8 +27,7 @@ struct Program {
 };
 
 struct Mesh : Village {
-    explicit Mesh(std::size_t count, Levels release = release_levels())
-        : Village(count, false, release) {
+    explicit Mesh(std::size_t count) : Village(count, false) {
         for (std::size_t i = 0; i < count; ++i) REQUIRE(is_ready_soon(i));
     }
 

@@ -1,5 +1,5 @@
 // A reset replays the dead letters since its time, and keeps the older ones.
-#include "node/calls/upgrade.hpp"
+#include "node/services/groups/records/group_records.hpp"
 #include "tests/node/group_mesh.hpp"
 
 namespace starling::node::group_reset_test {
@@ -10,7 +10,7 @@ using group_mesh::Program;
 
 // The group has `count` dead letters from before `middle`, and as many from after it.
 struct Rejecting : group_mesh::Mesh {
-    explicit Rejecting(std::size_t count, Levels release = release_levels()) : Mesh(1, release) {
+    explicit Rejecting(std::size_t count) : Mesh(1) {
         ann = join(0);
         add_letters(count, 1);
         skip(5min);
@@ -110,29 +110,30 @@ TEST_CASE("requeued dead letters are delivered once after a reset", "[node][grou
     CHECK(mesh.handled == std::vector<std::string>{"a1", "a2"});
 }
 
-TEST_CASE("a reset at level 13 deletes no older dead letter, and runs after the upgrade",
+TEST_CASE("a reset finds the times of dead letters that were stored without one in the log",
           "[node][groups]") {
-    Rejecting mesh(50, Levels{});
-    const auto refused = mesh.reset(mesh.middle);
-    REQUIRE_FALSE(refused);
-    CHECK(refused.error().name == "upgrade_needed");
-    CHECK(mesh.info(0).dead == 100);
+    Rejecting mesh(1);
+    mesh.stop_consumer();
+    const auto records = mesh.ask<EntryPage>(0, ListAsk{"starling/group/team/", ""}).value();
+    mesh.kill(0);
+    std::size_t undated = 0;
+    for (const Entry& entry : records.entries) {
+        const Bytes before = *entry.value().as<Value::Bytes>();
+        SlotRecord slot = record_in<SlotRecord>(entry.value()).value();
+        for (DeadEvent& letter : slot.dead) {
+            letter.published_ms = 0;
+            while (encoded(slot).size() < before.size()) letter.why += 'x';
+            ++undated;
+        }
+        mesh.replace_stored(0, before, encoded(slot));
+    }
+    REQUIRE(undated == 2);
+    mesh.start(0);
+    REQUIRE(mesh.is_ready_soon(0));
 
-    SECTION("a reset that replays all of them needs no upgrade") {
-        REQUIRE(mesh.reset(1));
-        CHECK(mesh.info(0).dead == 0);
-    }
-    SECTION("the times of the old letters come from the log") {
-        mesh.stop_consumer();
-        mesh.kill(0);
-        mesh.levels = release_levels();
-        mesh.start(0);
-        REQUIRE(mesh.is_ready_soon(0));
-        REQUIRE(mesh.ask<UpgradeStatus>(0, UpgradeFinishAsk{}));
-        REQUIRE(mesh.reset(mesh.middle));
-        mesh.ann = mesh.join(0);
-        mesh.check_older_remain(50);
-    }
+    REQUIRE(mesh.reset(mesh.middle));
+    mesh.ann = mesh.join(0);
+    mesh.check_older_remain(1);
 }
 
 }  // namespace

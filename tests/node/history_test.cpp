@@ -20,7 +20,7 @@ using namespace std::chrono_literals;
 constexpr std::uint64_t large_log = 2 * limits::log_bytes;
 
 struct Pair : Village {
-    explicit Pair(Levels release = release_levels()) : Village(2, false, release) {
+    Pair() : Village(2) {
         REQUIRE(run_until([&] { return node(0).ready() && node(1).ready(); }));
     }
 
@@ -69,7 +69,7 @@ struct Pair : Village {
         return count;
     }
 
-    // An earlier release trusts the stored index if it finds this record.
+    // A node trusts the stored index if it finds this record.
     bool has_whole_mark(std::size_t index) {
         return shelf(index).read(Table::history, Bytes{0}).has_value();
     }
@@ -245,58 +245,22 @@ TEST_CASE("a history is answered while both nodes write in every turn", "[node][
     CHECK(mesh.answer<HistoryPage>(asked).value().more);
 }
 
-TEST_CASE("the stored index stays whole for a rollback until the upgrade is finished",
+TEST_CASE("a stored index is still read, but no longer grows, after a start with a default log",
           "[node][history]") {
-    const Levels earlier{first_level, level_14};
-    Pair mesh(earlier);
-    const auto run_release = [&](const Levels& release) {
-        mesh.levels = release;
-        for (const std::size_t index : {0U, 1U}) mesh.restart(index);
-    };
-    run_release(release_levels());
-    const std::size_t records = mesh.index_records(0);
+    Pair mesh;
+    mesh.restart(0, large_log);
     mesh.write_rounds(3);
-    CHECK(mesh.index_records(0) >= records + 60);
     const auto pages = mesh.pages(0, "hot", 5);
-    run_release(earlier);
     CHECK(mesh.has_whole_mark(0));
-    CHECK(mesh.pages(0, "hot", 5) == pages);
 
-    run_release(release_levels());
-    mesh.run(5s);
-    REQUIRE(mesh.ask<UpgradeStatus>(0, UpgradeFinishAsk{}).value().level >= level_15);
+    mesh.restart(0);
     mesh.run(1s);
     CHECK_FALSE(mesh.has_whole_mark(0));
     CHECK(mesh.pages(0, "hot", 5) == pages);
-    const std::size_t at_finish = mesh.index_records(0);
+    const std::size_t records = mesh.index_records(0);
     mesh.write_rounds(1);
-    CHECK(mesh.index_records(0) == at_finish);
+    CHECK(mesh.index_records(0) == records);
     CHECK(mesh.history(0, "hot").size() == 16);
-}
-
-TEST_CASE("a history is complete from its stated time after the log was cut", "[node][history]") {
-    Pair mesh;
-    mesh.write_rounds(30);
-    mesh.restart(0, 256ULL * 1024);  // it takes batches out of its only volume
-    const int rounds = GENERATE(0, 30);
-    REQUIRE(mesh.ask<HistoryPage>(0, HistoryAsk{"hot", {}, 32}));  // filters of dropped volumes
-    mesh.write_rounds(rounds);
-    if (GENERATE(false, true)) mesh.restart(0, large_log);
-    const std::vector<PastChange> all = mesh.history(1, "hot");
-
-    std::vector<PastChange> kept;
-    HistoryPage page;
-    do {
-        page = mesh.ask<HistoryPage>(0, HistoryAsk{"hot", page.last, 32}).value();
-        kept.insert(kept.end(), page.changes.begin(), page.changes.end());
-    } while (page.more);
-    CHECK_FALSE(kept.empty());
-    CHECK(kept.size() < all.size());
-    for (const PastChange& change : all) {
-        const bool is_kept =
-            std::ranges::find(kept, change.version, &PastChange::version) != kept.end();
-        CHECK((is_kept || change.written_ms < page.since_ms));
-    }
 }
 
 }  // namespace

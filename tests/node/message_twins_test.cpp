@@ -1,7 +1,5 @@
-// Events and messages that several nodes accept under one id, at level 15 and across the upgrade.
-#include "base/protocol.hpp"
+// Events and messages that several nodes accept under one id.
 #include "node/calls/mail.hpp"
-#include "node/calls/upgrade.hpp"
 #include "tests/node/calling_village.hpp"
 #include "tests/node/group_mesh.hpp"
 
@@ -38,24 +36,16 @@ std::vector<WriteAsk> numbered_events(int first, int end) {
     return writes;
 }
 
-TEST_CASE("an unordered group from before level 15 handles each old and new event once",
-          "[node][events][upgrade]") {
-    group_mesh::Mesh mesh(3, {protocol, level_14});
+TEST_CASE("an unordered group handles an event once that several nodes accepted",
+          "[node][events]") {
+    group_mesh::Mesh mesh(3);
     const GroupOptions unordered{.since_ms = 0, .ordered = false};
     auto first = mesh.join(0, unordered);
     for (const WriteAsk& write : numbered_events(0, 20)) REQUIRE(mesh.ask<Written>(1, write));
     mesh.work_on({&first});
     mesh.end_call(0, first.call);
     for (const WriteAsk& write : numbered_events(20, 40)) REQUIRE(mesh.ask<Written>(1, write));
-    mesh.levels = release_levels();
-    for (std::size_t node = 0; node < 3; ++node) {
-        mesh.kill(node);
-        mesh.start(node);
-        mesh.run(2s);
-    }
-    REQUIRE(mesh.ask<UpgradeStatus>(0, UpgradeFinishAsk{}).value().level >= level_15);
-    mesh.run(1s);
-    ask_apart(mesh, numbered_events(0, 60));  // 40 of them repeat an id from before the finish
+    ask_apart(mesh, numbered_events(0, 60));  // 40 of them repeat an earlier id
     auto second = mesh.join(1, unordered);
     auto third = mesh.join(2, unordered);
     mesh.work_on({&second, &third}, 4s);

@@ -1,4 +1,4 @@
-// What level 15 adds to tasks: order keys, retries for a duration, kept payloads, and what the mesh
+// Order keys, retries for a duration, kept payloads, and what the mesh
 // knows about skills.
 #include "base/protocol.hpp"
 #include "node/calls/members.hpp"
@@ -69,16 +69,6 @@ TEST_CASE("retry_for ends the retries by time and not by count", "[order]") {
     CHECK(mesh.end_of().state == TaskState::dead);
 }
 
-TEST_CASE("order keys and retries for a duration are refused below level 15", "[order][upgrade]") {
-    Mesh mesh(3, {protocol, level_14});
-    CHECK(error_of(mesh.reply(0, TaskOfferAsk{in_chat("job")})) == "upgrade_needed");
-    CHECK(error_of(mesh.reply(0, TaskOfferAsk{retried_for(60s)})) == "upgrade_needed");
-    CHECK(error_of(mesh.reply(0, TaskShowAsk{"job"})) == "task_not_found");
-    const ServeOptions patient{.skills = {"work"}, .retries = {.retry_for = 60s}};
-    const CallId serve = mesh.call(0, TaskServeAsk{patient});
-    CHECK(error_of(mesh.answer<AssignmentNews>(serve)) == "upgrade_needed");
-}
-
 TEST_CASE("a done task keeps a payload of 16 KiB across a restart of all nodes", "[order]") {
     Mesh mesh;
     Worker ann = mesh.serve(3);
@@ -95,17 +85,16 @@ TEST_CASE("a done task keeps a payload of 16 KiB across a restart of all nodes",
     CHECK((task.offer.value_or(TaskOffer{}).payload == offer.payload) == is_kept);
 }
 
-TEST_CASE("the schemas and figures of skills wait for level 15", "[order][upgrade]") {
-    const std::uint8_t level = GENERATE(level_14, level_15);
-    Mesh mesh(3, {protocol, level});
+TEST_CASE("a node lists the schema and the figures of another node's skill", "[order]") {
+    Mesh mesh(3);
     const Value schema = Map{{"type", "integer"}};
     Worker ann{1, mesh.call(1, TaskServeAsk{ServeOptions{.skills = {"work"}, .schema = schema}})};
     mesh.serve(1, "bob", "other");
     mesh.finish(mesh.begin(ann));
     const AgentPage page = must(mesh.reply(0, AgentsAsk{{}, "work"}));
     REQUIRE(page.agents.size() == 1);
-    CHECK(page.agents[0].workers.at(0).schema == (level == level_15 ? schema : Value()));
-    CHECK(must(mesh.reply(0, OverviewAsk{30min})).skills.size() == (level == level_15 ? 1U : 0U));
+    CHECK(page.agents[0].workers.at(0).schema == schema);
+    CHECK(must(mesh.reply(0, OverviewAsk{30min})).skills.size() == 1);
 }
 
 TEST_CASE("a worker whose schema is not a small object is refused", "[order]") {

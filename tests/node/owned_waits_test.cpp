@@ -134,17 +134,15 @@ TEST_CASE("a vote closes with a dead letter, and opens anew after the requeue", 
     CHECK(closed.missing.size() == 1);
 }
 
-TEST_CASE("malformed locks and settlements are refused, and all of them at level 13", "[owned]") {
-    const bool is_old = GENERATE(false, true);
-    Mesh mesh(1, is_old ? Levels{} : release_levels());
+TEST_CASE("malformed locks and settlements are refused", "[owned]") {
+    Mesh mesh(1);
     Worker ann = mesh.serve(0);
     const Award award = mesh.begin(ann).award;
     const auto opened = [&](const TaskWait& wait) {
         return error_of(mesh.reply(0, WaitOpenAsk{award, wait}));
     };
-    CHECK(opened(lock) == (is_old ? "upgrade_needed" : "no error"));
-    CHECK(opened(budget(1)) == (is_old ? "upgrade_needed" : "limit_missing"));
-    if (is_old) return;
+    CHECK(opened(lock) == "no error");
+    CHECK(opened(budget(1)) == "limit_missing");
     CHECK(opened(TaskWait::lock("budget", "a")) == "step_repeated");
     CHECK(opened(TaskWait::lock("a", "a//b")) == "step_malformed");
     std::uint32_t number = 0;

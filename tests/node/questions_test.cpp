@@ -70,8 +70,7 @@ TEST_CASE("a deadline survives a restart of all nodes, and retention ends", "[qu
 
 TEST_CASE("evidence is the asker's unless the node has read the same", "[questions]") {
     using enum EvidenceSource;
-    const bool is_upgraded = GENERATE(true, false);
-    CallingVillage village(1, is_upgraded ? release_levels() : Levels{});
+    CallingVillage village(1);
     village.value(0, WriteAsk{{WriteStep::set("total", 900)}});
     const std::string version = village.value(0, GetAsk{"total", {}}).entries.at(0).version;
     QuestionRequest request = asked("a").request;
@@ -88,7 +87,7 @@ TEST_CASE("evidence is the asker's unless the node has read the same", "[questio
     std::vector sources{shown.source};
     for (const QuestionKey& cited : shown.keys) sources.push_back(cited.source);
     const std::vector marked{asker, mesh, mesh, mesh, asker, asker, asker, asker};
-    CHECK(sources == (is_upgraded ? marked : std::vector(marked.size(), unknown)));
+    CHECK(sources == marked);
 }
 
 TEST_CASE("other nodes announce and expire the question of a node that died", "[questions]") {

@@ -149,12 +149,5 @@ TEST_CASE("a forced recovery keeps the output of a finished task", "[output]") {
     CHECK(mesh.read(3) == "ab.");
 }
 
-TEST_CASE("output waits for level 14", "[output]") {
-    Stage mesh(4, Levels{});
-    CHECK(mesh.emit("a") == "upgrade_needed");
-    mesh.finish(mesh.task);
-    CHECK(mesh.read() == ".");
-}
-
 }  // namespace
 }  // namespace starling::node::step_mesh

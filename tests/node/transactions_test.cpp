@@ -8,9 +8,7 @@ namespace {
 
 // Node 3 is no voter.
 struct Bank : Mesh {
-    explicit Bank(Levels release = release_levels()) : Mesh(4, release) {
-        apply({{"records", Map{{"bank/", Map{{"strict", true}}}}}});
-    }
+    Bank() : Mesh(4) { apply({{"records", Map{{"bank/", Map{{"strict", true}}}}}}); }
 
     std::int64_t balance(std::size_t index, bool latest) {
         const auto entries = must(reply(index, GetManyAsk{{"bank/a", "bank/b"}, latest})).entries;
@@ -201,12 +199,6 @@ TEST_CASE("a transaction cannot name a key twice", "[transactions]") {
     twice.steps.push_back(WriteStep::del("bank/a"));
     CHECK(error_of(mesh.reply(0, twice)) == "key_repeated");
     CHECK(mesh.balance(0, true) == 0);
-}
-
-TEST_CASE("transactions wait for level 14", "[transactions]") {
-    Bank mesh{Levels{}};
-    CHECK(error_of(mesh.reply(0, transfer(1))) == "upgrade_needed");
-    CHECK(mesh.balance(0, false) == 0);
 }
 
 TEST_CASE("history lists a strict version once, however many nodes replicate it", "[history]") {

@@ -44,18 +44,7 @@ struct Stored : CallingVillage {
     // Clients cannot write the records of services, so this changes the stopped node's disk.
     void replace(const Bytes& before, const Bytes& after) {
         kill(0);
-        Effects changes;
-        for (const Table table : {Table::values, Table::registers}) {
-            shelf(0).scan(table, [&](ByteView key, ByteView stored) {
-                Bytes bytes = copy_of(stored);
-                const auto found =
-                    std::search(bytes.begin(), bytes.end(), before.begin(), before.end());
-                if (found == bytes.end()) return;
-                std::ranges::copy(after, found);
-                changes.persist(table, key, ByteView(bytes));
-            });
-        }
-        shelf(0).take(changes);
+        replace_stored(0, before, after);
         start(0);
         await_ready(0);
         run(1s);

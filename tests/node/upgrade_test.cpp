@@ -233,9 +233,20 @@ TEST_CASE("one member cannot stop a node, or raise its level without a link", "[
     CHECK_THAT(mesh.node(0).must_stop().value_or(Error{}).message, Contains("level 200"));
 }
 
+TEST_CASE("a node raises a stored level below its release, and then refuses the old release",
+          "[node][upgrade]") {
+    Upgrading mesh(0);
+    for (std::size_t index = 0; index < 4; ++index) {
+        REQUIRE(mesh.runs(index, Levels{next_level, next_level}));
+        CHECK(mesh.node(index).level() == next_level);
+    }
+    CHECK(mesh.value(0, UpgradeStatusAsk{}).level == next_level);
+    CHECK_FALSE(mesh.runs(3, old_release));
+    CHECK(mesh.refusal.name == "level_unsupported");
+}
+
 TEST_CASE("a node starts only if its release supports the level of its files", "[node][upgrade]") {
     Upgrading mesh(0);
-    CHECK_FALSE(mesh.runs(3, Levels{next_level, next_level}));
     mesh.level_of_mesh_file = next_level;
     CHECK_FALSE(mesh.runs(3, old_release));
     CHECK(mesh.refusal.name == "level_unsupported");

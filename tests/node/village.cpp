@@ -180,6 +180,20 @@ void Village::replace(std::size_t index, std::size_t member) {
     start(index);
 }
 
+void Village::replace_stored(std::size_t index, const Bytes& before, const Bytes& after) {
+    Effects changes;
+    for (const Table table : {Table::values, Table::registers}) {
+        shelf(index).scan(table, [&](ByteView key, ByteView stored) {
+            Bytes bytes = copy_of(stored);
+            const auto found = std::ranges::search(bytes, before);
+            if (found.empty()) return;
+            std::ranges::copy(after, found.begin());
+            changes.persist(table, key, ByteView(bytes));
+        });
+    }
+    shelf(index).take(changes);
+}
+
 void Village::kill(std::size_t index) {
     houses_[index].read.clear();
     houses_[index].core.reset();

@@ -85,6 +85,10 @@ public:
     // REQUIRES: the node is killed.
     void forget_table(std::size_t index, Table table) { houses_[index].shelf.forget(table); }
 
+    // Overwrites these bytes in every value and register. REQUIRES: the node is killed, and both
+    // have the same size.
+    void replace_stored(std::size_t index, const Bytes& before, const Bytes& after);
+
     [[nodiscard]] Shelf& shelf(std::size_t index) { return houses_[index].shelf; }
 
     // Ranges and records that all nodes have read from their shelves.

@@ -63,7 +63,7 @@ TEST_CASE("events around a corrected clock keep their order, and raise the alarm
 }
 
 TEST_CASE("an unread message from a clock that was ahead outlasts later ones", "[clocks]") {
-    CallingVillage mesh(1, GENERATE(true, false) ? release_levels() : Levels{});
+    CallingVillage mesh(1);
     mesh.clock_leads[0] = 24h;
     mesh.value(0, MailSendAsk{{"bob", "text", "unread"}, {.agent = "ann"}});
     mesh.clock_leads.clear();
@@ -77,15 +77,14 @@ TEST_CASE("an unread message from a clock that was ahead outlasts later ones", "
     CHECK(delivery->message.id == "unread");
 }
 
-TEST_CASE("a message after a corrected clock has the right time from level 14", "[clocks]") {
-    const bool is_upgraded = GENERATE(true, false);
-    CallingVillage mesh(1, is_upgraded ? release_levels() : Levels{});
+TEST_CASE("a message after a corrected clock has the right time", "[clocks]") {
+    CallingVillage mesh(1);
     mesh.clock_leads[0] = 24h;
     mesh.value(0, MailSendAsk{{"bob", "text", "first"}, {.agent = "ann"}});
     mesh.clock_leads.clear();
     mesh.value(0, MailSendAsk{{"bob", "text", "second"}, {.agent = "ann"}});
     mesh.run(1s);
-    CHECK((mesh.value(0, MailFindAsk{{"second", "bob"}}).age >= 1s) == is_upgraded);
+    CHECK(mesh.value(0, MailFindAsk{{"second", "bob"}}).age >= 1s);
     const auto delivery = mesh.answer<MailDelivery>(mesh.call(0, MailReceiveAsk{"bob"}), 1);
     REQUIRE(delivery);
     CHECK(delivery->message.id == "first");

@@ -109,7 +109,9 @@ void Mesh::dispatch(std::size_t node, const Packet& packet) {
     hand<ReadOk>(packet, [&](auto& message) { core.on_read_ok(from, message, now, out); });
     hand<NamesAsked>(packet, [&](auto& message) { core.on_names_asked(from, message, now, out); });
     hand<NamesTold>(packet, [&](auto& message) { core.on_names_told(from, message, now, out); });
-    hand<LeaseFreed>(packet, [&](auto& message) { core.on_lease_freed(from, message, now, out); });
+    hand<LeaseWanted>(packet,
+                      [&](auto& message) { core.on_lease_wanted(from, message, now, out); });
+    hand<LeaseQueue>(packet, [&](auto& message) { core.on_lease_queue(from, message, now, out); });
     hand<EditAsked>(packet, [&](auto& message) { core.on_edit_asked(from, message, now, out); });
     hand<EditEnded>(packet, [&](auto& message) { core.on_edit_ended(from, message, now, out); });
     hand<ElectorateNews>(packet,

@@ -16,7 +16,7 @@ using tests::until;
 
 Bytes bundle_of(std::size_t frames) {
     Bundle bundle;
-    const auto header = node::header_bytes({level_15, Kind::grant, LinkId{7}, 0});
+    const auto header = node::header_bytes({protocol, Kind::grant, LinkId{7}, 0});
     for (std::size_t i = 0; i < frames; ++i) bundle.add(header, view_of("body"));
     return copy_of(bundle.take().message.view());
 }
@@ -41,7 +41,6 @@ TEST_CASE("bundled frames keep their order among large and urgent ones", "[io][b
     Station bob(2);
     REQUIRE(linked(ann, bob));
     bob.frames.clear();
-    ann.transport->set_level(level_15);
     const auto sent_before = ann.transport->numbers().frames_sent;
     std::vector<std::string> sent;
     for (std::size_t i = 0; i < 300; ++i) {
@@ -55,23 +54,19 @@ TEST_CASE("bundled frames keep their order among large and urgent ones", "[io][b
     CHECK(ann.transport->numbers().frames_sent - sent_before == sent.size());
 }
 
-TEST_CASE("frames wait for a bundle only from level 15 on", "[io][bundle]") {
+TEST_CASE("small frames wait in a bundle", "[io][bundle]") {
     Station ann(1);
     Station bob(2);
     REQUIRE(linked(ann, bob));
     const auto sent = [&] { return ann.transport->numbers().frames_sent; };
     const auto before = sent();
-    ann.transport->set_level(level_14);
     ann.send(bob, Kind::grant, "one");
-    CHECK(sent() == before + 1);
-    ann.transport->set_level(level_15);
     ann.send(bob, Kind::grant, "two");
-    ann.send(bob, Kind::grant, "three");
-    CHECK(sent() == before + 1);
+    CHECK(sent() == before);
 
     SECTION("and leave at a flush") {
         ann.transport->flush();
-        CHECK(sent() == before + 3);
+        CHECK(sent() == before + 2);
     }
     SECTION("and each counts as dropped if the link ends first") {
         ann.transport->run({LinkAction::hang_up, bob.id, {}, {}, {}}, "", read_clocks());

@@ -32,7 +32,7 @@ struct Machines final : Check {
 
     // The operator starts the new release again if the old one refuses the journal.
     Levels choose(std::uint32_t host, const RecordSource& disk) {
-        if (!is_wanted_new[host] && node::MeshLevel(old_release, first_level, disk).fault()) {
+        if (!is_wanted_new[host] && node::MeshLevel(old_release, protocol, disk).fault()) {
             is_wanted_new[host] = true;
             ++refused_rollbacks;
         }

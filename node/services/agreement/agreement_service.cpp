@@ -120,7 +120,7 @@ void AgreementService::on(CallId call, const LeaseAcquireAsk& ask, const Turn& t
 // A local client is known only by its node. A token names the agent, which was compared with the
 // lease's holder, and a service has checked the holder itself.
 bool AgreementService::may_use_any_node(CallId call, const Turn& turn) const {
-    return level_.current() >= level_15 && (turn.rights != nullptr || calls_.is_open(call));
+    return turn.rights != nullptr || calls_.is_open(call);
 }
 
 void AgreementService::on(CallId call, const LeaseRenewAsk& ask, const Turn& turn) {

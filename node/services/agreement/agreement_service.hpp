@@ -32,7 +32,6 @@ public:
           store_(cores.store),
           rules_(cores.rules),
           calls_(cores.calls),
-          level_(cores.level),
           self_(cores.gossip.id()),
           holds_(cores),
           lookouts_(cores.quorum, cores.calls, self_) {}
@@ -113,7 +112,6 @@ private:
     crdt::Store& store_;
     StandingRules& rules_;
     const ServiceCalls& calls_;
-    const MeshLevel& level_;
     NodeId self_;
     Holds holds_;
     Lookouts lookouts_;

@@ -56,7 +56,6 @@ SessionId session_for(const NodeId& node, Boot boot, CallId program) {
 Holds::Holds(const Cores& cores)
     : quorum_(cores.quorum),
       calls_(cores.calls),
-      level_(cores.level),
       self_(cores.gossip.id()),
       boot_(cores.setup.boot) {
     Decoder decoder;
@@ -233,8 +232,8 @@ void Holds::on_renewed(const Key& key, Hold& hold, const quorum::CallEnded& ende
 // back.
 bool Holds::begin_move(const Key& key, Hold& hold, const quorum::CallEnded& ended, BootTime now) {
     const auto* lease = std::get_if<quorum::Lease>(&ended.snapshot.contents);
-    if (level_.current() < level_15 || !hold.program || hold.is_confirmed || hold.is_moving ||
-        lease == nullptr || lease->holder.node == self_) {
+    if (!hold.program || hold.is_confirmed || hold.is_moving || lease == nullptr ||
+        lease->holder.node == self_) {
         return false;
     }
     const std::uint64_t fence = hold.fence != 0 ? hold.fence : lease->fence;

@@ -5,7 +5,7 @@
 //                 └── refused: told   └── its program ended ──> releasing ──> free
 //
 //   this node starts again: held for 5 s more, for the program to come back under its session
-//   a program comes from another node, with its session: the lease moves here (level 15)
+//   a program comes from another node, with its session: the lease moves here
 //
 // Invariants:
 //   I1  A hold is on the disk before its program is told of the lease, and until the lease is free:
@@ -22,7 +22,6 @@
 #include "base/records.hpp"
 #include "base/timers.hpp"
 #include "node/calls/agreement.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/turn.hpp"
 #include "quorum/quorum.hpp"
@@ -83,7 +82,6 @@ private:
 
     quorum::Quorum& quorum_;
     ServiceCalls& calls_;
-    const MeshLevel& level_;
     NodeId self_;
     Boot boot_;
     std::map<Key, Hold> holds_;

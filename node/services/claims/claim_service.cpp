@@ -147,18 +147,15 @@ void ClaimService::close(CallId call) {
 
 // A claim that stays in the record without its lease is dead, and its first rival removes it.
 void ClaimService::remove_unless_resumed(const Claim& claim, bool was_held) {
-    const auto remove = [this, claim, was_held] {
-        if (was_held) closed_.push_back(claim);
-        jobs_.push_back({Purpose::remove, std::nullopt, {claim.id}, claim_timeout});
-    };
-    if (level_.current() < level_15) return remove();
     calls_.ask(LeaseShowAsk{claim.lease(), claim_timeout},
-               [this, id = claim.id, remove](const Result<LeaseAnswer>& shown, const Turn&) {
+               [this, claim, was_held](const Result<LeaseAnswer>& shown, const Turn&) {
                    if (!shown || shown->lease.outcome == RegisterOutcome::unknown) return;
                    const Lease& lease = shown->lease;
                    const bool has_moved =
                        has_live_holder(lease) && is_held_elsewhere(lease, setup_);
-                   if (!has_moved && !streams_.contains(id)) remove();
+                   if (has_moved || streams_.contains(claim.id)) return;
+                   if (was_held) closed_.push_back(claim);
+                   jobs_.push_back({Purpose::remove, std::nullopt, {claim.id}, claim_timeout});
                });
 }
 

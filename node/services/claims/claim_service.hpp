@@ -18,7 +18,6 @@
 #include "node/calls/agreement.hpp"
 #include "node/calls/locks.hpp"
 #include "node/kit/cause_log.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/service.hpp"
 
 #include <cstdint>
@@ -36,7 +35,7 @@ public:
     using Asks = std::tuple<ClaimAsk, ClaimAddAsk, ClaimEndAsk, ClaimListAsk>;
 
     explicit ClaimService(const Cores& cores)
-        : setup_(cores.setup), calls_(cores.calls), causes_(cores.causes), level_(cores.level) {}
+        : setup_(cores.setup), calls_(cores.calls), causes_(cores.causes) {}
 
     void on(CallId call, const ClaimAsk& ask, const Turn& turn);
     void on(CallId call, const ClaimAddAsk& ask, const Turn& turn);
@@ -101,7 +100,6 @@ private:
     const Setup& setup_;
     ServiceCalls& calls_;
     CauseLog& causes_;
-    const MeshLevel& level_;
     std::vector<Claim> closed_;  // held until their stream ended; the next tick records that
     std::map<CallId, Holding> holdings_;
     std::map<std::string, CallId> streams_;  // by the id of their claim

@@ -44,7 +44,7 @@ enum class PermitWish : std::uint8_t {
     lend,    // the handler waits for a subtask, and does not count
     rejoin,  // its wait has ended
     release,
-    yield,  // level 14: the handler waits for a lock, and counts except against a `rejoin`
+    yield,  // the handler waits for a lock, and counts except against a `rejoin`
 };
 
 constexpr PermitWish last_of(PermitWish) {

@@ -111,10 +111,9 @@ GroupService::GroupService(const Cores& cores)
       losses_(cores.records),
       lender_(cores, losses_),
       inheritance_(cores, losses_),
-      context_{cores.store,  cores.gossip,    cores.quorum,      cores.rules,
-               cores.calls,  cores.decisions, cores.causes,      cores.blobs,
-               cores.hooks,  cores.health,    cores.level,       losses_,
-               inheritance_, cores.departed,  cores.gossip.id(), cores.setup.boot},
+      context_{cores.store,     cores.gossip, cores.quorum,   cores.rules,       cores.calls,
+               cores.decisions, cores.causes, cores.blobs,    cores.hooks,       cores.health,
+               losses_,         inheritance_, cores.departed, cores.gossip.id(), cores.setup.boot},
       liveness_(cores.gossip, cores.quorum, cores.setup.boot),
       outputs_(cores.store),
       sets_(cores.store, cores.quorum),
@@ -350,7 +349,7 @@ void GroupService::settle_losses(const std::string& name, Effects& out) {
 
 void GroupService::on_tick(const Turn& turn) {
     context_.departed.refresh(turn.out);
-    if (context_.level.current() >= level_14) context_.departed.list_removed_nodes(turn);
+    context_.departed.list_removed_nodes(turn);
     outputs_.on_tick(turn);
     std::erase_if(seeing_, [&](Seeing& seeing) { return !look(seeing, turn); });
     const auto peers = [this] {

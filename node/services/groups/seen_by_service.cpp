@@ -2,7 +2,6 @@
 
 #include "crdt/stamped_id.hpp"
 #include "crdt/twin_events.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/services/events/event_identity.hpp"
 
@@ -26,7 +25,7 @@ void SeenByService::write(CallId call, const WriteAsk& ask, const Turn& turn) {
     const std::string write_id = is_sourced_event(plain)
                                      ? sourced_id(plain, store_, turn.now).value_or("")
                                      : plain.options.id;
-    if (level_.current() >= level_15 && !write_id.empty()) {
+    if (!write_id.empty()) {
         const std::size_t last = ask.steps.size() - 1;  // the id of a write with keys is stamped
         seen.spread = crdt::spread_of(last == 0 ? write_id : crdt::stamped(write_id, {}), last);
     }

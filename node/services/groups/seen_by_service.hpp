@@ -16,8 +16,7 @@ namespace starling::node {
 
 class SeenByService final : public Service {
 public:
-    explicit SeenByService(const Cores& cores)
-        : calls_(cores.calls), store_(cores.store), level_(cores.level) {}
+    explicit SeenByService(const Cores& cores) : calls_(cores.calls), store_(cores.store) {}
 
     void write(CallId call, const WriteAsk& ask, const Turn& turn);
     void on_call_ended(CallId call) override;
@@ -29,7 +28,6 @@ private:
 
     ServiceCalls& calls_;
     crdt::Store& store_;
-    const MeshLevel& level_;
     std::map<CallId, CallId> inner_;  // the write or the wait, by the client's call
 };
 

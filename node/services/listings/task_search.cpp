@@ -117,11 +117,6 @@ Result<auction::SearchRequest> TaskSearchService::request_for(const TaskQuery& q
 void TaskSearchService::on(CallId call, const TaskSearchAsk& ask, const Turn& turn) {
     const auto request = request_for(ask.query);
     if (!request) return turn.out.answer(call, Failed{request.error()});
-    if (ask.query.diverged && !auctions_.members().has_level_15()) {  // no task can be stopped yet
-        TaskPage none;
-        if (ask.query.counts) none.counts.emplace().exact = true;
-        return turn.out.answer(call, Ok{std::move(none)});
-    }
     if (searches_.size() >= searches_max) return turn.out.answer(call, too_many_calls());
     begin_round(
         {.call = call, .request = *request, .max = request->limit, .has_counts = request->counts},

@@ -3,7 +3,6 @@
 #include "auction/auctions.hpp"
 #include "auction/bidding/bid_values.hpp"
 #include "base/limits.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
 
@@ -63,10 +62,7 @@ bool AgentsTold::decode(Reader& in, AgentsTold& told) {
 }
 
 AgentService::AgentService(const Cores& cores)
-    : gossip_(cores.gossip),
-      roster_(cores.auctions.workers().roster()),
-      rules_(cores.rules),
-      level_(cores.level) {
+    : gossip_(cores.gossip), roster_(cores.auctions.workers().roster()), rules_(cores.rules) {
     cores.decisions.activity().list_presence_with([this](auto& all) { list_presence(all); });
 }
 
@@ -132,7 +128,7 @@ bool AgentService::has_other_entry(CallId call, const Attached& handler) const {
 // One schema for each node keeps a response within its limit.
 std::optional<CallId> AgentService::source_of_schema(const std::string& skill) const {
     std::optional<CallId> newest;
-    if (skill.empty() || level_.current() < level_15) return newest;
+    if (skill.empty()) return newest;
     for (const auto& [call, attached] : attached_) {
         if (!attached.schema.is_null() && !lacks_skill(attached.skills, skill)) newest = call;
     }
@@ -258,9 +254,8 @@ void AgentService::on_tick(const Turn& turn) {
         if (ends) turn.out.answer(survey.call, Ok{page_of(survey)});
         return ends;
     });
-    const bool names_skill = level_.current() >= level_15;
     for (auto& [number, survey] : surveys_)
-        survey.members.send_due(AgentsAsked{number, names_skill ? survey.skill : ""}, turn);
+        survey.members.send_due(AgentsAsked{number, survey.skill}, turn);
 }
 
 std::optional<BootTime> AgentService::next_deadline() const {

@@ -38,7 +38,7 @@ struct AgentsAsked {
     static constexpr std::size_t body_bytes = 4096;
 
     std::uint64_t survey = 0;
-    std::string skill{};  // as in AgentsAsk; from level 15
+    std::string skill{};  // as in AgentsAsk
 
     STARLING_FIELDS_LATER((survey), skill)
 };
@@ -117,7 +117,6 @@ private:
     const gossip::Gossip& gossip_;
     const auction::Roster& roster_;
     const StandingRules& rules_;
-    const MeshLevel& level_;
     std::map<CallId, Attached> attached_;
     std::map<std::uint64_t, Survey> surveys_;
     std::uint64_t last_survey_ = 0;

@@ -4,7 +4,6 @@
 #include "base/stored.hpp"
 #include "node/calls/members.hpp"
 #include "node/kit/departures.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/kit/write_hook.hpp"
@@ -74,7 +73,7 @@ Error removed_before_handover() {
             "repeat those writes on another member", Changed::unknown};
 }
 
-// Any other removal, even an earlier farewell at level 13, says nothing about the latest writes.
+// Any other removal, even an earlier farewell that was not stored, says nothing about the latest writes.
 bool is_confirmed_farewell(const gossip::Removal& farewell, const gossip::Gossip& gossip) {
     const auto& removals = gossip.revocations().removals();
     const auto stored = removals.find(farewell.node);
@@ -91,7 +90,6 @@ DepartureService::DepartureService(const Cores& cores)
       quorum_(cores.quorum),
       auctions_(cores.auctions),
       calls_(cores.calls),
-      level_(cores.level),
       hooks_(cores.hooks),
       tokens_(cores),
       values_(cores) {
@@ -123,8 +121,6 @@ std::optional<Error> DepartureService::obstacle() const {
 }
 
 void DepartureService::on(CallId call, const LeaveForeverAsk& ask, const Turn& turn) {
-    if (auto refusal = ask.keep_tokens ? level_.refusal(level_14, gossip_) : std::nullopt)
-        return turn.out.answer(call, Failed{std::move(*refusal)});
     if (stage_ == Stage::unconfirmed) {
         if (ask.keep_tokens != keeps_tokens_)
             return turn.out.answer(call, Failed{tokens_already_decided(keeps_tokens_)});
@@ -210,7 +206,7 @@ void DepartureService::hand_over_reservations(const Turn& turn) {
         if (now >= until_) give_up_for_values(turn);
         return;
     }
-    if (level_.current() < level_14 || hooks_.hand_over(turn)) return begin_farewell(turn);
+    if (hooks_.hand_over(turn)) return begin_farewell(turn);
     if (now < until_) return;
     give_up(
         {ErrorCode::unknown, "timed_out",
@@ -225,10 +221,7 @@ void DepartureService::begin_farewell(const Turn& turn) {
         return give_up(marked.error(), turn);
     stage_ = Stage::farewell;
     farewell_ = gossip::make_removal(key_.id(), key_, Position(store_).stored_here(turn));  // I2
-    if (level_.current() >= level_14) {
-        turn.out.persist(Table::meta, view_of(farewell_key),
-                         StoredFarewell{farewell_, keeps_tokens_});
-    }
+    turn.out.persist(Table::meta, view_of(farewell_key), StoredFarewell{farewell_, keeps_tokens_});
     repeat_ = turn.now.boot_time;
     until_ = repeat_ + farewell_confirmed_within;
 }

@@ -12,8 +12,8 @@
 //       From `reservations` on, the node accepts no changes, and hands over the values that have
 //       come meanwhile.
 //   I3  The call succeeds only when another member has stored the removal.
-//   I4  A farewell is final, because a member may have stored it although no notice arrives. From
-//       level 14, it is durable before it is sent.
+//   I4  A farewell is final, because a member may have stored it although no notice arrives. It is
+//       durable before it is sent.
 //
 // Not thread safe.
 #pragma once
@@ -81,7 +81,6 @@ private:
     const quorum::Quorum& quorum_;
     auction::Auctions& auctions_;
     ServiceCalls& calls_;
-    const MeshLevel& level_;
     const WriteHooks& hooks_;
     TokenRecords tokens_;
     ValueHandover values_;

@@ -47,7 +47,6 @@ std::vector<gossip::MemberView> DoctorService::members_by_priority() const {
 
 std::vector<std::uint64_t> DoctorService::unheard_members() const {
     std::vector<std::uint64_t> unheard;
-    if (level_.current() < level_15) return unheard;
     for (const gossip::MemberView& member : members_by_priority()) {
         if (unheard.size() == Checkup::unheard_max) break;
         if (!gossip_.may_answer(member.id)) unheard.push_back(member.id.prefix());

@@ -40,7 +40,7 @@ struct Checkup {
     std::uint64_t round = 0;
     std::uint64_t sent_ms = 0;  // on the prober's boot-time clock
     std::optional<Vitals> vitals{};
-    // From level 15: the first bytes of the ids of members that the respondent does not hear.
+    // The first bytes of the ids of members that the respondent does not hear.
     std::vector<std::uint64_t> unheard{};
 
     static constexpr std::size_t unheard_max = 16;

@@ -1,7 +1,6 @@
 #include "node/services/members/ephemeral_rules.hpp"
 
 #include "base/stored.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "quorum/quorum.hpp"
 
 namespace starling::node {
@@ -37,13 +36,8 @@ std::optional<Error> fault_in_ephemeral(Duration time) {
 }
 
 std::optional<Error> ephemeral_refusal(const Setup& setup, const RecordSource& records) {
-    if (!setup.is_ephemeral()) return std::nullopt;
-    if (has_seat_or_founded(setup, records)) return ephemeral_voter_refusal();
-    if (MeshLevel(setup.levels, setup.level, records).current() >= level_14) return std::nullopt;
-    return Error{ErrorCode::conflict, "upgrade_needed",
-                 "an ephemeral node needs protocol level 14, which this mesh has not reached",
-                 "run this node without --ephemeral until starling upgrade finish has succeeded",
-                 Changed::no};
+    if (!setup.is_ephemeral() || !has_seat_or_founded(setup, records)) return std::nullopt;
+    return ephemeral_voter_refusal();
 }
 
 }  // namespace starling::node

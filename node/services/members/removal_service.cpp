@@ -3,7 +3,6 @@
 #include "base/mutant.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/departures.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/service_type.hpp"
 #include "quorum/quorum.hpp"
@@ -55,7 +54,6 @@ RemovalService::RemovalService(const Cores& cores)
       quorum_(cores.quorum),
       verifier_(cores.verifier),
       store_(cores.store),
-      level_(cores.level),
       mesh_(cores.setup.genesis.mesh_id()),
       tokens_(cores),
       rotations_(cores, rotation_prefix, is_record<gossip::Rotations>,
@@ -170,8 +168,7 @@ bool RemovalService::settle(CallId call, const Waiting& waiting, const Turn& tur
 void RemovalService::remove(CallId call, const gossip::Removal& removal, const Turn& turn) {
     const NodeId& node = removal.node;
     // The node may have left by itself, here or elsewhere, and kept its tokens.
-    const auto revoked =
-        level_.current() >= level_14 ? tokens_.revoke(node.hex(), turn) : Result<void>();
+    const auto revoked = tokens_.revoke(node.hex(), turn);
     if (!revoked && gossip_.is_removed(node)) return turn.out.answer(call, Failed{revoked.error()});
     MemberRemoval answer;
     answer.id = node.hex();

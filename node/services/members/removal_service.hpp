@@ -68,7 +68,6 @@ private:
     const quorum::Quorum& quorum_;
     const Verifier& verifier_;
     crdt::Store& store_;
-    const MeshLevel& level_;
     MeshId mesh_;
     TokenRecords tokens_;
     StrictRecords rotations_;  // by number: the step, with its pins

@@ -1,7 +1,6 @@
 #include "node/services/output/emit_service.hpp"
 
 #include "auction/auctions.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/kit/step_context.hpp"
@@ -48,8 +47,7 @@ std::optional<Error> add_emitted(RunOutput& output, const EmittedChunk& chunk,
 
 }  // namespace
 
-EmitService::EmitService(const Cores& cores)
-    : workers_(cores.auctions.workers()), level_(cores.level), gossip_(cores.gossip) {
+EmitService::EmitService(const Cores& cores) : workers_(cores.auctions.workers()) {
     cores.hooks.output_of = [this](const TaskId& task) {
         const auto run = runs_.find(task);
         const bool is_current = run != runs_.end() && workers_.log_of(run->second.award);
@@ -98,7 +96,6 @@ EmitReport EmitService::take(const Emission& emission, const Turn& turn) {
     const auto live = workers_.follow_run(*award);
     const auto state = live ? live : workers_.closing_logs().state_of(*award);
     if (!state) return {};
-    if (auto fault = level_.refusal(level_14, gossip_)) return {true, std::move(fault)};
     if (state->record->spec.key.empty() || state->record->spec.local_key) {
         Error fault = needs_key("output");
         fault.message += " that a quorum stores";
@@ -127,7 +124,7 @@ void EmitService::write(Run& run, const Turn& turn) {
     // The auctions refuse the result of a followed run that could not write.
     const bool is_live = workers_.follow_run(run.award).has_value();
     if (!is_live && !workers_.closing_logs().state_of(run.award)) return;
-    auto entries = run.output.take_unwritten(wall_ms(turn.now.wall), level_.current() >= level_15);
+    auto entries = run.output.take_unwritten(wall_ms(turn.now.wall));
     for (auction::LogEntry& entry : entries) {
         if (!is_live) {
             workers_.closing_logs().add(run.award, std::move(entry));

@@ -78,8 +78,6 @@ private:
     void sweep(const Turn& turn);
 
     auction::Workers& workers_;
-    const MeshLevel& level_;
-    const gossip::Gossip& gossip_;
     std::map<TaskId, Run> runs_;
     std::map<TaskId, std::map<std::pair<NodeId, std::uint64_t>, Wish>> wishes_;
     std::set<TaskId> changed_;

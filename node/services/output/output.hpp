@@ -51,7 +51,7 @@ enum class OutputVerb : std::uint8_t {
     cut,   // the scope keeps only its first `kept` chunks
     save,  // later runs start after the handler's first `kept` chunks
     move,  // the chunks of `scopes` go to the end
-    more,  // level 15, only in the log: adds to the scope of the edit before it
+    more,  // only in the log: adds to the scope of the edit before it
 };
 
 constexpr OutputVerb last_of(OutputVerb) {
@@ -72,7 +72,6 @@ struct OutputEdits {
     std::vector<OutputEdit> edits{};
 
     // Stores the name of a step once for a run of its chunks, which may be far shorter than it.
-    // REQUIRES: level 15.
     void shorten();
 
     // Returns the edits of an output entry, each with its scope.

@@ -2,7 +2,6 @@
 
 #include "auction/auctions.hpp"
 #include "base/characters.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "quorum/quorum.hpp"
@@ -38,10 +37,7 @@ std::optional<Error> error_at_end(const OutputPlace& place) {
 }  // namespace
 
 OutputService::OutputService(const Cores& cores)
-    : tasks_(cores.auctions.offers()),
-      quorum_(cores.quorum),
-      calls_(cores.calls),
-      level_(cores.level) {}
+    : tasks_(cores.auctions.offers()), quorum_(cores.quorum), calls_(cores.calls) {}
 
 bool OutputService::has_quorum() const {
     return quorum_.registers().reachable() >= quorum_.registers().needed();
@@ -118,7 +114,7 @@ void OutputService::on_place(std::uint64_t number, const Result<OutputPlace>& pl
         return end_look(number, now);
     }
     task.place = *place;
-    const bool runs = place->state == TaskState::running && level_.current() >= level_14;
+    const bool runs = place->state == TaskState::running;
     if (const NodeId source = runs ? place->winner : NodeId{}; source != task.source) {
         task.source = source;
         task.has_responded = task.is_live = false;

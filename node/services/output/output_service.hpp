@@ -93,7 +93,6 @@ private:
     auction::Offers& tasks_;
     const quorum::Quorum& quorum_;
     ServiceCalls& calls_;
-    const MeshLevel& level_;
     std::map<std::uint64_t, Followed> followed_;
     std::map<std::string, std::uint64_t> numbers_;  // by word
     std::map<CallId, std::uint64_t> callers_;

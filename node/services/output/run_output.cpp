@@ -209,13 +209,13 @@ void RunOutput::end_replays() {
     }
 }
 
-auction::LogEntries RunOutput::take_unwritten(std::uint64_t now_ms, bool has_level_15) {
+auction::LogEntries RunOutput::take_unwritten(std::uint64_t now_ms) {
     auction::LogEntries entries;
     OutputEdits part;
     std::size_t bytes = 0;
     const auto close = [&] {
         entries.push_back(auction::LoggedChoices{}.entry(now_ms));
-        if (has_level_15) part.shorten();
+        part.shorten();
         entries.back().value = encoded(std::exchange(part, {}));
         bytes = 0;
     };

@@ -49,7 +49,7 @@ public:
     void on_save();
     void on_result();
 
-    [[nodiscard]] auction::LogEntries take_unwritten(std::uint64_t now_ms, bool has_level_15);
+    [[nodiscard]] auction::LogEntries take_unwritten(std::uint64_t now_ms);
 
     [[nodiscard]] std::size_t unwritten_bytes() const { return unwritten_bytes_; }
 

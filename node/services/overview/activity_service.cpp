@@ -3,7 +3,6 @@
 #include "auction/auctions.hpp"
 #include "crdt/store.hpp"
 #include "node/calls/members.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/kit/write_hook.hpp"
@@ -59,7 +58,6 @@ ActivityService::ActivityService(const Cores& cores)
       store_(cores.store),
       auctions_(cores.auctions),
       rules_(cores.rules),
-      level_(cores.level),
       calls_(cores.calls),
       activity_(cores.decisions.activity()),
       began_(cores.now.boot_time) {
@@ -112,7 +110,6 @@ ActivityReport ActivityService::report_of(const ActivityWanted& wanted, const Tu
         report.links.assign(turn.links.begin(), turn.links.end());
     if (activity_.group_progress) report.groups = activity_.group_progress();
     if (report.groups.size() > reported_groups_max) report.groups.resize(reported_groups_max);
-    if (level_.current() < level_15) return report;
     for (auto& [skill, tally] : recent.skills) report.skills.push_back({skill, std::move(tally)});
     return report;
 }

@@ -40,7 +40,6 @@ private:
     const crdt::Store& store_;
     const auction::Auctions& auctions_;
     const StandingRules& rules_;
-    const MeshLevel& level_;
     ServiceCalls& calls_;
     Activity& activity_;
     BootTime began_;

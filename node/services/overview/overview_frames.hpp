@@ -71,7 +71,7 @@ struct ActivityReport {
     bool is_disk_full = false;
     std::vector<NodeId> links{};  // empty in a large mesh
     std::vector<GroupProgress> groups{};
-    std::vector<SkillActivity> skills{};  // from level 15
+    std::vector<SkillActivity> skills{};
 
     STARLING_FIELDS_LATER((round, uptime_ms, covered_ms, history, agents, tasks_waiting,
                            tasks_running, is_disk_full, links, groups),

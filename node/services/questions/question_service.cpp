@@ -6,7 +6,6 @@
 #include "base/hash.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/carried_causes.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "quorum/record.hpp"
@@ -63,7 +62,6 @@ QuestionService::QuestionService(const Cores& cores)
       quorum_(cores.quorum),
       alarms_(cores.auctions.duties().alarms()),
       rules_(cores.rules),
-      level_(cores.level),
       calls_(cores.calls),
       causes_(cores.causes),
       position_(cores.store),
@@ -117,12 +115,8 @@ void QuestionService::cite_keys(CallId call, QuestionRequest request, std::size_
     });
 }
 
-void QuestionService::store(CallId call, QuestionRequest request, const Cause& cause,
+void QuestionService::store(CallId call, const QuestionRequest& request, const Cause& cause,
                             const Turn& turn) {
-    if (level_.current() < level_14) {
-        request.evidence.source = EvidenceSource::unknown;
-        for (QuestionKey& cited : request.evidence.keys) cited.source = EvidenceSource::unknown;
-    }
     const QuestionRecord fresh{request, store_.origin().node, wall_ms(turn.now.wall)};
     const auto create = [fresh](const Value& current, const Turn&) -> Result<Value> {
         const auto first = unpacked_record<QuestionRecord>(current);

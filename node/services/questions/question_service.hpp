@@ -59,7 +59,7 @@ private:
 
     // Fills in the versions and values of the evidence, from the key at `place` on, then stores it.
     void cite_keys(CallId call, QuestionRequest request, std::size_t place, const Cause& cause);
-    void store(CallId call, QuestionRequest request, const Cause& cause, const Turn& turn);
+    void store(CallId call, const QuestionRequest& request, const Cause& cause, const Turn& turn);
     // Records the answer, expiry or withdrawal that `cause` has led to.
     void record_end(const Result<Value>& value, const Cause& cause, Moment now);
     void refuse_answer(CallId call, const QuestionAnswerAsk& ask, const Error& error,
@@ -88,7 +88,6 @@ private:
     const quorum::Quorum& quorum_;
     auction::Alarms& alarms_;
     const StandingRules& rules_;
-    const MeshLevel& level_;
     ServiceCalls& calls_;
     CauseLog& causes_;
     Position position_;

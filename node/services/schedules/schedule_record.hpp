@@ -47,7 +47,7 @@ struct ScheduleRecord {
     std::uint64_t skipped = 0;
     std::uint64_t missed = 0;
     std::string error{};
-    std::vector<RunOfStep> runs_of_steps{};  // the latest ones; level 14
+    std::vector<RunOfStep> runs_of_steps{};  // the latest ones
 
     STARLING_FIELDS_LATER((spec, paused, handled_ms, pending, last_task, runs, skipped, missed,
                            error),

@@ -3,7 +3,6 @@
 
 #include "base/characters.hpp"
 #include "base/hash.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/schedule_times.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/kit/step_ids.hpp"
@@ -45,7 +44,6 @@ ScheduleService::ScheduleService(const Cores& cores)
       rules_(cores.rules),
       calls_(cores.calls),
       step_ids_(cores.step_ids),
-      level_(cores.level),
       records_(cores, schedule_prefix, is_record<ScheduleRecord>,
                [this](const StrictRecord& stored, bool /*is_live*/, const Turn& turn) {
                    on_record(stored, turn);
@@ -140,7 +138,7 @@ void ScheduleService::on(CallId call, const SchedulePauseAsk& ask, const Turn& t
 void ScheduleService::on(CallId call, const ScheduleRunAsk& ask, const Turn& turn) {
     if (refuses_schedule_name(call, ask.name, turn)) return;
     std::string id;
-    if (const auto step = step_of_call(turn); step && level_.current() >= level_14) {
+    if (const auto step = step_of_call(turn)) {
         const auto arguments = Hasher("starling/v1/step-schedule").add(ask.name).finish64();
         if (const auto hash = step_ids_.derive(call, *step, arguments, {})) id = derived_id(*hash);
         const ReceiptVerdict recalled =

@@ -106,7 +106,6 @@ private:
     const StandingRules& rules_;
     ServiceCalls& calls_;
     StepIds& step_ids_;
-    const MeshLevel& level_;
     StrictRecords records_;
     VoterClock& clock_;
     StepTimers timers_;

@@ -295,7 +295,7 @@ void ActService::on(CallId call, const ActEndAsk& ask, const Turn& turn) {
     }
     if (fault) return turn.out.answer(call, Failed{std::move(*fault)});
     Ending ending{.caller = call, .ask = ask, .step = step_of_call(turn)};
-    ending.may_have_moved = turn.rights != nullptr && level_.current() >= level_15;
+    ending.may_have_moved = turn.rights != nullptr;
     const Name name = ending.name();
     const auto found = acts_.find(name);
     if (found != acts_.end() && found->second.stage == Stage::running) {

@@ -6,7 +6,7 @@
 //                              removed again                       └── the caller left: unfinished
 //
 // The node stores only the lease. After a restart a client resumes its act, or ends it
-// without resuming: the lease then shows whether the act still runs. From level 15, a client can
+// without resuming: the lease then shows whether the act still runs. A client can
 // do both at another node.
 //
 // Invariants:
@@ -20,7 +20,6 @@
 
 #include "node/calls/agreement.hpp"
 #include "node/calls/locks.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/step_context.hpp"
@@ -45,7 +44,6 @@ public:
           calls_(cores.calls),
           decisions_(cores.decisions),
           rules_(cores.rules),
-          level_(cores.level),
           store_(cores.store),
           causes_(cores.causes),
           step_ids_(cores.step_ids),
@@ -126,7 +124,6 @@ private:
     ServiceCalls& calls_;
     DecisionMetrics& decisions_;
     const StandingRules& rules_;
-    const MeshLevel& level_;
     crdt::Store& store_;
     CauseLog& causes_;
     StepIds& step_ids_;

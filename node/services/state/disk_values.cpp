@@ -4,7 +4,6 @@
 #include "base/value_codec.hpp"
 #include "crdt/store.hpp"
 #include "node/blobs/blobs.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/policy/standing_rules.hpp"
 
@@ -39,15 +38,7 @@ std::optional<BlobRef> short_blob_in(const Bytes& value) {
 }  // namespace
 
 bool DiskValues::is_on_disk(std::string_view key) const {
-    switch (rules_.policy().storage_of(key)) {
-        case KeyStorage::disk:
-            return level_.current() >= level_14;
-        case KeyStorage::memory:
-        case KeyStorage::strict:
-        case KeyStorage::transient:
-            return false;
-    }
-    return false;
+    return rules_.policy().storage_of(key) == KeyStorage::disk;
 }
 
 bool DiskValues::concerns(const WriteStep& step, Effects& out) {

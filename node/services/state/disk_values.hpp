@@ -27,11 +27,7 @@ namespace starling::node {
 class DiskValues {
 public:
     explicit DiskValues(const Cores& cores)
-        : blobs_(cores.blobs),
-          store_(cores.store),
-          rules_(cores.rules),
-          level_(cores.level),
-          health_(cores.health) {}
+        : blobs_(cores.blobs), store_(cores.store), rules_(cores.rules), health_(cores.health) {}
 
     // Whether the step may read or store a value on the disk.
     [[nodiscard]] bool concerns(const WriteStep& step, Effects& out);
@@ -61,7 +57,6 @@ private:
     Blobs& blobs_;
     crdt::Store& store_;
     const StandingRules& rules_;
-    const MeshLevel& level_;
     const DriverHealth& health_;
 };
 

@@ -3,10 +3,8 @@
 #include "base/blob_ref.hpp"
 #include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
-#include "base/protocol.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/key_records.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/services/state/state_values.hpp"
@@ -107,7 +105,6 @@ bool is_copy_of(const PastChange& change, std::string_view version) {
 
 HistoryService::HistoryService(const Cores& cores)
     : store_(cores.store),
-      level_(cores.level),
       has_large_log_(cores.setup.history_bytes > limits::log_bytes),
       index_(cores.records.read(Table::history, whole_mark) ? Index::whole : Index::missing) {}
 
@@ -123,7 +120,7 @@ void HistoryService::on_call_ended(CallId call) {
 
 void HistoryService::on_tick(const Turn& turn) {
     if (index_ == Index::abandoned) return;
-    if (level_.current() >= level_15 && !has_large_log_) {
+    if (!has_large_log_) {
         if (index_ == Index::whole) turn.out.erase(Table::history, whole_mark);  // I3
         index_ = Index::abandoned;
         store_.stop_indexing_history();

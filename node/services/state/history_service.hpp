@@ -3,9 +3,8 @@
 //   ask ──> waiting ──records of the key, or runs of batches──> places ──their batches──> page
 //
 // The places come from one of two sources:
-//   - The stored index (crdt/history.hpp) costs a record for each change. A node keeps it below
-//     level 15, because an earlier release needs it after a rollback, and for a log above the
-//     default size, whose filters would take too long to build. A missing index is grown.
+//   - The stored index (crdt/history.hpp) costs a record for each change. A node keeps it for a log
+//     above the default size, whose filters would take too long to build. A missing index is grown.
 //   - Filters in memory (crdt/batch_filters.hpp) cost a write nothing. Before a page is read, a
 //     pass adds the batches that have arrived since the last one.
 //
@@ -107,7 +106,6 @@ private:
     void take_gap(std::uint64_t number, std::span<const FetchedRecord> batches);
 
     crdt::Store& store_;
-    const MeshLevel& level_;
     bool has_large_log_;
     Index index_;
     crdt::BatchFilters filters_;

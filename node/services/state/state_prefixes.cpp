@@ -1,7 +1,6 @@
 // State service: listings and snapshots, one level of keys with counts, and the rule of a key.
 #include "base/blob_ref.hpp"
 #include "base/value_codec.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/services/state/key_walk.hpp"
 #include "node/services/state/lost_values.hpp"
 #include "node/services/state/state_service.hpp"
@@ -214,8 +213,6 @@ void StateService::on(CallId call, const GetManyAsk& ask, const Turn& turn) {
     };
     if (ask.latest && !ask.keys.empty()) {
         (void)policy(turn);  // the newest counts
-        const auto fault = mesh_level_.refusal(level_14, gossip_);
-        if (fault) return turn.out.answer(call, Failed{*fault});
         return transactions_.read(call, distinct, local, turn);
     }
     auto page = local(turn);

@@ -107,8 +107,6 @@ std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& t
     const Policy& rules = policy(turn);
     const std::string& agent = ask.options.agent;
     if (auto fault = rules_.foreign_agent(agent, gossip_.id())) return fault;
-    if (auto fault = mesh_level_.refusal(ask.is_transaction ? level_14 : first_level, gossip_))
-        return fault;
     for (const WriteStep& step : ask.steps) {
         if (step.key == policy_key || !step.key.starts_with(reserved_prefix)) {
             if (auto fault = rules_.undecodable_policy()) return fault;
@@ -165,7 +163,6 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
     if (auto fault = foreign_policy(ask)) return fault;
     const auto next = Policy::parse(step.value);
     if (!next) return next.error();
-    if (auto fault = mesh_level_.refusal(next->level(), gossip_)) return fault;
     const auto views = read(step.key, turn);
     const Value stored = views.empty() ? Value() : entry(views.front(), turn).value();
     if (auto fault = added_rule_without_effect(step.value, stored)) return fault;

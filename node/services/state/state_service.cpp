@@ -7,7 +7,6 @@
 #include "crdt/twin_events.hpp"
 #include "node/kit/far_members.hpp"
 #include "node/kit/latency.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/kit/service_type.hpp"
@@ -209,10 +208,9 @@ void StateService::write(std::optional<CallId> call, std::vector<crdt::Operation
                                .reason = options.reason,
                                .trace = options.trace,
                                .idempotency_key = options.id,
-                               .copies = std::max<std::uint64_t>(1, options.copies),
-                               .keeps_mail_rising = mesh_level_.current() < level_14};
+                               .copies = std::max<std::uint64_t>(1, options.copies)};
     const bool awaits_all = !agreed.empty() && must_reach_all(operations.back().key);
-    if (mesh_level_.current() >= level_15) crdt::add_spreads(operations, options.id);
+    crdt::add_spreads(operations, options.id);
     auto seen = notice_of(operations);
     pack_vectors(rules_.policy(), operations);
     const auto written =

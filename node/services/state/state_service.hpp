@@ -54,7 +54,6 @@ public:
     explicit StateService(const Cores& cores)
         : store_(cores.store),
           gossip_(cores.gossip),
-          mesh_level_(cores.level),
           registers_(cores.quorum.registers()),
           verifier_(cores.verifier),
           rules_(cores.rules),
@@ -184,7 +183,6 @@ private:
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
-    const MeshLevel& mesh_level_;
     const quorum::Registers& registers_;
     const Verifier& verifier_;
     StandingRules& rules_;

@@ -77,7 +77,6 @@ StrictKeys::StrictKeys(const Cores& cores, StateSteps& steps)
       calls_(cores.calls),
       store_(cores.store),
       rules_(cores.rules),
-      level_(cores.level),
       steps_(steps) {
     quorum_.judge_by(rules_);
 }
@@ -107,7 +106,7 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
         store_.first_write(options.id, {crdt::Operation::agree(step.key, 0, Bytes())});
     if (!unstamped) options.id = stamped_id(options.id, ask.steps);
     quorum::Edit edit = strict_edit_of(step, options, store_, rules_, turn);
-    if (level_.current() >= level_15) edit.marks = acts ? ask.act_marks : marks_of_write(turn);
+    edit.marks = acts ? ask.act_marks : marks_of_write(turn);
     edit.marks.resize(std::min(edit.marks.size(), quorum::act_marks_max));
     const crdt::WriteInfo info{options.agent, options.reason, options.trace, options.id, 1};
     const auto copy = crdt::Operation::agree(step.key, 0, edit.next ? edit.next->bytes() : Bytes());

@@ -27,7 +27,6 @@
 #include "base/timers.hpp"
 #include "crdt/store.hpp"
 #include "node/calls/state.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/service_calls.hpp"
@@ -150,7 +149,6 @@ private:
     ServiceCalls& calls_;
     crdt::Store& store_;
     const StandingRules& rules_;
-    const MeshLevel& level_;
     StateSteps& steps_;
     Position position_{store_};
     std::vector<Held> held_;

@@ -2,7 +2,6 @@
 
 #include "base/mutant.hpp"
 #include "crdt/twin_events.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/services/agreement/agreement_answers.hpp"
 #include "node/services/state/strict_edits.hpp"
 #include "node/services/state/transaction_rules.hpp"
@@ -63,7 +62,6 @@ Transactions::Transactions(const Cores& cores, StrictKeys& strict, StateSteps& s
     : store_(cores.store),
       registers_(cores.quorum.registers()),
       rules_(cores.rules),
-      level_(cores.level),
       hooks_(cores.hooks),
       services_(cores.calls),
       strict_(strict),
@@ -102,7 +100,7 @@ Error Transactions::error_of(const Run& run, quorum::Reason reason) const {
 void Transactions::write(CallId call, const WriteAsk& ask, const Turn& turn) {
     auto commit = commit_of(ask, rules_, hooks_);
     if (!commit) return turn.out.answer(call, Failed{commit.error()});
-    if (level_.current() >= level_15) add_committed_spreads(*commit, store_.origin(), call);
+    add_committed_spreads(*commit, store_.origin(), call);
     WriteOptions options = ask.options;
     const auto fits =
         store_.known_write({crdt::Operation::clear(std::string(quorum::slot_prefix) + "ids")},

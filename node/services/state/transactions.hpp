@@ -100,7 +100,6 @@ private:
     crdt::Store& store_;
     const quorum::Registers& registers_;
     const StandingRules& rules_;
-    const MeshLevel& level_;
     const WriteHooks& hooks_;
     ServiceCalls& services_;
     StrictKeys& strict_;

@@ -5,7 +5,6 @@
 #include "base/value_codec.hpp"
 #include "crdt/operation.hpp"
 #include "node/kit/far_members.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/services/state/state_values.hpp"
 
 #include <algorithm>
@@ -141,12 +140,10 @@ void VolatileKeys::write(CallId call, const WriteAsk& ask, const Turn& turn) {
               gossip_.id(), turn);
     }
     if (!spreads) unspread_until_ = writes_until_;
-    if (level_.current() >= level_15) {  // I4
-        const crdt::Origin own{gossip_.id(), boot_};
-        const WallTime expires = turn.now.wall + (writes_until_ - turn.now.boot_time);
-        order_.on_write(own, {written_, writes_until_, wall_ms(expires)}, spreads);
-        for (auto& [node, peer] : peers_) peer.owed_marks.insert(own);
-    }
+    const crdt::Origin own{gossip_.id(), boot_};
+    const WallTime expires = turn.now.wall + (writes_until_ - turn.now.boot_time);
+    order_.on_write(own, {written_, writes_until_, wall_ms(expires)}, spreads);  // I4
+    for (auto& [node, peer] : peers_) peer.owed_marks.insert(own);
     answer(call, written_, turn);
 }
 

@@ -34,7 +34,6 @@ public:
     explicit VolatileKeys(const Cores& cores)
         : gossip_(cores.gossip),
           rules_(cores.rules),
-          level_(cores.level),
           order_(cores.store.volatile_order()),
           boot_(cores.setup.boot) {}
 
@@ -94,7 +93,6 @@ private:
 
     const gossip::Gossip& gossip_;
     const StandingRules& rules_;
-    const MeshLevel& level_;
     crdt::VolatileOrder& order_;
     Boot boot_;
     HybridClock clock_;

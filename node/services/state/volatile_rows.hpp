@@ -8,7 +8,7 @@
 //   I4  Keys are sent in rounds, so that none starves. The marks that were owed when a round began
 //       follow its last key.
 //
-// The frames need protocol level 14, and marks level 15. Not thread safe.
+// Not thread safe.
 #pragma once
 
 #include "base/codec.hpp"

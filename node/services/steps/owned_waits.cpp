@@ -2,7 +2,6 @@
 
 #include "auction/task/subtasks.hpp"
 #include "base/characters.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/limits/limit_errors.hpp"
 #include "node/services/tasks/log_values.hpp"
@@ -78,8 +77,6 @@ OwnedWaits::OwnedWaits(const Cores& cores)
     : workers_(cores.auctions.workers()),
       custodian_(cores.auctions.custodian()),
       calls_(cores.calls),
-      gossip_(cores.gossip),
-      level_(cores.level),
       blobs_(cores.blobs),
       owners_(cores, [this](const Possession& owned, OwnerState owner,
                             const Turn& turn) { return visit(owned, owner, turn); }),
@@ -95,7 +92,6 @@ OwningRun OwnedWaits::run_of(const RunSteps& run) {
 }
 
 std::optional<Error> OwnedWaits::fault_in(const RunSteps& run, const TaskWait& request) const {
-    if (auto refusal = level_.refusal(level_14, gossip_)) return refusal;
     const int things =
         (request.key ? 1 : 0) + (request.reservation ? 1 : 0) + (request.motion ? 1 : 0);
     const bool has_more = request.duration || !request.types.empty() || !request.subject.empty() ||

@@ -76,8 +76,6 @@ private:
     auction::Workers& workers_;
     const auction::Custodian& custodian_;
     ServiceCalls& calls_;
-    const gossip::Gossip& gossip_;
-    const MeshLevel& level_;
     Blobs& blobs_;
     std::vector<std::uint64_t> news_;
     Owners owners_;

@@ -3,7 +3,6 @@
 #include "auction/auctions.hpp"
 #include "base/blob_ref.hpp"
 #include "base/characters.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/step_ids.hpp"
 #include "node/services/tasks/owned_blocks.hpp"
 
@@ -45,7 +44,6 @@ Error error_for_doubt(const std::string& key, const Receipt& call, const Receipt
 
 StepReceipts::StepReceipts(const Cores& cores)
     : workers_(cores.auctions.workers()),
-      level_(cores.level),
       node_(cores.setup.key.id().hex().substr(0, receipt_node_digits)),
       here_(cores.store) {
     cores.step_ids.keep_receipts_in(*this);
@@ -55,7 +53,6 @@ StepReceipts::StepReceipts(const Cores& cores)
 
 // The task decides, and not the epoch in a step's context, because a run can get a new award.
 StepReceipts::Run* StepReceipts::run_of(const TaskId& task) {
-    if (level_.current() < level_15) return nullptr;
     const auto local = workers_.durable_run_of(task);
     if (!local) return nullptr;
     const auto known = runs_.find(task);

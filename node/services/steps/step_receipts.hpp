@@ -98,7 +98,6 @@ private:
     void write(Run& run, const std::string& key, Step& step, const Bytes& position);
 
     auction::Workers& workers_;
-    const MeshLevel& level_;
     std::string node_;  // the start of its id
     Position here_;
     std::map<TaskId, Run> runs_;

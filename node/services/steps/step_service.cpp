@@ -1,7 +1,6 @@
 #include "node/services/steps/step_service.hpp"
 
 #include "base/characters.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/services/steps/choice_rules.hpp"
@@ -26,8 +25,6 @@ StepService::StepService(const Cores& cores)
       blobs_(cores.blobs),
       permits_(cores.permits),
       clock_(cores.clock),
-      level_(cores.level),
-      gossip_(cores.gossip),
       here_(cores.store),
       probes_(cores),
       owned_(cores),
@@ -62,7 +59,7 @@ Result<RunSteps*> StepService::run_for(const auction::Award& award, const Turn& 
     RunSteps& run = runs_.emplace(award.task, std::move(fresh)).first->second;
     for (const auto& [name, wait] : std::map(run.releasing)) release({award, name}, turn);
     blocks_.catch_up(run, turn);
-    run.is_first = level_.current() >= level_15 && run.history.take_second_rules();
+    run.is_first = run.history.take_second_rules();
     return &run;
 }
 
@@ -126,7 +123,7 @@ void StepService::end_run(const TaskId& task, const Turn& turn) {
 std::optional<Error> StepService::take_choices(RunSteps& run, const std::optional<RunChoices>& sent,
                                                const Turn& turn) {
     if (sent && sent->replayed) run.makes_progress = run.may_strike = true;
-    if (!sent || level_.current() < level_14) return std::nullopt;
+    if (!sent) return std::nullopt;
     const std::uint64_t urgent = run.urgent;
     for (const TaskChoice& choice : sent->choices) {
         if (choice.number < run.history.next_choice()) continue;
@@ -157,8 +154,7 @@ std::optional<Error> StepService::take_choices(RunSteps& run, const std::optiona
 
 // A client without choices does not replay them, so they no longer describe this call. It also
 // cannot say whether it has replayed a call.
-void StepService::strike_for_older_client(RunSteps& run, const std::string& name,
-                                          const Turn& turn) {
+void StepService::strike_without_choices(RunSteps& run, const std::string& name, const Turn& turn) {
     run.makes_progress = true;
     const CallRecord* call = run.history.find(name);
     if (call == nullptr || call->choices.empty()) return;
@@ -196,8 +192,6 @@ RunSteps* StepService::end_blocks(const Award& award, const std::optional<RunCho
 }
 
 void StepService::on(CallId call, const CallsBeginAsk& ask, const Turn& turn) {
-    if (auto fault = level_.refusal(level_14, gossip_))
-        return turn.out.answer(call, Failed{*fault});
     RunSteps* run = run_for(call, ask, turn);
     if (run == nullptr) return;
     // A request that begins nothing returns when a quorum has the output of its run.
@@ -249,7 +243,7 @@ void StepService::prepare_end(const Award& award, const std::optional<RunChoices
                               bool declines) {
     if (!choices && is_same_field(failure.value_or(FailureTrace{}), {})) return;
     const auto given = award_of(award);
-    RunSteps* run = given && level_.current() >= level_14 ? run_of(*given, turn) : nullptr;
+    RunSteps* run = given ? run_of(*given, turn) : nullptr;
     if (run == nullptr) return;
     static_cast<void>(take_choices(*run, choices, turn));
     if (run->has_unwritten()) write(*run, {}, turn);
@@ -277,12 +271,12 @@ void StepService::on(CallId call, const StepRecordAsk& ask, const Turn& turn) {
                        "the step '" + printable(ask.step) + "' is recorded with another value",
                        "give each step of a task its own name", Changed::no});
     }
-    if (!ask.choices) strike_for_older_client(*run, ask.step, turn);
+    if (!ask.choices) strike_without_choices(*run, ask.step, turn);
     const bool is_new = !step.result;
     if (is_new) {
         auction::LogEntry entry{
             .name = ask.step, .value = std::move(*value), .recorded_ms = wall_ms(turn.now.wall)};
-        if (level_.current() >= level_14) entry.took = ask.took;
+        entry.took = ask.took;
         if (auto fault = run->admit(entry)) {
             run->steps.erase(ask.step);
             return refuse(std::move(*fault));

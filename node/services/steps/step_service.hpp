@@ -128,7 +128,7 @@ private:
     [[nodiscard]] std::optional<Error> take_choices(RunSteps& run,
                                                     const std::optional<RunChoices>& sent,
                                                     const Turn& turn);
-    void strike_for_older_client(RunSteps& run, const std::string& name, const Turn& turn);
+    void strike_without_choices(RunSteps& run, const std::string& name, const Turn& turn);
     void answer_begin(CallId call, const auction::Award& award,
                       const std::shared_ptr<Beginning>& begun, const Turn& turn);
     [[nodiscard]] RunSteps* find(const auction::Award& award);
@@ -174,8 +174,6 @@ private:
     Blobs& blobs_;
     Permits& permits_;
     VoterClock& clock_;
-    const MeshLevel& level_;
-    const gossip::Gossip& gossip_;
     Position here_;
     WaitProbes probes_;
     OwnedWaits owned_;

@@ -1,6 +1,5 @@
 // Step service: opening the waits of a handler, and following them until they end.
 #include "node/kit/carried_causes.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/voter_clock.hpp"
 #include "node/services/steps/step_service.hpp"
 #include "node/services/steps/wait_opening.hpp"
@@ -42,7 +41,7 @@ void lend_until_opened(NamedStep& step, const TaskId& parent, ServiceCalls& call
 
 void StepService::open_when_ready(RunSteps& run, const TaskWait& wait, bool has_choices,
                                   const WaitOpened& opened, const Turn& turn) {
-    if (!has_choices) strike_for_older_client(run, wait.name, turn);
+    if (!has_choices) strike_without_choices(run, wait.name, turn);
     const auto on_ready = [this, wait, opened](RunSteps* ready, const Turn& later) {
         if (ready == nullptr) return opened(std::nullopt, later);
         open(*ready, wait, opened, later);
@@ -111,9 +110,7 @@ void StepService::go_on_opening(const Place& place, const Turn& turn) {
 
 // A subtask that was done, or a question that was answered, still counts after a requeue.
 void StepService::try_earlier_life(const Place& place, const Turn& turn) {
-    if (find(place)->kind == TaskStepKind::subtask && level_.current() >= level_14) {
-        return resume_subtask(place, turn);
-    }
+    if (find(place)->kind == TaskStepKind::subtask) return resume_subtask(place, turn);
     const auto on_probed = [this, place](Probed probed, const Turn& later) {
         NamedStep* step = find(place);
         if (step == nullptr) return;
@@ -230,7 +227,7 @@ void StepService::offer_subtask(const Place& place) {
             return on_followed(place, probes_.of_task(*followed->wait, task, later), later);
         }
         const bool may_be_shelved = task ? task->resumable : task.error().name == "key_differs";
-        if (may_be_shelved && level_.current() >= level_14) return resume_subtask(place, later);
+        if (may_be_shelved) return resume_subtask(place, later);
         on_started(place, task ? std::nullopt : std::optional(task.error()), later);
     };
     step.follower = calls_.ask(TaskOfferAsk{std::move(offer), true}, on_news);

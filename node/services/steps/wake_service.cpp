@@ -3,7 +3,6 @@
 #include "auction/auctions.hpp"
 #include "base/rng.hpp"
 #include "node/calls/listings.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "quorum/quorum.hpp"
@@ -33,8 +32,6 @@ bool is_with_voters(const TaskInfo& task) {
 }  // namespace
 
 void WakeService::on(CallId call, const TaskWakeAsk& ask, const Turn& turn) {
-    if (auto fault = level_.refusal(level_15, gossip_))
-        return turn.out.answer(call, Failed{*fault});
     if (ask.task.value_or(ask.skill).empty()) {
         return turn.out.answer(
             call, task_failure(ErrorCode::invalid, "invalid", "the task or skill to wake is empty",

@@ -30,11 +30,7 @@ public:
     using Asks = std::tuple<TaskWakeAsk>;
 
     explicit WakeService(const Cores& cores)
-        : duties_(cores.auctions.duties()),
-          quorum_(cores.quorum),
-          calls_(cores.calls),
-          level_(cores.level),
-          gossip_(cores.gossip) {}
+        : duties_(cores.auctions.duties()), quorum_(cores.quorum), calls_(cores.calls) {}
 
     void on(CallId call, const TaskWakeAsk& ask, const Turn& turn);
 
@@ -67,8 +63,6 @@ private:
     const auction::Duties& duties_;
     const quorum::Quorum& quorum_;
     ServiceCalls& calls_;
-    const MeshLevel& level_;
-    const gossip::Gossip& gossip_;
     std::map<CallId, Page> pages_;
     Timers<std::pair<CallId, TaskId>> looks_;
 };

@@ -42,8 +42,6 @@ void TaskService::read_details(Details details, const Turn& turn) {
 }
 
 void TaskService::on(CallId call, const TaskReplayAsk& ask, const Turn& turn) {
-    if (auto refusal = level_.refusal(level_15, gossip_))
-        return turn.out.answer(call, Failed{std::move(*refusal)});
     show(call, ask.task, Wanted::replay, turn);
 }
 
@@ -124,8 +122,7 @@ void TaskService::on(CallId call, const TaskPeekAsk& ask, const Turn& turn) {
     const auction::Custody* kept = auctions_.custodian().find(ask.task);
     if (kept == nullptr || !kept->accepted || kept->contents ||
         kept->held->outcome.result.empty()) {
-        const bool seeks = ask.awaits_handlers && level_.current() >= level_14;
-        ask_custodians(call, ask.task, seeks ? Wanted::handlers : Wanted::peek, turn);
+        ask_custodians(call, ask.task, ask.awaits_handlers ? Wanted::handlers : Wanted::peek, turn);
         return;
     }
     auction::TaskView view = view_of(kept->record, kept->highest, {});

@@ -24,11 +24,6 @@ auction::ListFilter filter_of(std::optional<TaskState> state) {
     return ended ? auction::ListFilter::all : auction::ListFilter::unfinished;
 }
 
-// Schedules need this at every level, and it changes no frame or record.
-bool spares_scheduled_run(const TaskOffer& offer) {
-    return offer.if_dead == IfDead::keep && offer.key.starts_with(schedule_prefix);
-}
-
 bool may_retry_letter(const auction::TaskSpec& spec, IfDead if_dead) {
     return if_dead != IfDead::keep && !spec.key.empty() && !auction::parent_in(spec.key);
 }
@@ -52,19 +47,10 @@ bool TaskService::refuses_offer(CallId call, const std::string& skill, const Val
     return fault.has_value();
 }
 
-Result<auction::TaskSpec> TaskService::spec_at_level(const TaskOffer& offer) const {
-    auto spec = spec_of(offer);
-    if (!spec || level_.current() >= level_15) return spec;
-    if (spec->retry_for != Duration{0} || !spec->order_key.empty())
-        return tl::unexpected(*level_.refusal(level_15, gossip_));
-    spec->has_attempts = false;
-    return spec;
-}
-
 // The offer keeps the policy's `prefer`, so that every later runner ranks by the same rule.
 std::optional<auction::TaskSpec> TaskService::checked_spec(CallId call, const TaskOffer& offer,
                                                            const Turn& turn) {
-    auto spec = spec_at_level(offer);
+    auto spec = spec_of(offer);
     if (!spec) turn.out.answer(call, Failed{spec.error()});
     if (!spec || refuses_offer(call, offer.skill, offer.payload, turn)) return std::nullopt;
     if (!spec->prefer) spec->prefer = rules_.policy().preference_of(offer.skill);
@@ -89,8 +75,7 @@ void TaskService::tell_bids(const Turn& turn) {
 
 std::optional<Error> TaskService::refusal_without_quorum() const {
     const NodeId& self = gossip_.id();
-    if (!gossip_.member(self)->is_ephemeral() && !goes_for_ever(gossip_, self))
-        return level_.refusal(level_14, gossip_);
+    if (!gossip_.member(self)->is_ephemeral() && !goes_for_ever(gossip_, self)) return std::nullopt;
     return Error{ErrorCode::invalid, "invalid",
                  "this node is ephemeral or leaves for ever, so a task that only it stores would "
                  "be lost",
@@ -105,15 +90,11 @@ void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
     spec->position = here_.here(turn);
     spec->transient = ask.transient;
     const IfDead if_dead = ask.task.if_dead;
-    if (level_.current() >= level_14) {
-        if (const auto parent = auction::parent_in(spec->key))
-            spec->ancestors = workers_.ancestors_under(parent->task);
-        if (!ask.task.source.empty()) {
-            spec->sources = {{Hasher("starling/v1/offer-source").add(ask.task.source).finish64(),
-                              wall_ms(turn.now.wall)}};
-        }
-    } else if (if_dead != IfDead::restart && !spares_scheduled_run(ask.task)) {
-        return turn.out.answer(call, Failed{*level_.refusal(level_14, gossip_)});
+    if (const auto parent = auction::parent_in(spec->key))
+        spec->ancestors = workers_.ancestors_under(parent->task);
+    if (!ask.task.source.empty()) {
+        spec->sources = {{Hasher("starling/v1/offer-source").add(ask.task.source).finish64(),
+                          wall_ms(turn.now.wall)}};
     }
     if (auto refusal = ordered_.refusal(*spec, ask.wait, turn))
         return turn.out.answer(call, Failed{std::move(*refusal)});
@@ -149,11 +130,9 @@ void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
 }
 
 void TaskService::on(CallId call, const SubtaskResumeAsk& ask, const Turn& turn) {
-    if (auto refusal = level_.refusal(level_14, gossip_))
-        return turn.out.answer(call, Failed{std::move(*refusal)});
     OfferTerms terms{.spec = {}, .parent_life = ask.parent_life};
     if (ask.offer) {
-        auto spec = spec_at_level(*ask.offer);
+        auto spec = spec_of(*ask.offer);
         if (!spec) return turn.out.answer(call, Failed{spec.error()});
         terms.spec = std::move(*spec);
     }
@@ -219,8 +198,7 @@ void TaskService::requeue(CallId call, const auction::DeadLetter& letter, const 
     offers_[call] = {spec.skill, spec.local_key.value_or(spec.key), false, false};
     ordered_.expect(call, spec.order_key);
     auction::DeadLetter next = letter;
-    next.record.spec.is_requeued_alone =
-        auction::parent_in(spec.key) && level_.current() >= level_14;
+    next.record.spec.is_requeued_alone = auction::parent_in(spec.key).has_value();
     tasks_.retry(next, call, turn.now, turn.out);
 }
 
@@ -281,7 +259,7 @@ bool TaskService::continues_lookup(CallId call, Wanted wanted, bool partial, con
 void TaskService::on(CallId call, const TaskCancelAsk& ask, const Turn& turn) {
     const auto task = begin_lookup(call, ask.task, ask.reason, turn);
     if (!task) return;
-    lookups_.at(call).shelves = ask.shelves && level_.current() >= level_14;
+    lookups_.at(call).shelves = ask.shelves;
     ask_custodians(call, *task, Wanted::cancel, turn);
 }
 

@@ -20,7 +20,6 @@
 
 #include "auction/auctions.hpp"
 #include "node/calls/work.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/turn.hpp"
@@ -55,7 +54,6 @@ public:
           decisions_(cores.decisions),
           causes_(cores.causes),
           permits_(cores.permits),
-          level_(cores.level),
           gossip_(cores.gossip),
           mesh_(cores.setup.genesis.mesh_id().hex()),
           here_(cores.store),
@@ -176,7 +174,6 @@ private:
     void list(CallId call, const TaskQuery& query, auction::ListFilter filter, const Turn& turn);
 
     void tell_bids(const Turn& turn);
-    [[nodiscard]] Result<auction::TaskSpec> spec_at_level(const TaskOffer& offer) const;
     [[nodiscard]] std::optional<Error> refusal_without_quorum() const;
     [[nodiscard]] TaskId task_of_key(const std::string& key) const;
 
@@ -233,7 +230,6 @@ private:
     DecisionMetrics& decisions_;
     CauseLog& causes_;
     Permits& permits_;
-    const MeshLevel& level_;
     const gossip::Gossip& gossip_;
     std::string mesh_;  // its id
     Position here_;

@@ -1,7 +1,6 @@
 // The handlers of limited or paused skills: a slot is taken at once, and the handler starts when
 // its permit is granted (node/services/gates/permits.hpp).
 #include "node/calls/pauses.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "node/services/tasks/worker_service.hpp"
 
@@ -81,7 +80,6 @@ void WorkerService::follow_permits(const Turn& turn) {
     });
 }
 
-// Below level 14 the gatekeeper may not know this wish, so the handler keeps its permit.
 void WorkerService::on(CallId call, const PermitYieldAsk& ask, const Turn& turn) {
     const auto award = award_of(ask.award);
     if (!award) return turn.out.answer(call, Failed{award.error()});
@@ -90,7 +88,7 @@ void WorkerService::on(CallId call, const PermitYieldAsk& ask, const Turn& turn)
         if (ask.yields) slots_.yield(*award, turn);
         return turn.out.answer(call, Ok{TaskReport{ask.yields || slots_.reclaim(*award)}});
     }
-    if (level_.current() >= level_14) permits_.set_yielding(award->task, ask.yields);
+    permits_.set_yielding(award->task, ask.yields);
     if (ask.yields || !permits_.is_rejoining(award->task)) {
         return turn.out.answer(call, Ok{TaskReport{true}});
     }

@@ -7,7 +7,6 @@
 #include "node/blobs/blobs.hpp"
 #include "node/calls/steps.hpp"
 #include "node/kit/carried_causes.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/services/tasks/divergence.hpp"
@@ -336,8 +335,7 @@ void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const T
         turn);
     const auction::Retries retries =
         auction::preferred(rules_.policy().retries_of(task.spec.skill), slots_.retries_of(*server));
-    if (retries != auction::Retries{} && level_.current() >= level_15)
-        workers_.set_retries({task.id, assignment.epoch}, retries);
+    if (retries != auction::Retries{}) workers_.set_retries({task.id, assignment.epoch}, retries);
     slots_.start_timing({task.id, assignment.epoch}, turn.now.boot_time);
     if (refuses_assignment(assignment, turn)) return;
     hint_blobs(blobs_, assignment);
@@ -356,9 +354,8 @@ void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const T
 void WorkerService::add_history(Assignment& told, const auction::Assignment& awarded, Moment now) {
     const auction::Record& task = awarded.record;
     CallHistory history = history_of(awarded.log, awarded.epoch);
-    if (task.spec.key.empty() || level_.current() < level_14)
-        return add_log(told, awarded, history);
-    if (level_.current() >= level_15) history.take_second_rules();
+    if (task.spec.key.empty()) return add_log(told, awarded, history);
+    history.take_second_rules();
     told.replay = history.replay(task.id, task.first_life);
     told.replay->mesh = mesh_;
     add_log(told, awarded, history);

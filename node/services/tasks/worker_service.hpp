@@ -53,7 +53,6 @@ public:
           blobs_(cores.blobs),
           calls_(cores.calls),
           permits_(cores.permits),
-          level_(cores.level),
           node_name_(cores.setup.name),
           mesh_(cores.setup.genesis.mesh_id().hex()),
           hooks_(cores.hooks),
@@ -193,7 +192,6 @@ private:
     Blobs& blobs_;
     ServiceCalls& calls_;
     Permits& permits_;
-    const MeshLevel& level_;
     std::string node_name_;
     std::string mesh_;  // its id
     const WriteHooks& hooks_;
@@ -203,7 +201,6 @@ private:
     std::vector<Finish> finishes_;  // by `until`
     std::vector<Review> reviews_;
     std::map<CallId, std::uint64_t> builds_;  // by serve call
-    std::set<std::uint64_t> diverged_;        // hashes of recent events
     std::map<PermitId, Permitted> permitted_;
     std::map<CallId, auction::Award> rejoining_;  // PermitYieldAsks that wait for room
 };

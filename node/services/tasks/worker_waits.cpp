@@ -3,7 +3,6 @@
 #include "base/hash.hpp"
 #include "base/value_codec.hpp"
 #include "node/calls/state.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/tasks/divergence.hpp"
@@ -19,7 +18,6 @@ namespace {
 
 constexpr Duration suspension_settles_within = std::chrono::seconds{30};
 constexpr Duration review_retried_after = std::chrono::seconds{1};
-constexpr std::size_t diverged_remembered = 100'000;
 
 WriteAsk event_about_run(std::string_view prefix, const std::string& skill, const TaskId& task,
                          const Value& data) {
@@ -188,20 +186,10 @@ void WorkerService::publish_stuck() {
     }
 }
 
-// Below level 15 the log does not remember a divergence, and each decline would repeat the event.
 void WorkerService::publish_diverged(const auction::Award& award, const Divergence& divergence) {
     const auto run = workers_.follow_run(award);
     const AttemptStep* attempt = slots_.attempt_of(award);
     if (!run || attempt == nullptr) return;
-    if (level_.current() < level_15) {
-        if (diverged_.size() == diverged_remembered) diverged_.clear();
-        Hasher hasher("starling/v1/diverged");
-        if (!diverged_
-                 .insert(
-                     hasher.add(award.task.view()).add(stored_divergence(divergence)).finish64())
-                 .second)
-            return;
-    }
     calls_.ask(event_about_run(diverged_types, run->record->spec.skill, award.task,
                                diverged_event_data(*run->record, attempt->agent, divergence)));
 }

@@ -7,7 +7,6 @@
 #include "node/kit/cause_log.hpp"
 #include "node/kit/decision_metrics.hpp"
 #include "node/kit/inputs.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/service_calls.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
@@ -35,7 +34,6 @@ struct GroupContext {
     Blobs& blobs;
     WriteHooks& hooks;
     const DriverHealth& health;
-    const MeshLevel& level;
     const EventLosses& losses;
     const LossInheritance& inheritance;
     DepartedFloors& departed;

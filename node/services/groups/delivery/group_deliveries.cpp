@@ -1,7 +1,6 @@
 #include "node/services/groups/delivery/group_deliveries.hpp"
 
 #include "base/mutant.hpp"
-#include "base/protocol.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/latency.hpp"
 #include "node/kit/public_values.hpp"
@@ -179,10 +178,10 @@ void GroupDeliveries::end_reads() {
     }
 }
 
-// From level 14, the source's losses count an event that was deleted while it was queued.
+// The source's losses count an event that was deleted while it was queued.
 void GroupDeliveries::skip_deleted(Work& work) {
     GroupPartition& partition = partitions_[work.slot];
-    if (context_.level.current() < level_14 || partition.is_mailbox) return;
+    if (partition.is_mailbox) return;
     for (std::size_t place = work.events.size(); place-- > 0;) {
         const QueueKey key = work.keys[place];
         if (work.events[place] || partition.record.checkpoint.is_again(key.place)) continue;

@@ -1,7 +1,6 @@
 #include "node/services/groups/delivery/group_feed.hpp"
 
 #include "base/mutant.hpp"
-#include "base/protocol.hpp"
 #include "crdt/twin_events.hpp"
 #include "node/kit/clock_steps.hpp"
 #include "node/kit/public_values.hpp"
@@ -74,8 +73,7 @@ bool GroupFeed::is_done(const GroupPartition& slot, const QueuedEvent& event) co
 }
 
 bool GroupFeed::look(std::uint64_t number, const crdt::StoredEvent& stored, WallTime now) {
-    // Owners of an earlier level pass a hidden twin without handling the event.
-    const auto twin = context_.level.current() >= level_14 ? crdt::twin_in(stored) : std::nullopt;
+    const auto twin = crdt::twin_in(stored);
     const crdt::StoredEvent& event = twin ? twin->event : stored;
     if (number < cursor_ || !is_for_group(name_, record_->type, event.type)) return false;
     order_.note(number, event.order());
@@ -90,7 +88,7 @@ bool GroupFeed::look(std::uint64_t number, const crdt::StoredEvent& stored, Wall
     queued.subject = record_->subject_for(subject, spread, queued.key.place);
     GroupPartition& slot = slots_[slot_for(queued.subject)];
     if (twin) {
-        // Unordered twins from before level 15 fall into different slots, which commit separately.
+        // Stored twins without a spread fall into different slots, which commit separately.
         const Floor first = floor_at(twin->first);
         if (record_->subject_for(subject, spread, first) != queued.subject) return false;
         slot.add_twin(first, queued.key.place);

@@ -3,7 +3,6 @@
 #include "base/fetch_tags.hpp"
 #include "crdt/store.hpp"
 #include "crdt/twin_events.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/services/groups/mail/mail.hpp"
 
@@ -74,13 +73,13 @@ bool LogLender::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> rec
 }
 
 LossInheritance::LossInheritance(const Cores& cores, EventLosses& losses)
-    : store_(cores.store), level_(cores.level), losses_(losses) {}
+    : store_(cores.store), losses_(losses) {}
 
 void LossInheritance::on_tick(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     if (!store_.event_gaps().empty()) {
         until_.reset();
-        if (level_.current() < level_14 || (now < collects_ && is_pending())) return;
+        if (now < collects_ && is_pending()) return;
         collects_ = now + gaps_collected_every;
         for (const crdt::EventGap& gap : store_.event_gaps().some(limits::event_gaps_asked)) {
             missed_.emplace(floor_at(gap.first), floor_at(gap.last));

@@ -1,4 +1,4 @@
-// Lets consumer groups read the event logs of other nodes. It needs level 14.
+// Lets consumer groups read the event logs of other nodes.
 //
 //   group_log_wanted(group, offsets) ──> group_log_given(its losses there, its events there)
 //
@@ -106,7 +106,6 @@ public:
 
 private:
     const crdt::Store& store_;
-    const MeshLevel& level_;
     EventLosses& losses_;
     std::set<std::pair<Floor, Floor>> missed_;  // the first and the last event of each gap
     BootTime collects_{};

@@ -2,7 +2,6 @@
 
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
-#include "base/protocol.hpp"
 #include "node/calls/groups.hpp"
 #include "node/kit/clock_steps.hpp"
 #include "node/services/groups/delivery/group_retries.hpp"
@@ -148,7 +147,7 @@ bool GroupPartition::can_carry() const {
            bytes_in(record.outputs) + done.front().bytes() <= group_output_bytes;
 }
 
-SlotRecord GroupPartition::commit(bool may_pass, std::uint8_t level, WallTime now) {
+SlotRecord GroupPartition::commit(bool may_pass, WallTime now) {
     SlotRecord next = record;
     if (is_spread) {
         next.first_output = next.next_output();
@@ -168,13 +167,13 @@ SlotRecord GroupPartition::commit(bool may_pass, std::uint8_t level, WallTime no
         next.gathered += first.keys.size();
         for (const QueueKey& event : first.keys) {
             if (first.rejected) {
-                const QueuedEvent* dated = level >= level_14 ? queue.find(event) : nullptr;
+                const QueuedEvent* dated = queue.find(event);
                 const std::uint64_t time_ms = dated == nullptr ? 0 : dated->dated_ms;
                 next.dead.push_back({event.place, *first.rejected, false, time_ms});
             }
             queue.mark(event, QueuedEvent::State::finished);
         }
-        for (const GroupOutput& output : first.outputs) next.add_output(output, level);
+        for (const GroupOutput& output : first.outputs) next.add_output(output);
         committing.push_back(std::move(first));
     }
     recount();

@@ -104,7 +104,7 @@ struct GroupPartition {
 
     // The record with the next reports. `may_pass`: as for SlotQueue::after.
     // REQUIRES: is_spread, can_carry(), or the record has neither outputs nor keys.
-    [[nodiscard]] SlotRecord commit(bool may_pass, std::uint8_t level, WallTime now);
+    [[nodiscard]] SlotRecord commit(bool may_pass, WallTime now);
     // The record without an owner.
     [[nodiscard]] SlotRecord released();
     // The record with a new owner. If the last one crashed, the events in flight are blamed.

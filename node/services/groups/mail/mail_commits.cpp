@@ -1,7 +1,6 @@
 #include "node/services/groups/mail/mail_commits.hpp"
 
 #include "base/mutant.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/events/event_values.hpp"
 #include "node/services/groups/delivery/slot_queue.hpp"
@@ -240,7 +239,7 @@ void MailCommits::commit(const std::string& key, SlotRecord record, const std::s
     if (record.checkpoint.done.size() > ahead_max && !is_oldest) {
         return finish(key, tl::unexpected(too_far_ahead(message.mail)), turn);
     }
-    for (const GroupOutput& output : outputs) record.add_output(output, level_.current());
+    for (const GroupOutput& output : outputs) record.add_output(output);
     write(key, replacement(key, record, version), true, record.next_output());
 }
 

@@ -46,7 +46,6 @@ public:
     MailCommits(const Cores& cores, MailIndex& index)
         : store_(cores.store),
           gossip_(cores.gossip),
-          level_(cores.level),
           calls_(cores.calls),
           departed_(cores.departed),
           index_(index) {}
@@ -89,7 +88,6 @@ private:
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
-    const MeshLevel& level_;
     ServiceCalls& calls_;
     DepartedFloors& departed_;
     MailIndex& index_;

@@ -1,8 +1,6 @@
 #include "node/services/groups/mail/mailbox_expiry.hpp"
 
-#include "base/protocol.hpp"
 #include "node/calls/state.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/voter_clock.hpp"
 #include "node/services/groups/mail/mail.hpp"
 #include "node/services/groups/records/departed_floors.hpp"
@@ -34,8 +32,7 @@ void MailboxExpiry::on_tick(const Turn& turn) {
     if (after_.empty()) {
         if (now < *next_round_) return;
         next_round_ = now + mailboxes_looked_at_every;
-        if (level_.current() < level_14 || !store_.has_caught_up() || !is_first_present(gossip_))
-            return;
+        if (!store_.has_caught_up() || !is_first_present(gossip_)) return;
     }
     find_unused(turn);
     if (found_.size() < mailboxes_forgotten_at_once && !after_.empty()) return;

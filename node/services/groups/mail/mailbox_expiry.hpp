@@ -1,4 +1,4 @@
-// Forgets the mailboxes that are empty and have not been used for 30 to 37 days. It needs level 14.
+// Forgets the mailboxes that are empty and have not been used for 30 to 37 days.
 //
 //   every hour, on one node: old records ──the voters' time agrees──> no message in the log
 //              ──the streams of outputs are listed (records/departed_floors.hpp)
@@ -30,7 +30,6 @@ public:
     MailboxExpiry(const Cores& cores, MailIndex& index)
         : store_(cores.store),
           gossip_(cores.gossip),
-          level_(cores.level),
           clock_(cores.clock),
           calls_(cores.calls),
           departed_(cores.departed),
@@ -53,7 +52,6 @@ private:
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
-    const MeshLevel& level_;
     VoterClock& clock_;
     ServiceCalls& calls_;
     DepartedFloors& departed_;

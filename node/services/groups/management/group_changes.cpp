@@ -32,8 +32,7 @@ Error group_in_use(const std::string& group, std::size_t consumers) {
 
 // The record of the group after the change; nothing: it stays as it is.
 std::optional<GroupRecord> changed_group(const GroupChange& change,
-                                         const std::optional<GroupRecord>& group,
-                                         std::uint8_t level) {
+                                         const std::optional<GroupRecord>& group) {
     const std::uint64_t next = group ? group->reset + 1 : 1;
     if (!group || group->is_removed()) return GroupRecord{change.type, next, {}, {}};
     if (change.action == GroupAction::remove) return GroupRecord{"", next, {}, {}};
@@ -41,7 +40,7 @@ std::optional<GroupRecord> changed_group(const GroupChange& change,
     GroupRecord record = *group;
     record.reset = next;
     record.begin = {change.since_ms};
-    if (record.keeps_from == 0 && level >= level_14) record.keeps_from = group->reset;
+    if (record.keeps_from == 0) record.keeps_from = group->reset;
     return record;
 }
 
@@ -107,7 +106,7 @@ bool GroupChanges::advance(Running& change, const Turn& turn) {
         }
         const bool skips_events = change.action == GroupAction::reset && change.since_ms != 0;
         if (skips_events && !prepare_reset(change, *group, turn.out)) return !change.error;
-        const auto next = changed_group(change, group, context_.level.current());
+        const auto next = changed_group(change, group);
         change.slots = slots_changed_by(change, next ? *next : *group);
         if (next) {
             write(change, {key, value_of_record(*next), version});
@@ -125,24 +124,12 @@ bool GroupChanges::advance(Running& change, const Turn& turn) {
 }
 
 bool GroupChanges::prepare_reset(Running& change, const GroupRecord& group, Effects& out) {
-    auto refusal = context_.level.refusal(level_14, context_.gossip);
-    if (!change.times)
-        change.times.emplace(context_.store, change.group, group, refusal.has_value(), out);
+    if (!change.times) change.times.emplace(context_.store, change.group, group, out);
     if (const std::uint64_t tag = letter_times_tags | ++reads_; change.times->read_on(tag, out)) {
         change.reading = tag;
         return false;
     }
     const auto& times = change.times->found();
-    if (refusal) {  // I2
-        const auto is_older = [&](const auto& each) { return each.second < change.since_ms; };
-        if (std::ranges::none_of(times, is_older)) return true;
-        refusal->message = "the group " + change.group +
-                           " has dead letters from before that time; to keep them, " +
-                           refusal->message;
-        refusal->hint += ", or requeue or drop those dead letters first";
-        change.error = std::move(refusal);
-        return false;
-    }
     for (; !times.empty() && change.dated < group_slots; ++change.dated, change.tries = 0) {
         const std::string key = slot_key(change.group, change.dated);
         const auto [slot, version] = agreed_record<SlotRecord>(context_.store, key, out);

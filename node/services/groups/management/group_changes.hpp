@@ -6,8 +6,7 @@
 //
 // Invariants:
 //   I1  Every request is answered once. After an error, some records may have been changed.
-//   I2  A reset takes effect with one write, that of the group. Below level 14, it fails with
-//       upgrade_needed if it would delete dead letters that it does not replay.
+//   I2  A reset takes effect with one write, that of the group.
 //
 // Not thread safe.
 #pragma once

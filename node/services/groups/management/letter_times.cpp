@@ -7,7 +7,7 @@
 namespace starling::node {
 
 LetterTimes::LetterTimes(crdt::Store& store, const std::string& name, const GroupRecord& group,
-                         bool with_requeued, Effects& out)
+                         Effects& out)
     : next_(store.events().first()), end_(store.events().end()) {
     for (std::uint32_t number = 0; number < group_slots; ++number) {
         const std::string key = slot_key(name, number);
@@ -16,8 +16,6 @@ LetterTimes::LetterTimes(crdt::Store& store, const std::string& name, const Grou
         for (const DeadEvent& each : DeadLetters(store, key, out).all(*slot)) {
             if (each.published_ms == 0) missing_.insert(each.place);
         }
-        const std::vector<Floor>& requeued = slot->checkpoint.again;
-        if (with_requeued) missing_.insert(requeued.begin(), requeued.end());
     }
 }
 

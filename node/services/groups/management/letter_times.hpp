@@ -1,5 +1,5 @@
-// Looks up in the event log when a group's dead letters were published. Those stored below
-// protocol level 14 lack that time, and a reset needs it to know which of them it replays.
+// Looks up in the event log when a group's dead letters were published. Those stored before
+// release 0.2.0 lack that time, and a reset needs it to know which of them it replays.
 //
 // Invariants:
 //   I1  The log is read only while a time is missing, and at most once.
@@ -21,9 +21,8 @@ namespace starling::node {
 
 class LetterTimes {
 public:
-    // `with_requeued`: also of the letters that a requeue has moved to the checkpoint.
     LetterTimes(crdt::Store& store, const std::string& name, const GroupRecord& group,
-                bool with_requeued, Effects& out);
+                Effects& out);
 
     // Requests the next part of the log. False: the search is over.
     [[nodiscard]] bool read_on(std::uint64_t tag, Effects& out) const;

@@ -1,6 +1,6 @@
 // The last events of removed nodes and of forgotten mailboxes, listed once for all groups.
 //
-//   starling/departed/NUMBER   a page of floors, which never changes (level 14)
+//   starling/departed/NUMBER   a page of floors, which never changes
 //
 // A checkpoint that has all events of the first pages stores their number in place of those floors.
 // Its size therefore depends on the nodes that publish now, and not on all that ever have.
@@ -71,7 +71,6 @@ public:
     void list(std::vector<Floor> floors, Then then);
 
     // Lists the removed nodes whose writes have stopped arriving, once they are enough for a page.
-    // REQUIRES: the mesh is at level 14.
     void list_removed_nodes(const Turn& turn);
 
 private:

@@ -3,7 +3,6 @@
 #include "base/hlc.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
-#include "base/protocol.hpp"
 #include "base/value_codec.hpp"
 #include "crdt/event_streams.hpp"
 #include "crdt/operation.hpp"
@@ -147,12 +146,12 @@ void SlotRecord::begin_again(std::uint64_t next) {
     reported.clear();
 }
 
-void SlotRecord::add_output(GroupOutput output, std::uint8_t level) {
+void SlotRecord::add_output(GroupOutput output) {
     const bool begins_mailbox = next_output() == 1 && output.type.starts_with(receipt_types);
-    if (begins_mailbox && level >= level_14) stream = output.time_ms;
+    if (begins_mailbox) stream = output.time_ms;
     last_ms = std::max(last_ms, output.time_ms);
     const auto skew_ms = static_cast<std::uint64_t>(count_ms(HybridClock::ahead_max));
-    const bool keeps_time = level >= level_14 && last_ms - output.time_ms > skew_ms;
+    const bool keeps_time = last_ms - output.time_ms > skew_ms;
     (keeps_time ? output.behind_ms : output.time_ms) = last_ms;
     outputs.push_back(std::move(output));
 }

@@ -75,7 +75,7 @@ struct Checkpoint {
     // A floor does not cover the events of this subject and boot from this place on. One entry thus
     // lets the floor pass a blocked subject, however many events it has.
     std::vector<SubjectPlace> held{};
-    // Level 14. The floors of so many pages count as its own (departed_floors.hpp).
+    // The floors of so many pages count as its own (departed_floors.hpp).
     std::uint64_t departed = 0;
     const DepartedFloors* departed_floors = nullptr;  // not stored; without it no page counts
 
@@ -121,8 +121,8 @@ struct GroupRecord {
     Checkpoint begin;  // what it leaves out
     std::vector<GroupMember> members;
     bool ordered = true;
-    // Level 14. Slots of this reset or a later one keep the dead letters that are not replayed.
-    // Earlier slots are those of a removed group or of a reset at level 13. 0: no slot keeps any.
+    // Slots of this reset or a later one keep the dead letters that are not replayed.
+    // Earlier slots are those of a removed group or of a reset before 0.2.0. 0: no slot keeps any.
     std::uint64_t keeps_from = 0;
 
     [[nodiscard]] bool keeps_letters_of(std::uint64_t slot_reset) const {
@@ -156,7 +156,7 @@ struct DeadEvent {
     Floor place;
     std::string why;
     bool is_requeued = false;        // the owner of the slot will move it to Checkpoint::again
-    std::uint64_t published_ms = 0;  // level 14; 0: unknown
+    std::uint64_t published_ms = 0;  // 0: unknown
 
     // At most, when it is encoded.
     [[nodiscard]] std::size_t bytes() const { return 41 + why.size(); }
@@ -171,7 +171,7 @@ struct DeadPageRef {
     std::uint64_t hash = 0;
     std::uint32_t count = 0;
     std::uint32_t requeued = 0;     // if it equals `count`, it overrides the flags in the page
-    std::uint64_t replayed_ms = 0;  // level 14: letters published since then are void; 0: none
+    std::uint64_t replayed_ms = 0;  // letters published since then are void; 0: none
 
     STARLING_FIELDS_LATER((epoch, hash, count, requeued), replayed_ms)
 };
@@ -230,16 +230,16 @@ struct SlotRecord {
     std::vector<EventTries> tries{};
     std::vector<DeadPageRef> pages{};      // the oldest first
     std::uint64_t pages_epoch = 0;         // rises with every change of the set of pages
-    std::uint64_t lost = 0;                // level 14: the events that its gap events have counted
+    std::uint64_t lost = 0;                // the events that its gap events have counted
     std::vector<ReportedLoss> reported{};  // of those, the ones that no floor has passed yet
-    // Level 14. A mailbox can be forgotten and begin again, so the time of its first output tells
+    // A mailbox can be forgotten and begin again, so the time of its first output tells
     // its stream of outputs from the earlier ones. 0 for other groups.
     std::uint64_t stream = 0;
 
     [[nodiscard]] std::uint64_t next_output() const { return first_output + outputs.size(); }
 
     // Appends it so that consumers order it last, whatever its time. `level` is that of the mesh.
-    void add_output(GroupOutput output, std::uint8_t level);
+    void add_output(GroupOutput output);
 
     // The checkpoint counts for this reset from now on: all events are handled again.
     void begin_again(std::uint64_t next);

@@ -4,7 +4,6 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "crdt/twin_events.hpp"
-#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/policy/standing_rules.hpp"
@@ -35,7 +34,6 @@ EventKeeper::EventKeeper(const Cores& cores, EventLosses& losses)
     : store_(cores.store),
       gossip_(cores.gossip),
       rules_(cores.rules),
-      level_(cores.level),
       health_(cores.health),
       departed_(cores.departed),
       losses_(losses),
@@ -222,7 +220,7 @@ void EventKeeper::record_losses(std::span<const EventFacts> events, const GroupS
     const bool publishes = store_.has_caught_up() && is_first_present(gossip_);
     for (const EventFacts& event : events) {
         for (const EventClaim& claim : survey.claims(event, turn.now.wall)) {
-            if (!claim.is_dead_letter && level_.current() >= level_14) {
+            if (!claim.is_dead_letter) {
                 EventLosses::collect(lost, *claim.group, claim.reset, Loss::of(event, claim.slot));
             } else if (claim.is_live && publishes) {
                 missed_[*claim.group].add(event.weight);
@@ -233,7 +231,6 @@ void EventKeeper::record_losses(std::span<const EventFacts> events, const GroupS
 }
 
 void EventKeeper::record_unfound(std::span<const crdt::EventGap> gaps, const Turn& turn) {
-    if (level_.current() < level_14) return;
     const GroupSurvey survey = groups(turn.out);
     EventLosses::Groups lost;
     for (const crdt::EventGap& gap : gaps) survey.add_unfound(gap, turn.now.wall, lost);

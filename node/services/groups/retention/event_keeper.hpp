@@ -11,9 +11,8 @@
 //   I2  The log never has more than twice its budget for long, messages and types that refuse
 //       publishers left out.
 //   I3  A log of messages that nobody read is gone through once, and again when it has grown.
-//   I4  From level 14, an event that a group has not handled is deleted together with the record
-//       of its loss (event_losses.hpp). Before that level, and for dead letters, one node of the
-//       mesh publishes a gap event afterwards.
+//   I4  An event that a group has not handled is deleted together with the record of its loss
+//       (event_losses.hpp). For dead letters, one node publishes a gap event afterwards.
 //
 // Not thread safe.
 #pragma once
@@ -105,7 +104,6 @@ private:
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
     const StandingRules& rules_;
-    const MeshLevel& level_;
     const DriverHealth& health_;
     DepartedFloors& departed_;
     EventLosses& losses_;

@@ -122,7 +122,7 @@ std::uint64_t unsettled(const Loss& loss, const SlotRecord& slot, std::uint64_t 
 }
 
 void report_losses(SlotRecord& next, const GroupPlace& place, std::span<const Loss> losses,
-                   std::uint8_t level, WallTime now) {
+                   WallTime now) {
     LostEvents lost;
     std::vector<ReportedLoss> reported = next.reported;
     for (const Loss& loss : losses) {
@@ -150,8 +150,7 @@ void report_losses(SlotRecord& next, const GroupPlace& place, std::span<const Lo
                                       {"source", "/groups/" + place.group},
                                       {"data", lost.data()}};
     next.add_output(
-        {gap_type(place.group), value_bytes(contents), std::string(mesh_agent), {}, wall_ms(now)},
-        level);
+        {gap_type(place.group), value_bytes(contents), std::string(mesh_agent), {}, wall_ms(now)});
 }
 
 std::uint64_t count_of(std::span<const Loss> losses) {

@@ -75,7 +75,7 @@ struct Loss {
 
 // I1. Adds a gap event about the unsettled losses of the slot to its next record.
 void report_losses(SlotRecord& next, const GroupPlace& place, std::span<const Loss> losses,
-                   std::uint8_t level, WallTime now);
+                   WallTime now);
 
 class EventLosses {
 public:
