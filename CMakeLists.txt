@@ -85,7 +85,8 @@ if(STARLING_UNITY AND STARLING_UNITY_SOURCES EQUAL 0)
 endif()
 
 target_compile_definitions(starling_base PRIVATE MSGPACK_NO_BOOST)
-target_link_libraries(starling_base PRIVATE ${STARLING_MSGPACK} ${STARLING_HASHES} PkgConfig::re2)
+target_link_libraries(starling_base PRIVATE
+  Boost::headers ${STARLING_MSGPACK} ${STARLING_HASHES} PkgConfig::re2)
 target_include_directories(starling_node SYSTEM PRIVATE ${STARLING_HNSWLIB})
 target_link_libraries(starling_journal PRIVATE SQLite::SQLite3)
 target_link_libraries(starling_runtime PRIVATE

@@ -55,6 +55,15 @@ inline void append(Bytes& out, ByteView bytes) {
 // The inverse; nothing when the length is odd or a character is no hexadecimal digit.
 [[nodiscard]] std::optional<Bytes> from_hex(std::string_view text);
 
+// The same without an allocation; false unless the text has two digits for each byte of `out`.
+[[nodiscard]] bool read_hex(std::string_view text, std::span<std::uint8_t> out);
+
+// Whether every character is one that to_hex() writes.
+[[nodiscard]] bool is_lower_hex(std::string_view text);
+
+// Replaces each %XX by its byte, but %2F by `slash`. A % that begins no escape stays.
+[[nodiscard]] std::string percent_decoded(std::string_view text, char slash = '/');
+
 // Big-endian, so that keys sort as numbers do.  `out` and `bytes` are at least eight bytes long.
 inline void store_u64(std::span<std::uint8_t> out, std::uint64_t value) {
     STARLING_ASSERT(out.size() >= sizeof(value));

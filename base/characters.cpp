@@ -2,63 +2,41 @@
 
 #include "base/bytes.hpp"
 
+#include <boost/algorithm/string/trim.hpp>
+#include <boost/nowide/utf/utf.hpp>
+
 #include <algorithm>
+#include <locale>
 
 namespace starling {
 namespace {
 
-std::string hex_escape(char byte) {
-    constexpr std::string_view digits = "0123456789abcdef";
-    const auto number = static_cast<unsigned char>(byte);
-    return {'\\', 'x', digits[number >> 4U], digits[number & 0xfU]};
-}
-
-// How many bytes the UTF-8 character that stands here has, by RFC 3629; 0 for none.
-std::size_t character_size(std::string_view text) {
-    const auto byte = [&](std::size_t place) -> unsigned {
-        return place < text.size() ? static_cast<unsigned char>(text[place]) : 0U;
-    };
-    const unsigned first = byte(0);
-    if (first < 0x80) return 1;
-    if (first < 0xc2 || first > 0xf4) return 0;
-    // Outside of these, the second byte makes an overlong form, half a pair or no character at all.
-    const unsigned lowest = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80;
-    const unsigned highest = first == 0xed ? 0x9f : first == 0xf4 ? 0x8f : 0xbf;
-    if (byte(1) < lowest || byte(1) > highest) return 0;
-    const std::size_t size = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-    for (std::size_t place = 2; place < size; ++place) {
-        if ((byte(place) & 0xc0U) != 0x80U) return 0;
-    }
-    return size;
-}
+namespace utf = boost::nowide::utf;
+using Utf8 = utf::utf_traits<char>;
 
 // Unicode's Bidi_Control characters reorder the text around them, and U+2028 and U+2029 break it.
-bool changes_text_order(std::string_view character) {
-    if (character.size() != 3) return character == "\xd8\x9c";
-    const auto last = static_cast<unsigned char>(character.back());
-    if (character.starts_with("\xe2\x81")) return last >= 0xa6 && last <= 0xa9;
-    return character.starts_with("\xe2\x80") &&
-           (last == 0x8e || last == 0x8f || (last >= 0xa8 && last <= 0xae));
+bool changes_text_order(utf::code_point code) {
+    return code == 0x61c || code == 0x200e || code == 0x200f ||
+           (code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069);
 }
 
-bool is_control(std::string_view character) {
-    const auto first = static_cast<unsigned char>(character.front());
-    if (character.size() == 1) return first < 0x20 || first == 0x7f;
-    if (changes_text_order(character)) return true;
-    return first == 0xc2 && static_cast<unsigned char>(character[1]) < 0xa0;
+bool is_control(utf::code_point code) {
+    return code < 0x20 || (code >= 0x7f && code < 0xa0) || changes_text_order(code);
 }
 
 // Control characters but those to keep, and what is no character, as \xNN.
-std::string escaped(std::string_view text, std::string_view kept) {
+// The decoder is inlined, because listings escape every name.
+[[gnu::flatten]] std::string escaped(std::string_view text, std::string_view kept) {
     std::string shown;
     while (!text.empty()) {
-        const std::size_t size = character_size(text);
-        const std::string_view character = text.substr(0, std::max<std::size_t>(size, 1));
-        const bool is_kept = kept.find(text.front()) != std::string_view::npos;
-        if (size > 0 && (is_kept || !is_control(character))) {
+        const char* next = text.data();
+        const utf::code_point code = Utf8::decode(next, text.data() + text.size());
+        const bool is_valid = utf::is_valid_codepoint(code);
+        const std::string_view character(text.data(), is_valid ? next : text.data() + 1);
+        if (is_valid && (!is_control(code) || kept.find(text.front()) != std::string_view::npos)) {
             shown += character;
         } else {
-            for (const char byte : character) shown += hex_escape(byte);
+            for (const std::uint8_t& byte : view_of(character)) shown += "\\x" + to_hex({&byte, 1});
         }
         text.remove_prefix(character.size());
     }
@@ -75,39 +53,82 @@ std::string harmless(std::string_view text) {
     return escaped(text, "\n\t");
 }
 
-std::size_t first_broken(std::string_view text) {
-    std::size_t place = 0;
+// Every string of a request passes here, so the decoder is inlined and ASCII bypasses it.
+[[gnu::flatten]] std::size_t first_broken(std::string_view text) {
     constexpr std::uint64_t high_bits = 0x8080'8080'8080'8080;
-    while (place < text.size()) {
-        const ByteView rest = view_of(text).subspan(place);
+    const char* const end = text.data() + text.size();
+    for (const char* next = text.data(); next != end;) {
+        const ByteView rest = view_of({next, end});
         if (rest.size() >= sizeof high_bits && (load_u64(rest) & high_bits) == 0) {
-            place += sizeof high_bits;
-            continue;
+            next += sizeof high_bits;
+        } else if (Utf8::trail_length(*next) == 0) {
+            ++next;
+        } else if (!utf::is_valid_codepoint(Utf8::decode(next, end))) {
+            return text.size() - rest.size();
         }
-        const std::size_t size = character_size(text.substr(place));
-        if (size == 0) return place;
-        place += size;
     }
     return std::string_view::npos;
+}
+
+std::string_view without_order_mark(std::string_view text) {
+    constexpr std::string_view mark = "\xef\xbb\xbf";
+    return text.starts_with(mark) ? text.substr(mark.size()) : text;
+}
+
+Result<std::string_view> utf8_text(std::string_view bytes) {
+    const std::string_view text = without_order_mark(bytes);
+    const std::size_t wrong = std::min(first_broken(text), text.find('\0'));
+    if (wrong == std::string_view::npos) return text;
+    return failure(
+        ErrorCode::invalid, "text_not_utf8",
+        place_text(text, wrong) + ": the byte 0x" + to_hex(view_of(text.substr(wrong, 1))) +
+            " is not valid in UTF-8 text",
+        "convert the input from its encoding with iconv, as in iconv -f UTF-16 -t UTF-8");
+}
+
+Result<std::string_view> trimmed_text(std::string_view bytes) {
+    return utf8_text(bytes).map([](std::string_view text) {
+        return boost::algorithm::trim_copy(text, std::locale::classic());
+    });
+}
+
+bool is_inside_character(std::string_view text, std::size_t offset) {
+    return offset < text.size() && Utf8::is_trail(text[offset]);
+}
+
+std::size_t character_count(std::string_view text) {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(text, [](char byte) { return Utf8::is_lead(byte); }));
+}
+
+std::string_view first_characters(std::string_view text, std::size_t count) {
+    for (std::size_t at = 0; at < text.size(); ++at) {
+        if (Utf8::is_lead(text[at]) && count-- == 0) return text.substr(0, at);
+    }
+    return text;
+}
+
+std::string_view text_start(std::string_view text, std::size_t most) {
+    while (most > 0 && is_inside_character(text, most)) --most;
+    return text.substr(0, most);
+}
+
+std::string_view text_end(std::string_view text, std::size_t most) {
+    std::size_t start = text.size() - std::min(text.size(), most);
+    while (is_inside_character(text, start)) ++start;
+    return text.substr(start);
 }
 
 std::string place_text(std::string_view text, std::size_t offset) {
     const std::string_view before = text.substr(0, offset);
     const std::size_t line = before.rfind('\n') + 1;  // after the last one; 0 when there is none
-    const auto is_start = [](char byte) {
-        return (static_cast<unsigned char>(byte) & 0xc0U) != 0x80U;
-    };
     return "line " + std::to_string(std::ranges::count(before, '\n') + 1) + ", column " +
-           std::to_string(std::ranges::count_if(before.substr(line), is_start) + 1);
+           std::to_string(character_count(before.substr(line)) + 1);
 }
 
 std::string shortened(std::string_view text, std::size_t most) {
     if (text.size() <= most) return std::string(text);
-    const auto continues = [&] {
-        return (static_cast<unsigned char>(text[most]) & 0xc0U) == 0x80U;
-    };
-    while (most > 0 && continues()) --most;
-    return std::string(text.substr(0, most)) + "...";
+    return std::string(text_start(text, most)) + "...";
 }
 
 std::string shell_word(std::string_view word) {

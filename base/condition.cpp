@@ -1,8 +1,11 @@
 #include "base/condition.hpp"
 
+#include <boost/nowide/utf/utf.hpp>
+
 #include <algorithm>
 #include <charconv>
 #include <compare>
+#include <iterator>
 #include <optional>
 #include <utility>
 
@@ -47,22 +50,6 @@ std::partial_ordering compared(const Value& a, const Value& b) {
     const auto* words = b.as<std::string>();
     if (text != nullptr && words != nullptr) return text->compare(*words) <=> 0;
     return a == b ? std::partial_ordering::equivalent : std::partial_ordering::unordered;
-}
-
-void append_utf8(std::string& out, std::uint32_t code) {
-    const auto add = [&](std::uint32_t byte) { out.push_back(static_cast<char>(byte)); };
-    if (code < 0x80) return add(code);
-    if (code < 0x800) {
-        add(0xC0 | code >> 6U);
-    } else if (code < 0x10000) {
-        add(0xE0 | code >> 12U);
-        add(0x80 | (code >> 6U & 0x3F));
-    } else {
-        add(0xF0 | code >> 18U);
-        add(0x80 | (code >> 12U & 0x3F));
-        add(0x80 | (code >> 6U & 0x3F));
-    }
-    add(0x80 | (code & 0x3F));
 }
 
 }  // namespace
@@ -209,27 +196,27 @@ private:
             text.push_back(signs[place]);
             return true;
         }
-        auto code = take_unit();
-        if (!code) return false;
-        const bool is_first = *code >= 0xD800 && *code < 0xDC00;
-        if (is_first && text_.substr(at_ + 1).starts_with("\\u")) {
+        const auto unit = take_unit();
+        if (!unit) return false;
+        using Utf16 = boost::nowide::utf::utf_traits<char16_t>;
+        std::u16string units(1, *unit);
+        if (Utf16::trail_length(*unit) == 1 && text_.substr(at_ + 1).starts_with("\\u")) {
             at_ += 2;
-            const auto second = take_unit();
-            if (!second || *second < 0xDC00 || *second > 0xDFFF) return false;
-            code = 0x10000 + ((*code - 0xD800) << 10U) + (*second - 0xDC00);
-        } else if (*code >= 0xD800 && *code <= 0xDFFF) {
-            return false;  // half of a character
+            units += take_unit().value_or(u'\0');
         }
-        append_utf8(text, *code);
+        auto next = units.begin();
+        const auto code = Utf16::decode(next, units.end());
+        if (!boost::nowide::utf::is_valid_codepoint(code)) return false;
+        boost::nowide::utf::utf_traits<char>::encode(code, std::back_inserter(text));
         return true;
     }
 
     // From the `u` of an escape to its last digit.
-    std::optional<std::uint32_t> take_unit() {
+    std::optional<char16_t> take_unit() {
         constexpr std::size_t digits = 4;
         if (text_[at_] != 'u' || at_ + digits >= text_.size()) return std::nullopt;
         const char* first = text_.data() + at_ + 1;
-        std::uint32_t code = 0;
+        std::uint16_t code = 0;
         const auto [end, error] = std::from_chars(first, first + digits, code, 16);
         if (error != std::errc() || end != first + digits) return std::nullopt;
         at_ += digits;

@@ -1,5 +1,7 @@
 #include "base/json_numbers.hpp"
 
+#include "base/characters.hpp"
+
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -30,9 +32,7 @@ std::partial_ordering reversed(std::partial_ordering order) {
 // At the end of a character.
 std::string beginning_of(const std::string& text) {
     if (text.size() <= shown_bytes) return text;
-    std::size_t end = shown_bytes;
-    while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U) --end;
-    return text.substr(0, end) + "..";
+    return std::string(text_start(text, shown_bytes)) + "..";
 }
 
 bool is_none(const Value& number) {

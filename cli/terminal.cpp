@@ -1,5 +1,6 @@
 #include "cli/terminal.hpp"
 
+#include "base/characters.hpp"
 #include "server/common/catalogue.hpp"
 #include "server/common/connection_string.hpp"
 #include "server/common/json.hpp"
@@ -14,12 +15,6 @@ namespace starling::cli {
 namespace {
 
 constexpr std::string_view api_version = "starling/v1";
-
-// Characters on a screen: UTF-8 continuation bytes take no column.
-std::size_t width(std::string_view text) {
-    return static_cast<std::size_t>(std::ranges::count_if(
-        text, [](char byte) { return (static_cast<unsigned char>(byte) & 0xc0U) != 0x80U; }));
-}
 
 std::string name_in(const Value& item) {
     // The events of a watch wrap the thing that they are about.
@@ -128,13 +123,14 @@ std::string table_text(const std::vector<std::vector<std::string>>& rows) {
     std::vector<std::size_t> widths;
     for (const auto& row : rows) {
         widths.resize(std::max(widths.size(), row.size()));
-        for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], width(row[i]));
+        for (std::size_t i = 0; i < row.size(); ++i)
+            widths[i] = std::max(widths[i], character_count(row[i]));
     }
     std::string text;
     for (const auto& row : rows) {
         for (std::size_t i = 0; i < row.size(); ++i) {
             text += row[i];
-            if (i + 1 < row.size()) text.append(widths[i] - width(row[i]) + 2, ' ');
+            if (i + 1 < row.size()) text.append(widths[i] - character_count(row[i]) + 2, ' ');
         }
         text += '\n';
     }

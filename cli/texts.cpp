@@ -1,5 +1,6 @@
 #include "cli/texts.hpp"
 
+#include "base/characters.hpp"
 #include "cli/bid_texts.hpp"
 #include "cli/task_steps/texts.hpp"
 #include "cli/terminal.hpp"
@@ -66,14 +67,9 @@ std::string brief_name(const Value& item) {
 std::string narrow(const std::string& text, std::size_t most) {
     std::string cut_text;
     for (const std::string& line : split(text, '\n')) {
-        std::size_t bytes = 0;
-        std::size_t characters = 0;
-        std::size_t last = 0;  // where the line is cut
-        for (; bytes < line.size(); ++bytes) {
-            if ((static_cast<unsigned char>(line[bytes]) & 0xc0U) == 0x80U) continue;
-            if (characters++ == most - 2) last = bytes;
-        }
-        const std::string whole = characters > most ? line.substr(0, last) + ".." : line;
+        const std::string whole = character_count(line) > most
+                                      ? std::string(first_characters(line, most - 2)) + ".."
+                                      : line;
         cut_text += whole.substr(0, whole.find_last_not_of(' ') + 1) + '\n';
     }
     return cut_text;

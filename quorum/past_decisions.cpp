@@ -1,5 +1,6 @@
 #include "quorum/past_decisions.hpp"
 
+#include "base/characters.hpp"
 #include "base/limits.hpp"
 
 #include <algorithm>
@@ -27,10 +28,6 @@ std::string utc_text(std::uint64_t unix_ms) {
            "Z";
 }
 
-bool continues_character(char byte) {
-    return (static_cast<unsigned char>(byte) & 0xC0U) == 0x80U;
-}
-
 }  // namespace
 
 bool is_replaceable(const Decision& decision, Duration age) {
@@ -40,9 +37,7 @@ bool is_replaceable(const Decision& decision, Duration age) {
 
 std::string superseded_name(std::string_view name, std::uint64_t closed_ms) {
     const std::string suffix = "@" + utc_text(closed_ms);
-    std::size_t size = std::min(name.size(), limits::key_bytes - suffix.size());
-    while (size > 0 && size < name.size() && continues_character(name[size])) --size;
-    return std::string(name.substr(0, size)) + suffix;
+    return std::string(text_start(name, limits::key_bytes - suffix.size())) + suffix;
 }
 
 Duration decision_retention(std::uint64_t bytes, std::uint64_t bytes_max) {

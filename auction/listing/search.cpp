@@ -271,14 +271,10 @@ bool contains_folded(std::string_view text, std::string_view part) {
 }
 
 bool begins_in_hex(ByteView id, std::string_view digits) {
-    constexpr std::string_view alphabet = "0123456789abcdef";
     if (digits.size() > 2 * id.size()) return false;
-    for (std::size_t at = 0; at < digits.size(); ++at) {
-        const unsigned byte = id[at / 2];
-        if (alphabet[at % 2 == 0 ? byte >> 4U : byte & 15U] != folded_letter(digits[at]))
-            return false;
-    }
-    return true;
+    const std::string start = to_hex(id.first((digits.size() + 1) / 2));
+    return std::equal(digits.begin(), digits.end(), start.begin(),
+                      [](char given, char own) { return folded_letter(given) == own; });
 }
 
 SearchResult Auctions::search(const SearchRequest& request, BootTime now) const {

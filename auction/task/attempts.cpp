@@ -1,6 +1,7 @@
 // The attempts of a task: their encoding, and how two lists of them merge.
 #include "auction/messages/encoding.hpp"
 #include "auction/task/task.hpp"
+#include "base/characters.hpp"
 #include "base/limits.hpp"
 
 #include <algorithm>
@@ -100,11 +101,7 @@ bool Attempt::decode(Reader& in, Attempt& attempt) {
 }
 
 std::string cut_text(std::string text) {
-    if (text.size() <= limits::name_bytes) return text;
-    std::size_t size = limits::name_bytes;
-    const auto goes_on = [&] { return (static_cast<unsigned char>(text[size]) & 0xc0U) == 0x80U; };
-    while (size > 0 && goes_on()) --size;
-    text.resize(size);
+    text.resize(text_start(text, limits::name_bytes).size());
     return text;
 }
 

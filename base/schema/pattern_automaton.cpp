@@ -1,5 +1,7 @@
 #include "base/schema/pattern_automaton.hpp"
 
+#include "base/characters.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -41,14 +43,10 @@ private:
     }
 
     std::string_view step(std::size_t& at, bool is_backward) const {
-        const auto is_inside = [&] {
-            return at > 0 && at < text_.size() &&
-                   (static_cast<unsigned char>(text_[at]) & 0xC0U) == 0x80U;
-        };
         const std::size_t from = at;
         do {
             at = is_backward ? at - 1 : at + 1;
-        } while (is_inside());
+        } while (at > 0 && is_inside_character(text_, at));
         return is_backward ? text_.substr(at, from - at) : text_.substr(from, at - from);
     }
 

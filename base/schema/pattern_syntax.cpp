@@ -1,5 +1,7 @@
 #include "base/schema/pattern_syntax.hpp"
 
+#include <boost/nowide/utf/utf.hpp>
+
 #include <algorithm>
 #include <charconv>
 
@@ -258,14 +260,11 @@ private:
 }  // namespace
 
 char32_t next_code_point(std::string_view text, std::size_t& at) {
-    const auto lead = static_cast<unsigned char>(text[at++]);
-    const std::size_t more = lead >= 0xF0 ? 3 : lead >= 0xE0 ? 2 : lead >= 0xC0 ? 1 : 0;
-    if (more == 0 || more > text.size() - at) return lead;
-    char32_t code = lead & (0x3FU >> more);
-    for (const char byte : text.substr(at, more)) {
-        code = (code << 6U) | (static_cast<unsigned char>(byte) & 0x3FU);
-    }
-    at += more;
+    const char* next = text.data() + at;
+    const auto code = boost::nowide::utf::utf_traits<char>::decode(next, text.data() + text.size());
+    if (!boost::nowide::utf::is_valid_codepoint(code))
+        return static_cast<unsigned char>(text[at++]);
+    at = static_cast<std::size_t>(next - text.data());
     return code;
 }
 

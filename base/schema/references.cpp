@@ -1,5 +1,6 @@
 #include "base/schema/references.hpp"
 
+#include "base/bytes.hpp"
 #include "base/json_schema.hpp"
 
 #include <algorithm>
@@ -64,19 +65,6 @@ std::string absolute_uri(std::string_view base, std::string_view reference) {
         merged = path.starts_with('/') ? path.substr(0, path.rfind('/') + 1) : "/";
     }
     return std::string(base, 0, path_begin) + without_dot_segments(merged.append(reference));
-}
-
-std::string without_percent_escapes(std::string_view text) {
-    std::string plain;
-    for (std::size_t at = 0; at < text.size(); ++at) {
-        const char* digits = text.data() + at + 1;
-        unsigned char byte = 0;
-        const bool is_escape = text[at] == '%' && at + 2 < text.size() &&
-                               std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2;
-        plain += is_escape ? static_cast<char>(byte) : text[at];
-        if (is_escape) at += 2;
-    }
-    return plain;
 }
 
 const Value* member_at(const Value& parent, std::string_view segment) {
@@ -171,7 +159,7 @@ std::optional<Located> References::resolve(const std::string& place,
     const std::size_t hash = std::min(reference.find('#'), reference.size());
     const std::string uri = absolute_uri(resource.uri, reference.substr(0, hash));
     const std::string fragment =
-        without_percent_escapes(reference.substr(std::min(hash + 1, reference.size())));
+        percent_decoded(reference.substr(std::min(hash + 1, reference.size())));
     const bool is_anchor = !fragment.empty() && !fragment.starts_with('/');
     if (!is_anchor && uri == resource.uri) {
         return follow_pointer({resource.value, std::string(home)}, fragment);

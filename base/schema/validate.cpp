@@ -1,4 +1,5 @@
 // Validates a value against a linked graph.
+#include "base/characters.hpp"
 #include "base/json_numbers.hpp"
 #include "base/schema/explain.hpp"
 #include "base/schema/graph.hpp"
@@ -15,11 +16,6 @@ using Evaluated = std::vector<bool>;
 
 void mark(Evaluated* evaluated, std::size_t index) {
     if (evaluated != nullptr) (*evaluated)[index] = true;
-}
-
-std::uint64_t characters_in(const std::string& text) {
-    return static_cast<std::uint64_t>(std::ranges::count_if(
-        text, [](char c) { return (static_cast<unsigned char>(c) & 0xC0U) != 0x80U; }));
 }
 
 // Each check returns whether the value is valid. The first failure builds the fault, and its
@@ -240,7 +236,7 @@ private:
         const std::string& text = *value.as<std::string>();
         if (schema.length != Count{} &&
             !(budget_.spend(text.size() / 32) &&
-              check_count(characters_in(text), schema.length, "character", "Length"))) {
+              check_count(character_count(text), schema.length, "character", "Length"))) {
             return false;
         }
         const Format* format = schema.format;

@@ -1,5 +1,6 @@
 #include "cli/causes/texts.hpp"
 
+#include "base/characters.hpp"
 #include "cli/terminal.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
@@ -67,24 +68,14 @@ std::string unanswered_text(const Value& document) {
 
 // ---- why
 
-// The number of bytes in the first `count` characters of a UTF-8 text.
-std::size_t bytes_of_characters(std::string_view text, std::size_t count) {
-    for (std::size_t i = 0; i < text.size(); ++i) {
-        if ((static_cast<unsigned char>(text[i]) & 0xc0U) == 0x80U) continue;
-        if (count == 0) return i;
-        --count;
-    }
-    return text.size();
-}
-
 // Continues each last cell that is wider than `room` in further rows, at a blank if it has one.
 CauseRows wrapped_steps(const CauseRows& rows, std::size_t room) {
     CauseRows wrapped;
     for (const auto& whole : rows) {
         std::vector<std::string> row = whole;
         std::string rest = whole.back();
-        for (std::size_t fits = bytes_of_characters(rest, room); fits < rest.size();
-             fits = bytes_of_characters(rest, room)) {
+        for (std::size_t fits = first_characters(rest, room).size(); fits < rest.size();
+             fits = first_characters(rest, room).size()) {
             const std::size_t blank = rest.rfind(' ', fits);
             const bool has_blank = blank != std::string::npos && blank > 2;
             row.back() = rest.substr(0, has_blank ? blank : fits);

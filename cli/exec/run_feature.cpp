@@ -1,5 +1,6 @@
 #include "cli/exec/run_feature.hpp"
 
+#include "base/characters.hpp"
 #include "base/hash.hpp"
 #include "cli/causes/traces.hpp"
 #include "cli/client/asking.hpp"
@@ -24,10 +25,7 @@ namespace {
 constexpr std::size_t feature_failure_bytes = 1024;
 
 std::string shortened_failure(std::string reason) {
-    if (reason.size() <= feature_failure_bytes) return reason;
-    std::size_t size = feature_failure_bytes;
-    while (size > 0 && (static_cast<unsigned char>(reason[size]) & 0xC0U) == 0x80U) --size;
-    reason.resize(size);
+    reason.resize(text_start(reason, feature_failure_bytes).size());
     return reason;
 }
 

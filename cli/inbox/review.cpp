@@ -1,5 +1,6 @@
 #include "cli/inbox/review.hpp"
 
+#include "base/characters.hpp"
 #include "cli/client/asking.hpp"
 #include "cli/inbox/keyboard.hpp"
 #include "cli/inbox/question_texts.hpp"
@@ -127,10 +128,9 @@ private:
 
     [[nodiscard]] std::string prompt() const {
         constexpr std::size_t line_bytes = 68;  // the prompt must fit one row to be redrawn
-        std::size_t start = line_.size() - std::min(line_.size(), line_bytes);
-        while (start < line_.size() && continues(line_[start])) ++start;
-        if (mode_ == Mode::answer) return "answer: " + printable(line_.substr(start));
-        if (mode_ == Mode::reason) return "reason: " + printable(line_.substr(start));
+        const std::string_view shown = text_end(line_, line_bytes);
+        if (mode_ == Mode::answer) return "answer: " + printable(shown);
+        if (mode_ == Mode::reason) return "reason: " + printable(shown);
         if (mode_ == Mode::overtaken) return "press any key for the next question ";
         if (mode_ == Mode::quitting) return "";
         if (mode_ == Mode::idle) {
@@ -149,8 +149,6 @@ private:
         if (unconfirmed_.empty()) return text + '.';
         return fmt::format("{}, {} not confirmed.", text, unconfirmed_.size());
     }
-
-    static bool continues(char byte) { return (static_cast<unsigned char>(byte) & 0xc0U) == 0x80U; }
 
     void redraw() { terminal_.verbatim("\r\x1b[K" + prompt()); }
 
@@ -267,8 +265,7 @@ private:
             if (static_cast<unsigned char>(byte) >= ' ') line_ += byte;
             return;
         }
-        while (!line_.empty() && continues(line_.back())) line_.pop_back();
-        if (!line_.empty()) line_.pop_back();
+        if (!line_.empty()) line_.resize(text_start(line_, line_.size() - 1).size());
     }
 
     void finish_line() {

@@ -1,5 +1,6 @@
 #include "node/calls/call.hpp"
 
+#include "base/characters.hpp"
 #include "base/limits.hpp"
 
 namespace starling::node {
@@ -48,13 +49,8 @@ std::string take_long_text(ByteView& rest) {
     return std::string(text_of(text));
 }
 
-// Cuts between two characters.
 ByteView context_text(std::string_view text) {
-    const ByteView bytes = view_of(text);
-    if (bytes.size() <= context_text_max) return bytes;
-    std::size_t size = context_text_max;
-    while (size > 0 && (bytes[size] & 0xc0U) == 0x80U) --size;
-    return bytes.first(size);
+    return view_of(text_start(text, context_text_max));
 }
 
 }  // namespace

@@ -15,17 +15,13 @@ constexpr std::size_t carried_bytes = 55;
 constexpr std::size_t carried_id_digits = 32;
 constexpr std::size_t brief_value_bytes = 96;
 
-bool is_lowercase_hex(std::string_view text) {
-    return text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
-}
-
 bool is_carried(std::string_view text) {
     return text.size() == carried_bytes && (text[0] == 's' || text[0] == 'o') &&
            (text[1] == 'l' || text[1] == 'n') && text[2] == '-' && text[35] == '-';
 }
 
 std::string marked_trace(char role, std::string_view before, const Cause& cause) {
-    const bool is_id = before.size() == carried_id_digits && is_lowercase_hex(before);
+    const bool is_id = before.size() == carried_id_digits && is_lower_hex(before);
     const bool is_replaceable = before.empty() || is_id || is_carried(before);
     if (!is_replaceable || cause.step == 0 || cause.trace.is_zero()) return std::string(before);
     std::string text = traceparent_of(cause);
@@ -40,7 +36,7 @@ Cause cause_in_traceparent(std::string_view text) {
     if (text.size() > carried_bytes && (text.starts_with("00") || text[carried_bytes] != '-')) {
         return {};
     }
-    if (!is_lowercase_hex(text.substr(0, 2)) || !is_lowercase_hex(text.substr(53, 2))) return {};
+    if (!is_lower_hex(text.substr(0, 2)) || !is_lower_hex(text.substr(53, 2))) return {};
     const Cause cause = cause_in(text.substr(0, carried_bytes));
     return cause.step == 0 ? Cause{} : cause;
 }

@@ -15,20 +15,10 @@ constexpr std::size_t trace_digits_at = 3;
 constexpr std::size_t step_digits_at = 36;
 constexpr std::uint64_t fresh_step_domain = 0xff;  // no StepKind has this number
 
-int trace_digit_value(char digit) {
-    if (digit >= '0' && digit <= '9') return digit - '0';
-    return digit >= 'a' && digit <= 'f' ? digit - 'a' + 10 : -1;
-}
-
 // Reads two lower-case digits for each byte of `out`.
-bool read_trace_digits(std::string_view digits, std::span<std::uint8_t> out) {
-    for (std::size_t at = 0; at < out.size(); ++at) {
-        const int high = trace_digit_value(digits[2 * at]);
-        const int low = trace_digit_value(digits[2 * at + 1]);
-        if (high < 0 || low < 0) return false;
-        out[at] = static_cast<std::uint8_t>(high * 16 + low);
-    }
-    return true;
+bool read_trace_digits(std::string_view text, std::span<std::uint8_t> out) {
+    const std::string_view digits = text.substr(0, 2 * out.size());
+    return is_lower_hex(digits) && read_hex(digits, out);
 }
 
 std::optional<Cause> parsed_traceparent(std::string_view text) {

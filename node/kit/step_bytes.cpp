@@ -1,5 +1,6 @@
 #include "node/kit/step_bytes.hpp"
 
+#include "base/characters.hpp"
 #include "node/calls/causes.hpp"
 
 #include <cstring>
@@ -13,13 +14,6 @@ constexpr std::size_t step_cause_bytes = TraceId::size + 8;
 constexpr std::size_t step_dot_bytes = NodeId::size + 16;
 constexpr std::size_t step_flag_behind = 1;
 constexpr std::size_t step_flag_agent_node = 2;
-
-// It does not cut inside a UTF-8 character.
-std::string_view cut_step_text(std::string_view text, std::size_t limit) {
-    if (text.size() <= limit) return text;
-    while (limit > 0 && (static_cast<std::uint8_t>(text[limit]) & 0xc0U) == 0x80U) --limit;
-    return text.substr(0, limit);
-}
 
 template <class T>
 std::span<const T> first_of_step_list(std::span<const T> all, std::size_t limit) {
@@ -48,7 +42,7 @@ struct StepWriter {
     }
 
     void text(std::string_view value, std::size_t limit = StepNote::text_bytes) {
-        const std::string_view cut = cut_step_text(value, limit);
+        const std::string_view cut = text_start(value, limit);
         length(cut.size());
         bytes(view_of(cut));
     }
@@ -186,12 +180,12 @@ std::optional<RecordedStep> decoded_step(ByteView bytes) {
     step.trace = in.id<TraceId>();
     step.at_us = in.number();
     step.causes.push_back({step.trace, in.number()});
-    step.subjects.emplace_back(cut_step_text(in.text(), StepNote::subject_bytes));
+    step.subjects.emplace_back(text_start(in.text(), StepNote::subject_bytes));
     for (std::size_t left = in.byte(); left > 0; --left) {
-        step.subjects.emplace_back(cut_step_text(in.text(), StepNote::text_bytes));
+        step.subjects.emplace_back(text_start(in.text(), StepNote::text_bytes));
     }
     for (std::string* text : {&step.agent, &step.name, &step.reason, &step.detail}) {
-        *text = cut_step_text(in.text(), StepNote::text_bytes);
+        *text = text_start(in.text(), StepNote::text_bytes);
     }
     read_step_links(in, step);
     if ((flags & step_flag_agent_node) != 0) step.agent_node = in.id<NodeId>();

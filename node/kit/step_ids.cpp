@@ -8,10 +8,7 @@ namespace starling::node {
 
 std::string cut_label(std::string_view name, std::size_t bytes) {
     std::string label = printable(name.substr(0, bytes + 1));
-    if (label.size() <= bytes) return label;
-    std::size_t size = bytes - 3;
-    while (size > 0 && (static_cast<unsigned char>(label[size]) & 0xc0U) == 0x80U) --size;
-    return label.substr(0, size) + "...";
+    return label.size() <= bytes ? label : shortened(label, bytes - 3);
 }
 
 std::optional<Hash256> StepIds::derive(CallId call, const StepContext& step,

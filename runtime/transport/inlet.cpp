@@ -20,23 +20,11 @@ constexpr int zap_enforce_domain = 93;
 constexpr int callers_waiting = 4096;
 constexpr std::size_t inlet_turn_bytes = 4U << 20U;  // and one frame more
 
-int nibble(char digit) {
-    if (digit >= '0' && digit <= '9') return digit - '0';
-    if (digit >= 'a' && digit <= 'f') return digit - 'a' + 10;
-    return -1;
-}
-
 // Without an allocation, since it runs for every frame.
 std::optional<NodeId> node_of(Message& message) {
     const char* text = zmq_msg_gets(message.get(), "User-Id");
-    if (text == nullptr || std::strlen(text) != 2 * NodeId::size) return std::nullopt;
     NodeId node;
-    for (std::uint8_t& byte : node.bytes) {
-        const int high = nibble(*text++);
-        const int low = nibble(*text++);
-        if (high < 0 || low < 0) return std::nullopt;
-        byte = static_cast<std::uint8_t>(high << 4 | low);
-    }
+    if (text == nullptr || !read_hex(text, node.bytes)) return std::nullopt;
     return node;
 }
 

@@ -3,7 +3,8 @@
 // Thread safe.
 #pragma once
 
-#include <fmt/format.h>
+#include "base/bytes.hpp"
+
 #include <sys/random.h>
 
 #include <array>
@@ -15,9 +16,7 @@ namespace starling::cli {
 [[nodiscard]] inline std::string random_name() {
     std::array<unsigned char, 16> random{};
     static_cast<void>(::getrandom(random.data(), random.size(), 0));
-    std::string name;
-    for (const unsigned char byte : random) name += fmt::format("{:02x}", byte);
-    return name;
+    return to_hex(random);
 }
 
 }  // namespace starling::cli

@@ -1,5 +1,6 @@
 #include "server/documents/documents.hpp"
 
+#include "base/bytes.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/fields.hpp"
@@ -196,31 +197,17 @@ Value::Map values_by_name(const std::vector<TaskStep>& steps) {
 }
 
 std::string operation_text(const std::string& operation) {
-    constexpr std::string_view digits = "0123456789abcdef";
     const bool plain = std::ranges::all_of(
         operation, [](unsigned char byte) { return byte > 0x20 && byte < 0x7f; });
     if (plain && !operation.starts_with("hex:")) return operation;
-    std::string text = "hex:";
-    for (const char each : operation) {
-        const auto byte = static_cast<unsigned char>(each);
-        text += digits[byte >> 4U];
-        text += digits[byte & 0x0fU];
-    }
-    return text;
+    return "hex:" + to_hex(view_of(operation));
 }
 
 std::string operation_from(const std::string& text) {
     if (!text.starts_with("hex:")) return text;
-    std::string operation;
-    int high = -1;
-    for (const char digit : std::string_view(text).substr(4)) {
-        const auto place = std::string_view("0123456789abcdef").find(digit);
-        if (place == std::string_view::npos) return text;
-        const int low = static_cast<int>(place);
-        if (high >= 0) operation += static_cast<char>(high << 4 | low);
-        high = high >= 0 ? -1 : low;
-    }
-    return operation;
+    const std::string_view digits = std::string_view(text).substr(4);
+    const auto bytes = is_lower_hex(digits) ? from_hex(digits) : std::nullopt;
+    return bytes ? std::string(bytes->begin(), bytes->end()) : text;
 }
 
 // JSON without the outer quotes of a plain text, so that a shell can use it.

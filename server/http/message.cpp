@@ -1,5 +1,6 @@
 #include "server/http/message.hpp"
 
+#include "base/bytes.hpp"
 #include "server/common/words.hpp"
 #include "server/http/traceparent.hpp"
 
@@ -83,33 +84,9 @@ Reading put(Parser& parser, std::size_t& headers, std::string& input) {
     return input.size() > http_header_bytes ? Reading::headers_too_large : Reading::more;
 }
 
-int hex_value(char letter) {
-    if (letter >= '0' && letter <= '9') return letter - '0';
-    if (letter >= 'a' && letter <= 'f') return letter - 'a' + 10;
-    if (letter >= 'A' && letter <= 'F') return letter - 'A' + 10;
-    return -1;
-}
-
-// What stands for itself in one place and for something else in another.
-struct Meaning {
-    char plus = '+';   // in a query a space
-    char slash = '/';  // of %2F
-};
-
-std::string percent_decoded(std::string_view text, Meaning meaning = {}) {
-    std::string decoded;
-    for (std::size_t i = 0; i < text.size(); ++i) {
-        const bool escape = text[i] == '%' && i + 2 < text.size() && hex_value(text[i + 1]) >= 0 &&
-                            hex_value(text[i + 2]) >= 0;
-        if (!escape) {
-            decoded += text[i] == '+' ? meaning.plus : text[i];
-            continue;
-        }
-        const char byte = static_cast<char>(hex_value(text[i + 1]) * 16 + hex_value(text[i + 2]));
-        decoded += byte == '/' ? meaning.slash : byte;
-        i += 2;
-    }
-    return decoded;
+std::string query_decoded(std::string text) {
+    std::ranges::replace(text, '+', ' ');
+    return percent_decoded(text);
 }
 
 // Clients that think of a proxy name the host once more: GET http://node/v1/status
@@ -128,17 +105,16 @@ void read_target(std::string_view target, HttpRequest& request) {
     const std::size_t mark = std::min(target.find('?'), target.size());
     const std::string_view query = target.substr(std::min(mark + 1, target.size()));
     request.has_plus = query.find('+') != std::string_view::npos;
-    constexpr Meaning in_query{.plus = ' '};
     for (const std::string& pair : split(query, '&')) {
         const std::size_t equals = std::min(pair.find('='), pair.size());
         const std::string value = equals < pair.size() ? pair.substr(equals + 1) : std::string{};
-        const std::string name = percent_decoded(pair.substr(0, equals), in_query);
+        const std::string name = query_decoded(pair.substr(0, equals));
         const auto [known, is_new] = request.query.try_emplace(name);
         if (!is_new) {
             request.repeated.insert(name);
             known->second += ',';
         }
-        known->second += percent_decoded(value, in_query);
+        known->second += query_decoded(value);
     }
     std::string path(target.substr(0, mark));
     if (request.query.erase("recoded") > 0) {  // see under_prefix()
@@ -148,7 +124,7 @@ void read_target(std::string_view target, HttpRequest& request) {
         }
     }
     request.path = percent_decoded(path);
-    request.shape = percent_decoded(path, {.slash = '\0'});
+    request.shape = percent_decoded(path, '\0');
 }
 
 bool takes_large_values(std::string_view target) {
@@ -372,7 +348,6 @@ std::string step_header_in(const HttpRequest& request) {
 }
 
 std::string percent_encoded(std::string_view text) {
-    constexpr std::string_view digits = "0123456789ABCDEF";
     constexpr std::string_view kept = "-._~:";
     std::string encoded;
     for (const char letter : text) {
@@ -383,7 +358,7 @@ std::string percent_encoded(std::string_view text) {
         if (plain)
             encoded += letter;
         else
-            encoded += {'%', digits[byte >> 4U], digits[byte & 15U]};
+            encoded += fmt::format("%{:02X}", byte);
     }
     return encoded;
 }

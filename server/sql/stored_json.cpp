@@ -4,6 +4,8 @@
 #include "base/limits.hpp"
 #include "base/value_codec.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -113,8 +115,7 @@ private:
         if (named != std::string_view::npos) {
             *out++ = "\"\\bfnrt"[named];
         } else {
-            out = std::copy_n(byte < 0x10 ? "u000" : "u001", 4, out);
-            *out++ = "0123456789abcdef"[byte % 0x10];
+            out = fmt::format_to(out, "u{:04x}", byte);
         }
         return out;
     }

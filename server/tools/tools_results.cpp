@@ -1,4 +1,5 @@
 // Cuts results that a model could not read at once, and lets it read on.
+#include "base/characters.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/tools/tools.hpp"
@@ -15,16 +16,10 @@ namespace {
 constexpr std::size_t whole_result_bytes = 68 * 1024;
 constexpr std::size_t result_piece_bytes = 32 * 1024;
 
-bool is_inside_character(const std::string& text, std::size_t offset) {
-    return offset < text.size() && (static_cast<unsigned char>(text[offset]) & 0xC0U) == 0x80U;
-}
-
 // The piece that starts at `offset`. It is shorter if escaping it as JSON makes it longer.
 std::string result_piece(const std::string& text, std::size_t offset) {
     for (std::size_t most = result_piece_bytes;; most /= 2) {
-        std::size_t end = std::min(offset + most, text.size());
-        for (int back = 0; back < 3 && is_inside_character(text, end); ++back) --end;
-        std::string piece = text.substr(offset, end - offset);
+        std::string piece(text_start(std::string_view(text).substr(offset), most));
         if (json_text(piece).size() <= result_piece_bytes * 3 / 2) return piece;
     }
 }

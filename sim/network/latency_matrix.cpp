@@ -4,6 +4,8 @@
 #include "base/hash.hpp"
 #include "sim/plan/cursor.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <numeric>
 #include <utility>
@@ -178,10 +180,7 @@ Duration Regions::latency(std::uint32_t from, std::uint32_t to) const {
 }
 
 std::string hash_text(std::uint64_t hash) {
-    constexpr std::string_view digits = "0123456789abcdef";
-    std::string text(16, '0');
-    for (std::size_t i = 0; i < text.size(); ++i) text[i] = digits[hash >> (60 - 4 * i) & 0xFU];
-    return text;
+    return fmt::format("{:016x}", hash);
 }
 
 Result<void> attach(Regions& regions, std::string_view text, std::uint32_t nodes) {

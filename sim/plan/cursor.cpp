@@ -1,5 +1,7 @@
 #include "sim/plan/cursor.hpp"
 
+#include "base/bytes.hpp"
+
 #include <algorithm>
 
 namespace starling::sim {
@@ -40,14 +42,13 @@ std::string PlanCursor::found() {
 }
 
 std::string quoted(std::string_view text) {
-    constexpr std::string_view digits = "0123456789abcdef";
     std::string shown = "\"";
     for (const char each : text.substr(0, quoted_bytes_max)) {
         const auto byte = static_cast<unsigned char>(each);
         if (byte >= 0x20 && byte < 0x7f) {
             shown += each;
         } else {
-            shown += {'\\', 'x', digits[byte >> 4U], digits[byte & 0xfU]};
+            shown += "\\x" + to_hex({&byte, 1});
         }
     }
     return shown + (text.size() > quoted_bytes_max ? "...\"" : "\"");

@@ -1,5 +1,7 @@
 #include "sim/plan/region_fields.hpp"
 
+#include "base/bytes.hpp"
+
 #include <algorithm>
 #include <array>
 
@@ -46,15 +48,11 @@ Failed read_unit(PlanCursor& cursor, Regions& regions) {
 }
 
 Failed read_hash(PlanCursor& cursor, Regions& regions) {
-    const std::string_view word = cursor.word();
-    const bool fits =
-        word.size() == 16 && word.find_first_not_of("0123456789abcdef") == std::string_view::npos;
-    if (!fits) return mistake_at(cursor, "16 digits of 0-9 and a-f");
-    regions.hash = 0;
-    for (const char each : word) {
-        const int digit = each <= '9' ? each - '0' : each - 'a' + 10;
-        regions.hash = regions.hash << 4U | static_cast<std::uint64_t>(digit);
+    std::array<std::uint8_t, sizeof regions.hash> bytes{};
+    if (!is_lower_hex(cursor.word()) || !read_hex(cursor.word(), bytes)) {
+        return mistake_at(cursor, "16 digits of 0-9 and a-f");
     }
+    regions.hash = load_u64(bytes);
     cursor.take_word();
     return std::nullopt;
 }

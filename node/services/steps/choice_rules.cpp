@@ -1,5 +1,6 @@
 #include "node/services/steps/choice_rules.hpp"
 
+#include "base/characters.hpp"
 #include "node/services/steps/run_steps.hpp"
 
 #include <algorithm>
@@ -10,13 +11,8 @@ namespace {
 
 constexpr std::size_t escaped_per_entry = 128;
 
-// It starts between two characters.
 std::string end_of_traceback(const std::string& text) {
-    std::size_t start = text.size() - std::min(text.size(), limits::traceback_bytes);
-    while (start < text.size() && (static_cast<unsigned char>(text[start]) & 0xc0U) == 0x80U) {
-        ++start;
-    }
-    return text.substr(start);
+    return std::string(text_end(text, limits::traceback_bytes));
 }
 
 }  // namespace

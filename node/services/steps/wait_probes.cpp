@@ -1,5 +1,6 @@
 #include "node/services/steps/wait_probes.hpp"
 
+#include "base/characters.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/voter_clock.hpp"
@@ -44,13 +45,9 @@ Value short_verdict(const Value& verdict) {
     const std::string reason = text != nullptr   ? *text
                                : given.is_null() ? ""
                                                  : value_in_brief(given);
-    std::size_t size = std::min(reason.size(), feedback_bytes);
-    while (size > 0 && size < reason.size() &&
-           (static_cast<unsigned char>(reason[size]) & 0xc0U) == 0x80U)
-        --size;
     const auto* accepts = verdict["accept"].as<bool>();
     return Value::Map{{"accept", accepts == nullptr ? Value() : Value(*accepts)},
-                      {"reason", reason.substr(0, size)}};
+                      {"reason", std::string(text_start(reason, feedback_bytes))}};
 }
 
 Probed taken_event(const auction::Wait& wait, const EventTopics::Found& found, Moment now) {

@@ -28,12 +28,11 @@ WriteAsk event_about_run(std::string_view prefix, const std::string& skill, cons
 
 // A condition that every agent but this one meets.
 std::string any_agent_but(std::string_view agent) {
-    constexpr std::string_view digits = "0123456789abcdef";
     std::string condition = R"(.agent != ")";
     for (const char each : agent) {
         const auto byte = static_cast<unsigned char>(each);
         if (byte < 0x20U) {
-            condition.append("\\u00").append(1, digits[byte >> 4U]).append(1, digits[byte & 15U]);
+            condition.append("\\u00").append(to_hex({&byte, 1}));
             continue;
         }
         if (each == '"' || each == '\\') condition += '\\';

@@ -1,5 +1,6 @@
 #include "node/services/groups/delivery/group_retries.hpp"
 
+#include "base/characters.hpp"
 #include "base/mutant.hpp"
 #include "node/services/groups/mail/mail.hpp"
 
@@ -30,12 +31,7 @@ std::optional<Duration> count_failure(EventTries& tries, std::size_t batch,
 }
 
 std::string stored_reason(std::string_view reason) {
-    std::size_t size = std::min(reason.size(), why_bytes);
-    const auto is_inside = [&] {
-        return size < reason.size() && (static_cast<unsigned char>(reason[size]) & 0xC0U) == 0x80U;
-    };
-    while (size > 0 && is_inside()) --size;
-    return std::string(reason.substr(0, size));
+    return std::string(text_start(reason, why_bytes));
 }
 
 void count_crash(EventTries& tries, bool was_alone) {

@@ -1,5 +1,6 @@
 #include "node/services/groups/mail/mail.hpp"
 
+#include "base/bytes.hpp"
 #include "base/hash.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/reserved.hpp"
@@ -38,15 +39,7 @@ std::string part_of_name(std::string_view agent) {
 }
 
 std::string agent_in(std::string_view type, std::string_view prefix) {
-    std::string agent;
-    std::string_view part = type.substr(std::min(type.size(), prefix.size()));
-    while (!part.empty()) {
-        const std::string_view code = part.substr(0, 3);
-        const char plain = code == "%25" ? '%' : code == "%2F" ? '/' : code == "%2A" ? '*' : '\0';
-        agent += plain == '\0' ? part.front() : plain;
-        part.remove_prefix(plain == '\0' ? 1 : code.size());
-    }
-    return agent;
+    return percent_decoded(type.substr(std::min(type.size(), prefix.size())));
 }
 
 std::string text_in(const Value& map, std::string_view name) {
