@@ -80,7 +80,7 @@ Result<std::vector<po::option>> values_in(const Command& command,
 
 Result<ConfigValues> read_config(const Command& command, const std::string& path) {
     const auto text = read_text_file(path).and_then(
-        [&](std::string bytes) { return written_text(std::move(bytes), path); });
+        [&](const std::string& bytes) { return written_text(bytes, path); });
     if (!text) return tl::unexpected(text.error());
     const po::options_description description = described(command);
     ConfigValues values;

@@ -26,13 +26,12 @@ enum class WordType : std::uint8_t { as_it_looks, text, json, bytes };
 [[nodiscard]] Result<Value> typed_value(std::string_view word,
                                         WordType type = WordType::as_it_looks);
 
-// A file that people wrote, or standard input (-): without the byte order mark that some editors
-// put first, each line ended by \n.  Errors of read_text; text_not_utf8 names file and cause.
+// The text of a UTF-8 file, or of standard input (-), without a byte order mark and with \n as its
+// line end. Errors: those of read_text, and text_not_utf8, which names the file and the byte.
 [[nodiscard]] Result<std::string> written_text(const std::string& path);
-[[nodiscard]] Result<std::string> written_text(std::string bytes, const std::string& source);
+[[nodiscard]] Result<std::string> written_text(std::string_view bytes, const std::string& source);
 
-// The JSON document in such a file. A syntax error names the file, and the cause if that is a
-// comment, a Markdown fence or YAML.
+// The JSON document in such a file. A syntax error names the file.
 [[nodiscard]] Result<Value> written_json(const std::string& path);
 
 // The output of a program as a value.  Nobody is there to ask: it is bytes when it cannot be a

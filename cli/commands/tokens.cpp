@@ -3,6 +3,7 @@
 
 #include "cli/client/asking.hpp"
 #include "cli/commands.hpp"
+#include "cli/typed.hpp"
 #include "node/calls/tokens.hpp"
 #include "server/common/connection_string.hpp"
 #include "server/common/json.hpp"
@@ -45,7 +46,8 @@ Result<TokenSpec> token_spec_of(const Invocation& call) {
 
 // The file holds a token, or a connection string with one.
 Result<std::string> token_in_file(const std::string& path) {
-    const auto text = read_text(path);
+    const auto text = read_text(path).and_then(
+        [&](const std::string& bytes) { return written_text(bytes, path); });
     if (!text) return text;
     const std::size_t start = std::min(text->find(node::access_token_prefix), text->size());
     const std::string token = text->substr(start, text->find_first_of("@\" \r\n", start) - start);

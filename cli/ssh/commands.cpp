@@ -6,6 +6,7 @@
 #include "cli/ssh/host_script.hpp"
 #include "cli/ssh/remote_shell.hpp"
 #include "cli/terminal.hpp"
+#include "cli/typed.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
@@ -79,11 +80,11 @@ Result<std::string> secret_for_hosts(const Invocation& call, Terminal& terminal)
         terminal.note(fmt::format("created the cluster secret {}; keep it to add or remove nodes",
                                   printable(*path)));
     }
-    auto secret = read_text(*path, cluster_secret_bytes_max);
-    if (!secret ||
-        (secret->find("sls1_") != std::string::npos && secret->find('\0') == std::string::npos)) {
-        return secret;
-    }
+    auto secret =
+        read_text(*path, cluster_secret_bytes_max).and_then([&](const std::string& bytes) {
+            return written_text(bytes, *path);
+        });
+    if (!secret || secret->find("sls1_") != std::string::npos) return secret;
     return failure(ErrorCode::invalid, "bad_option",
                    printable(*path) + " does not contain a cluster secret",
                    "create one with starling cluster secret --out FILE");

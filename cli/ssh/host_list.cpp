@@ -1,6 +1,6 @@
 #include "cli/ssh/host_list.hpp"
 
-#include "cli/transfer/text_lines.hpp"
+#include "cli/typed.hpp"
 #include "server/common/words.hpp"
 
 #include <fmt/format.h>
@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <sstream>
 #include <string_view>
 #include <utility>
 
@@ -138,20 +139,18 @@ Result<SshHosts> hosts_in_lists(const std::vector<std::string>& lists) {
 }
 
 Result<SshHosts> hosts_in_file(const std::string& path) {
-    auto lines = TextLines::open(path);
-    if (!lines) return tl::unexpected(lines.error());
+    const auto text = written_text(path);
+    if (!text) return tl::unexpected(text.error());
     SshHosts hosts;
-    while (true) {
-        const auto line = lines->next();
-        if (line && !*line) return hosts;
-        auto added = line.and_then([&](const std::optional<std::string>& text) {
-            return add_host_line(text.value_or(""), hosts);
-        });
+    std::istringstream lines(*text);
+    std::string line;
+    for (std::size_t number = 1; std::getline(lines, line); ++number) {
+        auto added = add_host_line(line, hosts);
         if (added) continue;
-        added.error().message.insert(
-            0, fmt::format("{}, line {}: ", printable(path), lines->number()));
+        added.error().message.insert(0, fmt::format("{}, line {}: ", printable(path), number));
         return tl::unexpected(added.error());
     }
+    return hosts;
 }
 
 }  // namespace starling::cli

@@ -6,7 +6,7 @@
 //   I2  A name has only letters, digits, dots, hyphens and underscores, and does not begin with a
 //       hyphen or a dot. It is therefore neither an option of ssh nor a path.
 //
-// Errors: bad_option, and those of TextLines. Thread safe.
+// Errors: bad_option, and those of written_text(). Thread safe.
 #pragma once
 
 #include <starling/error.hpp>

@@ -1,5 +1,6 @@
 #include "runtime/identity/cluster_secret.hpp"
 
+#include "base/characters.hpp"
 #include "base/hash.hpp"
 #include "runtime/identity/checked_word.hpp"
 #include "runtime/identity/identity.hpp"
@@ -7,7 +8,6 @@
 
 #include <sodium.h>
 
-#include <algorithm>
 #include <array>
 #include <string_view>
 #include <utility>
@@ -19,38 +19,24 @@ constexpr WordForm secret_form{"sls1_", "starling/v1/cluster/secret"};
 constexpr std::size_t cluster_secret_bytes = 32;
 constexpr std::size_t secret_file_bytes_max = 4096;
 
-// Editors and secret stores add blanks, line ends and a byte order mark.
-std::string_view secret_word_in(std::string_view text) {
-    constexpr std::string_view blanks = " \t\r\n";
-    constexpr std::string_view byte_order_mark = "\xef\xbb\xbf";
-    if (text.starts_with(byte_order_mark)) text.remove_prefix(byte_order_mark.size());
-    const std::size_t first = text.find_first_not_of(blanks);
-    if (first == std::string_view::npos) return {};
-    return text.substr(first, text.find_last_not_of(blanks) + 1 - first);
-}
-
-// PowerShell writes UTF-16, in which every other byte of a secret is zero.
-Result<std::string> read_secret_text(const std::string& path) {
-    auto text = read_file(path, secret_file_bytes_max);
-    if (!text || !(text->starts_with("\xff\xfe") || text->starts_with("\xfe\xff"))) return text;
-    std::fill_n(text->begin(), 2, ' ');
-    std::fill(std::remove(text->begin(), text->end(), '\0'), text->end(), ' ');
-    return text;
-}
-
 // Wipes the text.
 Result<SigningKey::Seed> root_seed_of(std::string& text, const std::string& path) {
-    const bool is_empty = secret_word_in(text).empty();
-    auto bytes = bytes_in(secret_form, secret_word_in(text));
+    const auto word = trimmed_text(text);
+    auto bytes = bytes_in(secret_form, word.value_or(""));
     sodium_memzero(text.data(), text.size());
     if (bytes && bytes->size() == cluster_secret_bytes) {
         const Hash256 seed = Hasher("starling/v1/cluster/root").add(ByteView(*bytes)).finish();
         sodium_memzero(bytes->data(), bytes->size());
         return seed.bytes;
     }
+    const std::string refused = path + " is not a valid cluster secret: ";
+    if (!word) {
+        return failure(ErrorCode::invalid, "bad_secret", refused + word.error().message,
+                       word.error().hint);
+    }
     const std::string why = bytes ? "it has the wrong length" : bytes.error();
     return failure(ErrorCode::invalid, "bad_secret",
-                   path + " is not a valid cluster secret: " + (is_empty ? "it is empty" : why),
+                   refused + (word->empty() ? "it is empty" : why),
                    "copy the file again, or create a secret with starling cluster secret");
 }
 
@@ -75,7 +61,7 @@ Result<SigningKey::Seed> read_cluster_secret(const std::string& path) {
                        "the secret itself was given instead of the path of its file",
                        "store the secret in a file, and pass that file's path");
     }
-    auto text = read_secret_text(path);
+    auto text = read_file(path, secret_file_bytes_max);
     if (!text) return tl::unexpected<Error>(text.error());
     return root_seed_of(*text, path);
 }
@@ -84,8 +70,8 @@ Result<SigningKey::Seed> read_root_key(const std::string& path) {
     if (path.starts_with(secret_form.prefix) && !file_exists(path)) {
         return read_cluster_secret(path);
     }
-    auto text = read_secret_text(path);
-    if (text && secret_word_in(*text).starts_with(secret_form.prefix)) {
+    auto text = read_file(path, secret_file_bytes_max);
+    if (text && trimmed_text(*text).value_or("").starts_with(secret_form.prefix)) {
         return root_seed_of(*text, path);
     }
     auto seed = key_in_file(path, std::move(text));

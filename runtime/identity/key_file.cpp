@@ -1,6 +1,7 @@
 #include "runtime/identity/key_file.hpp"
 
 #include "base/bytes.hpp"
+#include "base/characters.hpp"
 #include "runtime/identity/identity.hpp"
 #include "runtime/os/descriptor.hpp"
 
@@ -60,16 +61,6 @@ int move_into_place(const std::string& temporary, const std::string& path, Exist
         return errno;
     }
     return sync_directory(directory_of(path)) ? 0 : errno;
-}
-
-std::optional<SigningKey::Seed> parse_seed(std::string_view text) {
-    while (!text.empty() && (text.back() == '\n' || text.back() == ' ')) text.remove_suffix(1);
-    auto bytes = from_hex(text);
-    SigningKey::Seed seed{};
-    if (!bytes || bytes->size() != seed.size()) return std::nullopt;
-    copy_into(seed, *bytes);
-    sodium_memzero(bytes->data(), bytes->size());
-    return seed;
 }
 
 // For fsGroup, Kubernetes gives every file of a volume that group and g+rw at each mount, and every
@@ -238,9 +229,16 @@ Result<SigningKey::Seed> key_in_file(const std::string& path, Result<std::string
         error.name = error.name == "file_too_large" ? "key_damaged" : "key_unreadable";
         return tl::unexpected<Error>(std::move(error));
     }
-    const auto seed = parse_seed(*text);
+    const auto digits = trimmed_text(*text);
+    SigningKey::Seed seed{};
+    const bool is_key = digits && read_hex(*digits, seed);
     sodium_memzero(text->data(), text->size());
-    if (seed) return *seed;
+    if (is_key) return seed;
+    if (!digits) {
+        return failure(ErrorCode::invalid, "key_damaged",
+                       path + " is not a valid key file: " + digits.error().message,
+                       "restore it from a backup, or " + digits.error().hint);
+    }
     return failure(ErrorCode::invalid, "key_damaged",
                    path + " is not a valid key file: expected 64 hexadecimal digits",
                    "restore it from a backup; a new key creates a new node identity");

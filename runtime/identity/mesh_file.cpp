@@ -1,5 +1,6 @@
 #include "runtime/identity/mesh_file.hpp"
 
+#include "base/characters.hpp"
 #include "base/codec.hpp"
 #include "base/limits.hpp"
 #include "runtime/identity/key_file.hpp"
@@ -177,23 +178,6 @@ MeshFile read_mesh(const Json& root, Complaint& complaint) {
     return mesh;
 }
 
-tl::unexpected<Error> not_json(std::string_view text, std::size_t at, const std::string& source) {
-    if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
-        return failure(ErrorCode::invalid, "bad_mesh_file",
-                       source + ": the file is UTF-16, expected UTF-8",
-                       "convert it with iconv -f UTF-16 -t UTF-8");
-    }
-    const std::string_view before = text.substr(0, std::min(at == 0 ? 0 : at - 1, text.size()));
-    const auto line = 1 + std::ranges::count(before, '\n');
-    const std::size_t start = before.rfind('\n');
-    const std::size_t column =
-        before.size() - (start == std::string_view::npos ? 0 : start + 1) + 1;
-    return failure(ErrorCode::invalid, "bad_mesh_file",
-                   source + ":" + std::to_string(line) + ":" + std::to_string(column) +
-                       ": the file is not valid JSON (YAML and comments are not supported)",
-                   "create the file again with `starling mesh init` or `mesh admit`");
-}
-
 tl::unexpected<Error> invalid(const char* name, const std::string& message,
                               const std::string& hint = {}) {
     return failure(ErrorCode::invalid, name, message, hint);
@@ -221,14 +205,21 @@ const node::Contact* MeshFile::find(const NodeId& node) const {
 }
 
 Result<MeshFile> parse_mesh_file(std::string_view text, const std::string& source) {
+    if (const auto plain = utf8_text(text); !plain) {
+        return invalid("bad_mesh_file", source + ": " + plain.error().message, plain.error().hint);
+    }
     // A parser that throws tells where; its exceptions stop here.
     Json root;
     try {
         root = Json::parse(text);
-    } catch (const Json::parse_error& error) {
-        return not_json(text, error.byte, source);
-    } catch (const Json::exception&) {
-        return not_json(text, 0, source);
+    } catch (const Json::exception& error) {
+        // The parser quotes what it last read, which is a secret if the wrong file was passed.
+        const std::string_view what = error.what();
+        const std::string_view reason = what.substr(0, what.find("; last read: "));
+        return invalid("bad_mesh_file",
+                       source + ": " + printable(reason.substr(reason.find("] ") + 2)),
+                       "the file must be plain JSON; create it again with `starling mesh init` or "
+                       "`mesh admit`");
     }
     Complaint complaint(source);
     MeshFile mesh = read_mesh(root, complaint);

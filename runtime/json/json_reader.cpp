@@ -68,8 +68,14 @@ public:
 
     [[nodiscard]] Result<Value> build() {
         TextPosition end{text_.data() + text_.size()};
-        if (nlohmann::json::sax_parse(Tracked(&reached_), Tracked(&end), this)) {
+        // The library takes a zero byte for the end, and would read 12 in UTF-16 as 1.
+        if (nlohmann::json::sax_parse(Tracked(&reached_), Tracked(&end), this) &&
+            text_[offset() - 1] != '\0') {
             return std::move(root_);
+        }
+        if (const auto text = utf8_text(text_); !text) {
+            return failure(ErrorCode::invalid, "json_malformed",
+                           "invalid JSON: " + text.error().message, text.error().hint);
         }
         return tl::unexpected(std::move(error_));
     }

@@ -1,6 +1,7 @@
 #include "server/common/connection_string.hpp"
 
 #include "base/base64.hpp"
+#include "base/characters.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 
@@ -61,7 +62,13 @@ Result<void> read_url_parameter(std::string_view parameter, ConnectionString& ur
 }  // namespace
 
 Result<ConnectionString> ConnectionString::parse(std::string_view text) {
-    text = text.substr(0, text.find_last_not_of(" \t\r\n") + 1);
+    const auto trimmed = trimmed_text(text);
+    if (!trimmed) {
+        auto refused = bad_connection_string(trimmed.error().message);
+        refused.value().hint = trimmed.error().hint;
+        return refused;
+    }
+    text = *trimmed;
     if (!text.starts_with(url_scheme)) {
         return bad_connection_string("it does not begin with starling://");
     }

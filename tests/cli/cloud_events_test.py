@@ -143,7 +143,12 @@ class BinaryTest(EventTest):
                 ("image/svg+xml", b"<a/>", "<a/>"),
                 ("application/x-www-form-urlencoded", b"a=1", "a=1"),
                 ('text/plain; Charset="ISO-8859-1"', b"\xc3\xa9", "Ã©"),
-                ("text/plain; charset=utf-16le", b"a\0", b"a\0"),
+                ("text/plain; charset=utf-16le", b"a\0", "a"),
+                ("text/plain; charset=windows-1252", b"\x80\xe9", "€é"),
+                ("text/plain; charset=windows-1258", b"la", "la"),
+                ("application/json; charset=utf-16", "[12]".encode("utf-16"), [12]),
+                ("text/plain; charset=utf-16le", b"a", b"a"),
+                ("text/plain; charset=unheard-of", b"a", b"a"),
                 ("text/plain", b"\xff", b"\xff"),
                 ("application/octet-stream", b"abc", b"abc"),
                 ("application/protobuf", b"\x08\x01", b"\x08\x01")):

@@ -35,7 +35,8 @@ def files(place):
     place.refused(2, "file_unreadable", "contract", "push", place.path + "/none.json")
     wide = file_of(place, "wide.json", text, "utf-16")
     error = place.refused(2, "text_not_utf8", "contract", "push", wide)
-    assert "wide.json: the input is UTF-16" in error["message"], error
+    assert "wide.json: line 1, column 1: the byte 0xff" in error["message"], error
+    assert "iconv" in error["hint"], error
     place.refused(2, "contract_malformed", "contract", "push", file_of(place, "a b.json", "[]"))
     place.refused(2, "missing_argument", "contract", "push", "-", given=text)
     piped = place.json("contract", "push", "-", "--name", "piped", given=text)

@@ -140,16 +140,12 @@ def a_list_of_event_types_gets_a_warning(place):
         assert "a,b is one event type" in place.run(*words.split()).stderr, words
 
 
-def files_that_are_not_json_name_their_syntax(place):
-    for cause, text in (("comments", '// note: x\n{"a": 1}'), ("comments", '{"a": 1 /* b */}'),
-                        ("fence", 'Here:\n```json\n{}\n```\n'), ("YAML", "# a\ntype: object\n"),
-                        ("commas", '{"a": "http://b#c\\"//",}')):
-        for words in (["apply"], ["contract", "push", "-", "--name", "c"]):
-            done = subprocess.run(place.words(*words), env=place.env, input=text, text=True,
-                                  capture_output=True, check=False)
-            assert done.returncode == 2, (text, done)
-            assert cause in done.stderr, (text, done)
-    assert "comments" in place.run("set", "k", '{"a": 1 // one\n}').stderr
+def files_of_another_syntax_are_refused(place):
+    for words in (["apply"], ["contract", "push", "-", "--name", "c"]):
+        done = subprocess.run(place.words(*words), env=place.env, input='{"a": 1 /* b */}',
+                              text=True, capture_output=True, check=False)
+        assert done.returncode == 2, done
+        assert "standard input: invalid JSON: line 1, column 9" in done.stderr, done
     with open(place.path + "/node.yaml", "w", encoding="utf-8") as file:
         file.write("name: ann\n")
     assert "YAML" in run(place, "node --config node.yaml").stderr
@@ -167,7 +163,7 @@ PARTS = (flags_without_effect_are_rejected, environment_may_set_options_that_are
          switches_can_be_turned_off, verbose_shows_the_options_in_effect,
          fields_without_effect_are_rejected, types_that_do_not_fit_a_strict_key_are_rejected,
          patterns_that_match_no_event_are_rejected, a_list_of_event_types_gets_a_warning,
-         files_that_are_not_json_name_their_syntax, a_policy_file_can_be_an_argument)
+         files_of_another_syntax_are_refused, a_policy_file_can_be_an_argument)
 
 if __name__ == "__main__":
     with Place() as one:

@@ -94,13 +94,21 @@ def sizes_take_the_usual_spellings(place):
         assert apply(size).returncode == 2, size
 
 
-def a_secret_may_have_a_byte_order_mark(place):
+def a_secret_or_key_is_read_from_utf8_and_refused_in_utf16(place):
+    def diff(text, encoding):
+        path = Path(place.path, "saved.txt")
+        path.write_text(text, encoding=encoding, newline="\r\n")
+        path.chmod(0o600)
+        return run(place, "policy diff --root-key saved.txt", '{"may_apply": ["admin"]}')
+
+    key = Path(place.path, "node", "root.key").read_text(encoding="ascii")
     secret = run(place, "cluster secret").stdout
-    for encoding in ("utf-8-sig", "utf-16"):
-        Path(place.path, encoding).write_text(secret, encoding=encoding, newline="\r\n")
-        done = run(place, f"policy diff --secret-file {encoding}", "{}")
-        assert "valid cluster secret" not in done.stderr, done.stderr
-        assert "the key" not in done.stderr, done.stderr
+    assert diff(key, "utf-8-sig").returncode == 0
+    assert "root_key_foreign" in diff(secret, "utf-8-sig").stderr  # valid, but of another mesh
+    for text in (key, secret):
+        for encoding in ("utf-16", "utf-16-le", "utf-16-be"):
+            done = diff(text, encoding)
+            assert done.returncode != 0 and "iconv" in done.stderr, done.stderr
 
 
 def apply_says_when_a_key_overrides_may_apply(place):
@@ -126,7 +134,7 @@ PARTS = (
     a_folder_that_an_earlier_release_has_made_is_still_found,
     the_variables_of_a_node_reach_no_option_with_another_meaning,
     sizes_take_the_usual_spellings,
-    a_secret_may_have_a_byte_order_mark,
+    a_secret_or_key_is_read_from_utf8_and_refused_in_utf16,
     apply_says_when_a_key_overrides_may_apply,
     a_restore_beside_the_live_node_names_its_error,
 )

@@ -67,7 +67,7 @@ TEST_CASE("bytes that are no UTF-8 are refused where they stand", "[cli][values]
     CHECK(latin.error().hint.find("--bytes") != std::string::npos);
     const auto wide = typed_value(std::string("\xff\xfeh\0", 4));
     REQUIRE_FALSE(wide);
-    CHECK(wide.error().message.find("UTF-16") != std::string::npos);
+    CHECK(wide.error().hint.find("iconv") != std::string::npos);
 }
 
 TEST_CASE("a file is taken as editors write it, or refused with the cause", "[cli][values]") {
@@ -75,8 +75,20 @@ TEST_CASE("a file is taken as editors write it, or refused with the cause", "[cl
     const auto wide = written_text(std::string("\xff\xfen\0", 4), "node.conf");
     REQUIRE_FALSE(wide);
     CHECK(wide.error().name == "text_not_utf8");
-    CHECK(wide.error().message == "node.conf: the input is UTF-16, expected UTF-8");
+    CHECK(wide.error().message ==
+          "node.conf: line 1, column 1: the byte 0xff is not valid in UTF-8 text");
     CHECK(written_text("caf\xe9", "f").error().message.starts_with("f: line 1, column 4"));
+}
+
+TEST_CASE("JSON does not end at a zero byte", "[cli][values]") {
+    using namespace std::string_view_literals;
+    for (const std::string_view text : {"1\0002\0"sv, "{}\0{}"sv, "[\0]\0"sv}) {
+        const auto refused = json_value(text);
+        REQUIRE_FALSE(refused);
+        CHECK(refused.error().name == "json_malformed");
+        CHECK(refused.error().message.find("the byte 0x00") != std::string::npos);
+        CHECK(refused.error().hint.find("iconv") != std::string::npos);
+    }
 }
 
 TEST_CASE("a number in JSON is held exactly or refused with its place", "[cli][values]") {

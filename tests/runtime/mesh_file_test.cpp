@@ -98,11 +98,11 @@ TEST_CASE("a member has four addresses and no fifth", "[io][mesh_file]") {
 }
 
 TEST_CASE("text that is no JSON is complained about by line and column", "[io][mesh_file]") {
-    CHECK(complaint_about("{\n  \"starling_mesh\": 1,\n  oops\n}") ==
-          "bad_mesh_file prices.json:3:3: the file is not valid JSON (YAML and comments are not "
-          "supported)");
+    CHECK_THAT(complaint_about("{\n  \"starling_mesh\": 1,\n  oops\n}"),
+               Catch::StartsWith("bad_mesh_file prices.json: parse error at line 3, column 3"));
+    CHECK_THAT(complaint_about("\"secret"), !Catch::Contains("secret"));
     CHECK(complaint_about(std::string("\xff\xfe{\0", 4)) ==
-          "bad_mesh_file prices.json: the file is UTF-16, expected UTF-8");
+          "bad_mesh_file prices.json: line 1, column 1: the byte 0xff is not valid in UTF-8 text");
 }
 
 TEST_CASE("JSON of another kind is no mesh file", "[io][mesh_file]") {

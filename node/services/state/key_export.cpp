@@ -11,7 +11,6 @@
 #include "node/services/state/state_values.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <iterator>
 #include <utility>
 
@@ -23,22 +22,17 @@ constexpr std::size_t export_page_slots = 768;
 
 // The type as one digit, the element in hexadecimal digits, a colon and the key.
 std::string export_cursor(const crdt::SlotKey& slot) {
-    constexpr std::string_view digits = "0123456789abcdef";
-    std::string cursor(1, digits[static_cast<std::size_t>(slot.type)]);
-    for (const std::size_t byte : slot.element) cursor += {digits[byte / 16], digits[byte % 16]};
-    return cursor + ':' + slot.key;
+    return std::to_string(static_cast<int>(slot.type)) + to_hex(slot.element) + ':' + slot.key;
 }
 
 std::optional<crdt::SlotKey> slot_in_cursor(const std::string& cursor) {
     const std::size_t colon = cursor.find(':');
     if (colon == std::string::npos || colon % 2 == 0) return std::nullopt;
     if (cursor[0] < '1' || cursor[0] > '5') return std::nullopt;
-    crdt::SlotKey slot{cursor.substr(colon + 1), static_cast<crdt::Type>(cursor[0] - '0'), {}};
-    for (std::size_t place = 1; place < colon; place += 2) {
-        const char* first = cursor.data() + place;
-        const auto read = std::from_chars(first, first + 2, slot.element.emplace_back(), 16);
-        if (read.ptr != first + 2) return std::nullopt;
-    }
+    auto element = from_hex(std::string_view(cursor).substr(1, colon - 1));
+    if (!element) return std::nullopt;
+    crdt::SlotKey slot{cursor.substr(colon + 1), static_cast<crdt::Type>(cursor[0] - '0'),
+                       std::move(*element)};
     return crdt::is_key(slot.key) ? std::optional(std::move(slot)) : std::nullopt;
 }
 

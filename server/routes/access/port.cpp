@@ -1,5 +1,6 @@
 #include "server/routes/access/port.hpp"
 
+#include "base/characters.hpp"
 #include "node/calls/tokens.hpp"
 #include "server/common/places.hpp"
 #include "server/common/random_name.hpp"
@@ -25,8 +26,8 @@ bool is_equal(std::string_view said, std::string_view token) {
 }
 
 Result<std::string> read_port_token(const std::string& path) {
-    auto token = read_text(path);
-    if (!token) return token;
+    auto bytes = read_text(path);
+    if (!bytes) return bytes;
     std::error_code ignored;
     using std::filesystem::perms;
     const perms mode = std::filesystem::status(path, ignored).permissions();
@@ -35,8 +36,12 @@ Result<std::string> read_port_token(const std::string& path) {
                        "other users have access to the token file " + printable(path),
                        "delete it to get a new token, or run: chmod 600 " + shell_word(path));
     }
-    token->erase(token->find_last_not_of(" \r\n") + 1);
-    if (token->size() >= token_digits / 2) return token;
+    auto token = trimmed_text(*bytes);
+    if (!token) {
+        token.error().message.insert(0, printable(path) + ": ");
+        return tl::unexpected(token.error());
+    }
+    if (token->size() >= token_digits / 2) return std::string(*token);
     return failure(ErrorCode::failed, "file_unreadable", path + " does not contain a token",
                    "delete it; the next start creates a new token");
 }

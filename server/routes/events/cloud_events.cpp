@@ -1,15 +1,17 @@
 #include "server/routes/events/cloud_events.hpp"
 
 #include "base/base64.hpp"
+#include "base/bytes.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/http/headers.hpp"
 
 #include <fmt/format.h>
+#include <iconv.h>
 
 #include <algorithm>
 #include <array>
-#include <charconv>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <utility>
@@ -108,30 +110,31 @@ Result<std::vector<Publication>> batched_events(const Value& body) {
     return events;
 }
 
-// Nothing if the body is not valid in its charset, or if the charset is not one that is decoded.
-std::optional<std::string> decoded_text(const std::string& body, const std::string& charset) {
-    if (charset.empty() || charset == "utf-8" || charset == "utf8" || charset == "us-ascii") {
+// Nothing if the body is not valid in its charset, or if iconv does not know the charset.
+std::optional<std::string> decoded_text(std::string body, const std::string& charset) {
+    if (charset.empty() || charset == "utf-8" || charset == "us-ascii") {
         return first_broken(body) == std::string::npos ? std::optional(body) : std::nullopt;
     }
-    const bool is_latin1 = charset == "iso-8859-1" || charset == "latin1";
-    const bool extends_ascii = charset.starts_with("iso-8859-") || charset.starts_with("windows-");
-    std::string text;
-    for (const char letter : body) {
-        const auto byte = static_cast<unsigned char>(letter);
-        if (!is_latin1 && (!extends_ascii || byte >= 0x80U)) return std::nullopt;
-        if (byte >= 0x80U) text += static_cast<char>(0xc0U | byte >> 6U);
-        text += byte >= 0x80U ? static_cast<char>(byte & 0xbfU) : letter;
-    }
-    return text;
+    const iconv_t decoder = ::iconv_open("UTF-8", charset.c_str());
+    if (reinterpret_cast<std::intptr_t>(decoder) == -1) return std::nullopt;
+    std::string text(4 * body.size(), '\0');
+    char* from = body.data();
+    char* to = text.data();
+    std::size_t left = body.size();
+    std::size_t room = text.size();
+    // The second call writes a last letter that was held back for an accent.
+    const bool is_decoded = ::iconv(decoder, &from, &left, &to, &room) == 0 &&
+                            ::iconv(decoder, nullptr, nullptr, &to, &room) == 0;
+    ::iconv_close(decoder);
+    text.resize(text.size() - room);
+    return is_decoded && first_broken(text) == std::string::npos ? std::optional(text)
+                                                                 : std::nullopt;
 }
 
 // The media type decides between JSON, a string and bytes. Without one the contents decide, because
 // SDKs send JSON and strings that way.
 Result<Value> data_in(const std::string& body, const MediaType& type) {
-    if (type.has_format("json")) {
-        const bool is_utf8 = first_broken(body) == std::string::npos;
-        return json_value(is_utf8 ? body : decoded_text(body, type.charset).value_or(body));
-    }
+    if (type.has_format("json")) return json_value(decoded_text(body, type.charset).value_or(body));
     if (type.name.empty()) {
         if (auto document = json_value(body)) return document;
     }
@@ -144,22 +147,6 @@ Result<Value> data_in(const std::string& body, const MediaType& type) {
     return Value(Value::Bytes(body.begin(), body.end()));
 }
 
-// A % that begins no escape stands for itself: some SDKs do not encode header values.
-std::string decoded_attribute(std::string_view header) {
-    std::string text;
-    for (std::size_t place = 0; place < header.size(); ++place) {
-        unsigned byte = 0;
-        const std::string_view digits = header.substr(place).substr(1, 2);
-        const char* last = digits.data() + digits.size();
-        const auto [end, error] = std::from_chars(digits.data(), last, byte, 16);
-        const bool is_escape =
-            header[place] == '%' && digits.size() == 2 && error == std::errc() && end == last;
-        text += is_escape ? static_cast<char>(byte) : header[place];
-        if (is_escape) place += 2;
-    }
-    return text;
-}
-
 Result<Publication> binary_event(const HttpRequest& request) {
     Value::Map map;
     for (const auto& [header, value] : request.headers) {
@@ -169,7 +156,8 @@ Result<Publication> binary_event(const HttpRequest& request) {
             return malformed_event("the header " + header +
                                    " is not an attribute: data is the body");
         }
-        std::string text = decoded_attribute(unquoted(value));
+        // Some SDKs do not encode header values, so a % may stand for itself.
+        std::string text = percent_decoded(unquoted(value));
         if (first_broken(text) != std::string::npos) {
             return malformed_event(fmt::format("the header {} is not percent-encoded UTF-8: {}",
                                                header, printable(value)));

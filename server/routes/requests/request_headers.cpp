@@ -127,11 +127,10 @@ std::optional<Error> fault_in_type(const Route& route, const MediaType& type,
     }
     // JSON is UTF-8 whatever its label says, so the charset matters only if the body is not.
     if (type.charset.empty() || type.charset == "utf-8") return std::nullopt;
-    if (first_broken(body) == std::string::npos && body.find('\0') == std::string::npos) {
-        return std::nullopt;
-    }
+    const auto text = utf8_text(body);
+    if (text) return std::nullopt;
     return unsupported_type("the charset " + printable(type.charset) + " is not supported",
-                            "encode the body as UTF-8");
+                            text.error().hint);
 }
 
 // The value of the field that a header stands for.
