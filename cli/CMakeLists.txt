@@ -168,6 +168,7 @@ target_sources(starling_cli PRIVATE
   ssh/host_script.cpp
   ssh/remote_shell.cpp
   transfer/commands.cpp
+  transfer/import_input.cpp
   transfer/text_lines.cpp
   systemd_notifier.cpp
   socket_group.cpp

@@ -3,7 +3,7 @@
 
 #include "cli/client/asking.hpp"
 #include "cli/terminal.hpp"
-#include "cli/transfer/text_lines.hpp"
+#include "cli/transfer/import_input.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/http/server.hpp"
@@ -94,77 +94,23 @@ Result<Exit> export_lines(const Invocation& call, Terminal& terminal) {
     return Exit::ok;
 }
 
-// A checked record and its place in the input.
-struct ImportLine {
-    std::uint64_t number = 0;
-    std::size_t bytes = 0;
-    Value document;
-};
-
-Result<Value> record_in_line(const std::string& line) {
-    constexpr std::string_view by_jq =
-        "put one JSON object on each line; jq -c . FILE does that, and jq -c '.[]' FILE for a list";
-    auto document = json_value(line);
-    if (!document) {
-        Error& error = document.error();
-        constexpr std::string_view own_line = "line 1, ";
-        const std::size_t place = error.message.find(own_line);
-        if (place != std::string::npos) error.message.erase(place, own_line.size());
-        if (error.name != "json_malformed") return document;
-        const bool is_not_finite =
-            line.find("NaN") != std::string::npos || line.find("Infinity") != std::string::npos;
-        error.hint = is_not_finite ? R"(write NaN and Infinity as {"$double": "NaN"})" : by_jq;
-        return document;
-    }
-    auto record = key_record_in(*document);
-    if (!record && document->as<Value::Map>() == nullptr) record.error().hint = by_jq;
-    if (!record) return tl::unexpected(record.error());
-    const auto request = calls::import_keys({*record});
-    if (!request.call) return tl::unexpected(request.call.error());
-    return document;
-}
-
-// Nothing at the end of the input.
-Result<std::optional<ImportLine>> next_import_line(TextLines& input) {
-    while (true) {
-        const auto read = input.next();
-        if (!read) return tl::unexpected(read.error());
-        const std::optional<std::string>& line = *read;
-        if (!line) return std::nullopt;
-        if (line->find_first_not_of(" \t\x1a") == std::string::npos) continue;  // \x1a: DOS's end
-        auto document = record_in_line(*line);
-        if (!document) return tl::unexpected(document.error());
-        return ImportLine{input.number(), json_text(*document).size(), std::move(*document)};
-    }
-}
-
-// Sends lines in batches, and knows how far the node has come.
+// Sends records in batches, and knows how far the node has come.
 class LineImporter {
 public:
-    LineImporter(const Invocation& call, HttpClient client, std::string source)
-        : client_(std::move(client)),
-          existing_(call.text("existing")),
-          source_(std::move(source)) {}
+    LineImporter(const Invocation& call, HttpClient client, ImportInput input)
+        : client_(std::move(client)), existing_(call.text("existing")), input_(std::move(input)) {}
 
-    // Reads the whole input without sending anything.
-    Result<void> check(TextLines& input) const {
-        auto line = next_import_line(input);
-        while (line && *line) line = next_import_line(input);
-        if (!line) return stopped_at(input.number(), line.error());
-        input.rewind();
-        return {};
-    }
-
-    Result<void> send_all(TextLines& input) {
+    Result<void> send_all() {
         for (std::size_t bytes = 0;;) {
-            auto read = next_import_line(input);
-            std::optional<ImportLine> line = read ? std::move(*read) : std::nullopt;
-            if (line) bytes += line->bytes;
+            auto read = input_.next();
+            std::optional<ImportRecord> line = read ? std::move(*read) : std::nullopt;
+            const std::size_t own_bytes = line ? json_text(line->document).size() : 0;
+            bytes += own_bytes;
             if (!line || bytes > import_batch_bytes || batch_.size() == import_batch_records) {
                 if (auto sent = flush(); !sent) return sent;
-                bytes = line ? line->bytes : 0;
+                bytes = own_bytes;
             }
-            if (!read) return stopped_at(input.number(), read.error());
+            if (!read) return stopped_at(input_.place(), read.error());
             if (!line) return {};
             batch_.push_back(std::move(*line));
         }
@@ -188,11 +134,11 @@ private:
         while (!batch_.empty()) {
             Value::List items;
             items.reserve(batch_.size());
-            for (const ImportLine& line : batch_) items.push_back(line.document);
+            for (const ImportRecord& line : batch_) items.push_back(line.document);
             const auto progress = client_.post(
                 "/v1/import", Value::Map{{"items", std::move(items)}, {"existing", existing_}});
             if (!progress) {
-                return stopped_at(batch_.front().number, progress.error(), batch_.back().number);
+                return stopped_at(batch_.front().place, progress.error(), batch_.back().place);
             }
             for (auto& [name, count] : counts_) count += number_at(*progress, name);
             const std::int64_t handled =
@@ -200,27 +146,30 @@ private:
             batch_.erase(batch_.begin(), batch_.begin() + handled);
             const Value& refusal = at(*progress, "refusal");
             if (refusal.is_null() || batch_.empty()) continue;
-            return stopped_at(batch_.front().number, error_of_problem(json_text(refusal)));
+            return stopped_at(batch_.front().place, error_of_problem(json_text(refusal)));
         }
         return {};
     }
 
-    // Adds the line to the error, and says what was written. `last` is the last line in flight.
-    [[nodiscard]] tl::unexpected<Error> stopped_at(std::uint64_t line, Error error,
-                                                   std::uint64_t last = 0) const {
+    // Adds the place to the error, and says what was written. `last` is the last place in flight.
+    [[nodiscard]] tl::unexpected<Error> stopped_at(const std::string& place, Error error,
+                                                   const std::string& last = {}) const {
+        const std::string_view unit = input_.unit();
         const bool has_written = counts_.at("written") > 0;
         const bool has_handled =
             std::ranges::any_of(counts_, [](const auto& count) { return count.second > 0; });
         std::string outcome = has_handled
-                                  ? fmt::format("the lines before it are done ({})", summary())
+                                  ? fmt::format("the {}s before it are done ({})", unit, summary())
                                   : "nothing before it was written";
         if (error.changed == Changed::no) {
             outcome = has_handled ? outcome + ", the others are not" : "nothing was written";
         } else {
-            outcome += last > line ? fmt::format(", and lines {} to {} may be written", line, last)
-                                   : ", and this line may be written";
+            outcome += last.empty() || last == place
+                           ? fmt::format(", and this {} may be written", unit)
+                           : fmt::format(", and {}s {} to {} may be written", unit, place, last);
         }
-        error.message = fmt::format("{}, line {}: {}; {}", source_, line, error.message, outcome);
+        error.message =
+            fmt::format("{}, {} {}: {}; {}", input_.source(), unit, place, error.message, outcome);
         if (error.changed == Changed::unknown) error.hint = "repeat the import, which is safe";
         if (error.changed == Changed::no && has_written) error.changed = Changed::yes;
         return tl::unexpected(std::move(error));
@@ -228,8 +177,8 @@ private:
 
     HttpClient client_;
     std::string existing_;
-    std::string source_;
-    std::vector<ImportLine> batch_;
+    ImportInput input_;
+    std::vector<ImportRecord> batch_;
     std::map<std::string, std::int64_t> counts_{
         {"written", 0}, {"unchanged", 0}, {"kept", 0}, {"concurrent", 0}, {"expired", 0}};
 };
@@ -253,13 +202,10 @@ Result<Exit> import_lines(const Invocation& call, Terminal& terminal) {
                        "starling import needs a file, or records on standard input",
                        "starling import keys.jsonl");
     }
-    auto input = TextLines::open(path);
+    auto input = ImportInput::checked(path, existing == "fail");
     if (!input) return tl::unexpected(input.error());
-    LineImporter importer(call, std::move(*client),
-                          path == "-" ? "standard input" : printable(path));
-    auto done = input->can_rewind() ? importer.check(*input) : Result<void>();
-    if (done) done = importer.send_all(*input);
-    if (!done) return tl::unexpected(done.error());
+    LineImporter importer(call, std::move(*client), std::move(*input));
+    if (const auto done = importer.send_all(); !done) return tl::unexpected(done.error());
     terminal.result({importer.counts().begin(), importer.counts().end()},
                     [&] { return importer.summary(); });
     return Exit::ok;
@@ -279,19 +225,22 @@ const std::vector<Command> transfer_table{
      .run = export_lines},
     {.name = "import",
      .group = "run",
-     .summary = "write keys from JSON Lines, as starling export prints them",
+     .summary = "write keys from the lines of an export, or from a JSON object",
      .usage = "[FILE]",
      .options = {{"existing", "RULE", "if a key has a different value: fail, keep or overwrite",
                   "fail"}},
      .examples = {"starling import keys.jsonl",
-                  "starling import --node new --existing overwrite < keys.jsonl"},
-     .notes = "A line needs key and value, and may have type, agent, reason, trace, written_at "
-              "and expires_at. "
-              "A line of type set has element instead of value. Without FILE, or with -, the "
-              "command reads standard input. It checks the form of a whole file first, writes "
-              "the lines in order, and stops at the first one that the node refuses. Each line "
-              "is written as its agent, so owners and contracts apply. Repeating an import is "
-              "safe: it skips values that are already present.",
+                  "starling import --node new --existing overwrite < keys.jsonl",
+                  R"(echo '{"price/tea": 10, "price/milk": 3}' | starling import)"},
+     .notes =
+         "The input is UTF-8; without FILE, or with -, it is standard input. Each line is a "
+         "record, which needs key and value, and may have type, agent, reason, trace, written_at "
+         "and expires_at. A record of type set has element instead of value. An input that is one "
+         "JSON object, with no member named key, value or element, holds keys and their values "
+         "instead. The command first checks the form of the whole input and, with --existing fail, "
+         "that no key has two different values. It then writes the records in order, and stops at "
+         "the first one that the node refuses. Each is written as its agent, so owners and "
+         "contracts apply. Repeating an import is safe: it skips values that are already present.",
      .run = import_lines},
 };
 

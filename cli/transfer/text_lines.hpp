@@ -1,16 +1,17 @@
-// Reads the lines of a text file or pipe as editors save them, in bounded memory.
+// Reads the lines of a UTF-8 file or pipe, more than once if needed.
 //
-// The input is UTF-8, or UTF-16 in either byte order, with or without a byte order mark. A line
-// ends with LF, CRLF or CR. Lines are returned as UTF-8; their validity is the caller's concern.
+// A file is read again, in bounded memory. The lines of a pipe stay in memory instead.
 //
 // Errors: file_missing, file_unreadable, file_too_large (a line), text_not_utf8. Not thread safe.
 #pragma once
 
-#include "server/common/descriptor.hpp"
 #include <starling/error.hpp>
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
+#include <istream>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -18,39 +19,28 @@ namespace starling::cli {
 
 class TextLines {
 public:
+    static constexpr std::size_t line_bytes_max = 97 * 1024 * 1024;  // the JSON of a large value
+
     // The path "-" is standard input.
     [[nodiscard]] static Result<TextLines> open(const std::string& path);
 
-    // Nothing at the end of the input.
+    // Without its LF and a byte order mark. Nothing at the end of the input.
     [[nodiscard]] Result<std::optional<std::string>> next();
 
     // Of the line that next() returned or failed to read, from 1.
     [[nodiscard]] std::uint64_t number() const { return number_; }
 
-    // A regular file can be read again; a pipe cannot.
-    [[nodiscard]] bool can_rewind() const { return start_ >= 0; }
-
     void rewind();
 
 private:
-    enum class Encoding : std::uint8_t { unknown, utf8, utf16le, utf16be };
+    explicit TextLines(std::unique_ptr<std::streambuf> file);
 
-    explicit TextLines(Descriptor file);
-
-    // Reads until `bytes` are buffered or the input ends.
-    [[nodiscard]] Result<void> fill(std::size_t bytes);
-    [[nodiscard]] Result<void> detect_encoding();
-    // A byte of UTF-8 or a unit of UTF-16; nothing at the end.
-    [[nodiscard]] Result<std::optional<char32_t>> unit();
-    [[nodiscard]] Result<void> append_utf16(char32_t first, std::string& line);
-
-    Descriptor file_;
-    std::int64_t start_ = -1;  // the offset in a regular file
-    std::string buffer_;
-    std::size_t used_ = 0;
-    Encoding encoding_ = Encoding::unknown;
+    std::unique_ptr<std::streambuf> file_;
+    std::streamoff start_;            // negative for a pipe
+    std::unique_ptr<char[]> buffer_;  // NOLINT(*-avoid-c-arrays): only the used pages take memory
+    std::deque<std::string> piped_;
+    bool has_ended_ = false;  // a terminal would deliver more input after its end
     std::uint64_t number_ = 0;
-    bool follows_cr_ = false;
 };
 
 }  // namespace starling::cli
