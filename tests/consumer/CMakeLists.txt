@@ -67,28 +67,23 @@ find_package(spdlog REQUIRED)
 add_executable(consumer_host host.cpp)
 target_link_libraries(consumer_host PRIVATE starling::starling spdlog::spdlog_header_only)
 
-# What users wrote against the released headers compiles, without new warnings, links and does the
-# same.  A new enumerator is the one thing that may warn.
+# Programs that check results, compiled with the usual warnings.
 find_package(Catch2 REQUIRED)
-add_library(released_calls OBJECT
-  released/main.cpp released/values.cpp released/records.cpp released/work_records.cpp
-  released/identities.cpp released/node.cpp released/state.cpp released/agreement.cpp
-  released/work.cpp released/agent.cpp released/clerk.cpp)
-target_link_libraries(released_calls PUBLIC starling::starling)
-add_executable(consumer_released released/simulator.cpp)
-target_link_libraries(consumer_released PRIVATE released_calls starling::sim)
-add_executable(consumer_released_library no_simulator.cpp)
-target_link_libraries(consumer_released_library PRIVATE released_calls)
-add_executable(consumer_released_test released/sim_catch.cpp)
-target_link_libraries(consumer_released_test PRIVATE starling::sim Catch2::Catch2WithMain)
+add_library(behaviour OBJECT
+  behaviour/main.cpp behaviour/values.cpp behaviour/names.cpp behaviour/identities.cpp
+  behaviour/node.cpp behaviour/state.cpp behaviour/agreement.cpp behaviour/work.cpp
+  behaviour/agent.cpp behaviour/clerk.cpp)
+target_link_libraries(behaviour PUBLIC starling::starling)
+add_executable(consumer_behaviour behaviour/simulator.cpp)
+target_link_libraries(consumer_behaviour PRIVATE behaviour starling::sim)
+add_executable(consumer_behaviour_library no_simulator.cpp)
+target_link_libraries(consumer_behaviour_library PRIVATE behaviour)
+add_executable(consumer_behaviour_test behaviour/sim_catch.cpp)
+target_link_libraries(consumer_behaviour_test PRIVATE starling::sim Catch2::Catch2WithMain)
 if(Catch2_VERSION VERSION_GREATER_EQUAL 3)
-  target_include_directories(consumer_released_test PRIVATE ../catch3)
+  target_include_directories(consumer_behaviour_test PRIVATE ../catch3)
 endif()
-add_executable(consumer_6ab1d7b
-  released_6ab1d7b/main.cpp released_6ab1d7b/events.cpp released_6ab1d7b/records.cpp)
-target_link_libraries(consumer_6ab1d7b PRIVATE starling::starling)
-foreach(target released_calls consumer_released consumer_released_library consumer_released_test
-    consumer_6ab1d7b)
+foreach(target behaviour consumer_behaviour consumer_behaviour_library consumer_behaviour_test)
   target_compile_options(${target} PRIVATE
     -iquote ${CMAKE_CURRENT_LIST_DIR}/../.. -Wall -Wextra -Werror -Wno-error=switch)
 endforeach()

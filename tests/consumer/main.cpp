@@ -1,5 +1,5 @@
-// Includes the one header, names the calls of the library that released/ does not use, and links;
-// it needs no mesh to run. Each file of calls/ does the same for one more feature.
+// Includes the one header, names the calls of the library that behaviour/ does not use, and
+// links; it needs no mesh to run. Each file of calls/ does the same for one more feature.
 #include "tests/consumer/calls/use.hpp"
 #include <starling/starling.hpp>
 
@@ -48,7 +48,7 @@ void use_all_ways_in(starling::Node& node) {
     static_cast<void>(starling::policy_warnings(starling::Value::Map{}));
     static_cast<void>(starling::accept_invitation("line", {}));
     auto invitation = starling::Invitation::open({});
-    static_cast<void>(invitation);
+    static_cast<void>(invitation->addresses());
 }
 
 void use_all_values() {
@@ -89,6 +89,7 @@ void use_all(starling::Node& node, starling::Task& task) {
     use(starling::end_claim(node, {}));
     use(node.offer_and_wait({.skill = "skill"}, 1s).finished);
     use(node.fail(task.award(), task.agent(), task.deadline_left()));
+    static_cast<void>(task.behind());
     use(node.requeue_dead_letter("id"));
     use(node.drop_dead_letter("id"));
     static_cast<void>(node.disturb("peer", {}));

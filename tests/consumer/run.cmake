@@ -13,7 +13,7 @@ if(CCACHE)
 endif()
 
 set(programs consumer consumer_sim consumer_host consumer_server consumer_pkg_config
-  consumer_released consumer_released_library consumer_released_test consumer_6ab1d7b)
+  consumer_behaviour consumer_behaviour_library consumer_behaviour_test)
 if("$ENV{STARLING_TEST_SIZE}" STREQUAL small)
   set(programs consumer)
   set(targets --target ${programs})

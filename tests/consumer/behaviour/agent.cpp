@@ -1,8 +1,8 @@
 // An agent on a real node, and what it heard outside.
-#include "tests/consumer/released/clerk.hpp"
+#include "tests/consumer/behaviour/clerk.hpp"
 #include <starling/starling.hpp>
 
-namespace released {
+namespace behaviour {
 namespace {
 
 using namespace std::chrono_literals;
@@ -76,4 +76,4 @@ void use_agent() {
     check(placed.externals.size() == named.externals.size(), "RunOptions");
 }
 
-}  // namespace released
+}  // namespace behaviour

@@ -1,8 +1,8 @@
 // Registers, leases and decisions of a node.
-#include "tests/consumer/released/check.hpp"
+#include "tests/consumer/behaviour/check.hpp"
 #include <starling/starling.hpp>
 
-namespace released {
+namespace behaviour {
 namespace {
 
 using namespace std::chrono_literals;
@@ -87,4 +87,4 @@ void use_agreement() {
     use_decisions_of(node);
 }
 
-}  // namespace released
+}  // namespace behaviour

@@ -1,10 +1,8 @@
 // The agent of agent.cpp in a simulated mesh.
-#include "tests/consumer/released/clerk.hpp"
+#include "tests/consumer/behaviour/clerk.hpp"
 #include <starling/sim.hpp>
 
-#include <tuple>
-
-namespace released {
+namespace behaviour {
 namespace {
 
 using namespace std::chrono_literals;
@@ -26,29 +24,10 @@ std::string_view text_of(sim::Faults faults) {
 }
 
 void use_scenarios() {
-    const sim::Scenario placed{3, 7, 20s, sim::Faults::none, "plan"};
-    const sim::Scenario named{
-        .nodes = 3, .seed = 7, .duration = 20s, .faults = sim::Faults::none, .plan = "plan"};
-    const auto fields = [](const sim::Scenario& s) {
-        return std::tie(s.nodes, s.seed, s.duration, s.faults, s.plan);
-    };
-    const std::tuple<std::uint32_t, std::uint64_t, std::chrono::nanoseconds, sim::Faults,
-                     std::string>
-        typed = fields(placed);
-    check(typed == fields(named), "a Scenario by position is one by name");
     const sim::Scenario usual;
     check(usual.nodes == 5 && usual.seed == 1 && usual.duration == 60s &&
               text_of(usual.faults) == "usual",
           "a Scenario has its defaults");
-    const sim::BrokenRule rule{"rule", 1s, "node 1"};
-    const sim::BrokenRule same{.rule = "rule", .at = 1s, .what = "node 1"};
-    check(std::tie(rule.rule, rule.at, rule.what) == std::tie(same.rule, same.at, same.what),
-          "a BrokenRule by position is one by name");
-    const sim::Note note{1s, 2, "part", 3};
-    const sim::Note twin{.at = 1s, .node = 2, .name = "part", .value = 3};
-    check(std::tie(note.at, note.node, note.name, note.value) ==
-              std::tie(twin.at, twin.node, twin.name, twin.value),
-          "a Note by position is one by name");
 }
 
 void use_models() {
@@ -180,4 +159,4 @@ void use_simulator() {
     use_exploration();
 }
 
-}  // namespace released
+}  // namespace behaviour

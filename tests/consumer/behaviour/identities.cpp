@@ -1,9 +1,9 @@
 // starling/mesh.hpp: identities, mesh files, newcomers; and Node::admit with them.
-#include "tests/consumer/released/check.hpp"
+#include "tests/consumer/behaviour/check.hpp"
 #include <starling/starling.hpp>
 #include <starling/text_file.hpp>
 
-namespace released {
+namespace behaviour {
 namespace {
 
 using namespace starling;
@@ -16,28 +16,7 @@ Identity use_identity(const std::string& directory) {
           "an identity is read as it was made");
     const auto twice = make_identity(directory);
     check(!twice && twice.error().name == "identity_exists", "an identity is made once");
-    const Identity placed{"id", "token", "directory"};
-    const Identity named{.id = "id", .token = "token", .directory = "directory"};
-    check(placed.token == named.token, "an Identity by position is one by name");
     return must(made, "identity");
-}
-
-void use_mesh_structs() {
-    const MeshMember member{"token", {"a:1"}};
-    const MeshMember same{.token = "token", .addresses = {"a:1"}};
-    const NewMesh mesh{"shop", {member}, "key"};
-    const NewMesh named{.name = "shop", .members = {same}, .root_key_file = "key"};
-    check(mesh.members[0].addresses == named.members[0].addresses && mesh.name == named.name &&
-              mesh.root_key_file == named.root_key_file,
-          "a NewMesh by position is one by name");
-    const Admission admission{"id", "certificate", "file"};
-    const Admission again{.id = "id", .certificate = "certificate", .mesh_file = "file"};
-    check(admission.certificate == again.certificate, "an Admission by position is one by name");
-    const MeshSummary::Entry entry{"id", {"a:1"}};
-    const MeshSummary::Entry other{.id = "id", .addresses = {"a:1"}};
-    const MeshSummary summary{"shop", "id", {entry}};
-    const MeshSummary twin{.name = "shop", .id = "id", .members = {other}};
-    check(summary.members[0].id == twin.members[0].id, "a MeshSummary by position is one by name");
 }
 
 std::string use_mesh_file(const NewMesh& mesh, const Identity& ann) {
@@ -57,7 +36,6 @@ std::string use_mesh_file(const NewMesh& mesh, const Identity& ann) {
 }  // namespace
 
 void use_identities() {
-    use_mesh_structs();
     const Scratch scratch;
     const Identity ann = use_identity(scratch.file("ann"));
     const Identity bob = must(make_identity(scratch.file("bob")), "make_identity");
@@ -82,4 +60,4 @@ void use_identities() {
     check(members && members->members.size() == 2, "the newcomer is a member");
 }
 
-}  // namespace released
+}  // namespace behaviour

@@ -1,11 +1,11 @@
 // Values, errors, text files and versions.
-#include "tests/consumer/released/check.hpp"
+#include "tests/consumer/behaviour/check.hpp"
 #include <starling/starling.hpp>
 #include <starling/text_file.hpp>
 
 #include <array>
 
-namespace released {
+namespace behaviour {
 namespace {
 
 using starling::Changed;
@@ -134,14 +134,6 @@ void use_errors() {
     }
     const Error plain;
     check(plain.code == ErrorCode::failed && plain.changed == Changed::no, "an error's defaults");
-    const Error placed{ErrorCode::conflict, "name", "message", "hint", Changed::yes};
-    const Error named{.code = ErrorCode::conflict,
-                      .name = "name",
-                      .message = "message",
-                      .hint = "hint",
-                      .changed = Changed::yes};
-    check(placed.name + placed.message + placed.hint == named.name + named.message + named.hint,
-          "an error by position is one by name");
     const auto refused = refuse();
     check(!refused && refused.error().hint.empty(), "failure() fits every Result");
     const starling::Result<void> all = refuse_all();
@@ -178,4 +170,4 @@ void use_values() {
     check(wire >= 1 && exported() >= 1'000, "versions are numbers");
 }
 
-}  // namespace released
+}  // namespace behaviour

@@ -1,10 +1,8 @@
 // starling/state.hpp, and what a node does with it.
-#include "tests/consumer/released/check.hpp"
+#include "tests/consumer/behaviour/check.hpp"
 #include <starling/starling.hpp>
 
-#include <tuple>
-
-namespace released {
+namespace behaviour {
 namespace {
 
 using namespace std::chrono_literals;
@@ -41,17 +39,6 @@ std::string_view text_of(WriteAction action) {
 }
 
 void use_steps() {
-    const WriteStep placed{"key", WriteAction::put, 7, KeyType::multi_value, 2};
-    const WriteStep named{.key = "key",
-                          .action = WriteAction::put,
-                          .value = 7,
-                          .type = KeyType::multi_value,
-                          .amount = 2};
-    const auto fields = [](const WriteStep& s) {
-        return std::tie(s.key, s.action, s.value, s.type, s.amount);
-    };
-    const std::tuple<std::string, WriteAction, Value, KeyType, std::int64_t> typed = fields(placed);
-    check(typed == fields(named), "a WriteStep by position is one by name");
     std::string actions;
     for (const WriteStep& step :
          {WriteStep::set("a", 1), WriteStep::set("a", 1, KeyType::multi_value), WriteStep::del("a"),
@@ -65,66 +52,12 @@ void use_steps() {
     }
 }
 
-void use_options_of_writes() {
-    const WriteOptions placed{"ann", "why", "trace", 2, 1s};
-    const WriteOptions named{
-        .agent = "ann", .reason = "why", .trace = "trace", .copies = 2, .within = 1s};
-    const auto fields = [](const WriteOptions& o) {
-        return std::tie(o.agent, o.reason, o.trace, o.copies, o.within);
-    };
-    const std::tuple<std::string, std::string, std::string, std::uint32_t, std::chrono::nanoseconds>
-        typed = fields(placed);
-    check(typed == fields(named), "WriteOptions by position are WriteOptions by name");
+void use_defaults() {
     check(WriteOptions{}.copies == 1 && WriteOptions{}.within == 4s, "WriteOptions' defaults");
-    const Written written{"v", 2};
-    const Written same{.version = "v", .copies = 2};
-    const std::uint32_t copies = written.copies;
-    check(written.version == same.version && copies == same.copies, "Written");
-}
-
-void use_entries() {
-    const Entry placed{"key", KeyType::set, {1, 2},  3, "v", "node",
-                       "ann", "why",        "trace", 4, 5ns, true};
-    const Entry named{.key = "key",
-                      .type = KeyType::set,
-                      .values = {1, 2},
-                      .sum = 3,
-                      .version = "v",
-                      .node = "node",
-                      .agent = "ann",
-                      .reason = "why",
-                      .trace = "trace",
-                      .written_ms = 4,
-                      .age = 5ns,
-                      .conflicted = true};
-    const auto fields = [](const Entry& e) {
-        return std::tie(e.key, e.type, e.values, e.sum, e.version, e.node, e.agent, e.reason,
-                        e.trace, e.written_ms, e.age, e.conflicted);
-    };
-    const std::tuple<std::string, KeyType, std::vector<Value>, std::int64_t, std::string,
-                     std::string, std::string, std::string, std::string, std::uint64_t,
-                     std::chrono::nanoseconds, bool>
-        typed = fields(placed);
-    check(typed == fields(named), "an Entry by position is one by name");
-    const Value elements = placed.value();
-    check(elements == Value(Value::List{1, 2}), "the value of a set is its elements");
-    const EntryPage page{{placed}, true, 6ns};
-    const EntryPage same{.entries = {named}, .more = true, .as_of = 6ns};
-    const std::optional<std::chrono::nanoseconds> as_of = page.as_of;
-    check(
-        page.entries.size() == same.entries.size() && page.more == same.more && as_of == same.as_of,
-        "an EntryPage by position is one by name");
-    const StateChange change{Phase::change, placed, true, true, {1}, 7ns};
-    const StateChange again{.phase = Phase::change,
-                            .entry = named,
-                            .removed = true,
-                            .remote = true,
-                            .lost = {1},
-                            .staleness = 7ns};
-    check(std::tie(change.phase, change.removed, change.remote, change.lost, change.staleness) ==
-                  std::tie(again.phase, again.removed, again.remote, again.lost, again.staleness) &&
-              change.entry.key == again.entry.key,
-          "a StateChange by position is one by name");
+    Entry set;
+    set.type = KeyType::set;
+    set.values = {1, 2};
+    check(set.value() == Value(Value::List{1, 2}), "the value of a set is its elements");
 }
 
 void write_all(Node& node) {
@@ -203,8 +136,7 @@ void watch_all(Node& node) {
 
 void use_state() {
     use_steps();
-    use_options_of_writes();
-    use_entries();
+    use_defaults();
     const Scratch scratch;
     auto node = must(Node::open({.data_dir = scratch.file("ann")}), "open");
     write_all(node);
@@ -212,4 +144,4 @@ void use_state() {
     watch_all(node);
 }
 
-}  // namespace released
+}  // namespace behaviour

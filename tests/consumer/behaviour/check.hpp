@@ -10,7 +10,7 @@
 #include <string_view>
 #include <utility>
 
-namespace released {
+namespace behaviour {
 
 // Prints what does not hold and remembers that something did not.
 void check(bool holds, std::string_view sentence);
@@ -42,9 +42,8 @@ private:
 };
 
 // ---- the parts: each uses some headers as programs do
-void use_values();   // value, error, export, text_file, version
-void use_records();  // the structs and enumerators of all others: records.cpp
-void use_work_records();
+void use_values();      // value, error, export, text_file, version
+void use_names();       // enumerators and defaults
 void use_identities();  // mesh
 void use_node();        // node, options, pending, member, status
 void use_state();       // state
@@ -53,4 +52,4 @@ void use_work();        // task
 void use_agent();       // agent, run_agent, cassette
 void use_simulator();   // sim, sim_models, sim_view
 
-}  // namespace released
+}  // namespace behaviour

@@ -1,6 +1,6 @@
-#include "tests/consumer/released/clerk.hpp"
+#include "tests/consumer/behaviour/clerk.hpp"
 
-namespace released {
+namespace behaviour {
 
 using namespace std::chrono_literals;
 using namespace starling;
@@ -212,4 +212,4 @@ void Clerk::finish(Ctx& c) {
     c.stop();
 }
 
-}  // namespace released
+}  // namespace behaviour

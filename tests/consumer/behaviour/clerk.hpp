@@ -4,10 +4,10 @@
 //   state ──> agreement ──> leases ──> decisions ──> work ──> the world outside ──> stop
 #pragma once
 
-#include "tests/consumer/released/check.hpp"
+#include "tests/consumer/behaviour/check.hpp"
 #include <starling/agent.hpp>
 
-namespace released {
+namespace behaviour {
 
 class Clerk : public starling::Agent {
 public:
@@ -44,4 +44,4 @@ private:
     int members_seen_ = 0;
 };
 
-}  // namespace released
+}  // namespace behaviour

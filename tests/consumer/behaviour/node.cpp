@@ -1,10 +1,10 @@
 // The life of a node, its members, and the ways to take answers.
-#include "tests/consumer/released/check.hpp"
+#include "tests/consumer/behaviour/check.hpp"
 #include <starling/starling.hpp>
 
 #include <thread>
 
-namespace released {
+namespace behaviour {
 namespace {
 
 using namespace std::chrono_literals;
@@ -124,4 +124,4 @@ void use_node() {
     check(node.status().wait().has_value(), "a directory opens again");
 }
 
-}  // namespace released
+}  // namespace behaviour

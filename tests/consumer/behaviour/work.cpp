@@ -1,10 +1,10 @@
 // Tasks that a node offers and serves.
-#include "tests/consumer/released/check.hpp"
+#include "tests/consumer/behaviour/check.hpp"
 #include <starling/starling.hpp>
 
 #include <thread>
 
-namespace released {
+namespace behaviour {
 namespace {
 
 using namespace std::chrono_literals;
@@ -128,4 +128,4 @@ void use_work() {
     list_all(node);
 }
 
-}  // namespace released
+}  // namespace behaviour
