@@ -15,6 +15,7 @@ target_sources(starling_cli PRIVATE
   client/retry_options.cpp
   client/follow.cpp
   client/node_names.cpp
+  client/node_release.cpp
   client/remote.cpp
   client/values.cpp
   commands.cpp

@@ -22,7 +22,7 @@ namespace starling::io {
 namespace {
 
 constexpr std::size_t node_path_bytes = 100;
-constexpr std::size_t refusal_bytes = 16 * 1024;
+constexpr std::size_t handshake_response_bytes = 16 * 1024;
 constexpr std::string_view same_version_hint =
     "upgrade the node, or build the program with the library of the node's version";
 
@@ -64,11 +64,6 @@ Error refusal_of_upgrade(const Value& problem, const std::string& path) {
         return found == nullptr ? std::string() : *found;
     };
     const std::string name = text("name");
-    if (name == "route_unknown") {
-        return {ErrorCode::failed, "version_mismatch",
-                "the node at unix:" + path + " is an older version that does not support connect()",
-                "upgrade the node", Changed::no};
-    }
     if (name.empty()) {
         return {ErrorCode::failed, "answer_malformed",
                 "the server at unix:" + path + " is not a Starling node",
@@ -76,6 +71,51 @@ Error refusal_of_upgrade(const Value& problem, const std::string& path) {
     }
     return {name == "too_many_connections" ? ErrorCode::overloaded : ErrorCode::failed, name,
             text("message"), text("hint"), Changed::no};
+}
+
+struct HandshakeResponse {
+    std::string head;
+    Value document{};  // null if the response has none
+};
+
+// Reads one byte at a time, because frames follow the response 101 at once.
+Result<HandshakeResponse> ask_over_http(const Descriptor& socket, const std::string& path,
+                                        BootTime deadline, const std::string& request) {
+    // If this fails, the node has already refused the connection, and the response says why.
+    static_cast<void>(::send(socket.get(), request.data(), request.size(), MSG_NOSIGNAL));
+    std::string head;
+    std::string body;
+    while (head.size() + body.size() < handshake_response_bytes) {
+        char byte = 0;
+        const auto count = ::recv(socket.get(), &byte, 1, 0);
+        if (count < 0 && errno == EAGAIN) {
+            if (wait_for(socket, POLLIN, deadline)) continue;
+            return tl::unexpected(handshake_timed_out(path));
+        }
+        if (count <= 0) break;
+        if (!head.ends_with("\r\n\r\n")) {
+            head += byte;
+            if (head.ends_with("\r\n\r\n") && head.starts_with("HTTP/1.1 101 ")) break;
+            continue;
+        }
+        body += byte;
+        if (byte != '}') continue;
+        if (auto document = Value::from_json(body)) return HandshakeResponse{head, *document};
+    }
+    if (!head.empty()) return HandshakeResponse{head};
+    return failure(ErrorCode::unknown, "connection_lost",
+                   "the node at unix:" + path + " closed the connection without a response",
+                   "check that it is running: starling status");
+}
+
+// A node that does not send its status passes, so that the caller reports its refusal.
+Result<void> check_release_at(const std::string& path, BootTime deadline) {
+    const auto status = dial_node(path).and_then([&](const std::shared_ptr<Descriptor>& socket) {
+        return ask_over_http(*socket, path, deadline,
+                             "GET /v1/status HTTP/1.1\r\nHost: starling\r\n\r\n");
+    });
+    if (!status || !status->head.starts_with("HTTP/1.1 200 ")) return {};
+    return detail::check_node_release(status->document, "unix:" + path);
 }
 
 }  // namespace
@@ -108,40 +148,23 @@ Error handshake_timed_out(const std::string& path) {
             "check whether its process is paused, or raise ConnectOptions::timeout", Changed::no};
 }
 
-// Reads one byte at a time, because frames follow the response at once.
 Result<void> upgrade_to_frames(const Descriptor& socket, const std::string& path,
                                BootTime deadline) {
     const std::string body =
         Value(Value::Map{{"layout", std::string(node::call_layouts.back())}}).json();
-    const std::string request = fmt::format(
-        "POST /v1/connect HTTP/1.1\r\nHost: starling\r\nConnection: Upgrade\r\n"
-        "Upgrade: starling\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{}",
-        body.size(), body);
-    // If this fails, the node has already refused the connection, and the response says why.
-    static_cast<void>(::send(socket.get(), request.data(), request.size(), MSG_NOSIGNAL));
-    std::string response;
-    std::size_t head_bytes = 0;
-    while (response.size() < refusal_bytes) {
-        char byte = 0;
-        const auto count = ::recv(socket.get(), &byte, 1, 0);
-        if (count < 0 && errno == EAGAIN) {
-            if (wait_for(socket, POLLIN, deadline)) continue;
-            return tl::unexpected(handshake_timed_out(path));
-        }
-        if (count <= 0) break;
-        response += byte;
-        if (head_bytes == 0 && response.ends_with("\r\n\r\n")) {
-            if (response.starts_with("HTTP/1.1 101 ")) return {};
-            head_bytes = response.size();
-        }
-        if (head_bytes == 0 || byte != '}') continue;
-        const auto problem = Value::from_json(std::string_view(response).substr(head_bytes));
-        if (problem) return tl::unexpected(refusal_of_upgrade(*problem, path));
+    const auto response = ask_over_http(
+        socket, path, deadline,
+        fmt::format(
+            "POST /v1/connect HTTP/1.1\r\nHost: starling\r\nConnection: Upgrade\r\n"
+            "Upgrade: starling\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{}",
+            body.size(), body));
+    if (!response) return tl::unexpected(response.error());
+    if (response->head.starts_with("HTTP/1.1 101 ")) return {};
+    const Error refusal = refusal_of_upgrade(response->document, path);
+    if (refusal.name == "version_mismatch" || refusal.name == "route_unknown") {
+        if (auto supported = check_release_at(path, deadline); !supported) return supported;
     }
-    if (!response.empty()) return tl::unexpected(refusal_of_upgrade({}, path));
-    return failure(ErrorCode::unknown, "connection_lost",
-                   "the node at unix:" + path + " closed the connection without a response",
-                   "check that it is running: starling status");
+    return tl::unexpected(refusal);
 }
 
 }  // namespace starling::io
@@ -155,6 +178,16 @@ Result<void> detail::check_client_layout(const std::string& layout) {
                                "{} (call layout {}, expected {})",
                                version(), Value(layout).json(), node::call_layouts.back()),
                    std::string(io::same_version_hint));
+}
+
+// A status has no version. Every node from release 0.3.0 on sends this member, and no earlier one.
+Result<void> detail::check_node_release(const Value& status, const std::string& place) {
+    if (!status["stalled_members"].is_null()) return {};
+    return failure(ErrorCode::failed, "node_too_old",
+                   fmt::format("the node at {} runs release 0.2.0 or earlier, and this client of "
+                               "release {} needs 0.3.0 or later",
+                               place, version()),
+                   "upgrade the node, or use a client of the node's release");
 }
 
 }  // namespace starling

@@ -160,15 +160,35 @@ TEST_CASE("a client of another version is refused", "[connect]") {
     const Error newer = served.ask("POST", "/v1/connect", R"({"layout": "0123"})");
     CHECK(newer.name == "version_mismatch");
     CHECK_THAT(newer.message, Catch::Contains("0123"));
+}
 
+// The error of connect() at a node that refuses the client by this name, and has this status.
+Error refusal_by_node(const std::string& name, const Value& status) {
     const TestPlace place;
-    HttpServer older =
-        must(HttpServer::listen(place / "s", [](const auto& request, const auto& to) {
-            dispatch({}, Served{}, request, to);
+    HttpServer node =
+        must(HttpServer::listen(place / "s", [&](const HttpRequest& request, const Exchange& to) {
+            if (request.path == "/v1/status") return to.reply(status);
+            to.fail({ErrorCode::failed, name, "refused", "", Changed::no});
         }));
-    auto client = std::async([&] { return error_name(connect({.node = place / "s"})); });
-    while (client.wait_for(0s) != std::future_status::ready) older.turn(5ms);
-    CHECK(client.get() == "version_mismatch");
+    auto client = std::async([&] {
+        const auto connected = connect({.node = place / "s", .timeout = patience});
+        return connected ? Error() : connected.error();
+    });
+    while (client.wait_for(0s) != std::future_status::ready) node.turn(5ms);
+    return client.get();
+}
+
+TEST_CASE("a client names a node that is older than release 0.3.0", "[connect]") {
+    const Value old = Value::Map{{"ready", true}};
+    const Error too_old = refusal_by_node("version_mismatch", old);
+    CHECK(too_old.name == "node_too_old");
+    CHECK_THAT(too_old.message,
+               Catch::Contains("0.2.0 or earlier") && Catch::Contains(std::string(version())));
+    CHECK(refusal_by_node("route_unknown", old).name == "node_too_old");
+    CHECK(refusal_by_node("too_many_connections", old).name == "too_many_connections");
+
+    const Value supported = Value::Map{{"stalled_members", Value::List{}}};
+    CHECK(refusal_by_node("version_mismatch", supported).name == "version_mismatch");
 }
 
 TEST_CASE("connecting to a silent or missing socket names the cause", "[connect]") {
