@@ -95,7 +95,7 @@ Value sample_of(const std::string& line) {
 Result<Exit> show_metrics(const Invocation& call, Terminal& terminal) {
     const auto client = client_of(call);
     if (!client) return tl::unexpected(client.error());
-    const auto text = client->text("/metrics?old=false");
+    const auto text = client->text("/metrics");
     if (!text) return tl::unexpected(text.error());
     Value::List items;
     for (const std::string& line : split(*text, '\n')) {

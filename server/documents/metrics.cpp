@@ -1,7 +1,6 @@
 // Metrics of a node as Prometheus reads them: the text format, version 0.0.4.
 //
 //   Metric {"turn_ns", 31} ──> starling_turn_seconds 0.000000031
-//                              starling_turn_ns 31                  as earlier versions called it
 //
 // Each has a line below that says what it is.
 #include "server/documents/metrics.hpp"
@@ -187,22 +186,15 @@ std::string seconds_text(std::chrono::nanoseconds duration) {
     return seconds_text(static_cast<std::uint64_t>(std::max<std::int64_t>(0, duration.count())));
 }
 
-void add_metric(std::string& out, const Metric& metric, std::string_view type, std::string_view end,
-                MetricNames names) {
-    const std::string old = metric.name + std::string(end);
-    const bool lasts = metric.name.ends_with(nanoseconds_end);
-    if (lasts) {
-        const std::string name =
-            metric.name.substr(0, metric.name.size() - nanoseconds_end.size()) + "_seconds" +
-            std::string(end);
-        begin_family(out, name, meaning_of(metric.name), type);
-        out += fmt::format("starling_{} {}\n", name, seconds_text(metric.value));
-        if (names == MetricNames::current) return;
-        begin_family(out, old, "The same metric in nanoseconds, under its earlier name.", type);
-    } else {
-        begin_family(out, old, meaning_of(metric.name), type);
-    }
-    out += fmt::format("starling_{} {}\n", old, metric.value);
+void add_metric(std::string& out, const Metric& metric, std::string_view type,
+                std::string_view end) {
+    std::string name = metric.name;
+    const bool lasts = name.ends_with(nanoseconds_end);
+    if (lasts) name = name.substr(0, name.size() - nanoseconds_end.size()) + "_seconds";
+    name += end;
+    begin_family(out, name, meaning_of(metric.name), type);
+    out += fmt::format("starling_{} {}\n", name,
+                       lasts ? seconds_text(metric.value) : std::to_string(metric.value));
 }
 
 std::string label_text(std::string_view name, std::string_view value) {
@@ -255,8 +247,7 @@ bool is_event(const Metric& counter) {
     return family_of(counter.name).find('.') != std::string::npos;
 }
 
-void add_metrics(std::string& out, const std::vector<Metric>& metrics, std::string_view type,
-                 MetricNames names) {
+void add_metrics(std::string& out, const std::vector<Metric>& metrics, std::string_view type) {
     const std::string end = type == "counter" ? "_total" : "";
     std::string last;
     for (const Metric& metric : metrics) {
@@ -264,7 +255,7 @@ void add_metrics(std::string& out, const std::vector<Metric>& metrics, std::stri
         if (is_event(metric) || (type == "gauge" && metric.value == UINT64_MAX)) continue;
         const std::string label = labels_of(metric.name);
         if (label.empty()) {
-            add_metric(out, metric, type, end, names);
+            add_metric(out, metric, type, end);
             continue;
         }
         const std::string name = family_of(metric.name);
@@ -276,7 +267,7 @@ void add_metrics(std::string& out, const std::vector<Metric>& metrics, std::stri
 
 }  // namespace
 
-std::string metrics_text(const Metrics& metrics, MetricNames names) {
+std::string metrics_text(const Metrics& metrics) {
     std::string out;
     begin_family(out, "build_info", "Always 1; the labels name the version.", "gauge");
     out += fmt::format("starling_build_info{{version=\"{}\",protocol=\"{}\"}} 1\n", version(),
@@ -286,8 +277,8 @@ std::string metrics_text(const Metrics& metrics, MetricNames names) {
         if (!is_event(event)) continue;
         out += fmt::format("starling_events_total{{event=\"{}\"}} {}\n", event.name, event.value);
     }
-    add_metrics(out, metrics.counters, "counter", names);
-    add_metrics(out, metrics.gauges, "gauge", names);
+    add_metrics(out, metrics.counters, "counter");
+    add_metrics(out, metrics.gauges, "gauge");
     add_histograms(out, metrics.histograms);
     return out;
 }

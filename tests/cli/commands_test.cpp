@@ -223,7 +223,7 @@ TEST_CASE("a simulated run refuses a load or faults that it cannot have", "[cli]
 }
 
 TEST_CASE("metrics are Prometheus text", "[cli][show]") {
-    const std::string text = metrics_text(some_metrics(), MetricNames::current);
+    const std::string text = metrics_text(some_metrics());
     CHECK(
         text.starts_with("# HELP starling_build_info Always 1; the labels name the version.\n"
                          "# TYPE starling_build_info gauge\n"
@@ -246,14 +246,12 @@ TEST_CASE("metrics are Prometheus text", "[cli][show]") {
           "starling_award_seconds_count 3\n");
 }
 
-TEST_CASE("a duration is told in seconds, and under its earlier name in nanoseconds",
-          "[cli][show]") {
+TEST_CASE("a duration is exported only in seconds", "[cli][show]") {
     Metrics metrics;
     metrics.counters = {{"journal_busy_ns", 1'500'000'000}};
-    const std::string both = metrics_text(metrics, MetricNames::all);
-    CHECK(both.find("\nstarling_journal_busy_seconds_total 1.500000000\n") != std::string::npos);
-    CHECK(both.find("\nstarling_journal_busy_ns_total 1500000000\n") != std::string::npos);
-    CHECK(metrics_text(metrics, MetricNames::current).find("_ns") == std::string::npos);
+    const std::string text = metrics_text(metrics);
+    CHECK(text.find("\nstarling_journal_busy_seconds_total 1.500000000\n") != std::string::npos);
+    CHECK(text.find("_ns") == std::string::npos);
 }
 
 TEST_CASE("members are a table that ends with the mesh in a sentence", "[cli][show]") {

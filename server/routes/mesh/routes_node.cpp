@@ -38,15 +38,12 @@ void readiness(Node& node, const HttpRequest&, const Exchange& exchange) {
     });
 }
 
-void metrics(Node& node, const HttpRequest& request, const Exchange& exchange) {
-    Fields in = Fields::of_query(request);
-    const auto names = in.flag("old", true) ? MetricNames::all : MetricNames::current;
-    if (const auto error = in.error()) return exchange.fail(*error);
-    node.metrics().then([&node, exchange, names](Result<Metrics> result) {
+void metrics(Node& node, const HttpRequest& /*request*/, const Exchange& exchange) {
+    node.metrics().then([&node, exchange](Result<Metrics> result) {
         if (!result) return exchange.fail(result.error());
         exchange.measure_server(*result);
         node.groups().then(
-            [exchange, text = metrics_text(*result, names)](const Result<GroupList>& groups) {
+            [exchange, text = metrics_text(*result)](const Result<GroupList>& groups) {
                 exchange.reply({200,
                                 "text/plain; version=0.0.4; charset=utf-8",
                                 groups ? text + metrics_text(*groups) : text,
@@ -235,7 +232,7 @@ const std::vector<Route> node_route_table{
      "string",
      "returns metrics in Prometheus text format",
      metrics,
-     {{"old", "include the metric names of earlier versions (default true)", Field::flag}},
+     {},
      Answer::text},
 };
 
