@@ -67,7 +67,7 @@ Result<void> check_backup_owner(const journal::Journal& copy, const node::Backup
                                 const std::string& directory) {
     if (!io::file_exists(directory + "/node.key")) {
         if (!mark.files.empty()) return {};
-        return failure(ErrorCode::invalid, "key_missing",
+        return failure(ErrorCode::not_found, "key_missing",
                        "the backup has no keys, and neither has " + directory,
                        "copy the node's node.key and curve.key into the directory first");
     }

@@ -74,8 +74,8 @@ const Act* running_act(const Result<EntryPage>& page, const std::string& id) {
 // Whether the caller can still end the act by repeating the call, or by correcting its changes.
 bool is_worth_repeating(const Error& error) {
     return error.changed == Changed::unknown || error.code == ErrorCode::no_quorum ||
-           error.code == ErrorCode::overloaded || error.name == "not_owner" ||
-           error.name == "broken_contract";
+           error.code == ErrorCode::overloaded || error.name == "timed_out" ||
+           error.name == "not_owner" || error.name == "broken_contract";
 }
 
 }  // namespace

@@ -167,7 +167,7 @@ Result<KeyRecordPage> KeyExport::page(const std::string& prefix, const std::stri
 Result<void> export_stored_keys(const RecordSource& records, const std::string& prefix,
                                 WallTime now, const OnKeyRecords& on_page) {
     if (crdt::TakenSnapshot(Boot{}, records).is_joining()) {
-        return failure(ErrorCode::failed, "not_ready",
+        return failure(ErrorCode::overloaded, "not_ready",
                        "the backup was taken while its node was receiving the state of its mesh",
                        "use another backup, or restore this one");
     }
