@@ -26,9 +26,7 @@ std::vector<Option> options_of(const Command& command) {
 }
 
 const Option* option_named(std::span<const Option> options, std::string_view name) {
-    const auto found = std::ranges::find_if(options, [&](const Option& each) {
-        return each.name == name || (!name.empty() && each.older == name);
-    });
+    const auto found = std::ranges::find(options, name, &Option::name);
     return found == options.end() ? nullptr : &*found;
 }
 
@@ -80,8 +78,7 @@ po::options_description described(std::span<const Option> options) {
     po::options_description description;
     for (const Option& option : options) {
         const std::string letter = option.letter == 0 ? "" : fmt::format(",{}", option.letter);
-        const std::string older = option.older.empty() ? "" : fmt::format(",{}", option.older);
-        const std::string name = fmt::format("{}{}{}", option.name, older, letter);
+        const std::string name = fmt::format("{}{}", option.name, letter);
         if (option.value.empty()) {
             description.add_options()(name.c_str(), po::bool_switch());
         } else {
@@ -93,7 +90,7 @@ po::options_description described(std::span<const Option> options) {
 
 std::string variable_of(const Option& option) {
     std::string name = "STARLING_";
-    for (const char letter : option.older.empty() ? option.name : option.older) {
+    for (const char letter : option.name) {
         name += letter == '-' ? '_'
                               : static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
     }

@@ -94,7 +94,7 @@ std::vector<OptionRule> node_option_rules() {
 }
 
 std::vector<OptionRule> task_option_rules() {
-    const std::vector<std::string_view> shows{"task show", "dead show", "dlq show"};
+    const std::vector<std::string_view> shows{"task show", "dead show"};
     return {
         {{"decide ask", "task decide"},
          {"default", "human-within", "to"},

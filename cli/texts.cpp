@@ -145,8 +145,6 @@ std::string register_text(const Value& state) {
     return fmt::format("{}  version {}", value, number_at(state, "version"));
 }
 
-// By its name, else by its session.  A lease that an earlier version granted has no session.
-
 std::string lease_text(const Value& lease) {
     if (!flag_at(lease, "held")) return fmt::format("free  fence {}", number_at(lease, "fence"));
     return fmt::format(

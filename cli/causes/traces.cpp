@@ -10,13 +10,9 @@
 namespace starling::cli {
 
 std::string traceparent_variable(const Value& delivery) {
-    std::string parent = valid_traceparent(text_at(delivery, "traceparent"));
-    const auto under = [](const std::string& trace) {
-        return valid_traceparent(fmt::format("00-{}-{:.16}-01", trace, random_name()));
-    };
-    // The delivery names no step if it comes from a node of an earlier release.
-    if (parent.empty()) parent = under(text_at(delivery, "trace"));
-    return "TRACEPARENT=" + (parent.empty() ? under(random_name()) : parent);
+    const std::string parent = valid_traceparent(text_at(delivery, "traceparent"));
+    if (!parent.empty()) return "TRACEPARENT=" + parent;
+    return fmt::format("TRACEPARENT=00-{}-{:.16}-01", random_name(), random_name());
 }
 
 std::string traceparent_variable() {

@@ -64,15 +64,9 @@ std::string query_of(const std::vector<std::pair<std::string_view, std::string>>
 Result<std::optional<std::string>> next_cursor(const Value& page) {
     if (!flag_at(page, "more")) return std::nullopt;
     std::string cursor = text_at(page, "last");
-    // Nodes of earlier releases send no cursor with keys, conflicts and members.
-    const auto& items = list_at(page, "items");
-    for (const std::string_view field : {"key", "id"}) {
-        if (cursor.empty() && !items.empty()) cursor = text_at(items.back(), field);
-    }
     if (!cursor.empty()) return cursor;
     return failure(ErrorCode::failed, "answer_malformed",
-                   "the listing is incomplete: the node sent an empty page without a cursor",
-                   "upgrade the node, or list a longer prefix");
+                   "the listing is incomplete: the node sent a page without a cursor");
 }
 
 Result<Value::List> all_pages(const HttpClient& client,

@@ -18,7 +18,6 @@ Value options_document(std::span<const Option> options) {
     Value::List list;
     for (const Option& option : options) {
         list.emplace_back(Value::Map{{"name", text(option.name)},
-                                     {"older", text(option.older)},
                                      {"value", text(option.value)},
                                      {"help", text(option.help)},
                                      {"default", text(option.fallback)}});

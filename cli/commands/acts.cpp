@@ -178,7 +178,7 @@ const std::vector<Command> act_table{
                   .value = "TIME",
                   .help = "how long to wait for exclusive access",
                   .fallback = "30s",
-                  .older = "within"}},
+                  .only_flag = true}},
      .examples = {"starling act customer/acme upsell --as sales --set last_upsell=2025-01-15 -- "
                   "sh send_mail.sh"},
      .notes =

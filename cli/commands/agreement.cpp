@@ -170,7 +170,7 @@ const std::vector<Command> agreement_table{
                       {.name = "id",
                        .value = "ID",
                        .help = "idempotency key: repeating the operation applies it only once",
-                       .older = "op"},
+                       .only_flag = true},
                       {"remove", "", "remove the value instead of writing one"}}),
      .examples = {"starling register cas leader '\"ann\"' --if-version 0",
                   "starling register cas leader --remove --if-version 3"},

@@ -26,33 +26,9 @@ using namespace std::chrono_literals;
 constexpr std::string_view placeholder = "NAME";
 constexpr const char* own = "agents/bin/python3";
 constexpr const char* has_package =
-    "try:\n from starling import connect, Agent\nexcept Exception:\n raise SystemExit(1)\n"
-    "raise SystemExit(0 if hasattr(Agent, 'run') else 3)";
-constexpr int older_package_exit = 3;
+    "try:\n from starling import connect, Agent\nexcept Exception:\n raise SystemExit(1)";
 
-// For the package of release 6ab1d7b, whose Agent class does not declare handlers.
-constexpr std::string_view older_agent_text =
-    R"py("""Greets. While it runs, in another terminal: starling task offer greet '"Ann"' --wait"""
-import asyncio
-import starling
-
-async def main():
-    async with starling.connect(NAME) as mesh:
-        @mesh.skill("greet", slots=4)
-        async def greet(name):
-            return f"Hello, {name}!"
-        print("serving greet, Ctrl-C ends it")
-        await mesh.run()
-
-asyncio.run(main())
-)py";
-
-struct FoundPython {
-    std::string program;
-    bool has_older_package = false;
-};
-
-Result<std::string> text_for(const std::string& path, bool for_older_package) {
+Result<std::string> text_for(const std::string& path) {
     const std::string name = fs::path(path).stem();
     if (first_broken(name) != std::string_view::npos) {
         return failure(ErrorCode::invalid, "text_not_utf8",
@@ -60,39 +36,32 @@ Result<std::string> text_for(const std::string& path, bool for_older_package) {
                            ": the file name must be valid UTF-8, because it becomes the agent name",
                        "choose another name");
     }
-    std::string text(for_older_package ? older_agent_text : new_agent_text);
+    std::string text(new_agent_text);
     return text.replace(text.find(placeholder), placeholder.size(), json_text(name));
 }
 
 // A Python that has the package: that of PATH, the one beside this program, as in a venv, or the
 // one that the note about a missing package tells to make.
-std::optional<FoundPython> python_with_package() {
+std::optional<std::string> python_with_package() {
     std::error_code unknown;
     const fs::path here = fs::read_symlink("/proc/self/exe", unknown).parent_path();
     for (const std::string& python :
          {std::string("python3"), (here / "python3").string(), std::string(own)}) {
         Programs probe({python, "-c", has_package}, 1);
         const ProgramEnd end = probe.run("", {}, 5s);
-        if (end.how != ProgramEnd::How::exited) continue;
-        const bool is_older = end.number == older_package_exit;
-        if (end.number == 0 || is_older) return FoundPython{python, is_older};
+        if (end.how == ProgramEnd::How::exited && end.number == 0) return python;
     }
     return std::nullopt;
 }
 
 // Checks everything that could fail, so that the agent is not written without its test.
-Result<std::string> test_path_for(const std::string& path, bool for_older_package) {
+Result<std::string> test_path_for(const std::string& path) {
     const fs::path agent(path);
     if (agent.extension() != ".py" ||
         agent.stem().string().find_first_of(".:") != std::string::npos) {
         return failure(ErrorCode::invalid, "bad_option",
                        "--test: a test cannot import " + printable(path),
                        "choose a name such as agent.py, with no other dot and no colon");
-    }
-    if (for_older_package) {
-        return failure(ErrorCode::invalid, "bad_option",
-                       "--test: the installed Python package is too old to simulate agents",
-                       "upgrade the package starling-mesh");
     }
     const std::string test = agent.parent_path() / ("test_" + agent.filename().string());
     std::error_code unknown;
@@ -112,15 +81,14 @@ Result<void> write_agent_test(const std::string& test, const std::string& agent)
 Result<Exit> new_agent(const Invocation& call, Terminal& terminal) {
     const std::string& path = call.words.front();
     const auto python = python_with_package();
-    const bool is_older = python && python->has_older_package;
-    const auto text = text_for(path, is_older);
+    const auto text = text_for(path);
     if (!text) return tl::unexpected(text.error());
-    const auto test = call.has("test") ? test_path_for(path, is_older) : std::string();
+    const auto test = call.has("test") ? test_path_for(path) : std::string();
     if (!test) return tl::unexpected(test.error());
     auto written = write_new_text(path, *text);
     if (written && !test->empty()) written = write_agent_test(*test, path);
     if (!written) return tl::unexpected(written.error());
-    Value::Map document{{"path", path}, {"python", python ? Value(python->program) : Value()}};
+    Value::Map document{{"path", path}, {"python", python ? Value(*python) : Value()}};
     if (!test->empty()) document["test"] = *test;
     terminal.result(std::move(document), [&] {
         return "wrote " + printable(path) + (test->empty() ? "" : " and " + printable(*test));
@@ -131,11 +99,9 @@ Result<Exit> new_agent(const Invocation& call, Terminal& terminal) {
             "python3 -m venv agents && agents/bin/pip install ./python");
     }
     terminal.note(fmt::format("next: starling dev, in another terminal; then {} {}",
-                              shell_word(python ? python->program : own),
-                              shell_word(printable(path))));
+                              shell_word(python.value_or(own)), shell_word(printable(path))));
     if (!test->empty()) {
-        terminal.note(fmt::format("test: {} -m pytest {}",
-                                  shell_word(python ? python->program : own),
+        terminal.note(fmt::format("test: {} -m pytest {}", shell_word(python.value_or(own)),
                                   shell_word(printable(*test))));
     }
     return Exit::ok;

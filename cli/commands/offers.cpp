@@ -70,7 +70,6 @@ Result<Value::Map> auction_of(const Invocation& call) {
                       {"agent", call.text("as")}};
 }
 
-// Only the fields that are used, because nodes of earlier releases reject them.
 Result<void> add_start_and_check(const Invocation& call, const HttpClient& client,
                                  Value::Map& body) {
     if (call.has("at")) {
@@ -247,14 +246,10 @@ Result<Exit> offer(const Invocation& call, Terminal& terminal) {
                               "/v1/tasks/" + percent_encoded(key), terminal);
     };
     auto answer = send();
-    if (!answer && !call.has("source") && answer.error().field == "source") {
-        body->erase("source");  // the node is of an earlier release
-        answer = send();
-    }
     if (!answer && !key.empty() &&
         (answer.error().changed == Changed::unknown || answer.error().name == "timed_out")) {
         answer.error().hint = fmt::format(
-            "the task may still run; repeat the command with --key {0} to get its "
+            "the task may still run; repeat the command with --id {0} to get its "
             "result, or see starling task show {0}",
             shell_word(printable(key)));
     }
@@ -287,7 +282,7 @@ Result<Value> await_task_result(const Invocation& call, const HttpClient& client
                                 const std::string& target, Terminal& terminal) {
     using Clock = HttpChannel::Clock;
     const auto began = Clock::now();
-    std::string within = environment_value("STARLING_TASK_ID").value_or("");
+    const std::string within = environment_value("STARLING_TASK_ID").value_or("");
     std::optional<Clock::time_point> returns_by;
     for (Pauses pauses;; std::this_thread::sleep_for(pauses.next())) {
         const auto sent = Clock::now();
@@ -300,10 +295,6 @@ Result<Value> await_task_result(const Invocation& call, const HttpClient& client
         auto task = call.timeout_given ? client.get(path)
                                        : await_task_end(client, http_request_text("GET", path, {}),
                                                         target, terminal);
-        if (!task && task.error().code == ErrorCode::invalid && !within.empty()) {
-            within.clear();  // an earlier node does not know that field
-            continue;
-        }
         if (task || !passes(task.error())) return task;
         const auto now = Clock::now();
         const std::string& name = task.error().name;
@@ -388,12 +379,12 @@ const std::vector<Command> offer_table{
          {{.name = "id",
            .value = "ID",
            .help = "idempotency key: the same ID refers to the same task for 24 h",
-           .older = "key"},
+           .only_flag = true},
           {"wait", "", "wait for the result and print it; only --timeout limits the wait"},
           {.name = "within",
            .value = "TIME",
            .help = "dead-letter the task if it is unfinished after TIME",
-           .older = "deadline"},
+           .only_flag = true},
           {"run-limit", "TIME", "timeout for each attempt"},
           {"attempts", "N",
            "dead-letter the task after N failures, 1 to 32 (default: the skill's, or 5)"},

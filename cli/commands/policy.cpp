@@ -153,10 +153,7 @@ Result<Exit> diff(const Invocation& call, Terminal& terminal) {
             client->post("/v1/policy/check", Value::Map{{"policy", proposal->policy},
                                                         {"agent", call.text("as")},
                                                         {"root_signature", proposal->signature}});
-        if (!checked && checked.error().name != "route_unknown") {
-            return tl::unexpected(checked.error());
-        }
-        if (!checked) terminal.note("warning: this node is too old to validate a policy");
+        if (!checked) return tl::unexpected(checked.error());
         warn_of_override(call, *proposal, terminal);
     }
     terminal.result(

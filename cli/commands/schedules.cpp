@@ -198,7 +198,7 @@ const std::vector<Command> schedule_table{
           {.name = "within",
            .value = "TIME",
            .help = "dead-letter a task that is unfinished after TIME",
-           .older = "deadline"},
+           .only_flag = true},
           {"run-limit", "TIME", "timeout for each attempt"},
           {"attempts", "N", "dead-letter a task after N failures, 1 to 32 (default 5)"},
           {"priority", "0..9", "task priority; 9 is the highest (default 0)"},

@@ -107,15 +107,13 @@ Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string&
     Value::Map listing{{"items", std::move(*items)}, {"partial", partial}};
     if (path == dead_path && skill.empty()) {
         auto events = all_dead_events(*client);
-        // A node of an earlier release has no such route, and no groups.
-        if (!events && events.error().code != ErrorCode::not_found)
-            return tl::unexpected(events.error());
-        if (events && !events->empty() && call.format == Format::name) {
+        if (!events) return tl::unexpected(events.error());
+        if (!events->empty() && call.format == Format::name) {
             terminal.note(
                 fmt::format("-o name lists only tasks; see the dead events ({}) with -o "
                             "jsonl, and retry them with dead requeue GROUP --all",
                             events->size()));
-        } else if (events && !events->empty()) {
+        } else if (!events->empty()) {
             listing["events"] = std::move(*events);
         }
     }
@@ -171,10 +169,10 @@ Result<Exit> dead_ls(const Invocation& call, Terminal& terminal) {
 }
 
 // A subtask is a step or a wait of its parent, unless the parent ended before it. Other tasks cost
-// no second request. Nodes of earlier releases send no step_count.
+// no second request.
 bool may_have_subtasks(const Value& task) {
     const std::string state = text_at(task, "state");
-    if (at(task, "step_count").is_null() || text_at(task, "key").empty()) return false;
+    if (text_at(task, "key").empty()) return false;
     return number_at(task, "step_count") > 0 || !list_at(task, "waits").empty() ||
            state == "dead" || state == "cancelled";
 }
@@ -414,18 +412,6 @@ const std::vector<Command> task_table{
      .notes = "The task's key is retained. Offering it again retries the task. A dead event is "
               "named GROUP/EVENT_ID.",
      .run = dead_drop},
-    {.name = "dlq ls",
-     .group = "work",
-     .summary = "alias for dead ls",
-     .examples = {"starling dlq ls"},
-     .run = dead_ls},
-    {.name = "dlq show",
-     .group = "work",
-     .summary = "alias for dead show",
-     .usage = "ID",
-     .options = shown_step_options(),
-     .examples = {"starling dlq show 0f3a..."},
-     .run = dead_show},
 };
 
 }  // namespace

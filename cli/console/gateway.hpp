@@ -5,8 +5,8 @@
 //                      └──> TLS port of a remote node, with the token of the connection string
 //
 // Invariants:
-//   I1  A request to a Unix socket has an Origin header, so the node demands a console token. An
-//       older node refuses the request. Neither takes the browser for a local client.
+//   I1  A request to a Unix socket has an Origin header, so the node demands a console token and
+//       does not take the browser for a local client.
 //   I2  The browser never gets the token of a connection string. It gets a session of the gateway,
 //       which allows only the routes of the console.
 //   I3  A code is used up only by a login that succeeded.

@@ -115,7 +115,7 @@ void EventRunner::take(std::string_view event, const Value& document) {
         const std::string subject = text_at(first, "subject");
         const bool is_spread = subject.empty() && !setup_.is_ordered;
         submit({text_at(document, "id"), first, is_spread ? text_at(first, "id") : "/" + subject,
-                traceparent_variable(text_at(document, "traceparent").empty() ? first : document)});
+                traceparent_variable(document)});
     } else if (event == "stop") {
         stop(text_at(document, "id"),
              flag_at(document, "timed_out") ? stopped_by_limit : "its event was reassigned");

@@ -163,15 +163,9 @@ bool LeaseKeeper::is_remote() const {
     return RemoteMesh::at_path(client_.path()) != nullptr;
 }
 
-// A node below level 15 cannot take a lock over, but the previous node keeps it until its expiry.
 bool LeaseKeeper::may_resume_after(std::string_view event, const Value& document) const {
-    if (event == "over") {
-        return is_resuming_remotely_ && flag_at(document, "held") &&
-               static_cast<std::uint64_t>(number_at(document, "fence")) == fence_;
-    }
-    if (event != "error" || !is_remote()) return false;
-    const Error error = error_of_problem(json_text(document));
-    return interrupts_lease(error) || (is_resuming_remotely_ && error.name == "lease_lost");
+    return event == "error" && is_remote() &&
+           interrupts_lease(error_of_problem(json_text(document)));
 }
 
 bool LeaseKeeper::take(std::string_view event, const Value& document) {

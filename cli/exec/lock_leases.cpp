@@ -75,10 +75,7 @@ void LockLeases::keep(const std::string& opening, const std::string& key, const 
             return halt_.ask();
         }
         if (const auto refusal = keeper.over(); refusal && refusal->code == ErrorCode::invalid) {
-            // A node of release 0.2.0 grants such a lease only to an admin token.
-            const bool is_old = refusal->message.find("a reserved lease") != std::string::npos;
-            const Value error = is_old ? Value() : stored_failure(*refusal);
-            return log_.append(outcome, Value::Map{{"error", error}});
+            return log_.append(outcome, Value::Map{{"error", stored_failure(*refusal)}});
         }
         if (!await_lease_news(-1, stop, lock_lease_requested_again)) return;
     }

@@ -219,8 +219,7 @@ const std::vector<Command> run_table{
           {.name = "run-limit",
            .value = "TIME",
            .help = "timeout: stop the program after TIME, as a failed attempt (default none)",
-           .only_flag = true,
-           .older = "limit"},
+           .only_flag = true},
           {.name = "attempts",
            .value = "N",
            .help =

@@ -236,7 +236,7 @@ void Worker::drain(const HttpClient& client) {
         const std::scoped_lock held(lock_);
         leaving_ = true;
         for (Run& run : runs_) {
-            if (run.log && ChoiceLog(*run.log).is_on()) run.log->append("draining", {});
+            if (run.log) run.log->append("draining", {});
         }
     }
     changed_.notify_all();
@@ -326,7 +326,7 @@ Report Worker::report_on(Run& run) {
     if (halted) return stopped_report(run.why);
     const ProgramEnd brief{.how = end.how, .number = end.number, .errors = std::move(end.errors)};
     Report report = work_.report_of(std::move(end));
-    if (report.action == "fail" && run.log && ChoiceLog(*run.log).is_on()) {
+    if (report.action == "fail" && run.log) {
         add_failure_trace(report, brief, run.log->last("outcome"));
     }
     return report;

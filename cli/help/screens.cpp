@@ -103,11 +103,6 @@ std::string options_text(std::span<const Option> options) {
         if (option.repeats) meaning += "; may be given more than once";
         rows.emplace_back(std::move(term), std::move(meaning));
     }
-    for (const Option& option : options) {
-        if (option.older.empty()) continue;
-        rows.emplace_back(fmt::format("    --{} {}", option.older, option.value),
-                          fmt::format("an older name of --{}", option.name));
-    }
     return definitions_text(rows);
 }
 

@@ -54,7 +54,6 @@ void Presence::open() {
     stream_->open();
 }
 
-// A node of an earlier version has no such stream: then the agent is not listed.
 void Presence::rest(const Error& why) {
     if (passes(why) && !locks_->empty() && ++quick_attempts_ <= quick_attempts_max) {
         due_ = Clock::now() + quick_pause;

@@ -126,13 +126,11 @@ std::optional<Value::Map> fault_of(const McpMessage& request, const std::string&
 }
 
 Value tool_item(const Value& tool) {
-    Value::Map item{{"name", at(tool, "name")},
-                    {"description", at(tool, "description")},
-                    {"inputSchema", at(tool, "input_schema")},
-                    {"annotations", Value::Map{{"readOnlyHint", at(tool, "read_only")}}}};
-    const Value& output = at(tool, "output_schema");  // earlier nodes have none
-    if (!output.is_null()) item["outputSchema"] = output;
-    return item;
+    return Value::Map{{"name", at(tool, "name")},
+                      {"description", at(tool, "description")},
+                      {"inputSchema", at(tool, "input_schema")},
+                      {"outputSchema", at(tool, "output_schema")},
+                      {"annotations", Value::Map{{"readOnlyHint", at(tool, "read_only")}}}};
 }
 
 // Clients validate structuredContent against the output schema, so a failure has none.
@@ -145,7 +143,7 @@ Value::Map tool_result(const Value& answer) {
     return result;
 }
 
-// The fields that differ from the defaults, because earlier nodes reject them in a call.
+// The fields that differ from the defaults.
 std::map<std::string, std::string> choice_fields(const ToolChoice& choice) {
     std::map<std::string, std::string> fields{
         {"groups", fmt::format("{}", fmt::join(choice.groups, ","))},
@@ -283,7 +281,7 @@ std::uint64_t McpServer::call_tool(const McpMessage& request, const McpAgent& ag
     std::string cause = valid_traceparent(text_at(at(request.params, "_meta"), "traceparent"));
     if (cause.empty()) cause = valid_traceparent(agent.traceparent);
     if (!cause.empty()) body["trace"] = cause;
-    if (agent.allow_policy) body["allow_policy"] = true;  // earlier nodes reject the field
+    if (agent.allow_policy) body["allow_policy"] = true;
     for (const auto& [field, text] : choice_fields(tools_)) body[field] = text;
     if (agent.locks && !agent.locks->empty()) body["locks"] = agent.locks->joined();
     return node_->post(

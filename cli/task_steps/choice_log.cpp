@@ -40,7 +40,6 @@ Value enclosing_try() {
 
 void ChoiceLog::start(const Value& task) {
     const Value& replay = at(task, "replay");
-    if (replay.is_null()) return;
     log_.append("first_choice", Value::Map{{"number", number_at(replay, "next_choice")},
                                            {"suffix", text_at(replay, "key_suffix")},
                                            {"spares", number_at(replay, "rules") >= 2}});
@@ -63,7 +62,6 @@ void ChoiceLog::start(const Value& task) {
 
 bool ChoiceLog::continues(const Value& later) {
     const Value& replay = at(later, "replay");
-    if (!is_on()) return number_at(replay, "next_choice") == 0;
     const Value start = log_.last("first_choice");
     const std::int64_t first = number_at(start, "number");
     const std::int64_t stored = number_at(replay, "next_choice") - first;
@@ -74,8 +72,8 @@ bool ChoiceLog::continues(const Value& later) {
         const Value& made = own[static_cast<std::size_t>(index)];
         return at(made, "how") == at(choice, "how") && at(made, "name") == at(choice, "name");
     };
-    return !replay.is_null() && text_at(replay, "key_suffix") == text_at(start, "suffix") &&
-           stored >= 0 && stored <= std::ssize(*own.as<Value::List>()) &&
+    return text_at(replay, "key_suffix") == text_at(start, "suffix") && stored >= 0 &&
+           stored <= std::ssize(*own.as<Value::List>()) &&
            std::ranges::all_of(list_at(replay, "choices"), is_own);
 }
 
@@ -125,7 +123,6 @@ bool ChoiceLog::has_fallback(const std::string& name) {
 
 void ChoiceLog::note_setback(const std::string& name, const Value::Map& choice,
                              const std::string& step) {
-    if (!is_on()) return;
     Value::Map sent = choice;
     sent.erase("failures");
     if (!step.empty()) {
@@ -172,7 +169,6 @@ void ChoiceLog::take_strikes(const Value& report, std::size_t setback) {
 }
 
 void ChoiceLog::note(std::string_view how, const std::string& name, Value::Map fields) {
-    if (!is_on()) return;
     fields.insert({{"how", how}, {"name", name}});
     log_.append("choice", std::move(fields));
 }
@@ -205,7 +201,6 @@ bool ChoiceLog::has_unsent_gave_up(const Value& award) {
 
 std::size_t ChoiceLog::add_to(Value::Map& body, const Value& award,
                               std::optional<std::size_t> repeated) {
-    if (!is_on()) return 0;
     const std::int64_t first = number_at(log_.last("first_choice"), "number");
     const std::size_t acknowledged_count = acknowledged(award);
     std::size_t count = acknowledged_count;
@@ -234,7 +229,7 @@ void ChoiceLog::acknowledge(const Value& award, std::size_t count) {
 
 void ChoiceLog::add_to_report(Value::Map& body, std::string_view action) {
     const bool has_calls = !log_.last("step").is_null() || !log_.last("wait").is_null();
-    if (!is_on() || !has_calls) return;
+    if (!has_calls) return;
     add_to(body, log_.last("award"));
     if (action == "finish") return;
     Value::List kept = *body["choices"].as<Value::List>();

@@ -6,8 +6,7 @@
 // Invariants:
 //   I1  The number of a choice follows from its position in the log, so all commands agree on it.
 //   I2  Each request carries all choices that the node has not acknowledged under this award.
-//   I3  If the assignment has no `replay`, nothing is added to a request.
-//   I4  Under the second rules, each try of a step repeats the nested failures that the node has
+//   I3  Under the second rules, each try of a step repeats the nested failures that the node has
 //       not struck. The request that begins the try learns which those are.
 //
 // Not thread safe.
@@ -37,8 +36,6 @@ public:
 
     // The worker calls this before the program starts.
     void start(const Value& task);
-
-    [[nodiscard]] bool is_on() { return !log_.last("first_choice").is_null(); }
 
     // Whether a later assignment has no choices that another worker has made since the start.
     [[nodiscard]] bool continues(const Value& later);

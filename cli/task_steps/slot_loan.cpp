@@ -22,7 +22,7 @@ void SlotLoan::lend_if_due() {
     static_cast<void>(tell_node(true));
 }
 
-// An older node refuses both requests, and a node that has restarted has forgotten the loan.
+// A node that has restarted has forgotten the loan.
 bool SlotLoan::reclaim() {
     if (!is_lent_) return true;
     const auto report = tell_node(false);

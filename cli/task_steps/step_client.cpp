@@ -149,10 +149,6 @@ std::uint32_t StepClient::failed_tries(const std::string& name) {
 }
 
 Result<BegunStep> StepClient::begin_step(const std::string& name, std::uint32_t attempts) {
-    if (attempts > 0 && !choices().is_on()) {
-        return failure(ErrorCode::invalid, "upgrade_needed",
-                       "--attempts needs a mesh at protocol level 14", "starling help upgrade");
-    }
     if (const auto open = guard(name); !open) return tl::unexpected(open.error());
     log_.hold(RunLog::Mark::step);
     if (const auto claimed = claim("step", name); !claimed) return tl::unexpected(claimed.error());
@@ -165,14 +161,12 @@ Result<BegunStep> StepClient::begin_step(const std::string& name, std::uint32_t 
         return BegunStep{.failure = *failed};
     }
     const bool has_ended = choices().is_recorded(name) || log_.has("got", name);
-    if (choices().is_on()) list_after_rejection(name, has_ended);
-    if (choices().is_on() && !has_ended) return begin_anew(name);
+    list_after_rejection(name, has_ended);
+    if (!has_ended) return begin_anew(name);
     const auto found = look_up(name);
     if (!found) return tl::unexpected(found.error());
     if (const std::optional<Value>& step = *found) return BegunStep{*step};
-    if (choices().is_on()) return begin_anew(name);
-    const Value key = Value::Map{{"key", text_at(log_.last("award"), "id") + '/' + name}};
-    return BegunStep{.variables = variables_of(name, key)};
+    return begin_anew(name);
 }
 
 // The node drops the output of the steps that the run does not reach. A later award is not told
@@ -232,7 +226,7 @@ std::vector<std::string> StepClient::variables_of(const std::string& name, const
                             static_cast<std::uint32_t>(failures_), text_at(key, "key"));
     return {fmt::format("{}={}", step_name_variable, name),
             fmt::format("{}={}", step_key_variable, text_at(key, "key")),
-            "STARLING_STEP_CONTEXT=" + (choices().is_on() ? context_ : "")};
+            "STARLING_STEP_CONTEXT=" + context_};
 }
 
 // The worker stops the program once its other steps have ended. This returns only if the program
@@ -265,12 +259,9 @@ Result<Value> StepClient::record(const std::string& name, Value value, bool has_
         choices().note_once("got", name, {{"value", Value::Map{{"read_input", true}}}});
         log_.append("read_input", name);
     }
-    Value::Map body{{"name", name}, {"value", value}};
-    if (choices().is_on()) {
-        body["took_ms"] =
-            std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - since_).count();
-    }
-    const auto report = requests().post("step", std::move(body));
+    const auto took = std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - since_);
+    const auto report =
+        requests().post("step", {{"name", name}, {"value", value}, {"took_ms", took.count()}});
     if (report) {
         note_ended(name);
         note_last(name, {});

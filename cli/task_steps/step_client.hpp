@@ -52,7 +52,7 @@ public:
     [[nodiscard]] Result<std::string> node_path();  // of the worker's node, for an HttpClient
 
     // Begins one try. `attempts` is zero unless the step has its own. Errors: step_repeated,
-    // step_malformed, upgrade_needed, and an error that an earlier run has passed to fail().
+    // step_malformed, and an error that an earlier run has passed to fail().
     [[nodiscard]] Result<BegunStep> begin_step(const std::string& name, std::uint32_t attempts);
 
     // Whether SIGTERM has arrived. The output of a command that is stopped must not be recorded.

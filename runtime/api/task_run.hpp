@@ -22,7 +22,7 @@ struct TaskRun {
     std::unique_ptr<TaskChoices> choices = std::make_unique<TaskChoices>(assignment);
     std::unique_ptr<TaskBlocks> blocks = std::make_unique<TaskBlocks>(assignment);
 
-    // Errors: needs_key, upgrade_needed.
+    // Error: needs_key.
     [[nodiscard]] std::optional<Error> lack_of_replay() const;
 
     // No attempt of a task without a key could make this call, so a failure after it is final.

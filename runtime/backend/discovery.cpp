@@ -87,7 +87,7 @@ std::vector<std::string> runtime_dirs(std::string_view dev_name) {
 
 struct FoundNode {
     std::string name;
-    std::string id;  // eight digits for an older version; may be empty for a node of dev
+    std::string id;  // may be empty for a node of dev
     std::string socket;
     bool is_dev = false;
     std::filesystem::path file{};  // that announces it
@@ -111,18 +111,13 @@ T announced(const Value& document, std::string_view key) {
     return found == nullptr ? T() : *found;
 }
 
-// The nodes that left a node-* file with this extension, whether or not they still run. Older
-// versions leave only their socket, node-ID.sock.
-FoundNodes nodes_in(const std::string& directory, std::string_view extension) {
+// The nodes that left an announcement, whether or not they still run.
+FoundNodes nodes_in(const std::string& directory) {
     FoundNodes found;
     std::error_code ignored;
     for (const auto& entry : std::filesystem::directory_iterator(directory, ignored)) {
         const std::string stem = entry.path().stem();
-        if (!stem.starts_with("node-") || entry.path().extension() != extension) continue;
-        if (extension == ".sock") {
-            found.push_back({"", stem.substr(stem.find('-') + 1), entry.path()});
-            continue;
-        }
+        if (!stem.starts_with("node-") || entry.path().extension() != ".json") continue;
         const Value told = announcement_in(entry.path());
         found.push_back({announced(told, "name"), announced(told, "id"), announced(told, "socket"),
                          false, entry.path(), announced<std::int64_t>(told, "pid")});
@@ -171,17 +166,13 @@ FoundNodes running_nodes(const std::string& dev_name) {
     for (const DevNode& node : dev ? dev->nodes : std::vector<DevNode>{}) {
         nodes.push_back({node.name, "", node.socket, true});
     }
-    const auto places = runtime_dirs(dev_name);
-    for (const std::string& place : places) {
-        for (FoundNode& node : nodes_in(place, ".json")) {
+    for (const std::string& place : runtime_dirs(dev_name)) {
+        for (FoundNode& node : nodes_in(place)) {
             // The nodes of `starling dev` announce themselves before their mesh is ready.
             const bool is_of_dev = node.name.starts_with("dev-") &&
                                    node.socket == fmt::format("{}/{}.sock", place, node.name);
             if (dev || !is_of_dev) add_if_running(nodes, std::move(node));
         }
-    }
-    for (const std::string& place : places) {
-        for (FoundNode& node : nodes_in(place, ".sock")) add_if_running(nodes, std::move(node));
     }
     return nodes;
 }
@@ -343,7 +334,7 @@ void forget_killed_nodes() {
     if (!name) return;
     std::error_code ignored;
     for (const std::string& place : runtime_dirs(*name)) {
-        for (const FoundNode& node : nodes_in(place, ".json")) {
+        for (const FoundNode& node : nodes_in(place)) {
             if (is_live_process(node.pid) || io::dial_node(node.socket)) continue;
             std::filesystem::remove(node.file, ignored);
         }

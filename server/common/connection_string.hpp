@@ -31,7 +31,7 @@ inline constexpr std::chrono::seconds session_term_min{1};
 inline constexpr std::chrono::seconds session_term_max{120};
 
 // With this among its pins, a client also accepts what it would accept without pins, so the string
-// survives a renewal with a new key. It has the form of a pin, so that released clients parse it.
+// survives a renewal with a new key. It has the form of a pin.
 inline constexpr std::string_view authority_pin = "or-any-certificate-from-a-trusted-authority";
 
 struct ConnectionString {

@@ -339,7 +339,6 @@ std::string step_header_in(const HttpRequest& request) {
     const auto found = request.headers.find("starling-step");
     if (found == request.headers.end()) return {};
     std::string context = percent_decoded(found->second);
-    // It has a header of its own, because an earlier release would refuse it in the context.
     const auto code = request.headers.find("starling-code");
     const std::size_t border = context.find(';', context.find(';') + 1);
     if (code != request.headers.end() && !code->second.empty() && border != std::string::npos)

@@ -77,7 +77,7 @@ inline constexpr std::string_view http_go_ahead = "HTTP/1.1 100 Continue\r\n\r\n
 [[nodiscard]] std::string http_event(std::string_view name, std::string_view text,
                                      std::string_view id = {});
 
-// A comment line. No blank line follows it, because released clients take that for an empty event.
+// A comment line. No blank line follows it, because a client could take that for an empty event.
 inline constexpr std::string_view http_heartbeat = ":\n";
 
 // A request of ours; `target` is a path with an encoded query.

@@ -410,18 +410,14 @@ TEST_CASE("no command has a duration that is called limit or deadline", "[cli]")
     }
 }
 
-TEST_CASE("the older name of an option gives its value, and both names are refused", "[cli]") {
-    const auto offer = [](std::vector<std::string> words, const std::string& variable = {}) {
-        words.insert(words.begin(), {"task", "offer", "sum", "1"});
-        return parse(words, [&](const std::string& name) {
-            return name == variable ? std::optional<std::string>("set") : std::nullopt;
-        });
-    };
-    CHECK(offer({"--key", "a"}).value().text("id") == "a");
-    CHECK(offer({"--deadline=1s"}).value().text("within") == "1s");
-    CHECK(offer({}, "STARLING_KEY").value().text("id") == "set");
-    CHECK_FALSE(offer({}, "STARLING_ID").value().has("id"));
-    CHECK_FALSE(offer({"--key", "a", "--id", "b"}).has_value());
+TEST_CASE("no variable of the environment gives an offer its id or its deadline", "[cli]") {
+    const std::vector<std::string> words{"task", "offer", "sum", "1"};
+    const auto call = parse(words, [](const std::string& name) {
+        const bool is_set = name == "STARLING_ID" || name == "STARLING_WITHIN";
+        return is_set ? std::optional<std::string>("1s") : std::nullopt;
+    });
+    CHECK_FALSE(call.value().has("id"));
+    CHECK_FALSE(call.value().has("within"));
 }
 
 }  // namespace

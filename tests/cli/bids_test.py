@@ -63,7 +63,7 @@ def programs_bid(place):
         assert winner("small", "--require", ".gpu >= 40") == "fixed"
         assert winner("small", "--prefer", "fastest") == "fixed"
         assert winner("small", "--prefer", "cost=-1") == "fixed"
-        assert winner("large", "--key", "17") == "fixed"
+        assert winner("large", "--id", "17") == "fixed"
         table = place.json("task", "bids", "17")
         assert outcomes(table) == [("fixed", "won"), ("picky", "declined")], table
         shown = place.run("task", "show", "17").stdout
@@ -90,7 +90,7 @@ def program_declines(place):
                  options=("--as", "first", "--bid", "cost=1")),
           worker(place, "hard", "cat", options=("--as", "second", "--bid", "cost=2"))):
         await_workers(place, "hard", 2)
-        place.json("task", "offer", "hard", "1", "--attempts", "1", "--key", "hard")
+        place.json("task", "offer", "hard", "1", "--attempts", "1", "--id", "hard")
         task = place.json("task", "result", "hard")
     assert [(each["worker"], each["outcome"]) for each in task["attempts"]] == \
         [("first", "declined"), ("second", "done")], task
@@ -176,7 +176,7 @@ def model_declines(place):
 
 
 def wait_has_no_default_timeout(place):
-    waiting = subprocess.Popen(place.words("task", "offer", "tardy", "1", "--key", "t", "--wait"),
+    waiting = subprocess.Popen(place.words("task", "offer", "tardy", "1", "--id", "t", "--wait"),
                                env=place.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                                text=True)
     try:

@@ -223,7 +223,7 @@ def watch(place):
 
 
 def agreement(place):
-    first = place.json("register", "cas", "leader", '"ann"', "--if-version", "0", "--op", "op-1")
+    first = place.json("register", "cas", "leader", '"ann"', "--if-version", "0", "--id", "op-1")
     assert first["outcome"] == "applied" and first["operation"] == "op-1", first
     place.refused(5, "not_applied", "register", "cas", "leader", '"bob"', "--if-version", "0")
     held = place.json("register", "get", "leader")
@@ -277,9 +277,9 @@ class worker:
 
 def work(place):
     with worker(place, "upper", "sh", "-c", "tr a-z A-Z; echo $STARLING_SKILL >&2"):
-        done = place.json("task", "offer", "upper", '"hello"', "--wait", "--key", "k-1")
+        done = place.json("task", "offer", "upper", '"hello"', "--wait", "--id", "k-1")
         assert (done["result"], done["state"]) == ("HELLO", "done"), done
-        again = place.json("task", "offer", "upper", '"hello"', "--wait", "--key", "k-1")
+        again = place.json("task", "offer", "upper", '"hello"', "--wait", "--id", "k-1")
         assert again["id"] == done["id"], (again, done)
         shown = place.json("task", "show", done["id"])
         assert shown["executions"] == 1 and shown["result"] == "HELLO", shown
@@ -287,10 +287,10 @@ def work(place):
     with worker(place, "broken", "sh", "-c", "exit 3"):
         place.refused(7, "dead_lettered", "task", "offer", "broken", "1", "--wait")
     deadline = time.monotonic() + 5    # the custodians hear of it a little later
-    while not (letters := place.json("dlq", "ls")["items"]) and time.monotonic() < deadline:
+    while not (letters := place.json("dead", "ls")["items"]) and time.monotonic() < deadline:
         time.sleep(0.05)
     assert [letter["skill"] for letter in letters] == ["broken"], letters
-    assert place.json("dlq", "show", letters[0]["id"])["state"] == "dead"
+    assert place.json("dead", "show", letters[0]["id"])["state"] == "dead"
     waiting = place.json("task", "offer", "nobody", "{}")
     assert waiting["id"] in [t["id"] for t in place.json("task", "ls")["items"]]
     assert place.json("task", "cancel", waiting["id"], "--reason", "test")["state"] == "cancelled"

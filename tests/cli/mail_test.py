@@ -108,9 +108,9 @@ def one_program_stays(place):
                               "jsonl").stdout.splitlines()
             return [json.loads(line)["data"] for line in lines] if len(lines) == 3 else None
         assert until("three outputs", done) == [[0, 0], [1, 1], [2, 2]]
-        place.json("event", "publish", "kept.raw", "3", "--seen-by", "kept", "--within", "20s")
+        place.json("event", "publish", "kept.raw", "3", "--seen-by", "kept", "--wait", "20s")
         place.refused(4, "not_seen", "event", "publish", "kept.raw", "4", "--seen-by", "nobody",
-                      "--within", "100ms")
+                      "--wait", "100ms")
         stop(worker)
 
 

@@ -48,14 +48,6 @@ TEST_CASE("a new agent has the text of the Python package and the name of its fi
     CHECK(text_of(path) == text);
 }
 
-TEST_CASE("a new agent for the package of 6ab1d7b uses only what that package has",
-          "[cli][new_agent]") {
-    const TestPlace place;
-    const Python python(3);
-    CHECK(run({"new", place / "ann.py"}).exit == Exit::ok);
-    CHECK(text_of(place / "ann.py").find("starling.connect(\"ann\")") != std::string::npos);
-}
-
 TEST_CASE("a new agent is never written over a file", "[cli][new_agent]") {
     const TestPlace place;
     const std::string path = place / "agent.py";

@@ -1,4 +1,4 @@
-// What `starling event publish` asks of a node, which may be older than the program.
+// What `starling event publish` asks of a node.
 #include "server/common/json.hpp"
 #include "server/http/server.hpp"
 #include "tests/cli/command_run.hpp"
@@ -40,11 +40,10 @@ std::vector<std::string> bodies_of(const std::vector<std::vector<std::string>>& 
     return bodies;
 }
 
-TEST_CASE("an event names what earlier nodes do not know only if it was asked for",
-          "[cli][events]") {
+TEST_CASE("an event names groups and a time to wait only if the command does", "[cli][events]") {
     const auto bodies = bodies_of(
         {{"event", "publish", "log.raw", "1"},
-         {"event", "publish", "log.raw", "1", "--seen-by", "parse,store", "--within", "2s"}});
+         {"event", "publish", "log.raw", "1", "--seen-by", "parse,store", "--wait", "2s"}});
     REQUIRE(bodies.size() == 2);
     CHECK(bodies[0].find("seen_by") == std::string::npos);
     CHECK(bodies[0].find("within_ms") == std::string::npos);

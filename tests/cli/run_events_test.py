@@ -106,7 +106,7 @@ def redelivery_waits_for_a_busy_program(place):
 
 def program_over_its_limit_is_killed_and_retried(place):
     for name, options in (("kept-limit", ["--keep"]), ("spawned-limit", [])):
-        with Consumer(place, name, "--limit", "3s", *options) as consumer:
+        with Consumer(place, name, "--run-limit", "3s", *options) as consumer:
             consumer.publish("hang", "after")
             assert consumer.outputs("after") == ["hang", "after"]
             assert consumer.started()[:2] == ["hang", "hang"]

@@ -41,7 +41,7 @@ def text(path: pathlib.Path) -> str:
 
 
 def offer(place: Place, skill: str, key: str, *options: str, payload: str = "null") -> str:
-    return str(place.json("task", "offer", skill, payload, "--key", key, *options)["id"])
+    return str(place.json("task", "offer", skill, payload, "--id", key, *options)["id"])
 
 
 def reaches(place: Place, task: str, state: str, why: str | None = None) -> Any:
@@ -164,7 +164,7 @@ def empty_subject_is_refused(place: Place) -> None:
 
 def answer_and_timeout_are_the_same_in_later_runs(place: Place) -> None:
     script = """
-        $S task wait-event never shop.never --within 100ms; echo $?
+        $S task wait-event never shop.never --wait 100ms; echo $?
         $S task sleep nap 100ms
         $S task ask-human approval 'ship it?' --options yes,no --default no"""
     with serving(place, "asks", script, "--suspend-after", "0s"):
@@ -268,7 +268,7 @@ def task_without_progress_is_listed_as_stuck(place: Place) -> None:
 
 def deadlock_names_its_cycle(place: Place) -> None:
     script = """[ $(cat) = 1 ] && set 2 || set 1
-        $S task offer circle $1 --key circle-$1 --wait; true"""
+        $S task offer circle $1 --id circle-$1 --wait; true"""
     with serving(place, "circle", script, "--slots", "2") as folder:
         tasks = [offer(place, "circle", "circle-1", payload="1")]
         reaches(place, tasks[0], "done")

@@ -146,13 +146,13 @@ def letter_of(place, skill):
 def dead_letters(place):
     up = place.path + "/up"
     with worker(place, "bill", "sh", "-c", f"read n; test -e {up} && echo $n || exit 3"):
-        offer = ("task", "offer", "bill", '{"n":1}', "--key", "invoice-7", "--as", "ann", "--wait")
+        offer = ("task", "offer", "bill", '{"n":1}', "--id", "invoice-7", "--as", "ann", "--wait")
         place.refused(7, "dead_lettered", *offer)
         letter = letter_of(place, "bill")
         assert letter["key"] == "invoice-7" and letter["agent"] == "ann", letter
         kept = place.json("dead", "show", letter["id"])
         assert kept["offer"]["payload"] == {"n": 1} and len(kept["attempts"]) == 1, kept
-        place.refused(5, "key_differs", "task", "offer", "bill", "2", "--key", "invoice-7")
+        place.refused(5, "key_differs", "task", "offer", "bill", "2", "--id", "invoice-7")
         open(up, "w").close()
         assert place.json("dead", "requeue", letter["id"])["id"] == letter["id"]
         shown = ended(place, letter["id"])
@@ -160,7 +160,7 @@ def dead_letters(place):
         error = place.refused(1, "task_not_found", "dead", "requeue", letter["id"])
         assert "it is done" in error["message"], error
         assert letter["id"] not in [each["id"] for each in place.json("dead", "ls")["items"]]
-        place.refused(5, "key_differs", "task", "offer", "bill", "2", "--key", "invoice-7")
+        place.refused(5, "key_differs", "task", "offer", "bill", "2", "--id", "invoice-7")
         place.refused(1, "task_not_found", "dead", "drop", letter["id"])
     with worker(place, "broken", "sh", "-c", "exit 3"):
         place.refused(7, "dead_lettered", "task", "offer", "broken", "1", "--wait")
@@ -172,7 +172,7 @@ def dead_letters(place):
 def key_again(place):
     up = place.path + "/mended"
     with worker(place, "again", "sh", "-c", f"test -e {up} && echo ok"):
-        offer = ("task", "offer", "again", "1", "--key", "again-1", "--wait")
+        offer = ("task", "offer", "again", "1", "--id", "again-1", "--wait")
         place.refused(7, "dead_lettered", *offer)
         open(up, "w").close()
         assert place.json(*offer)["result"] == "ok"

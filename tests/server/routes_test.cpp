@@ -169,14 +169,6 @@ TEST_CASE("the error document names the refused field in a member", "[cli][route
     CHECK_FALSE(document_of(whole).contains("field"));
 }
 
-TEST_CASE("the field that a released node does not know is read from its text", "[cli][routes]") {
-    const auto field_of = [](const std::string& name, const std::string& message) {
-        return error_of_problem(json_text(Value::Map{{"name", name}, {"message", message}})).field;
-    };
-    CHECK(field_of("query_malformed", "unknown field source") == "source");
-    CHECK(field_of("dead_lettered", "unknown field source").empty());
-}
-
 TEST_CASE("HEAD of a stream needs what GET needs", "[cli][routes]") {
     const ServedAlone served;
     CHECK(served.ask("GET", "/v1/inbox").message == "the field agent is missing");
