@@ -34,6 +34,7 @@ enum class Fetcher : std::uint8_t {
     long_results,
     mail_index,
     mail_keeper,
+    newest_events,
     pickups,
     recovery,
     state_batches,

@@ -15,9 +15,10 @@ namespace {
 // Other options take lists, but an event type may contain a comma.
 void warn_about_type_list(const Invocation& call, Terminal& terminal) {
     const std::string_view name = call.command->name;
-    if (name != "run" && name != "wait" && name != "event tail") return;
+    const bool reads_events = name == "event tail" || name == "event ls";
+    if (name != "run" && name != "wait" && !reads_events) return;
     for (const std::string& type :
-         name == "event tail" ? call.words : call.texts(name == "run" ? "on" : "event")) {
+         reads_events ? call.words : call.texts(name == "run" ? "on" : "event")) {
         if (type.find(',') == std::string::npos) continue;
         terminal.note(
             fmt::format("warning: {} is one event type that contains a comma, not a list; "

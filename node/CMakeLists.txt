@@ -134,6 +134,7 @@ target_sources(starling_node PRIVATE
   services/events/event_service.cpp
   services/events/event_times.cpp
   services/events/event_values.cpp
+  services/events/newest_events.cpp
   services/features/feature_ages.cpp
   services/features/feature_jobs.cpp
   services/features/feature_records.cpp

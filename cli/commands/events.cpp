@@ -12,6 +12,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <optional>
 #include <thread>
 
 namespace starling::cli {
@@ -80,6 +82,35 @@ Result<Exit> tail(const Invocation& call, Terminal& terminal) {
     return Exit::ok;
 }
 
+Result<Exit> list_newest_events(const Invocation& call, Terminal& terminal) {
+    constexpr std::uint64_t page_max = 1000;
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto most = call.number("limit", 1, INT64_MAX);
+    if (!most) return tl::unexpected(most.error());
+    Value::List events;
+    for (std::optional<std::string> after = ""; after && events.size() < *most;) {
+        const auto wanted = std::min<std::uint64_t>(page_max, *most - events.size());
+        const auto page = client->get("/v1/events/list" +
+                                      query_of({{"type", call.words.empty() ? "*" : call.words[0]},
+                                                {"subject", call.text("subject")},
+                                                {"newest", "true"},
+                                                {"max", std::to_string(wanted)},
+                                                {"after", *after}}));
+        if (!page) return tl::unexpected(page.error());
+        const auto& items = list_at(*page, "items");
+        events.insert(events.end(), items.begin(), items.end());
+        auto next = next_cursor(*page);
+        if (!next) return tl::unexpected(next.error());
+        after = std::move(*next);
+    }
+    return print(Value(Value::Map{{"items", std::move(events)}}), terminal, [](const Value& list) {
+        std::string text;
+        for (const Value& event : list_at(list, "items")) text += event_text(event) + '\n';
+        return text.empty() ? std::string("no events\n") : text;
+    });
+}
+
 const std::vector<Command> event_table{
     {.name = "event publish",
      .group = "events",
@@ -103,6 +134,16 @@ const std::vector<Command> event_table{
      .notes = "Prints the id once two nodes have the event. Exit code 4: no other node is "
               "reachable; the event is stored locally and replicates when they return.",
      .run = publish},
+    {.name = "event ls",
+     .group = "events",
+     .summary = "list the newest events",
+     .usage = "[TYPE]",
+     .options = {{"subject", "TEXT", "only events with this subject"},
+                 {"limit", "N", "show only the newest N events", "20"}},
+     .examples = {"starling event ls", "starling event ls 'order.*' --subject o-17 --limit 5"},
+     .notes = "TYPE is an event type, or a prefix followed by *. The event that this node received "
+              "last comes first.",
+     .run = list_newest_events},
     {.name = "event tail",
      .group = "events",
      .summary = "stream events as they are published",

@@ -73,6 +73,10 @@ struct EventQuery {
     bool by_time = false;
 
     std::string subject{};  // only events with this subject; empty: all
+
+    // Reverses the order, and begins with the newest event, or with the one before the offset
+    // `after`. Without `since_ms` it reaches back to the oldest. It excludes `wait` and `by_time`.
+    bool newest = false;
 };
 
 struct STARLING_EXPORT EventPage {

@@ -85,6 +85,10 @@ Result<Watch> Node::on_event(const EventQuery& query, EventHandler handler) {
 Result<Watch> Node::on_event(const EventQuery& query, EventHandler handler,
                              std::function<void()> on_gap) {
     if (auto fault = node::fault_in_pattern(query.type)) return tl::unexpected(std::move(*fault));
+    if (query.newest) {
+        return failure(ErrorCode::invalid, "invalid", "a subscription cannot run newest first",
+                       "list the newest events with events()");
+    }
     const auto& inbox = inside_->shared_inbox();
     const std::weak_ptr<Inside> weak = inside_;
     const auto read = [weak, inbox](const EventQuery& asked) {

@@ -64,6 +64,8 @@ void list_tool_events(ToolCall& call) {
         in.fault("after", "after must be the after of an earlier event_list result, not " +
                               printable(query.after));
     }
+    query.newest = in.flag("newest");
+    if (in.has("from") && query.newest) in.fault("give either from or newest");
     if (in.has("from") && !query.after.empty()) in.fault("give either from or after");
     if (query.after.empty()) query.since_ms = in.has("from") ? moment_in(in, "from") : 0;
     query.max = call.number("max");
@@ -91,6 +93,7 @@ const std::vector<Tool> event_tool_table{
      {{"type", "a type, or a pattern such as order.*; default all"},
       {"from", "start (default), now, or a time such as 10:00"},
       {"after", "cursor from the previous call"},
+      {"newest", "newest first; after then gives older ones", Field::flag},
       ranged("max", "page size", {1, 200}, 20),
       wait_argument("how long to wait if there is none", 0)}},
 };

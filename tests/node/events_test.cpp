@@ -102,6 +102,61 @@ TEST_CASE("pages have every event once, in order", "[node][events]") {
     CHECK(mesh.all(1, "log", 7).empty());
 }
 
+// The data of all pages, in the order of the log.
+Texts read_newest(Mesh& mesh, EventQuery query) {
+    query.newest = true;
+    Texts data;
+    EventPage page;
+    do {
+        page = mesh.read(0, query);
+        CHECK(page.events.size() <= query.max);
+        CHECK_FALSE((page.more && page.events.empty()));
+        for (const CloudEvent& event : page.events) data.push_back(*event.data.as<std::string>());
+        query.after = page.last;
+    } while (page.more);
+    return {data.rbegin(), data.rend()};
+}
+
+TEST_CASE("pages of the newest events have every match once, newest first", "[node][events]") {
+    Mesh mesh(1);
+    CHECK(read_newest(mesh, {}).empty());
+    const std::string padding(GENERATE(0U, 30'000U), ' ');  // a few fill a fetch, and a page
+    Texts even;
+    for (std::size_t number = 0; number < 60; ++number) {
+        const std::string data = std::to_string(number) + padding;
+        const char* type = number == 3 ? "rare" : number % 3 == 0 ? "log.a" : "log.b";
+        mesh.publish(0, {.type = type, .data = data, .subject = number % 2 == 0 ? "even" : "odd"});
+        if (number % 2 == 0) even.push_back(data);
+    }
+    for (const std::uint32_t max : {1U, 7U, 256U}) {
+        for (const char* type : {"*", "log.*", "log.a", "rare", "log", "absent*"}) {
+            CHECK((read_newest(mesh, {.type = type, .max = max}) == mesh.all(0, type)));
+        }
+        CHECK((read_newest(mesh, {.max = max, .subject = "even"}) == even));
+    }
+    mesh.run(10ms);
+    const std::uint64_t since_ms = wall_ms(mesh.now().wall);
+    mesh.publish(0, {.type = "rare", .data = "late"});
+    CHECK(read_newest(mesh, {.since_ms = since_ms}) == Texts{"late"});
+    CHECK_FALSE(mesh.ask<EventPage>(0, EventsAsk{{.wait = 1s, .newest = true}}));
+}
+
+TEST_CASE("a page of the newest events reads little of a long log", "[node][events]") {
+    Mesh mesh(1);
+    mesh.kill(0);
+    mesh.history_bytes = 4 * 1024 * 1024;  // its segments have about 100 of these events
+    mesh.start(0);
+    REQUIRE(mesh.run_until([&] { return mesh.all_ready(1); }));
+    mesh.publish(0, {.type = "rare.one", .data = "first"});
+    for (int i = 0; i < 600; ++i) mesh.publish(0, {.type = "log", .data = std::string(1000, 'x')});
+    mesh.run(1s);
+    mesh.fetched = 0;
+    CHECK(mesh.read(0, {.max = 10, .newest = true}).events.size() == 10);
+    CHECK(std::exchange(mesh.fetched, 0) < 300);
+    CHECK(read_newest(mesh, {.type = "rare.*"}) == Texts{"first"});
+    CHECK(mesh.fetched < 300);
+}
+
 TEST_CASE("events of a type are read by their writers' clocks, too", "[node][events]") {
     Mesh mesh(2);
     Texts expected;

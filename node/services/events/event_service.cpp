@@ -29,15 +29,6 @@ std::uint64_t number_of(const FetchedRecord& record) {
     return load_u64(ByteView(record.key).first(crdt::number_bytes));
 }
 
-// I3
-void mark_broken(CloudEvent& event, const StandingRules& rules) {
-    const auto fault = rules.fault_in(Governed::events, event.type, event.data);
-    if (!fault) return;
-    Value::Map attributes = *event.attributes.as<Value::Map>();
-    attributes["brokencontract"] = fault->message;
-    event.attributes = std::move(attributes);
-}
-
 // I4
 bool has_deleted(const crdt::EventLog& log, const std::string& pattern, std::uint64_t after) {
     return std::ranges::any_of(log.deleted().ends(), [&](const auto& each) {
@@ -64,26 +55,36 @@ std::optional<Error> fault_in_event_cursor(const std::string& after, const crdt:
         Changed::no};
 }
 
+std::uint64_t first_number_since(std::uint64_t since_ms, const crdt::EventLog& log) {
+    return log.number_at(since_ms - std::min(since_ms, clocks_differ_ms));
+}
+
+// Nothing if the text is not an offset in this log, such as one from another journal.
+std::optional<std::uint64_t> own_event_offset(const std::string& text, const crdt::EventLog& log) {
+    std::uint64_t offset = 0;
+    const char* last = text.data() + text.size();
+    const auto [end, error] = std::from_chars(text.data(), last, offset);
+    if (error != std::errc() || end != last || offset > log.end()) return std::nullopt;
+    return offset;
+}
+
 }  // namespace
 
 std::uint64_t EventService::beginning_of(const EventQuery& query) const {
     const crdt::EventLog& log = store_.events();
-    if (query.after.empty()) {
-        if (!query.since_ms) return log.end();
-        const std::uint64_t since = *query.since_ms;
-        return log.number_at(since - std::min(since, clocks_differ_ms));
-    }
-    std::uint64_t next = 0;
-    const char* last = query.after.data() + query.after.size();
-    const auto [end, error] = std::from_chars(query.after.data(), last, next);
-    // A place of another journal: all that is here may be new.
-    const bool is_ours = error == std::errc() && end == last && next <= log.end();
-    return is_ours ? next : log.first();
+    if (!query.after.empty()) return own_event_offset(query.after, log).value_or(log.first());
+    return query.since_ms ? first_number_since(*query.since_ms, log) : log.end();
 }
 
 void EventService::on(CallId call, const EventsAsk& ask, const Turn& turn) {
     if (const auto fault = fault_in_pattern(ask.query.type)) {
         return turn.out.answer(call, Failed{*fault});
+    }
+    if (ask.query.newest && (ask.query.by_time || ask.query.wait != Duration{})) {
+        return turn.out.answer(
+            call, Failed{Error{ErrorCode::invalid, "invalid",
+                               "a listing of the newest events cannot wait or be ordered by time",
+                               "omit either newest, or wait and by_time", Changed::no}});
     }
     if (ask.query.by_time) return times_.begin(call, ask.query, turn);
     if (const auto fault = fault_in_event_cursor(ask.query.after, store_.events())) {
@@ -91,6 +92,12 @@ void EventService::on(CallId call, const EventsAsk& ask, const Turn& turn) {
     }
     Reader reader{.call = call, .query = ask.query};
     reader.query.max = std::clamp<std::uint32_t>(ask.query.max, 1, limits::page_items);
+    if (ask.query.newest) {
+        const crdt::EventLog& log = store_.events();
+        return newest_.begin(call, reader.query,
+                             first_number_since(ask.query.since_ms.value_or(0), log),
+                             own_event_offset(ask.query.after, log).value_or(log.end()), turn);
+    }
     reader.until = turn.now.boot_time + std::clamp(ask.query.wait, Duration{}, longest_wait);
     reader.next = beginning_of(ask.query);
     if (!ask.query.after.empty() || !ask.query.since_ms) reader.began = reader.next;
@@ -102,6 +109,7 @@ void EventService::on(CallId call, const EventsAsk& ask, const Turn& turn) {
 
 void EventService::on_call_ended(CallId call) {
     times_.on_call_ended(call);
+    newest_.on_call_ended(call);
     for (auto& [number, reader] : readers_) {
         if (reader.call != call) continue;
         reader.until = {};  // its answer reaches nobody
@@ -154,7 +162,8 @@ void EventService::on_tick(const Turn& turn) {
 
 bool EventService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
                               const Turn& turn) {
-    if (times_.on_fetched(tag, records, turn)) return true;
+    if (times_.on_fetched(tag, records, turn) || newest_.on_fetched(tag, records, turn))
+        return true;
     if (fetcher_of(tag) != Fetcher::events) return false;
     const std::uint64_t number = tag - events_tag;
     has_news_ = true;
@@ -190,12 +199,10 @@ void EventService::take(Reader& reader, std::span<const FetchedRecord> records, 
         if (count > 0 && reader.bytes + referenced_bytes(record.value) > limits::page_bytes) return;
         reader.next = number + 1;
         const auto event = fetched_event(decoder, record, turn.out);
-        if (!event || !fits(reader.query.type, event->type)) continue;
-        if (reader.query.since_ms && event->time.ms() < *reader.query.since_ms) continue;
-        CloudEvent shown = event_of(*event, number, turn.now.wall);
-        if (!reader.query.subject.empty() && shown.subject != reader.query.subject) continue;
-        reader.page.events.push_back(std::move(shown));
-        mark_broken(reader.page.events.back(), rules_);
+        if (!event) continue;
+        auto shown = event_for(reader.query, *event, number, rules_, turn.now.wall);
+        if (!shown) continue;
+        reader.page.events.push_back(std::move(*shown));
         reader.bytes += whole_size(record.value);
     }
 }

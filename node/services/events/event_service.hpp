@@ -24,6 +24,7 @@
 #include "node/policy/standing_rules.hpp"
 #include "node/services/events/event_times.hpp"
 #include "node/services/events/event_values.hpp"
+#include "node/services/events/newest_events.hpp"
 
 #include <cstdint>
 #include <map>
@@ -42,7 +43,10 @@ public:
     static constexpr Duration longest_wait = std::chrono::minutes{1};
 
     explicit EventService(const Cores& cores)
-        : store_(cores.store), rules_(cores.rules), times_(cores.store) {
+        : store_(cores.store),
+          rules_(cores.rules),
+          times_(cores.store),
+          newest_(cores.store, cores.rules) {
         const auto check = [](std::string_view type, const Value& contents, std::string_view) {
             return check_event(type, contents);
         };
@@ -83,6 +87,7 @@ private:
     crdt::Store& store_;
     const StandingRules& rules_;
     EventTimes times_;
+    NewestEvents newest_;
     std::map<std::uint64_t, Reader> readers_;  // in the order in which they asked
     std::size_t waiting_ = 0;                  // readers
     bool has_news_ = false;                    // I5: a reader may have to move on

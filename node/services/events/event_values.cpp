@@ -90,6 +90,21 @@ CloudEvent event_of(const crdt::StoredEvent& event, std::uint64_t number, WallTi
     return shown;
 }
 
+std::optional<CloudEvent> event_for(const EventQuery& query, const crdt::StoredEvent& event,
+                                    std::uint64_t number, const StandingRules& rules,
+                                    WallTime now) {
+    if (!fits(query.type, event.type)) return std::nullopt;
+    if (query.since_ms && event.time.ms() < *query.since_ms) return std::nullopt;
+    CloudEvent shown = event_of(event, number, now);
+    if (!query.subject.empty() && shown.subject != query.subject) return std::nullopt;
+    if (const auto fault = rules.fault_in(Governed::events, shown.type, shown.data)) {
+        Value::Map attributes = *shown.attributes.as<Value::Map>();
+        attributes["brokencontract"] = fault->message;
+        shown.attributes = std::move(attributes);
+    }
+    return shown;
+}
+
 bool fits(std::string_view pattern, std::string_view type) {
     if (!pattern.ends_with('*')) return pattern == type;
     pattern.remove_suffix(1);

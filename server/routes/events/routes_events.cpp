@@ -146,10 +146,12 @@ void list_events(Node& node, const HttpRequest& request, const Exchange& exchang
     query.max = static_cast<std::uint32_t>(in.number("max", events_page_max, {1, events_page_max}));
     query.wait = in.duration("wait_ms", {});
     query.by_time = in.flag("by_time");
+    query.newest = in.flag("newest");
+    if (query.newest && in.text("from") == "now") in.fault("from", "from=now excludes newest");
     if (query.by_time && query.wait.count() != 0)
         in.fault("wait_ms", "wait_ms has no effect with by_time");
     if (const auto error = in.error()) return exchange.fail(*error);
-    if (!may_change_nodes(request) || query.by_time) {
+    if (!may_change_nodes(request) || query.by_time || query.newest) {
         return answer_with(node.events(query), exchange,
                            [](const EventPage& page) { return document_of(page); });
     }
@@ -276,6 +278,9 @@ const std::vector<Route> event_route_table{
          {{"max", "maximum number of events per page", Field::number},
           {"wait_ms", "how long to wait for the first item if there is none", Field::duration},
           {"by_time", "list events of one type in the order of their publishers' clocks",
+           Field::flag},
+          {"newest",
+           "list the newest events first, back to `from`; `after` then leads to older ones",
            Field::flag}}),
      Answer::late},
     {"GET", "/v1/events/stream", needs(scope::read | scope::events), "EventStream",
