@@ -119,6 +119,8 @@ struct QuestionQuery {
     // ordered by the time of their end.
     std::vector<QuestionState> states{};
     bool newest = false;  // reverses the order
+    // Orders the open questions by their deadlines. It excludes `all` and `states`.
+    bool by_deadline = false;
 };
 
 struct STARLING_EXPORT QuestionPage {

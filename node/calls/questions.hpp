@@ -25,7 +25,7 @@ STARLING_DESCRIBE(QuestionRequest, id, text, options, default_answer, within, to
 STARLING_DESCRIBE(QuestionReply, answer, agent, reason)
 STARLING_DESCRIBE(HumanQuestion, id, text, options, default_answer, to, agent, evidence, asked_ms,
                   until_ms, state, answer, by, reason, ended_ms, draft, behind)
-STARLING_DESCRIBE(QuestionQuery, all, to, after, max, prefix, states, newest)
+STARLING_DESCRIBE_LATER(QuestionQuery, (all, to, after, max, prefix, states, newest), by_deadline)
 STARLING_DESCRIBE(QuestionPage, questions, more, last, open)
 
 }  // namespace starling

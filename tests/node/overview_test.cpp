@@ -1,6 +1,7 @@
 // The overview and the feed, in a mesh of NodeCores with a virtual clock.
 #include "node/calls/consults.hpp"
 #include "node/calls/groups.hpp"
+#include "node/calls/questions.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/work.hpp"
 #include "node/services/overview/feed_service.hpp"
@@ -81,6 +82,22 @@ TEST_CASE("an overview adds up all nodes and is shared for a while", "[node][ove
     CHECK(names(busy, "gauge_over"));
     REQUIRE(busy.agents.size() == 2);
     CHECK(busy.agents[1].actions_per_hour == 3 * busy.agents[0].actions_per_hour);
+}
+
+TEST_CASE("the question that expires next needs attention first", "[node][overview]") {
+    Watched mesh;
+    for (int number = 0; number < 12; ++number) {
+        const QuestionRequest request{.id = "slow-" + std::to_string(number), .text = "Ship?"};
+        REQUIRE(mesh.ask<HumanQuestion>(0, QuestionOpenAsk{request}));
+    }
+    REQUIRE(
+        mesh.ask<HumanQuestion>(0, QuestionOpenAsk{{.id = "due", .text = "Now?", .within = 90s}}));
+    mesh.run(100ms);
+    const Overview overview = mesh.overview();
+    REQUIRE(overview.attention.size() == 5);
+    CHECK(overview.attention[0].thing == "due");
+    CHECK(overview.attention[1].thing == "slow-0");
+    CHECK(overview.attention_total == 13);
 }
 
 TEST_CASE("an overview names the members that did not report", "[node][overview]") {

@@ -91,28 +91,40 @@ void attend_to_nodes(AttentionItems& items, const Overview& overview, const Mesh
     }
 }
 
-// Returns whether the group is troubled.
-bool attend_to_group(AttentionItems& items, const GroupInfo& group) {
-    const std::size_t before = items.size();
-    const std::string title = "Group " + excerpt_of(group.group);
-    const std::string backlog = "It has " + plural_of(group.lag, "unhandled event") +
-                                "; the oldest has waited " +
-                                rough_time(group.oldest.value_or(Duration{0})) + ".";
-    if (group.members == 0 && group.lag > 0) {
-        items.push_back({"group_unserved", Severity::problem, "group", group.group,
-                         title + " has no consumer", backlog, "starling group ls"});
-    } else if (group.alarm) {
-        items.push_back({"group_lagging", Severity::problem, "group", group.group,
-                         title + " lags by more than the policy allows", backlog,
-                         "starling group ls"});
+// Of the items with one name only the first are kept, so each kind is added worst first.
+template <typename Thing, typename Measure>
+std::vector<Thing> worst_first(std::vector<Thing> things, Measure measure) {
+    std::ranges::stable_sort(things, std::ranges::greater{}, measure);
+    return things;
+}
+
+bool is_unserved_group(const GroupInfo& group) {
+    return group.members == 0 && group.lag > 0;
+}
+
+void attend_to_groups(AttentionItems& items, const std::vector<GroupInfo>& groups) {
+    for (const GroupInfo& group : worst_first(groups, &GroupInfo::oldest)) {
+        const std::string title = "Group " + excerpt_of(group.group);
+        const std::string backlog = "It has " + plural_of(group.lag, "unhandled event") +
+                                    "; the oldest has waited " +
+                                    rough_time(group.oldest.value_or(Duration{0})) + ".";
+        if (is_unserved_group(group)) {
+            items.push_back({"group_unserved", Severity::problem, "group", group.group,
+                             title + " has no consumer", backlog, "starling group ls"});
+        } else if (group.alarm) {
+            items.push_back({"group_lagging", Severity::problem, "group", group.group,
+                             title + " lags by more than the policy allows", backlog,
+                             "starling group ls"});
+        }
     }
-    if (group.dead > 0) {
+    for (const GroupInfo& group : worst_first(groups, &GroupInfo::dead)) {
+        if (group.dead == 0) break;
         items.push_back({"group_dead_events", Severity::warning, "group", group.group,
-                         title + " has " + plural_of(group.dead, "dead-lettered event"),
+                         "Group " + excerpt_of(group.group) + " has " +
+                             plural_of(group.dead, "dead-lettered event"),
                          "The group does not handle them until they are requeued.",
                          "starling dead ls"});
     }
-    return items.size() > before;
 }
 
 AttentionItem attention_for(const HumanQuestion& question, std::uint64_t now_ms) {
@@ -169,7 +181,7 @@ void attend_to_gauges(AttentionItems& items, const Overview& overview) {
     add("decision_latency", "Decision latency", overview.gauges.decision_latency);
     add("staleness", "Staleness", overview.gauges.staleness);
     add("conflict_rate", "The conflict rate", overview.gauges.conflict_rate);
-    for (const OverviewAgent& agent : overview.agents) {
+    for (const OverviewAgent& agent : worst_first(overview.agents, &OverviewAgent::decision_p95)) {
         if (agent.health != AgentHealth::slow || agent.agent.empty()) continue;
         items.push_back({"agent_slow", Severity::warning, "agent", agent.agent,
                          "Agent " + excerpt_of(agent.agent) + " waits long for decisions",
@@ -202,8 +214,11 @@ void add_attention(Overview& overview, const MeshSurvey& survey, std::uint64_t d
                       voters_sentence(overview.quorum), "starling doctor"});
     }
     if (survey.groups) {
+        attend_to_groups(items, survey.groups->groups);
         for (const GroupInfo& group : survey.groups->groups) {
-            overview.counts.groups_troubled += attend_to_group(items, group) ? 1U : 0U;
+            if (is_unserved_group(group) || group.alarm || group.dead > 0) {
+                ++overview.counts.groups_troubled;
+            }
         }
     }
     const std::vector<HumanQuestion>& questions = survey.questions.questions;

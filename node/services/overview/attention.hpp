@@ -2,7 +2,8 @@
 //
 // Invariants:
 //   I1  Each item names its thing and a shell command, in which users' text is quoted.
-//   I2  Problems come before warnings, and no kind of item crowds out the others.
+//   I2  Problems come before warnings, and no kind of item crowds out the others. Of one kind,
+//       the worst come first, such as the question that expires next.
 //
 // A pure function, thread safe.
 #pragma once

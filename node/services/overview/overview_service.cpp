@@ -87,7 +87,8 @@ void OverviewService::begin(CallId call, const ActivityWindow& window, const Tur
     asked.send_due(ActivityWanted{number, window}, turn);
     rounds_[number] = {{call}, std::move(asked), {window}, now + patience};
     read_into(number, StatusAsk{}, &MeshSurvey::status);
-    read_into(number, QuestionListAsk{{.max = overview_questions}}, &MeshSurvey::questions);
+    read_into(number, QuestionListAsk{{.max = overview_questions, .by_deadline = true}},
+              &MeshSurvey::questions);
     read_into(number, ContestsAsk{}, &MeshSurvey::conflicts);
     read_into(number, TaskSearchAsk{{.max = 1, .counts = true, .stuck = true}}, &MeshSurvey::stuck);
     read_into(number, TaskSearchAsk{{.max = 1, .counts = true, .diverged = true}},

@@ -77,8 +77,9 @@ void add_uncounted_conflicts(std::vector<StepTally>& history, std::uint64_t from
 
 void add_event_lag(Overview& overview, const std::vector<GroupInfo>& groups, const Policy& policy) {
     if (groups.empty()) return;
-    const GroupInfo& worst = *std::ranges::max_element(groups, {}, [](const GroupInfo& group) {
-        return std::pair(group.alarm, group.oldest.value_or(Duration{0}));
+    const GroupInfo& worst = *std::ranges::max_element(groups, {}, [&](const GroupInfo& group) {
+        return std::tuple(group.alarm, group.oldest.value_or(Duration{0}),
+                          policy.max_lag_of(group.type) != nullptr);
     });
     OverviewGauge& gauge = overview.gauges.event_lag;
     gauge.value = figure_in_us(worst.oldest.value_or(Duration{0}));

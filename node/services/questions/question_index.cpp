@@ -45,6 +45,7 @@ const QuestionIndex::Item& QuestionIndex::note(const QuestionRecord& record, std
                       now.boot_time + bounded(left)};
         all_.emplace(record.asked_ms, id);
         open_.emplace(record.asked_ms, id);
+        due_.emplace(overdue_ms, id);
     }
     Item& item = items_.at(id);
     bytes_ = bytes_ - item.bytes + bytes;
@@ -56,6 +57,7 @@ const QuestionIndex::Item& QuestionIndex::note(const QuestionRecord& record, std
         item.end_seen = now.boot_time;
         item.state = record.state;
         open_.erase({item.asked_ms, id});
+        due_.erase({item.overdue_ms, id});
         ended_.emplace(ended_ms, id);
     }
     return item;
@@ -68,6 +70,7 @@ bool QuestionIndex::forget(const std::string& id) {
     bytes_ -= item.bytes;
     all_.erase({item.asked_ms, id});
     open_.erase({item.asked_ms, id});
+    due_.erase({item.overdue_ms, id});
     ended_.erase({item.ended_ms.value_or(0), id});
     items_.erase(found);
     return true;
@@ -79,6 +82,7 @@ const QuestionIndex::Item* QuestionIndex::find(const std::string& id) const {
 }
 
 const QuestionIndex::Order& QuestionIndex::order_for(const QuestionQuery& query) const {
+    if (query.by_deadline) return due_;
     if (query.states.empty()) return query.all ? all_ : open_;
     const auto open = std::ranges::count(query.states, QuestionState::open);
     if (open == 0) return ended_;
@@ -91,6 +95,11 @@ Result<QuestionIndex::Listed> QuestionIndex::list(const QuestionQuery& query) co
         return failure(ErrorCode::invalid, "question_malformed",
                        "'" + printable(query.after) + "' is not a valid cursor",
                        "pass `last` of the previous page");
+    }
+    if (query.by_deadline && (query.all || !query.states.empty())) {
+        return failure(ErrorCode::invalid, "question_malformed",
+                       "only open questions are listed by deadline",
+                       "omit either by_deadline, or all and state");
     }
     const Order& order = order_for(query);
     const std::size_t max = std::clamp<std::size_t>(query.max, 1, limits::page_items);

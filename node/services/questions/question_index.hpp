@@ -45,7 +45,7 @@ public:
     // The time and id of each open question.
     [[nodiscard]] const auto& open_ones() const { return open_; }
 
-    // The page without its questions, and their ids. Error: question_malformed for a bad cursor.
+    // The page without its questions, and their ids. Error: question_malformed for a bad query.
     struct Listed {
         QuestionPage page;
         std::vector<std::string> ids;
@@ -67,6 +67,7 @@ private:
     std::map<std::string, Item> items_;
     Order all_;
     Order open_;
+    Order due_;    // the open ones, by Item::overdue_ms
     Order ended_;  // by the time of their end
     std::uint64_t bytes_ = 0;
 };

@@ -128,7 +128,8 @@ void get_questions(Node& node, const HttpRequest& request, const Exchange& excha
         static_cast<std::uint32_t>(in.number("max", questions_page_max, {1, questions_page_max})),
         in.text("prefix"),
         all_named_in<QuestionState>(in, "state"),
-        in.flag("newest")};
+        in.flag("newest"),
+        in.flag("by_deadline")};
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.ask(calls::list_questions(query)), exchange, [](const QuestionPage& page) {
         Value::List items;
@@ -215,6 +216,7 @@ const std::vector<Route> question_route_table{
        "open, answered, expired or withdrawn; separate several with commas. Without open, the "
        "order is that of their ends"},
       {"newest", "reverse the order", Field::flag},
+      {"by_deadline", "list the open questions that expire next first", Field::flag},
       {"to", "only questions that this person may answer"},
       {"prefix", "only questions whose id begins with this"},
       {"max", "at most this many questions, 1 to 1000", Field::number},
