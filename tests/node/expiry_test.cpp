@@ -1,4 +1,5 @@
 // The expiry of shared and strict keys, and the options of a listing.
+#include "node/calls/conflicts.hpp"
 #include "node/calls/transfer.hpp"
 #include "node/kit/reserved.hpp"
 #include "tests/node/ruled_mesh.hpp"
@@ -107,6 +108,19 @@ TEST_CASE("a watch does not list a concurrent value that has expired on its node
     REQUIRE(changes.size() == 1);
     CHECK(changes[0].entry.values.size() == (has_expired ? 1 : 2));
     CHECK(changes[0].entry.values == mesh.entry(1, "k").values);
+}
+
+TEST_CASE("a resolved conflict expires with the last of its values", "[node][expiry]") {
+    Mesh mesh;
+    mesh.starved = {0, 1, 2};
+    mesh.put(0, "k", 1, 1h);
+    mesh.put(1, "k", 2, 2h);
+    const std::uint64_t deadline = mesh.entry(1, "k").expires_ms;
+    mesh.starved.clear();
+    mesh.run(6s);
+    REQUIRE(mesh.ask<Written>(2, ConflictResolveAsk{"k", {.value = 3}}));
+    CHECK(mesh.entry(2, "k").expires_ms >= deadline);
+    CHECK(mesh.entry(2, "k").expires_ms < deadline + 1000);
 }
 
 TEST_CASE("a deletion before the deadline is not reported as an expiry", "[node][expiry]") {

@@ -114,8 +114,13 @@ void LadderService::on(CallId call, const ConflictResolveAsk& ask, const Turn& t
             if (view.type == type_of(contest.type) && !view.siblings.empty())
                 found = step_of_conflict(view);
         }
-        return resolve_by_write(call, ask, WriteStep::set(ask.key, value, contest.type), found,
-                                turn);
+        WriteStep step = WriteStep::set(ask.key, value, contest.type);
+        // As in write_resolution(), the value expires with the last of those that it replaces.
+        const auto deadline = store_.values().last_deadline({ask.key, type_of(contest.type), {}});
+        if (const std::uint64_t now_ms = wall_ms(turn.now.wall); deadline > now_ms) {
+            step.ttl = std::chrono::milliseconds(static_cast<std::int64_t>(deadline - now_ms));
+        }
+        return resolve_by_write(call, ask, std::move(step), found, turn);
     }
     auto fault = rules_.foreign_agent(choice.agent, self_.node);
     if (!fault && !is_escalated_to(*record, rule, choice.agent)) {
