@@ -30,8 +30,7 @@ struct Option {
     std::string_view fallback{};  // used when it is not given; empty: nothing
     char letter = 0;              // short form; 0: none
     bool repeats = false;
-    bool only_flag = false;    // the variable of its name means something else
-    std::string_view older{};  // a released name that still works, and that names the variable
+    bool only_flag = false;  // the variable of its name means something else
 };
 
 enum class Format : std::uint8_t { text, json, jsonl, name };

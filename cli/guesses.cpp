@@ -19,6 +19,8 @@ std::span<const Guess> guesses() {
         {{"task checkpoint"}, "task save"},
         {{"bids", "task why"}, "task bids"},
         {{"cancel", "task kill", "task stop"}, "task cancel"},
+        {{"dlq", "dlq ls"}, "dead ls"},
+        {{"dlq show"}, "dead show"},
         {{"retry", "requeue", "task retry", "dead retry", "dlq requeue"}, "dead requeue"},
         {{"worker", "work", "consume", "exec"}, "run"},
         {{"mail send", "message", "msg"}, "send"},

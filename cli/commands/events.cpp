@@ -30,7 +30,7 @@ Result<Exit> publish(const Invocation& call, Terminal& terminal) {
                     {"subject", call.text("subject")}, {"id", call.text("id")},
                     {"agent", call.text("as")},        {"reason", call.text("reason")},
                     {"trace", call.text("trace")},     {"timeout_ms", timeout_value(call)}};
-    if (call.has("seen-by")) {  // earlier nodes refuse what they do not know
+    if (call.has("seen-by")) {
         Value::List groups;
         for (const std::string& group : split(call.text("seen-by"), ',')) {
             groups.emplace_back(group);
@@ -126,7 +126,7 @@ const std::vector<Command> event_table{
           {.name = "wait",
            .value = "TIME",
            .help = "how long to wait for --seen-by (default 1s)",
-           .older = "within"},
+           .only_flag = true},
           {"as", "AGENT", "the agent name to act as (default this program)"},
           {"trace", "ID", "W3C trace id"}}),
      .examples = {"starling event publish log.raw 'ERROR disk full' --subject host1",
