@@ -33,10 +33,12 @@ std::optional<Duration> StateLoad::next_time() const {
 }
 
 void StateLoad::work(Duration now, Clients& clients) {
+    repeat_refused_reads();
     while (is_due(now)) put(pace_.take(), now, clients);
 }
 
 void StateLoad::survey(Duration /*now*/, Clients& clients) {
+    repeat_refused_reads();
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) ask(host, {}, clients);
 }
 
@@ -54,7 +56,7 @@ void StateLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /
         return;
     }
     if (const auto read = reads_.extract({host, call})) {
-        return on_read(host, puts_[read.mapped()], body, now);
+        return on_read(host, read.mapped(), body, now);
     }
     const auto replica = replicas_.find(host);
     if (replica == replicas_.end() || replica->second.call != call) return;
@@ -66,6 +68,7 @@ void StateLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /
 void StateLoad::on_crash(std::uint32_t host) {
     counts_.lost += drop_calls(waiting_, host);
     drop_calls(reads_, host);
+    refused_reads_.erase(host);
     replicas_.erase(host);
 }
 
@@ -107,13 +110,24 @@ void StateLoad::read_back(std::uint32_t host, std::size_t put) {
     }
 }
 
-void StateLoad::on_read(std::uint32_t host, const Put& put, ByteView body, Duration now) {
-    findings_.looked(own_writes_are_read);
+void StateLoad::repeat_refused_reads() {
+    for (const auto& [host, put] : std::exchange(refused_reads_, {})) read_back(host, put);
+}
+
+void StateLoad::on_read(std::uint32_t host, std::size_t number, ByteView body, Duration now) {
     const auto read = node::answer_from<EntryPage>(decoder_, body);
+    // A node that has paused for its disk refuses reads by name. That says nothing about the write.
+    if (!read && read.error().name == "disk_stalled") {
+        refused_reads_.emplace(host, number);
+        return;
+    }
+    findings_.looked(own_writes_are_read);
+    const Put& put = puts_[number];
     const bool found = read && read->entries.size() == 1;
     const bool shared = put.key.starts_with("puts/hot/");
     if (found && (shared || read->entries.front().values == std::vector<Value>{put.value})) return;
-    findings_.violated(own_writes_are_read, {now, host, put.key});
+    const std::string cause = read ? "" : " failed with " + read.error().name;
+    findings_.violated(own_writes_are_read, {now, host, put.key + cause});
 }
 
 void StateLoad::ask(std::uint32_t host, std::string after, Clients& clients) {

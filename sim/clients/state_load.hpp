@@ -9,7 +9,7 @@
 //   copies_are_kept       so is one that was acknowledged on two nodes or more, though a disk is
 //                         lost
 //   own_writes_are_read   a client that reads a key where it just put it finds its value, or, of a
-//                         key that is shared, any
+//                         key that is shared, any; a read that a stalled node refuses is repeated
 //   replicas_agree        every node holds the same values under the same keys
 //   values_were_written   a node holds only values that some client wrote under that key
 //   calls_are_answered    no put waits for ever, whatever it waits for
@@ -63,16 +63,18 @@ private:
 
     void put(std::uint64_t number, Duration now, Clients& clients);
     void read_back(std::uint32_t host, std::size_t put);
-    void on_read(std::uint32_t host, const Put& put, ByteView body, Duration now);
+    void repeat_refused_reads();
+    void on_read(std::uint32_t host, std::size_t number, ByteView body, Duration now);
     void ask(std::uint32_t host, std::string after, Clients& clients);
     void take(std::uint32_t host, Replica& replica, const EntryPage& page);
     void check_put(const Put& put, std::uint32_t host, const Replica& replica, Duration now);
     void check_replica(std::uint32_t host, const Replica& replica, Duration now);
 
     std::vector<Put> puts_;
-    std::map<CallKey, std::size_t> waiting_;             // call -> put
-    std::map<CallKey, std::size_t> reads_;               // call -> put
-    std::map<std::string, std::vector<Value>> written_;  // key -> values tried
+    std::map<CallKey, std::size_t> waiting_;                   // call -> put
+    std::map<CallKey, std::size_t> reads_;                     // call -> put
+    std::map<std::string, std::vector<Value>> written_;        // key -> values tried
+    std::multimap<std::uint32_t, std::size_t> refused_reads_;  // host -> put
     std::map<std::uint32_t, Replica> replicas_;
 };
 
