@@ -13,6 +13,7 @@ target_sources(starling_crdt PRIVATE
   event_streams.cpp
   event_types.cpp
   fading.cpp
+  field_stamps.cpp
   given_ids.cpp
   given_snapshots.cpp
   history.cpp

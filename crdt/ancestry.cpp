@@ -42,26 +42,4 @@ void Ancestry::cover(const ShortDot& dot) {
     clock.push_back(dot);
 }
 
-std::vector<ShortDot> Ancestry::dots_of(const std::string& field) const {
-    std::vector<ShortDot> dots;
-    auto each = std::ranges::lower_bound(stamps, field, {}, &FieldStamp::field);
-    for (; each != stamps.end() && each->field == field; ++each) dots.push_back(each->dot);
-    if (dots.empty()) dots.emplace_back();  // I1
-    return dots;
-}
-
-void Ancestry::change(const Value::Map& before, const Value::Map& after, const ShortDot& dot) {
-    const auto differs = [&](const std::string& field) {
-        const auto old = before.find(field);
-        const auto next = after.find(field);
-        return old == before.end() || next == after.end() || old->second != next->second;
-    };
-    std::erase_if(stamps, [&](const FieldStamp& stamp) { return differs(stamp.field); });
-    for (const auto& [field, value] : after) {
-        if (differs(field)) stamps.push_back({field, dot});
-    }
-    std::ranges::sort(stamps);
-    cover(dot);
-}
-
 }  // namespace starling::crdt

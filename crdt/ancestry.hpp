@@ -2,11 +2,11 @@
 // behind the value in its bytes, and readers of the value pass over it.
 //
 //   set                 [value]
-//   patch, update       [value, {base, clock, a stamp for each field changed since the base}]
+//   patch, update       [value, {base, clock, the stamps of its fields (field_stamps.hpp)}]
 //   commit of a group   [value, {slot, number of the commit, time}]
 //
 // Invariants:
-//   I1  A field without a stamp is as it was in the base.
+//   I1  At most one of `stamps` and `runs` is used.
 //   I2  The clock covers every stamp that the value has, or that its writers replaced.
 //   I3  An ancestry never makes a value too long: the value goes without it then.
 //
@@ -50,11 +50,13 @@ struct Ancestry {
 
     std::uint64_t base = 0;            // names the value that the first change began with
     std::vector<ShortDot> clock{};     // the last change of each origin; empty: it was set whole
-    std::vector<FieldStamp> stamps{};  // ascending; concurrent changes leave a field several
+    std::vector<FieldStamp> stamps{};  // of top-level fields, ascending
 
     std::uint64_t slot = 0;  // of a consumer group; 0: no group wrote the value
     std::uint64_t commit = 0;
     std::uint64_t time_ms = 0;
+
+    Bytes runs{};  // level 16: the stamps of the fields at any depth
 
     // Empty for a value that has none, or a malformed one.
     [[nodiscard]] static Ancestry in(ByteView bytes);
@@ -65,13 +67,7 @@ struct Ancestry {
     [[nodiscard]] bool covers(const ShortDot& dot) const;
     void cover(const ShortDot& dot);
 
-    // The stamps of a field that the value has.
-    [[nodiscard]] std::vector<ShortDot> dots_of(const std::string& field) const;
-
-    // Stamps the fields that differ.
-    void change(const Value::Map& before, const Value::Map& after, const ShortDot& dot);
-
-    STARLING_FIELDS(base, clock, stamps, slot, commit, time_ms)
+    STARLING_FIELDS_LATER((base, clock, stamps, slot, commit, time_ms), runs)
 };
 
 }  // namespace starling::crdt

@@ -99,6 +99,7 @@ target_sources(starling_node PRIVATE
   links/rollback_marks.cpp
   policy/conflict_rules.cpp
   policy/conflicts.cpp
+  policy/field_join.cpp
   policy/contracts.cpp
   policy/policy.cpp
   policy/policy_parser.cpp

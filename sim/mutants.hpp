@@ -257,7 +257,7 @@ inline constexpr auto mutants = std::to_array<Mutant>({
     {211, "quorum/listing.cpp", "a page of names ends where the first voter's did", "quorum_test"},
     {212, "quorum/listing.cpp", "a name is over because one voter took its end",
      "registers_are_listed"},
-    {220, "node/policy/conflicts.cpp",
+    {220, "node/policy/field_join.cpp",
      "a field that one node changed is contested by its old value", "node_test"},
     {221, "node/services/state/strict_keys.cpp",
      "a strict value says nothing of what its writer had seen", "node_test"},

@@ -2,9 +2,9 @@
 
 #include "base/hash.hpp"
 #include "base/json_numbers.hpp"
-#include "base/mutant.hpp"
 #include "crdt/ancestry.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/policy/field_join.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -20,13 +20,6 @@ struct Contender {
     crdt::Sibling written;
     Value value;
     crdt::Ancestry ancestry;
-
-    // Null: it has no such field.  REQUIRES: the value is a map.
-    [[nodiscard]] const Value* field(const std::string& name) const {
-        const Value::Map& fields = *value.as<Value::Map>();
-        const auto found = fields.find(name);
-        return found == fields.end() ? nullptr : &found->second;
-    }
 };
 
 using Contenders = std::vector<Contender>;  // the latest first
@@ -109,64 +102,15 @@ std::optional<Value> by_rule(Merge merge, const std::vector<const Value*>& value
     return *best;
 }
 
-// Whether one of the writers saw this change of the field, and replaced or removed it.
-bool is_replaced(const Contenders& all, const crdt::FieldStamp& stamp) {
-    return std::ranges::any_of(all, [&](const Contender& each) {
-        if (STARLING_MUTANT(220, !each.ancestry.covers(stamp.dot), true)) return false;
-        const auto dots = each.ancestry.dots_of(stamp.field);
-        return each.field(stamp.field) == nullptr ||
-               std::ranges::find(dots, stamp.dot) == dots.end();
-    });
-}
-
-// The values of a field that nobody replaced.  Their stamps join `stamps`.
-std::vector<const Value*> live_values(const Contenders& all, const std::string& field,
-                                      std::set<crdt::FieldStamp>& stamps) {
-    std::vector<const Value*> live;
-    for (const Contender& each : all) {
-        if (each.field(field) == nullptr) continue;
-        for (const crdt::ShortDot& dot : each.ancestry.dots_of(field)) {
-            if (is_replaced(all, {field, dot})) continue;
-            live.push_back(each.field(field));
-            if (dot != crdt::ShortDot{}) stamps.insert({field, dot});
-        }
-    }
-    return live;
-}
-
-bool have_one_base(const Contenders& all) {
-    return std::ranges::all_of(all, [&](const Contender& each) {
-        return !each.ancestry.clock.empty() && each.ancestry.base == all.front().ancestry.base &&
-               each.value.as<Value::Map>() != nullptr;
-    });
-}
-
-// Each gets the changes of the others, and keeps its own value of a field that is contested.
-void join_fields(Contenders& all, Merge merge) {
-    crdt::Ancestry joined{.base = all.front().ancestry.base};
-    std::set<std::string> fields;
-    for (const Contender& each : all) {
-        for (const crdt::ShortDot& dot : each.ancestry.clock) joined.cover(dot);
-        for (const auto& [field, value] : *each.value.as<Value::Map>()) fields.insert(field);
-    }
-    std::set<crdt::FieldStamp> stamps;
-    std::vector<Value::Map> records(all.size());
-    for (const std::string& field : fields) {
-        const auto live = live_values(all, field, stamps);
-        if (live.empty()) continue;
-        const bool are_equal =
-            std::ranges::all_of(live, [&](const Value* each) { return *each == *live.front(); });
-        const auto ruled = are_equal ? std::nullopt : by_rule(merge, live);
-        for (std::size_t place = 0; place < all.size(); ++place) {
-            const auto own = std::ranges::find(live, all[place].field(field));
-            records[place][field] = ruled.value_or(own == live.end() ? *live.front() : **own);
-        }
-    }
-    joined.stamps.assign(stamps.begin(), stamps.end());
-    for (std::size_t place = 0; place < all.size(); ++place) {
-        all[place].value = std::move(records[place]);
-        all[place].written.value = joined.behind(all[place].value);
-    }
+// False: they are not all changes of one base.
+bool join_changes(Contenders& all, Merge merge) {
+    std::vector<MapVersion> versions;
+    for (const Contender& each : all) versions.push_back({&each.value, &each.ancestry});
+    auto joined = join_fields(versions, [&](const auto& live) { return by_rule(merge, live); });
+    if (!joined) return false;
+    for (std::size_t place = 0; place < all.size(); ++place)
+        all[place].written.value = std::move((*joined)[place]);
+    return true;
 }
 
 void join_values(Contenders& all, Merge merge) {
@@ -187,8 +131,7 @@ bool settle_conflict(crdt::View& view, const ConflictRule& rule) {
     Contenders all = contenders_in(view);
     keep_last_commits(all);
     prefer_agent(all, rule.owner);
-    const bool joins = all.size() > 1 && have_one_base(all);
-    if (joins) join_fields(all, rule.merge);
+    const bool joins = all.size() > 1 && join_changes(all, rule.merge);
     if (!joins && all.size() > 1) join_values(all, rule.merge);
     prefer_agent(all, rule.winner);
     for (const std::string& agent : rule.priority) prefer_agent(all, agent);
@@ -213,19 +156,27 @@ bool settle_conflict(crdt::View& view, const ConflictRule& rule) {
     return true;
 }
 
-Bytes changed_fields(const crdt::View* view, const Value& next, const crdt::Dot& dot) {
+Bytes changed_fields(const crdt::View* view, const Value& next, const crdt::Dot& dot,
+                     crdt::Depth depth) {
     const Value before = view == nullptr ? Value(Value::Map{}) : detail::unpacked(view->value);
     const auto* old = before.as<Value::Map>();
     const auto* fields = next.as<Value::Map>();
     if (old == nullptr || fields == nullptr) return value_bytes(next);
     crdt::Ancestry ancestry;
+    std::optional<crdt::FieldStamps> stamps;
     if (view != nullptr) {
         ancestry = crdt::Ancestry::in(view->value);
-        const bool is_full = ancestry.clock.size() >= crdt::Ancestry::origins_max ||
-                             ancestry.stamps.size() >= crdt::Ancestry::stamps_max;
-        if (ancestry.clock.empty() || is_full) ancestry = {.base = imprint_of(*view)};
+        if (!ancestry.runs.empty()) depth = crdt::Depth::nested;
+        const bool is_full =
+            ancestry.clock.size() >= crdt::Ancestry::origins_max ||
+            (depth == crdt::Depth::top && ancestry.stamps.size() >= crdt::Ancestry::stamps_max);
+        if (!is_full) stamps = crdt::FieldStamps::in(ancestry, *old, depth);
+        if (!stamps) ancestry = {.base = imprint_of(*view)};
     }
-    ancestry.change(*old, *fields, crdt::ShortDot::of(dot));
+    if (!stamps) stamps.emplace();
+    stamps->change(*old, *fields, crdt::ShortDot::of(dot), depth);
+    ancestry.cover(crdt::ShortDot::of(dot));
+    stamps->store_in(ancestry, *fields, depth);
     return ancestry.behind(next);
 }
 

@@ -1,7 +1,7 @@
 // Concurrent values of a shared key, as a reader sees them.  Nothing is written or sent for that.
 //
 //   values ──> earlier commits of a group's slot go, and so do writes of former owners
-//          ──> changes of different fields of one record are joined
+//          ──> changes of different fields of one record are joined (field_join.hpp)
 //          ──> the rule of the prefix: max, min, union, owner, priority
 //          ──> one is left: settled              several are left: a conflict
 //
@@ -14,6 +14,7 @@
 #pragma once
 
 #include "base/moment.hpp"
+#include "crdt/field_stamps.hpp"
 #include "crdt/values.hpp"
 #include <starling/value.hpp>
 
@@ -61,6 +62,7 @@ struct FieldFault {
 bool settle_conflict(crdt::View& view, const ConflictRule& rule);
 
 // The bytes of `next`, which a write with this dot makes of a settled view; null: of no value.
-[[nodiscard]] Bytes changed_fields(const crdt::View* view, const Value& next, const crdt::Dot& dot);
+[[nodiscard]] Bytes changed_fields(const crdt::View* view, const Value& next, const crdt::Dot& dot,
+                                   crdt::Depth depth);
 
 }  // namespace starling::node

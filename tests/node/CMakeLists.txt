@@ -20,6 +20,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   causes_test.cpp
   checks_test.cpp
   conflicts_test.cpp
+  nested_fields_test.cpp
   ladder_test.cpp
   contract_calls_test.cpp
   contracts_test.cpp

@@ -64,8 +64,9 @@ bool reads_its_key(const WriteStep& step) {
 }
 
 Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<crdt::View>& views,
-                                     std::span<const crdt::Operation> earlier, const crdt::Dot& dot,
-                                     WallTime now) {
+                                     std::span<const crdt::Operation> earlier,
+                                     const StepSetting& setting) {
+    const auto& [dot, now, depth] = setting;
     const auto found = std::ranges::find(views, crdt::Type::lww, &crdt::View::type);
     const crdt::View* view = found == views.end() ? nullptr : &*found;
     crdt::View made;  // I1
@@ -102,7 +103,7 @@ Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<cr
     if (!changes_fields(step)) return with_deadline(operation_of(step));
     const Value next = step.action == WriteAction::patch ? merged(here, step.value) : step.value;
     if (const auto fault = detail::fault_in(next)) return tl::unexpected(*fault);
-    return with_deadline(crdt::Operation::assign(step.key, changed_fields(view, next, dot)));
+    return with_deadline(crdt::Operation::assign(step.key, changed_fields(view, next, dot, depth)));
 }
 
 }  // namespace starling::node

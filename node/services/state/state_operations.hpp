@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/moment.hpp"
+#include "crdt/field_stamps.hpp"
 #include "crdt/values.hpp"
 #include <starling/state.hpp>
 
@@ -31,11 +32,18 @@ inline constexpr std::string_view impossible_condition = ". and . == null";
 // Whether the step needs operation_on().
 [[nodiscard]] bool reads_its_key(const WriteStep& step);
 
-// `views`: of its key, settled.  `earlier`: of the same write, whose first dot is `dot` or later.
+// What a write gives each of its steps.
+struct StepSetting {
+    crdt::Dot dot;  // the first dot of the write is this one or later
+    WallTime now;
+    crdt::Depth depth{};
+};
+
+// `views`: of its key, settled.  `earlier`: of the same write.
 // Errors: condition_false, and those of a condition or a value that is malformed.
 [[nodiscard]] Result<crdt::Operation> operation_on(const WriteStep& step,
                                                    const std::vector<crdt::View>& views,
                                                    std::span<const crdt::Operation> earlier,
-                                                   const crdt::Dot& dot, WallTime now);
+                                                   const StepSetting& setting);
 
 }  // namespace starling::node

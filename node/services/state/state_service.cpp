@@ -7,6 +7,7 @@
 #include "crdt/twin_events.hpp"
 #include "node/kit/far_members.hpp"
 #include "node/kit/latency.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/kit/service_type.hpp"
@@ -124,14 +125,15 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
 
 Result<std::vector<crdt::Operation>> StateService::operations_of(const WriteAsk& ask,
                                                                  const Turn& turn) {
+    const auto depth = mesh_level_.current() >= level_16 ? crdt::Depth::nested : crdt::Depth::top;
     std::vector<crdt::Operation> operations;
     for (const WriteStep& step : ask.steps) {
         auto views = reads_its_key(step) ? read(step.key, turn) : std::vector<crdt::View>();
         auto fault =
             publishes(step) ? hooks_.no_room_for_event(step.key) : disk_.insert_values(step, views);
         if (fault) return tl::unexpected(std::move(*fault));
-        auto operation = reads_its_key(step) ? operation_on(step, views, operations,
-                                                            store_.next_dot(), turn.now.wall)
+        const StepSetting setting{store_.next_dot(), turn.now.wall, depth};
+        auto operation = reads_its_key(step) ? operation_on(step, views, operations, setting)
                                              : operation_of(step);
         if (!operation) return tl::unexpected(operation.error());
         const std::uint64_t deadline =

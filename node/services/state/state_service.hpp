@@ -54,6 +54,7 @@ public:
     explicit StateService(const Cores& cores)
         : store_(cores.store),
           gossip_(cores.gossip),
+          mesh_level_(cores.level),
           registers_(cores.quorum.registers()),
           verifier_(cores.verifier),
           rules_(cores.rules),
@@ -183,6 +184,7 @@ private:
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
+    const MeshLevel& mesh_level_;
     const quorum::Registers& registers_;
     const Verifier& verifier_;
     StandingRules& rules_;

@@ -1,0 +1,157 @@
+#include "crdt/field_stamps.hpp"
+
+#include "base/assert.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::crdt {
+namespace {
+
+using ShortDots = std::vector<ShortDot>;
+
+FieldStamps stamped_whole(const Value& value, const ShortDots& dots, Depth depth) {
+    FieldStamps stamps{dots};
+    if (const auto* fields = stamped_fields(value, depth)) {
+        for (const auto& [name, field] : *fields)
+            stamps.fields.emplace_hint(stamps.fields.end(), name,
+                                       stamped_whole(field, dots, depth));
+    }
+    return stamps;
+}
+
+// Consecutive fields with equal dots. A map comes before its own fields.
+struct StampRun {
+    std::uint64_t length = 0;
+    const ShortDots* dots = nullptr;
+};
+
+void collect_runs(const FieldStamps& stamps, const Value::Map& fields,
+                  std::vector<StampRun>& runs) {
+    for (const auto& [name, value] : fields) {
+        const FieldStamps& field = stamps.of(name);
+        if (runs.empty() || *runs.back().dots != field.dots) runs.push_back({0, &field.dots});
+        ++runs.back().length;
+        if (const auto* below = value.as<Value::Map>()) collect_runs(field, *below, runs);
+    }
+}
+
+// A run is a list of its length and, for each dot, the place of its origin in the clock and its
+// counter.
+Bytes encoded_runs(const std::vector<StampRun>& runs, const ShortDots& clock) {
+    Bytes bytes;
+    Writer out(bytes);
+    out.list(runs.size());
+    for (const StampRun& run : runs) {
+        out.list(1 + 2 * run.dots->size());
+        out.uint(run.length);
+        for (const ShortDot& dot : *run.dots) {
+            const auto origin = std::ranges::find(clock, dot.origin, &ShortDot::origin);
+            STARLING_ASSERT(origin != clock.end());
+            out.uint(static_cast<std::uint64_t>(origin - clock.begin()));
+            out.uint(dot.counter);
+        }
+    }
+    return bytes;
+}
+
+class StampRunReader {
+public:
+    // REQUIRES: the clock is not empty.
+    explicit StampRunReader(const Ancestry& ancestry)
+        : clock_(ancestry.clock), in_(decoder_.parse(ancestry.runs)) {}
+
+    std::optional<FieldStamps> read_all(const Value::Map& value) {
+        FieldStamps stamps;
+        read_fields(value, stamps);
+        const bool fits = is_valid_ && in_.ok() && left_ == 0 && in_.remaining() == 0;
+        return fits ? std::optional(std::move(stamps)) : std::nullopt;
+    }
+
+private:
+    void read_fields(const Value::Map& fields, FieldStamps& stamps) {
+        for (const auto& [name, value] : fields) {
+            if (left_ == 0) read_run();
+            if (!is_valid_) return;
+            --left_;
+            FieldStamps field{dots_};
+            if (const auto* below = value.as<Value::Map>()) read_fields(*below, field);
+            if (!field.empty())
+                stamps.fields.emplace_hint(stamps.fields.end(), name, std::move(field));
+        }
+    }
+
+    // Concurrent changes have different origins, so the clock bounds the dots of a field.
+    void read_run() {
+        Reader run = in_.list(1 + 2 * clock_.size());
+        left_ = run.uint();
+        dots_.clear();
+        while (run.remaining() > 0) {
+            const ShortDot& last = clock_[run.uint(clock_.size() - 1)];
+            dots_.push_back({last.origin, run.uint(last.counter)});
+            is_valid_ = is_valid_ && dots_.back().counter > 0;
+        }
+        is_valid_ = is_valid_ && run.ok() && left_ > 0;
+    }
+
+    const ShortDots& clock_;
+    Decoder decoder_;
+    Reader in_;
+    ShortDots dots_;
+    std::uint64_t left_ = 0;  // fields of the current run
+    bool is_valid_ = true;
+};
+
+}  // namespace
+
+std::optional<FieldStamps> FieldStamps::in(const Ancestry& ancestry, const Value::Map& value,
+                                           Depth depth) {
+    if (ancestry.clock.empty()) return std::nullopt;
+    if (!ancestry.runs.empty()) return StampRunReader(ancestry).read_all(value);
+    FieldStamps stamps;
+    for (const FieldStamp& stamp : ancestry.stamps) {
+        if (stamp.dot.counter == 0 || !ancestry.covers(stamp.dot)) return std::nullopt;
+        if (value.contains(stamp.field)) stamps.fields[stamp.field].dots.push_back(stamp.dot);
+    }
+    for (auto& [name, field] : stamps.fields)
+        field = stamped_whole(value.at(name), field.dots, depth);  // I2
+    return stamps;
+}
+
+void FieldStamps::store_in(Ancestry& ancestry, const Value::Map& value, Depth depth) const {
+    ancestry.stamps.clear();
+    ancestry.runs.clear();
+    if (depth == Depth::nested) {
+        std::vector<StampRun> runs;
+        collect_runs(*this, value, runs);
+        ancestry.runs = encoded_runs(runs, ancestry.clock);
+        return;
+    }
+    for (const auto& [name, field] : fields) {
+        for (const ShortDot& dot : field.dots) ancestry.stamps.push_back({name, dot});
+    }
+}
+
+const FieldStamps& FieldStamps::of(const std::string& field) const {
+    static const FieldStamps unchanged;  // I1
+    const auto found = fields.find(field);
+    return found == fields.end() ? unchanged : found->second;
+}
+
+void FieldStamps::change(const Value::Map& before, const Value::Map& after, const ShortDot& dot,
+                         Depth depth) {
+    std::erase_if(fields, [&](const auto& each) { return !after.contains(each.first); });
+    for (const auto& [name, value] : after) {
+        const auto old = before.find(name);
+        if (old != before.end() && old->second == value) continue;
+        const auto* had = old == before.end() ? nullptr : stamped_fields(old->second, depth);
+        const auto* has = stamped_fields(value, depth);
+        if (had != nullptr && has != nullptr) {
+            fields[name].change(*had, *has, dot, depth);
+        } else {
+            fields[name] = stamped_whole(value, {dot}, depth);
+        }
+    }
+}
+
+}  // namespace starling::crdt

@@ -1,0 +1,194 @@
+// Concurrent patches of the fields below the top level of a shared key.
+#include "base/merge_patch.hpp"
+#include "base/protocol.hpp"
+#include "base/rng.hpp"
+#include "crdt/field_stamps.hpp"
+#include "node/calls/state.hpp"
+#include "node/calls/upgrade.hpp"
+#include "tests/node/calling_village.hpp"
+
+#include <string>
+#include <vector>
+
+namespace starling::node::nested_fields_test {
+namespace {
+
+using namespace std::chrono_literals;
+
+using Map = Value::Map;
+using List = Value::List;
+
+const std::string key = "fleet";
+
+Value robots(Map fields) {
+    return Map{{"robots", std::move(fields)}};
+}
+
+Value battery(int level) {
+    return Map{{"battery", level}};
+}
+
+struct Fleet : CallingVillage {
+    explicit Fleet(const Value& first, Levels release = release_levels())
+        : CallingVillage(3, release) {
+        value(0, WriteAsk{{WriteStep::set(key, first)}});
+    }
+
+    // Ann at node 0 and Bob at node 1.
+    void patch_at_once(const Value& ann, const Value& bob) {
+        run(10ms);
+        const CallId one = call(0, WriteAsk{{WriteStep::patch(key, ann)}, {.agent = "ann"}});
+        const CallId two = call(1, WriteAsk{{WriteStep::patch(key, bob)}, {.agent = "bob"}});
+        REQUIRE(answer<Written>(one));
+        REQUIRE(answer<Written>(two));
+        run(10ms);
+    }
+
+    Value everywhere() {
+        const Entry first = value(0, GetAsk{key, {}}).entries.at(0);
+        for (const std::size_t node : {1U, 2U}) {
+            const Entry other = value(node, GetAsk{key, {}}).entries.at(0);
+            CHECK(other.version == first.version);
+            CHECK(other.values == first.values);
+        }
+        return first.value();
+    }
+
+    // The value of each agent in the key's conflict.
+    Map rivals() {
+        Map by_agent;
+        for (const Contest& contest : value(2, ContestsAsk{"", ""}).contests) {
+            for (const Rival& each : contest.values) by_agent[each.agent] = each.value;
+        }
+        return by_agent;
+    }
+};
+
+TEST_CASE("concurrent patches of different nested fields are both kept", "[node][conflicts]") {
+    const Value start = robots({{"r1", Map{{"battery", 90}, {"x", 1}}}, {"r2", Map{}}});
+    const auto [ann, bob, expected] = GENERATE(table<Map, Map, Map>({
+        {{{"r1", battery(10)}},
+         {{"r2", battery(20)}},
+         {{"r1", Map{{"battery", 10}, {"x", 1}}}, {"r2", battery(20)}}},
+        // Both create one map.
+        {{{"r1", Value()}, {"r3", battery(10)}},
+         {{"r3", Map{{"x", 2}}}},
+         {{"r2", Map{}}, {"r3", Map{{"battery", 10}, {"x", 2}}}}},
+        // A map stays when its last fields are removed.
+        {{{"r1", Map{{"battery", Value()}}}},
+         {{"r1", Map{{"x", Value()}}}},
+         {{"r1", Map{}}, {"r2", Map{}}}},
+        // Emptying a map does not bring it back after its removal.
+        {{{"r1", Value()}}, {{"r1", Map{{"battery", Value()}, {"x", Value()}}}}, {{"r2", Map{}}}},
+        // A change brings back no field that it did not write.
+        {{{"r1", Value()}}, {{"r1", battery(20)}}, {{"r1", battery(20)}, {"r2", Map{}}}},
+    }));
+    Fleet fleet(start);
+    fleet.patch_at_once(robots(ann), robots(bob));
+    CHECK(fleet.everywhere() == robots(expected));
+    CHECK(fleet.rivals().empty());
+}
+
+TEST_CASE("a nested field that both change is a conflict in that field alone",
+          "[node][conflicts]") {
+    const Value theirs = GENERATE(battery(20), Value(5));  // a scalar contests a whole map
+    Fleet fleet(robots({{"r1", battery(90)}}));
+    fleet.patch_at_once(robots({{"r1", battery(10)}, {"a", 1}}),
+                        robots({{"r1", theirs}, {"b", 2}}));
+    fleet.everywhere();
+    CHECK(fleet.rivals() == Map{{"ann", robots({{"r1", battery(10)}, {"a", 1}, {"b", 2}})},
+                                {"bob", robots({{"r1", theirs}, {"a", 1}, {"b", 2}})}});
+}
+
+TEST_CASE("a merge rule decides each nested field by itself", "[node][conflicts]") {
+    const auto [rule, low, high, both] = GENERATE(table<std::string, Value, Value, Value>(
+        {{"max", 1, 2, 2}, {"min", 1, 2, 1}, {"union", List{1}, List{1, 2}, List{1, 2}}}));
+    Fleet fleet(robots({}));
+    const Map records{{key, Map{{"conflicts", Map{{"merge", rule}}}}}};
+    fleet.value(0, WriteAsk{{WriteStep::set("starling/policy", Map{{"records", records}})}});
+    fleet.patch_at_once(robots({{"a", low}, {"b", high}}), robots({{"a", high}, {"b", low}}));
+    CHECK(fleet.everywhere() == robots({{"a", both}, {"b", both}}));
+    CHECK(fleet.rivals().empty());
+}
+
+TEST_CASE("a map that grows by concurrent patches keeps every cell", "[node][conflicts]") {
+    Fleet fleet(robots({}));
+    Value expected = robots({});
+    for (int round = 0; round < 30; ++round) {
+        Map ann;
+        Map bob;
+        for (int cell = 0; cell < 20; ++cell) {  // they alternate, so no two share a stamp
+            const std::string name = std::to_string(cell) + "," + std::to_string(round);
+            ann[name + "a"] = round;
+            bob[name + "b"] = round;
+        }
+        fleet.patch_at_once(robots(ann), robots(bob));
+        expected = merged(merged(expected, robots(ann)), robots(bob));
+    }
+    CHECK(fleet.everywhere() == expected);
+    CHECK(fleet.rivals().empty());
+}
+
+TEST_CASE("no change of an own nested field is lost, whichever nodes hear each other",
+          "[node][conflicts]") {
+    Rng random(GENERATE(range(1U, 9U)), 0);
+    Value expected = Map{{"a", Map{{"a", Map{}}, {"b", Map{}}}}, {"b", Map{}}};
+    Fleet fleet(expected);
+    fleet.run(10ms);
+    for (int step = 0; step < 80; ++step) {
+        const std::size_t node = random.below(3);
+        const std::vector<Value> values{Value(), step, Map{}, battery(step), List{step}};
+        Value patch = Map{{std::to_string(node), values[random.below(values.size())]}};
+        const std::string path = std::vector{"", "a", "b", "aa", "ba"}[random.below(5)];
+        for (const char name : path) patch = Map{{std::string(1, name), patch}};
+        fleet.call(node, WriteAsk{{WriteStep::patch(key, patch)}});
+        expected = merged(expected, patch);
+        if (random.chance(1, 8)) fleet.deaf = {random.below(5)};
+        fleet.run(random.between(Duration{}, 2ms));
+    }
+    fleet.deaf.clear();
+    fleet.run(6s);
+    CHECK(fleet.everywhere() == expected);
+    CHECK(fleet.rivals().empty());
+}
+
+TEST_CASE("nested fields merge once the upgrade is finished, also in a value patched before",
+          "[node][conflicts][upgrade]") {
+    Fleet fleet(robots({}), {protocol, protocol});
+    fleet.levels = release_levels();
+    for (std::size_t node = 0; node < 3; ++node) {
+        fleet.kill(node);
+        fleet.start(node);
+        fleet.run(2s);
+    }
+    fleet.patch_at_once(robots({{"r1", 1}}), robots({{"r2", 2}}));
+    const Map apart{{"ann", robots({{"r1", 1}})}, {"bob", robots({{"r2", 2}})}};
+    CHECK(fleet.rivals() == apart);
+
+    REQUIRE(fleet.value(0, UpgradeFinishAsk{}).level == level_16);
+    fleet.run(1s);
+    CHECK(fleet.rivals() == apart);
+    const Value shown = fleet.everywhere();
+    fleet.patch_at_once(robots({{"r3", 3}}), robots({{"r4", 4}}));
+    CHECK(fleet.everywhere() == merged(shown, robots({{"r3", 3}, {"r4", 4}})));
+    CHECK(fleet.rivals().empty());
+}
+
+TEST_CASE("stamps that do not describe their value are not read", "[node][conflicts]") {
+    const Map map{{"a", Map{{"b", 1}}}};
+    crdt::Ancestry ancestry{.clock = {{7, 3}}};
+    crdt::FieldStamps stamps;
+    stamps.change({}, map, {7, 3}, crdt::Depth::nested);
+    stamps.store_in(ancestry, map, crdt::Depth::nested);
+    const auto reads = [&](const Map& value) {
+        return crdt::FieldStamps::in(ancestry, value, crdt::Depth::nested).has_value();
+    };
+    CHECK(reads(map));
+    CHECK_FALSE(reads({{"a", 1}}));
+    CHECK_FALSE(reads({{"a", 1}, {"b", 1}, {"c", 1}}));
+    ancestry.clock = {{7, 2}};
+    CHECK_FALSE(reads(map));
+}
+
+}  // namespace
+}  // namespace starling::node::nested_fields_test
