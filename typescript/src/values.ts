@@ -15,6 +15,12 @@ const SURROGATE = /[\ud800-\udfff]/;
 const NEEDS_CARE = /\d{16}|"\$/;
 const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g; // a pattern for a whole string would overflow the stack
 const BIG = randomUUID(); // a key that no stored value has
+const WHOLE = randomUUID();
+
+/** A double such as `2.0`, which JavaScript would write as an integer. */
+class WholeDouble {
+  constructor(readonly text: string) {}
+}
 
 type Json =
   string | number | boolean | null | undefined | readonly Json[] | { [key: string]: Json };
@@ -66,6 +72,7 @@ function encodeNumber(number: number): string {
 
 function encodeObject(value: object, depth: number): string {
   if (depth > DEPTH_MAX) throw new ValueTooDeep("a value is too deep, or contains itself");
+  if (value instanceof WholeDouble) return value.text;
   if (isUint8Array(value)) return `{"$base64":"${Buffer.from(value).toString("base64")}"}`;
   if (Array.isArray(value) || (ArrayBuffer.isView(value) && Symbol.iterator in value)) {
     return `[${Array.from(value as unknown[], (item) => encode(item, depth)).join(",")}]`;
@@ -94,11 +101,18 @@ function byBytes(one: string, other: string): number {
 }
 
 export function decode(text: string): unknown {
-  if (!NEEDS_CARE.test(text)) return JSON.parse(text);
+  return NEEDS_CARE.test(text) ? decodeExactly(text, false) : JSON.parse(text);
+}
+
+function decodeExactly(text: string, keepsDoubles: boolean): unknown {
   let isInText = false;
   const exact = text.replace(TOKEN, (token) => {
     if (token === '"') isInText = !isInText;
-    const isBig = !isInText && /^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token));
+    if (isInText) return token;
+    if (keepsDoubles && /[.eE]/.test(token) && Number.isInteger(Number(token))) {
+      return `{"${WHOLE}":"${token}"}`;
+    }
+    const isBig = /^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token));
     return isBig ? `{"${BIG}":"${token}"}` : token;
   });
   return JSON.parse(exact, revive);
@@ -111,6 +125,8 @@ function revive(_key: string, value: unknown): unknown {
   switch (form) {
     case BIG:
       return BigInt(content as string);
+    case WHOLE:
+      return new WholeDouble(content as string);
     case "$base64":
     case "$base64-text":
       return new Uint8Array(Buffer.from(content as string, "base64"));
@@ -121,6 +137,26 @@ function revive(_key: string, value: unknown): unknown {
     default:
       return value;
   }
+}
+
+/**
+ * The value to send for a key that the `page` of entries had. A number that is still in its place
+ * stays a double, or the node would take `2` for a change of `2.0`.
+ */
+export function rewritten(key: string, value: unknown, page: string): unknown {
+  if (!/\d(\.0|e\+?\d+)[,}\]]/.test(page)) return value;
+  const { items } = decodeExactly(page, true) as { items?: { key: string; value: unknown }[] };
+  return withDoubles(value, items?.find((entry) => entry.key === key)?.value);
+}
+
+function withDoubles(value: unknown, stored: unknown): unknown {
+  if (stored instanceof WholeDouble) return Object.is(value, Number(stored.text)) ? stored : value;
+  if (Array.isArray(value) && Array.isArray(stored)) {
+    return value.map((item, index) => withDoubles(item, stored[index]));
+  }
+  if (!isPlain(value) || !isPlain(stored)) return value;
+  const members = Object.entries(value).map(([name, x]) => [name, withDoubles(x, stored[name])]);
+  return Object.fromEntries(members);
 }
 
 /** A copy of the value as a node returns it. */

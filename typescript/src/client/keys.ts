@@ -8,7 +8,8 @@ import {
   validated,
 } from "../options.js";
 import { scopes } from "../scope.js";
-import { asStored, encode, isPlain, pathOf, queryOf } from "../values.js";
+import type { Sending } from "../transport/transport.js";
+import { asStored, encode, isPlain, pathOf, queryOf, rewritten } from "../values.js";
 import { type Session, WRITE_OPTIONS, type WriteOptions } from "./session.js";
 
 const NEVER = ". and . == null"; // a condition that no value meets
@@ -63,12 +64,16 @@ export class Keys {
     key: string, options: ReadOptions<T> = {},
   ): Promise<Entry<T> | undefined> {
     const query = queryOf(fieldsOf("mesh.get", options, ["latest"], ["returns", "signal"]));
-    const [target, { signal }] = [pathOf("state", key) + query, options];
-    const page = await this.session.call<api.EntryPage>("GET", target, undefined, { signal })
+    const entry = await this.#read(pathOf("state", key) + query, { signal: options.signal });
+    return entry && typedEntry(entry, options);
+  }
+
+  async #read(target: string, sending: Sending): Promise<api.Entry | undefined> {
+    const page = await this.session.call<api.EntryPage>("GET", target, undefined, sending)
       .catch((error: unknown) => {
         if (!(error instanceof KeyMissing)) throw error;
       });
-    return page?.items[0] && typedEntry(page.items[0], options);
+    return page?.items[0];
   }
 
   /** Yields the keys with a prefix, in their order. */
@@ -155,7 +160,9 @@ export class Keys {
     checkFunction("mesh.update()", change);
     const result = await this.#optimistically("update", [key], fields, options, async (commit) => {
       for (;;) {
-        const entry = await this.entry(key, { signal });
+        let page = "";
+        const onText = (text: string): string => (page = text);
+        const entry = await this.#read(pathOf("state", key), { signal, onText });
         // The node tests the id before the condition, so this succeeds only for a repetition.
         const probe = { key, value: entry?.value ?? null, derived: true, if: NEVER, ttl_ms };
         const earlier = id && (await commit("POST", "/v1/state", { steps: [probe] }));
@@ -167,7 +174,8 @@ export class Keys {
         await validated(returns, value, `the new value of "${key}"`);
         // A derived write keeps the key's expiry.
         const derived = id !== undefined || Boolean(entry?.expires_at);
-        const write = { value, ttl_ms, derived, if_version: entry?.version ?? "" };
+        const if_version = entry?.version ?? "";
+        const write = { value: rewritten(key, value, page), ttl_ms, derived, if_version };
         const written = await commit("PUT", pathOf("state", key), write);
         // A concurrent call with this id may have written first.
         if (written) return id ? this.#valueOf(key, written, { value }) : value;
@@ -189,8 +197,10 @@ export class Keys {
   ): Promise<api.Written> {
     const fields = { ...fieldsOf("mesh.transact", options, WRITE_OPTIONS), derived: true };
     checkFunction("mesh.transact()", change);
+    let page = "";
+    const onText = (text: string): string => (page = text);
     const snapshot = async (latest: boolean): Promise<api.Entry[]> => {
-      const [body, sending] = [{ keys, latest }, { safe: true, signal: options.signal }];
+      const [body, sending] = [{ keys, latest }, { safe: true, signal: options.signal, onText }];
       return (await this.session.call<api.EntryPage>("POST", "/v1/snapshot", body, sending)).items;
     };
     const versionsOf = (entries: api.Entry[]): string => encode(entries.map((x) => x.version));
@@ -208,7 +218,7 @@ export class Keys {
           isLatest = true;
           continue;
         }
-        if ((written = await send(draft.close()))) break;
+        if ((written = await send(draft.close(page)))) break;
         entries = await snapshot(false);
         if ((isLatest = before === versionsOf(entries))) entries = await snapshot(true);
       }
@@ -304,15 +314,17 @@ class Draft {
     this.#events.push({ ...fields, action: "publish", type, data: asStored(data) });
   }
 
-  /** Returns the steps to commit. */
-  close(): object[] {
+  /** Returns the steps to commit. `page` is the text from which the entries were read. */
+  close(page: string): object[] {
     this.#isOver = true;
     for (const [key, copy] of this.#copies) {
       if (isDeepStrictEqual(copy, this.#stepOf(key).value)) continue;
       throw new Invalid(`the transaction has changed a copy of "${key}", and has not set it`);
     }
-    const steps = Array.from(this.#steps, ([key, step]) =>
-      ({ ...step, key, value: step.action === "set" ? step.value : undefined }));
+    const steps = Array.from(this.#steps, ([key, step]) => {
+      const value = step.action === "set" ? rewritten(key, step.value, page) : undefined;
+      return { ...step, key, value };
+    });
     return [...steps, ...this.#events];
   }
 
