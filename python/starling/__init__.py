@@ -14,9 +14,6 @@ scripts and notebooks, without `await`. `starling.Agent` holds the handlers of a
 `python -m starling new agent.py` writes one, and `starling.testing` tests it.
 """
 
-import typing as _typing
-
-from . import layout as _layout
 from .acts import Act as Act
 from .agent import Agent as Agent
 from .asking import Answer as Answer
@@ -131,8 +128,5 @@ from .upgrades import UpgradeStatus as UpgradeStatus
 from .votes import VoteRequest as VoteRequest
 from .watches import LeaseInfo as LeaseInfo
 
-if not _typing.TYPE_CHECKING:  # a type checker would accept every misspelled name
-    __getattr__ = _layout.moved_module
-
 # The version of all of Starling: CMake and both pyproject.toml files read this line.
-__version__ = "0.3.0"
+__version__ = "0.4.0"

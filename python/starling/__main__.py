@@ -103,7 +103,7 @@ def _print_error(error: Error) -> None:
     if any(frame.name in ("<module>", "_call_hook") for frame in frames):
         traceback.print_exception(error)
     else:
-        print(f"error: {error.message}\n  try: {error.hint}", file=sys.stderr)
+        print(f"error: {error}", file=sys.stderr)
 
 
 def _parser() -> argparse.ArgumentParser:

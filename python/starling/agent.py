@@ -9,7 +9,6 @@ from contextlib import asynccontextmanager, nullcontext
 from contextvars import ContextVar
 from typing import Any, Literal, Unpack, overload
 
-from .agent_record import AlsoNamesRecords
 from .agent_run import AgentRun, Definition, Hook, Registration, cancel_and_wait, checked_hook
 from .bids import Bid
 from .blocking import SyncMesh
@@ -24,7 +23,6 @@ from .client.signatures import (
     SkillOptions,
 )
 from .client.skill_names import note_skill
-from .client.spellings import released
 from .conflicts import ConflictHandler
 from .durations import Duration, in_seconds
 from .errors import Failed, Invalid
@@ -43,7 +41,7 @@ from .workers.supervisor import stop_signals
 is_loading = ContextVar("starling_loading", default=False)  # `python -m starling run` imports
 
 
-class Agent(metaclass=AlsoNamesRecords):
+class Agent:
     """An agent whose handlers are declared before it connects: `agent = starling.Agent("pricing")`.
 
     Its decorators return the function unchanged, so a test can import and call it. Start the agent
@@ -162,7 +160,6 @@ class Agent(metaclass=AlsoNamesRecords):
         self, type: str, *, batch: int, **options: Unpack[EventOptions]
     ) -> Callable[[BatchHandler], BatchHandler]: ...
 
-    @released(limit="run_limit")
     def on(
         self,
         type: str,
@@ -178,7 +175,6 @@ class Agent(metaclass=AlsoNamesRecords):
         ordered: bool = True,
         validate: bool = False,
         replace: bool = False,
-        limit: Duration | None = None,
     ) -> Any:
         """Declares a function as a handler of events: `@agent.on("order.paid", group="billing")`.
 
@@ -292,7 +288,6 @@ class Agent(metaclass=AlsoNamesRecords):
 
         return declare if handler is None else declare(handler)
 
-    @released(limit="run_limit")
     def feature(
         self,
         name: str,
@@ -301,7 +296,6 @@ class Agent(metaclass=AlsoNamesRecords):
         fingerprint: str | None = None,
         slots: int = FEATURE_SLOTS,
         run_limit: Duration | None = None,
-        limit: Duration | None = None,
     ) -> Callable[[FeatureHandler], FeatureHandler]:
         """Declares a function as the definition of a feature. See Mesh.feature."""
 

@@ -6,14 +6,13 @@ from collections.abc import Iterable
 from typing import Any, overload
 
 from .client.generics import T, TypeOf
-from .client.spellings import released
 from .codec.decoding import decoded, shape_of
 from .durations import Duration, in_seconds
 from .records import Decision, Register
 from .steps import step_ids
 from .tracing import fresh_id
 from .transport.session import Session
-from .transport.wire import given, milliseconds, path_of, query_of
+from .transport.wire import duration_field, given, milliseconds, path_of, query_of, timeout_field
 
 
 class Agreement(Session):
@@ -47,7 +46,6 @@ class Agreement(Session):
             register.value = decoded(shape, register.value, "value", f"register {name}")
         return register
 
-    @released({"expected": "if_version", "operation": "id"}, timeout_ms="timeout")
     async def register_cas(
         self,
         /,
@@ -58,9 +56,6 @@ class Agreement(Session):
         id: str | None = None,
         timeout: Duration | None = None,
         remove: bool | None = None,
-        timeout_ms: int | None = None,
-        expected: int | None = None,
-        operation: str | None = None,
     ) -> Register:
         """Sets a register if it has the expected version.
 
@@ -80,7 +75,7 @@ class Agreement(Session):
             Unknown: The change may have been applied; see register_settle().
             NoQuorum: Too few voters are reachable.
         """
-        more = given(timeout_ms=timeout_ms, expected=expected, operation=operation, remove=remove)
+        more = given(timeout_ms=timeout_field(timeout), remove=remove)
         return await self._change(name, {"value": value, **more}, if_version, id)
 
     async def register_delete(
@@ -104,7 +99,7 @@ class Agreement(Session):
     async def _change(
         self, name: str, fields: dict[str, Any], if_version: int | None, id: str | None
     ) -> Register:
-        fields["operation"] = id or fields.get("operation") or step_ids.provisional() or fresh_id()
+        fields["operation"] = id or step_ids.provisional() or fresh_id()
         if if_version is not None:
             fields["expected"] = if_version
         return Register.of(name, await self._agree(path_of("registers", name), fields))
@@ -126,7 +121,6 @@ class Agreement(Session):
         path = path_of("registers", name, "settle")
         return Register.of(name, await self._agree(path, {"operation": id}))
 
-    @released(timeout_ms="timeout", within_ms="within")
     async def propose(
         self,
         /,
@@ -138,8 +132,6 @@ class Agreement(Session):
         electors: Iterable[str] = (),
         within: Duration = 3600.0,
         timeout: Duration | None = None,
-        timeout_ms: int | None = None,
-        within_ms: int | None = None,
     ) -> Decision:
         """Proposes a decision.
 
@@ -163,8 +155,8 @@ class Agreement(Session):
             "options": options if isinstance(options, str) else list(options),
             "status_quo": status_quo,
             "electors": electors if isinstance(electors, str) else list(electors),
-            "within_ms": milliseconds("within", within),
-            **given(timeout_ms=timeout_ms, within_ms=within_ms),
+            "within_ms": duration_field("within", within),
+            **given(timeout_ms=timeout_field(timeout)),
         }
         return Decision.of(await self._agree(path_of("decisions", name), fields, safe=False))
 
@@ -225,7 +217,7 @@ class Agreement(Session):
     async def _names(self, what: str, prefix: str, **more: str) -> list[str]:
         names: list[str] = []
         query = {"prefix": prefix, "timeout_ms": self._timeout_ms, **more}
-        async for page in self._pages(path_of(what), "last", **query):
+        async for page in self._pages(path_of(what), **query):
             names += page["items"]
         return names
 

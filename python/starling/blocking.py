@@ -309,11 +309,9 @@ class SyncMesh(SyncOffers):
         *,
         timeout: Duration | None = None,
         returns: TypeOf[T] | None = UNTYPED,
-        within: Duration | None = None,
     ) -> T:
         """Waits for a task to end, and returns its result. See Mesh.result."""
-        waiting = self._mesh.result(id, timeout=timeout, within=within, returns=returns)
-        return self._loop.run(waiting)
+        return self._loop.run(self._mesh.result(id, timeout=timeout, returns=returns))
 
     @overload
     def get(
@@ -324,7 +322,6 @@ class SyncMesh(SyncOffers):
         type: str | None = None,
         latest: bool = False,
         timeout: Duration | None = None,
-        timeout_ms: int | None = None,
     ) -> Record[Any]: ...
 
     @overload
@@ -336,7 +333,6 @@ class SyncMesh(SyncOffers):
         type: TypeOf[T],
         latest: bool = False,
         timeout: Duration | None = None,
-        timeout_ms: int | None = None,
     ) -> Record[T | None]: ...
 
     def get(self, /, *args: Any, **options: Any) -> Any:

@@ -128,7 +128,7 @@ class Conflicts(Consulted):
             key: Only those of this key.
         """
         found: list[Document] = []
-        async for page in self._pages("/v1/escalations", "id", prefix=prefix, key=key):
+        async for page in self._pages("/v1/escalations", prefix=prefix, key=key):
             found += page["items"]
         return [Escalation.of(each) for each in sorted(found, key=lambda x: x["opened_at"] or "")]
 

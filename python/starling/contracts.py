@@ -5,18 +5,16 @@ from __future__ import annotations
 from typing import Any, get_origin
 
 from .client.generics import TypeOf
-from .client.spellings import released
 from .codec.decoding import schema_of
 from .durations import Duration
 from .records import Document
 from .transport.session import Session
-from .transport.wire import given, path_of
+from .transport.wire import given, path_of, timeout_field
 
 
 class Contracts(Session):
     """Versions of contracts. The policy says which keys, events, skills and results keep one."""
 
-    @released(timeout_ms="timeout")
     async def push_contract(
         self,
         /,
@@ -27,7 +25,6 @@ class Contracts(Session):
         reason: str | None = None,
         agent: str | None = None,
         timeout: Duration | None = None,
-        timeout_ms: int | None = None,
     ) -> str:
         """Creates the next version of a contract.
 
@@ -54,7 +51,7 @@ class Contracts(Session):
         """
         if isinstance(schema, type) or get_origin(schema):
             schema = schema_of(schema)
-        options = given(level=level, agent=agent, timeout_ms=timeout_ms)
+        options = given(level=level, agent=agent, timeout_ms=timeout_field(timeout))
         fields = self._signed(reason, {"schema": schema, **options})
         fields.pop("trace", None)  # the node records none for a contract
         answer = await self._node.call("POST", path_of("contracts", name), fields, safe=True)

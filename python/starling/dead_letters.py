@@ -25,7 +25,7 @@ class DeadLetters(Session):
     async def dead_letters(self) -> list[TaskInfo]:
         """Returns the dead-lettered tasks."""
         tasks: list[TaskInfo] = []
-        async for page in self._pages("/v1/dead-letters", "last"):
+        async for page in self._pages("/v1/dead-letters"):
             tasks += map(TaskInfo.of, page["items"])
         return tasks
 

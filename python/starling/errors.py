@@ -11,7 +11,6 @@ import re
 from typing import Any, ClassVar, TypeVar, cast
 
 from .durations import Duration, in_seconds
-from .released_texts import field_in_released_text
 
 
 class Error(Exception):
@@ -261,8 +260,7 @@ def error_of(status: int, document: Any) -> Error:
             document = {"name": "body_too_large", "message": said, "hint": hint, "changed": "no"}
     details = dict(document)
     message, hint = str(details.pop("message", "")), str(details.pop("hint", ""))
-    if field := str(details.get("field") or field_in_released_text(details["name"], message)):
-        details["field"] = field
+    field = details.get("field", "")
     is_renamed = details["name"] == "query_malformed" and field in _KEYWORDS
     if is_renamed and message.startswith(f"{field} "):  # only the wording depends on the text
         message = _KEYWORDS[field] + message.removeprefix(field)

@@ -12,7 +12,6 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, ClassVar, Generic, TypeAlias
 
 from .client.generics import T
-from .client.spellings import released
 from .codec.scalars import datetime_of
 from .codec.values import snapshot
 from .durations import Duration
@@ -22,7 +21,7 @@ from .records import Document, shown
 from .tracing import follow
 from .transport.local_node import log
 from .transport.session import Session
-from .transport.wire import given, milliseconds, query_of
+from .transport.wire import given, query_of, timeout_field
 from .workers.inputs import Undecodable
 from .workers.runs import Run
 from .workers.serving import Serving
@@ -110,7 +109,7 @@ def _text_in(document: Document, name: str) -> str:
 
 def _data_in(document: Document) -> Any:
     if "data_base64" in document:
-        with suppress(TypeError, ValueError):  # an older node passes any such attribute through
+        with suppress(TypeError, ValueError):  # stored events can have any such attribute
             return b64decode(document["data_base64"], validate=True)
     return document.get("data")
 
@@ -140,7 +139,6 @@ def moment(since: Since) -> str:
 class Events(Session):
     """Publishing and reading of events."""
 
-    @released({"within": "timeout", "within_ms": "timeout", "timeout_ms": "timeout"})
     async def publish(
         self,
         /,
@@ -156,9 +154,6 @@ class Events(Session):
         copies: int | None = None,
         agent: str | None = None,
         trace: str | None = None,
-        within: Duration | None = None,
-        timeout_ms: int | None = None,
-        within_ms: int | None = None,
     ) -> str:
         """Publishes an event, and returns once two nodes have it.
 
@@ -185,26 +180,18 @@ class Events(Session):
         """
         refuse_fence("publish()", data)
         fields = {"type": type, "data": data, "subject": subject, "id": id}
-        if timeout is not None:
-            timeout_ms = milliseconds("timeout", timeout) or 1
+        timeout_ms = timeout_field(timeout)
         if copies is not None:
             fields["copies"] = copies
-        if (attributes, agent, trace, timeout_ms, within_ms) != (None,) * 5:
-            fields |= given(attributes=attributes, agent=agent, trace=trace)
-            fields |= given(timeout_ms=timeout_ms, within_ms=within_ms)
+        if (attributes, agent, trace, timeout_ms) != (None,) * 4:
+            fields |= given(attributes=attributes, agent=agent, trace=trace, timeout_ms=timeout_ms)
         fields = self._signed(reason, fields)
         groups = [seen_by] if isinstance(seen_by, str) and seen_by else list(seen_by)
         waits = 0.0
         if groups:
             fields["seen_by"] = groups
-            default = 1000 if within is None else milliseconds("within", within)
-            fields.setdefault("within_ms", default if timeout is None else timeout_ms)
+            fields["within_ms"] = timeout_ms or 1000
             waits = (fields["within_ms"] + (timeout_ms or 0)) / 1000
-        elif within is not None and seen_by == ():  # a computed list may be empty
-            raise Invalid(
-                f"publish({type!r}): within= has no effect without seen_by=",
-                'add seen_by=["GROUP"], or remove within=',
-            )
         answer = await self._node.call("POST", "/v1/events", fields, safe=bool(id), waits=waits)
         return str(answer["id"])
 

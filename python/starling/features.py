@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 from typing import Any, Generic, Protocol, TypeVar
 
 from .client.generics import UNTYPED, T, TypeOf
-from .client.spellings import released
 from .codec.decoding import decoded, shape_of
 from .deploys.fingerprints import fingerprint_of
 from .durations import Duration, in_seconds
@@ -141,7 +140,6 @@ class Features(Supervisor):
         super()._after_fork()
         self._feature_requests = asyncio.Semaphore(REQUESTS_MAX)
 
-    @released(limit="run_limit")
     def feature(
         self,
         name: str,
@@ -150,7 +148,6 @@ class Features(Supervisor):
         fingerprint: str | None = None,
         slots: int = FEATURE_SLOTS,
         run_limit: Duration | None = None,
-        limit: Duration | None = None,
     ) -> Callable[[FeatureHandler], FeatureHandler]:
         """Defines a feature and serves it: `@mesh.feature("customer.clv", version=3)`.
 
@@ -201,7 +198,6 @@ class Features(Supervisor):
 
         return serve
 
-    @released(within="timeout")
     async def get_feature(
         self,
         name: str,
@@ -211,7 +207,6 @@ class Features(Supervisor):
         timeout: Duration = WITHIN,
         or_stale: bool = False,
         type: TypeOf[T] | None = UNTYPED,
-        within: Duration | None = None,
     ) -> FeatureValue[T]:
         """Returns the value of a feature, and has it computed if none is young enough.
 
@@ -255,7 +250,7 @@ class Features(Supervisor):
 
     async def features(self) -> list[FeatureInfo]:
         """Returns the definitions of all features, in the order of their names."""
-        pages = self._pages("/v1/features", "name")
+        pages = self._pages("/v1/features")
         return [FeatureInfo.of(each) async for page in pages for each in page["items"]]
 
     async def feature_values(self, name: str) -> list[FeatureValue[Any]]:
@@ -270,7 +265,7 @@ class Features(Supervisor):
         Raises:
             FeatureMissing: The feature is not defined.
         """
-        pages = self._pages(path_of("features", _checked("feature's name", name), "values"), "last")
+        pages = self._pages(path_of("features", _checked("feature's name", name), "values"))
         values = [FeatureValue.of(each) async for page in pages for each in page["items"]]
         return sorted(values, key=lambda each: each.subject)
 

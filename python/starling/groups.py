@@ -12,16 +12,15 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Callable
-from contextlib import aclosing, suppress
+from contextlib import aclosing
 from dataclasses import dataclass, field
 from typing import Any, Unpack, overload
 
 from .client.signatures import BatchHandler, EventHandler, EventOptions
-from .client.spellings import released
 from .durations import Duration, in_seconds
 from .errors import Error, Invalid, error_of
 from .events import Event, Since, Subscriber, moment
-from .named_errors import QueryMalformed, ScopeMissing
+from .named_errors import ScopeMissing
 from .records import Document, seconds
 from .tracing import follow
 from .transport.local_node import log
@@ -104,11 +103,7 @@ class Consumer(Serving):
 
     async def _read(self) -> None:
         try:
-            if self._prefetches:
-                with suppress(QueryMalformed):  # an older node does not know that field
-                    await self._read_events(self._path + "&prefetch=true")
-            self._prefetches = False
-            await self._read_events(self._path)
+            await self._read_events(self._path + ("&prefetch=true" if self._prefetches else ""))
         finally:
             self._forget_prefetched()
 
@@ -305,7 +300,6 @@ class Groups(Supervisor):
         self, type: str, *, batch: int, **options: Unpack[EventOptions]
     ) -> Callable[[BatchHandler], BatchHandler]: ...
 
-    @released(limit="run_limit")
     def on(
         self,
         type: str,
@@ -321,7 +315,6 @@ class Groups(Supervisor):
         ordered: bool = True,
         validate: bool = False,
         replace: bool = False,
-        limit: Duration | None = None,
     ) -> Callable[[Any], Any]:
         """Registers a function as the handler of an event type: `@mesh.on("order.paid")`.
 
@@ -437,7 +430,7 @@ class Groups(Supervisor):
         """
         letters = [
             DeadEvent(each["group"], each["reason"] or "", Event.of(each["event"]))
-            async for page in self._pages("/v1/dead-events", "last")
+            async for page in self._pages("/v1/dead-events")
             for each in page["items"]
             if group in (None, each["group"])
         ]

@@ -31,7 +31,7 @@ from .named_errors import (
 from .records import Document
 from .tracing import fresh_id
 from .transport.session import Session
-from .transport.wire import Broken, EventStream, milliseconds, path_of, query_of
+from .transport.wire import Broken, EventStream, duration_field, milliseconds, path_of, query_of
 from .workers.runs import current_run
 from .workers.slots import yield_until
 
@@ -54,7 +54,7 @@ class Lease:
         self._session = session
         self._within = within
         self._does_wait = milliseconds("timeout", within) > 0
-        self._fields = {"holder": session.agent, "term_ms": milliseconds("term", term), **more}
+        self._fields = {"holder": session.agent, "term_ms": duration_field("term", term), **more}
         self._until = 0.0  # when the lease, or the wait for it, expires; 0 once it has ended
         self._granted: asyncio.Future[Document] | None = None
         self._tasks: list[asyncio.Task[None]] = []
@@ -235,12 +235,8 @@ class Lease:
             self._granted.set_exception(error)  # such as an argument that cannot be encoded
 
     def _may_resume_after(self, error: Error) -> bool:
-        """A node below level 15 refuses to take a lease over, which stays valid all the same."""
         if not self.fence or not self._session._node.is_remote:
             return False
-        if isinstance(error, NotApplied):
-            lease = error.current or {}
-            return self._is_cut_off and bool(lease.get("held")) and lease.get("fence") == self.fence
         if isinstance(error, LeaseLost):
             return self._is_cut_off
         return isinstance(error, NoQuorum | Overloaded | Unknown) or error.name == "node_closed"

@@ -370,7 +370,7 @@ class Limits(Session):
             prefix: Only limits whose names start with this.
         """
         limits: list[LimitInfo] = []
-        async for page in self._pages("/v1/limits", "name", prefix=prefix):
+        async for page in self._pages("/v1/limits", prefix=prefix):
             limits += map(LimitInfo.of, page["items"])
         return limits
 

@@ -87,8 +87,8 @@ class Match:
 
 
 def _members(record: Any, document: Document) -> Document:
-    """A newer node may send more members than the record has, and an older one fewer."""
-    return {each.name: document[each.name] for each in fields(record) if each.name in document}
+    """A newer node may send more members than the record has."""
+    return {each.name: document[each.name] for each in fields(record)}
 
 
 def _task_query(call: str, filters: TaskFilters) -> Document:
@@ -131,7 +131,7 @@ class Listings(Session):
         if newest is not None:
             query |= {"newest": True, "max": min(newest, TASKS_PER_PAGE) or 1}
         found: list[TaskInfo] = []
-        async with aclosing(self._pages("/v1/tasks", "last", **query)) as pages:
+        async with aclosing(self._pages("/v1/tasks", **query)) as pages:
             async for page in pages:
                 found += map(TaskInfo.of, page["items"])
                 if newest is not None and len(found) >= newest:
@@ -164,7 +164,7 @@ class Listings(Session):
         if not delimiter:
             raise ValueError("the delimiter is empty")
         found: list[KeyPrefix] = []
-        async for page in self._pages("/v1/state", "key", prefix=prefix, delimiter=delimiter):
+        async for page in self._pages("/v1/state", prefix=prefix, delimiter=delimiter):
             found += (KeyPrefix(**_members(KeyPrefix, each)) for each in page["prefixes"])
         return found
 

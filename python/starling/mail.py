@@ -16,7 +16,6 @@ from typing import Any, ClassVar, Generic
 from urllib.parse import unquote
 
 from .client.generics import T
-from .client.spellings import released
 from .durations import Duration, in_seconds
 from .errors import Error, Invalid, error_of
 from .fences import refuse_fence
@@ -26,7 +25,7 @@ from .steps import step_ids
 from .tracing import following
 from .transport.local_node import LAST_PAUSE, log
 from .transport.session import Session
-from .transport.wire import given, milliseconds, path_of, query_of
+from .transport.wire import duration_field, given, milliseconds, path_of, query_of, timeout_field
 
 MAJORITY_AWAITED = 3600.0  # seconds
 KEEP = 30 * 86400.0  # seconds
@@ -221,7 +220,6 @@ class Mail(Session):
         super().__init__(agent)
         self._receipts: _Receipts | None = None
 
-    @released(timeout_ms="timeout", keep_ms="keep")
     async def send(
         self,
         /,
@@ -236,8 +234,6 @@ class Mail(Session):
         agent: str | None = None,
         trace: str | None = None,
         timeout: Duration | None = None,
-        timeout_ms: int | None = None,
-        keep_ms: int | None = None,
     ) -> Note:
         """Sends a message to an agent, and returns once two nodes have it.
 
@@ -261,6 +257,7 @@ class Mail(Session):
         """
         self._needs_name()
         refuse_fence("send()", data)
+        timeout_ms, keep_ms = timeout_field(timeout), duration_field("keep", keep)
         keep = KEEP if keep_ms is None else keep_ms / 1000
         provisional = None if id else step_ids.provisional()
         note = Note(id or provisional or secrets.token_hex(5), to, "kept", keep)

@@ -16,7 +16,6 @@ from .claims import Claim
 from .client.offers import retry_fields
 from .client.signatures import SkillHandler, SkillOptions
 from .client.skill_names import note_skill
-from .client.spellings import released
 from .client.waking import Waking
 from .conflicts import Conflicts
 from .contracts import Contracts
@@ -50,7 +49,7 @@ from .transport.local_node import LocalNode
 from .transport.places import node_place
 from .transport.remote_node import RemoteNode
 from .transport.session import GRACE
-from .transport.wire import given, not_a_string, query_of
+from .transport.wire import given, not_a_string, query_of, timeout_field
 from .upgrades import Upgrades
 from .votes import Votes
 from .watches import Watches
@@ -287,7 +286,6 @@ class Mesh(
 
     # ---- leases
 
-    @released(within="timeout", timeout_ms="quorum_timeout", term_ms="term")
     def lease(
         self,
         name: str,
@@ -296,9 +294,6 @@ class Mesh(
         timeout: Duration = 0.0,
         holder: str | None = None,
         quorum_timeout: Duration | None = None,
-        within: Duration | None = None,
-        timeout_ms: int | None = None,
-        term_ms: int | None = None,
     ) -> Lease:
         """Holds a lease while a block runs: `async with mesh.lease("nightly") as lease:`.
 
@@ -317,13 +312,10 @@ class Mesh(
                 also a TimeoutError.
             LeaseLost: Renewal failed for a whole `term`.
         """
-        more = given(holder=holder, timeout_ms=timeout_ms, term_ms=term_ms)
+        more = given(holder=holder, timeout_ms=timeout_field(quorum_timeout, "quorum_timeout"))
         return Lease(self, name, in_seconds(term), in_seconds(timeout), more)
 
-    @released(within="timeout")
-    def act(
-        self, key: str, what: str, *, timeout: Duration = 30.0, within: Duration | None = None
-    ) -> Act:
+    def act(self, key: str, what: str, *, timeout: Duration = 30.0) -> Act:
         """Opens an exclusive section on a strict key.
 
         Use it as `async with mesh.act("customer/a", "call") as act:`. The policy is checked when
@@ -394,14 +386,14 @@ class Mesh(
     async def members(self) -> list[Member]:
         """Returns the members of the mesh, as this node sees them."""
         members: list[Member] = []
-        async for page in self._pages("/v1/members", "id"):
+        async for page in self._pages("/v1/members"):
             members += map(Member.of, page["items"])
         return members
 
     async def agents(self) -> list[AgentInfo]:
         """Returns the agents that are connected to any node, with their skills."""
         agents: list[AgentInfo] = []
-        async for page in self._pages("/v1/agents", "last"):
+        async for page in self._pages("/v1/agents"):
             agents += map(AgentInfo.of, page["items"])
         return agents
 
@@ -465,6 +457,7 @@ def connect(
     Raises:
         NoNode: None of your nodes is running on this machine.
         NodeUnreachable: No node is listening on the socket, or at any address of the string.
+        NodeTooOld: The node runs a release before 0.3.0.
         ServerUntrusted: No node has a certificate that the connection string accepts.
     """
     return Mesh(agent, selected_node(node, url), timeout, grace, version)

@@ -101,6 +101,10 @@ class StreamEnded(Failed):
     """A C++ coroutine read past the last item of a stream."""
 
 
+class NodeTooOld(Failed):
+    """The node runs a release that is older than those that this client supports."""
+
+
 class ServerUntrusted(Invalid):
     """No node has a certificate that the connection string accepts. The token was not sent."""
 
@@ -175,10 +179,6 @@ class TooManyWaiting(Overloaded):
 
 class CopiesMissing(Unknown, TimeoutError):
     """The write is durable on this node, but too few replicas acknowledged it in time."""
-
-
-class LogFull(Overloaded):
-    """The change log of a node that runs an older version is full. Nothing changed."""
 
 
 class OriginReused(Failed):
@@ -485,8 +485,8 @@ class KeyDiffers(Conflict):
     """The idempotency key was already used with a different payload or skill. Nothing changed."""
 
 
-class PayloadMissing(Failed):
-    """An earlier version dead-lettered this task without storing its payload."""
+class PayloadMissing(NotFound):
+    """The dead letter was stored without its payload."""
 
 
 class BackoffOutOfRange(Invalid):
@@ -611,18 +611,18 @@ class ScheduleMalformed(Invalid):
     """The name, cron expression, interval or payload of a schedule is invalid."""
 
 
-class UpgradeNeeded(Failed):
+class UpgradeNeeded(Conflict):
     """The request needs a higher protocol level than the mesh has. Nothing changed."""
 
 
-class UpgradeBlocked(Failed):
+class UpgradeBlocked(Conflict):
     """The level was not raised: a member is offline or not upgraded, or the finish was
     cancelled.
     """
 
 
-class CallUnknown(Failed):
-    """The node runs an older version that does not support this request."""
+class CallUnknown(Invalid):
+    """The node does not support this request."""
 
 
 class JournalFailed(Failed):

@@ -100,7 +100,7 @@ class Overview:
     partial: bool  # whether some figures are not included
     missing: list[str]  # the names of the members that did not report
     document: Document = field(default_factory=dict, compare=False, repr=False)
-    skills: list[SkillFigures] = field(default_factory=list)  # empty below protocol level 15
+    skills: list[SkillFigures] = field(default_factory=list)
 
     @classmethod
     def of(cls, document: Document) -> Overview:
@@ -117,7 +117,7 @@ class Overview:
             document["partial"],
             document["missing"],
             document,
-            [SkillFigures.of(skill) for skill in document.get("skills", ())],
+            [SkillFigures.of(skill) for skill in document["skills"]],
         )
 
 

@@ -73,7 +73,7 @@ class Policy(State):
             prefix: The beginning of the keys.
         """
         found: dict[str, list[Record]] = {}
-        async for page in self._pages("/v1/conflicts", "key", prefix=prefix):
+        async for page in self._pages("/v1/conflicts", prefix=prefix):
             for item in page["items"]:
                 found.setdefault(item["key"], []).extend(
                     Record.of({**each, "key": item["key"], "conflicted": True})

@@ -225,7 +225,7 @@ class Questions(Session):
             to: Only the questions that this person may answer.
         """
         found: list[HumanQuestion[Any]] = []
-        async for page in self._pages("/v1/questions", "last", prefix=prefix, all=all, to=to):
+        async for page in self._pages("/v1/questions", prefix=prefix, all=all, to=to):
             found += map(HumanQuestion.of, page["items"])
         return found
 

@@ -181,9 +181,6 @@ class AgentInfo:
         return f"<agent {self.agent or 'without a name'} at {_brief(self.node)}{skills}>"
 
 
-Agent = AgentInfo  # its name in earlier releases
-
-
 @dataclass(slots=True, repr=False)
 class Status:
     """The status of a node."""
@@ -300,7 +297,7 @@ class TaskInfo:
 
         It is attempts, failed, deadline, dependency, check, rejected, lost or poison.
         """
-        # Recorded steps and older nodes have only `why`, which is stored as "CAUSE: TEXT".
+        # Recorded steps have only `why`, which is stored as "CAUSE: TEXT".
         name = self.why.partition(": ")[0]
         return name if self.state == "dead" and name in _CAUSES else ""
 

@@ -8,11 +8,10 @@ from datetime import datetime
 from typing import Any, Literal
 
 from .client.offers import Prefer
-from .client.spellings import released
 from .durations import Duration
 from .records import Document, TaskInfo, seconds, time_of
 from .transport.session import Session
-from .transport.wire import given, milliseconds, not_a_string, path_of
+from .transport.wire import duration_field, given, milliseconds, not_a_string, path_of
 
 
 @dataclass(slots=True, repr=False)
@@ -64,7 +63,6 @@ class ScheduleInfo:
 class Schedules(Session):
     """Repeated tasks. The mesh stores a schedule, so it outlives the agent that set it."""
 
-    @released(run_limit_ms="run_limit")
     async def schedule(
         self,
         name: str,
@@ -82,7 +80,6 @@ class Schedules(Session):
         priority: int | None = None,
         attempts: int | None = None,
         run_limit: Duration | None = None,
-        run_limit_ms: int | None = None,
     ) -> ScheduleInfo:
         """Creates a schedule, or replaces its definition. The same definition changes nothing.
 
@@ -116,7 +113,7 @@ class Schedules(Session):
             prefer=dict(prefer) if isinstance(prefer, Mapping) else prefer,
             priority=priority,
             attempts=attempts,
-            run_limit_ms=run_limit_ms,
+            run_limit_ms=duration_field("run_limit", run_limit),
         )
         path = path_of("schedules", name)
         return ScheduleInfo.of(await self._node.call("POST", path, fields, safe=True))
@@ -150,7 +147,7 @@ class Schedules(Session):
             prefix: Only schedules whose names start with this.
         """
         found: list[ScheduleInfo] = []
-        async for page in self._pages("/v1/schedules", "name", prefix=prefix):
+        async for page in self._pages("/v1/schedules", prefix=prefix):
             found += map(ScheduleInfo.of, page["items"])
         return found
 

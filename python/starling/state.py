@@ -7,9 +7,8 @@ import time
 from collections.abc import Callable, Iterable
 from contextlib import nullcontext, suppress
 from datetime import UTC, datetime
-from typing import Any, TypedDict, Unpack
+from typing import Any
 
-from .client.spellings import released
 from .client.state_fields import changed_value, check_type, steps_of, ttl_field, write_options
 from .client.state_reads import StateReads
 from .codec.stored import is_identical
@@ -27,13 +26,9 @@ _NEVER = ". and . == null"  # a condition that no value meets
 _INCIDENTAL = {"agent", "trace", "timeout_ms", "waited_ms"}  # options that need no write
 
 
-_Condition = TypedDict("_Condition", {"if": str}, total=False)  # `when` under its HTTP name
-
-
 class State(StateReads):
     """Writes of keys. A write returns once it is durable on this node."""
 
-    @released(timeout_ms="timeout", waited_ms="waited")
     async def set(
         self,
         /,
@@ -51,8 +46,6 @@ class State(StateReads):
         timeout: Duration | None = None,
         waited: Duration | None = None,
         derived: bool | None = None,
-        timeout_ms: int | None = None,
-        waited_ms: int | None = None,
     ) -> str:
         """Sets a key to a value of at most 16 MiB, or 64 KiB if the key is strict.
 
@@ -81,7 +74,7 @@ class State(StateReads):
             CopiesMissing: The write is stored, but too few replicas confirmed it in time.
             TypeError: The value has a type that cannot be sent.
         """
-        fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
+        fields = write_options(id, copies, agent, trace, timeout, waited)
         fields["value"] = value
         if ttl is not None:
             fields |= ttl_field(ttl)
@@ -90,7 +83,6 @@ class State(StateReads):
             fields |= given(if_version=if_version, type=type, derived=derived)
         return await self._write("PUT", path_of("state", key), self._signed(reason, fields))
 
-    @released(timeout_ms="timeout", waited_ms="waited")
     async def patch(
         self,
         /,
@@ -107,9 +99,6 @@ class State(StateReads):
         trace: str | None = None,
         timeout: Duration | None = None,
         waited: Duration | None = None,
-        timeout_ms: int | None = None,
-        waited_ms: int | None = None,
-        **condition: Unpack[_Condition],
     ) -> str:
         """Sets the fields in `changes` and leaves the others unchanged. None removes a field.
 
@@ -126,17 +115,14 @@ class State(StateReads):
         Raises:
             ConditionFalse: The value does not meet `when`. See set() for other errors.
         """
-        if condition and (unknown := condition.keys() - {"if"}):
-            raise TypeError(f"patch() got an unexpected keyword argument {min(unknown)!r}")
-        fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
-        fields |= {"value": changes, **condition, **ttl_field(ttl)}
+        fields = write_options(id, copies, agent, trace, timeout, waited)
+        fields |= {"value": changes, **ttl_field(ttl)}
         if when is not None:
             fields["if"] = when
         if if_version is not None:
             fields["if_version"] = if_version
         return await self._write("PATCH", path_of("state", key), self._signed(reason, fields))
 
-    @released(timeout_ms="timeout", waited_ms="waited")
     async def update(
         self,
         /,
@@ -154,8 +140,6 @@ class State(StateReads):
         waited: Duration | None = None,
         derived: bool | None = None,
         if_version: None = None,
-        timeout_ms: int | None = None,
-        waited_ms: int | None = None,
     ) -> Record:
         """Applies `change` to the current value (None if absent) and returns the written record.
 
@@ -191,11 +175,11 @@ class State(StateReads):
             )
         if not callable(change):
             raise TypeError(f"update() needs a function, but got {change!r:.60}; use set() instead")
-        more = write_options(None, copies, agent, trace, timeout_ms, waited_ms)
+        more = write_options(None, copies, agent, trace, timeout, waited)
         check_type("update", type)
-        more |= given(type=type, derived=derived, ttl=ttl)
+        more |= given(type=type, derived=derived) | ttl_field(ttl)
         began = time.monotonic()
-        earlier_ms = more["waited_ms"] = waited_ms or 1  # above 0, the update takes turns
+        earlier_ms = more["waited_ms"] = more.get("waited_ms") or 1  # above 0, it takes turns
         may_skip = not id and more.keys() <= _INCIDENTAL
         call = Change(change, id)
         async with step_ids.update_lock(key) if call.is_derived else nullcontext():
@@ -235,10 +219,10 @@ class State(StateReads):
         )
         if record.expires_at is not None:
             fields["derived"] = True  # keeps the expiry time
+        fields = self._signed(reason, more | fields)
+        fields |= {"value": value, "if_version": record.version or ""}
         try:
-            version = await self.set(
-                key, value, reason=reason, if_version=record.version or "", **more | fields
-            )
+            version = await self._write("PUT", path_of("state", key), fields)
         except Conflict as refusal:
             if refusal.name != "conflict":
                 raise  # trying again would get the same refusal
@@ -258,8 +242,8 @@ class State(StateReads):
     ) -> Document | None:
         """Repeats the update with this id if there was one, and writes nothing otherwise."""
         step = {"key": record.key, "value": record.value, "derived": True, "if": _NEVER}
-        step |= ttl_field(more.get("ttl"))
-        options = {name: more[name] for name in more.keys() - {"type", "derived", "ttl"}}
+        step |= given(ttl_ms=more.get("ttl_ms"))
+        options = {name: more[name] for name in more.keys() - {"type", "derived", "ttl_ms"}}
         try:
             fields = self._signed(reason, {"steps": [step], "id": id, **options})
             written: Document = await self._node.call("POST", "/v1/state", fields, safe=True)
@@ -274,13 +258,12 @@ class State(StateReads):
         record = await self.get(key)
         if record.version == version:
             return record
-        async for page in self._pages(path_of("history", key), "last"):
+        async for page in self._pages(path_of("history", key)):
             for item in page["items"]:
                 if item["version"] == version:
                     return None if item.get("value_gone") else Record.of({**item, "key": key})
         return None
 
-    @released(timeout_ms="timeout", waited_ms="waited")
     async def delete(
         self,
         /,
@@ -295,8 +278,6 @@ class State(StateReads):
         trace: str | None = None,
         timeout: Duration | None = None,
         waited: Duration | None = None,
-        timeout_ms: int | None = None,
-        waited_ms: int | None = None,
     ) -> str:
         """Deletes a key, or all keys that this node has under a prefix.
 
@@ -315,7 +296,7 @@ class State(StateReads):
             KeyMissing: The key does not exist. See set() for other errors.
             Invalid: The prefix holds a counter, which cannot be deleted. Nothing was deleted.
         """
-        fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
+        fields = write_options(id, copies, agent, trace, timeout, waited)
         if key is None and prefix and (if_version, id) == (None, None):
             return await self._delete_under(prefix, reason, fields)
         if key is None or prefix is not None:
@@ -346,7 +327,6 @@ class State(StateReads):
                 batches += [[key] for key in keys if len(keys) > 1]
         return version
 
-    @released(timeout_ms="timeout", waited_ms="waited")
     async def add(
         self,
         /,
@@ -361,8 +341,6 @@ class State(StateReads):
         timeout: Duration | None = None,
         waited: Duration | None = None,
         root_signature: str | None = None,
-        timeout_ms: int | None = None,
-        waited_ms: int | None = None,
     ) -> str:
         """Adds to a counter. Concurrent additions from all nodes are included in the sum.
 
@@ -375,10 +353,9 @@ class State(StateReads):
         Returns:
             The version of the write.
         """
-        fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
+        fields = write_options(id, copies, agent, trace, timeout, waited)
         return await self._apply([("add", key, amount)], reason, fields, root_signature)
 
-    @released(timeout_ms="timeout", waited_ms="waited")
     async def insert(
         self,
         /,
@@ -393,8 +370,6 @@ class State(StateReads):
         timeout: Duration | None = None,
         waited: Duration | None = None,
         root_signature: str | None = None,
-        timeout_ms: int | None = None,
-        waited_ms: int | None = None,
     ) -> str:
         """Adds an element to a set.
 
@@ -407,10 +382,9 @@ class State(StateReads):
         Returns:
             The version of the write.
         """
-        fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
+        fields = write_options(id, copies, agent, trace, timeout, waited)
         return await self._apply([("insert", key, element)], reason, fields, root_signature)
 
-    @released(timeout_ms="timeout", waited_ms="waited")
     async def remove(
         self,
         /,
@@ -425,8 +399,6 @@ class State(StateReads):
         timeout: Duration | None = None,
         waited: Duration | None = None,
         root_signature: str | None = None,
-        timeout_ms: int | None = None,
-        waited_ms: int | None = None,
     ) -> str:
         """Removes an element from a set.
 
@@ -442,10 +414,9 @@ class State(StateReads):
         Raises:
             ElementMissing: The element is not in the set.
         """
-        fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
+        fields = write_options(id, copies, agent, trace, timeout, waited)
         return await self._apply([("remove", key, element)], reason, fields, root_signature)
 
-    @released(timeout_ms="timeout", waited_ms="waited")
     async def write(
         self,
         /,
@@ -460,8 +431,6 @@ class State(StateReads):
         timeout: Duration | None = None,
         waited: Duration | None = None,
         root_signature: str | None = None,
-        timeout_ms: int | None = None,
-        waited_ms: int | None = None,
     ) -> str:
         """Applies a batch of steps atomically.
 
@@ -478,7 +447,7 @@ class State(StateReads):
         Raises:
             Invalid: A step has another form. See set() for other errors.
         """
-        fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
+        fields = write_options(id, copies, agent, trace, timeout, waited)
         return await self._apply(steps, reason, fields, root_signature, ttl)
 
     async def _apply(

@@ -10,9 +10,8 @@ from typing import Any, ClassVar, Generic, TypeAlias, Unpack, overload
 from .bids import Bid
 from .client.generics import UNTYPED, R, T, TypeOf
 from .client.handler_types import D, DataFirst, NoData, Payload, Returned, Unsolved, V
-from .client.offers import TASK_DURATIONS, SubtaskOptions
+from .client.offers import SubtaskOptions
 from .client.skill_names import result_type_of, skill_of
-from .client.spellings import released
 from .deploys.asked import asked_question, warn_if_unmarked
 from .durations import Duration
 from .errors import Invalid
@@ -151,7 +150,7 @@ class Task(Generic[T]):
         log = self._log
         await log.link.check()
         log._refuse_if_ended()
-        log.require_choices("task.emit")
+        log.require_key("task.emit")
         inside = enclosing_step()
         step = inside[1] if inside and inside[0] is log else None
         while step is not None and isinstance(step.outcome, dict):  # this code has outlived it
@@ -215,9 +214,6 @@ class Task(Generic[T]):
             name: The name of the step.
             with_mesh: Begin the key with the mesh's id and a slash. Use it if several meshes call
                 one outside system, because tasks with the same `id=` have the same keys.
-
-        Raises:
-            UpgradeNeeded: With `with_mesh`, the node is of release 0.2 or the mesh below level 14.
         """
         key = self._log.choices.key_of(self._log.path.name_of(in_section(self._log, name)))
         return f"{mesh_of(self.document)}/{key}" if with_mesh else key
@@ -246,7 +242,6 @@ class Task(Generic[T]):
             name, "sleep", {"duration_ms": max(0, milliseconds("seconds", seconds))}
         )
 
-    @released(within="timeout")
     async def wait_event(
         self,
         name: str,
@@ -256,7 +251,6 @@ class Task(Generic[T]):
         timeout: Duration | None = None,
         since: datetime | Duration | None = None,
         returns: TypeOf[R] | None = UNTYPED,
-        within: Duration | None = None,
     ) -> Event[R] | None:
         """Returns the oldest stored event that this task has not taken yet, or waits for one.
 
@@ -389,7 +383,7 @@ class Task(Generic[T]):
         Returns:
             The closed decision. Its `outcome` is None if it is undecided.
         """
-        self._log.require_choices("task.decide")
+        self._log.require_key("task.decide")
         vote = motion_fields(question, options, electors, **more) | {"agent": self._log.agent}
         name = name_of_wait(self._log, name)
         decision = (await self._log.wait(name, "vote", {"vote": vote}))["value"]
@@ -440,7 +434,6 @@ class Task(Generic[T]):
         **options: Unpack[SubtaskOptions],
     ) -> R: ...
 
-    @released(**TASK_DURATIONS)
     async def offer(
         self,
         skill: str | Callable[..., Any],

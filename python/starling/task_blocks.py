@@ -80,7 +80,7 @@ class _Block:
         self._calls.add(name)
 
     async def _begin(self, method: str, kind: str, fields: Document) -> None:
-        self._task._log.require_choices(method)
+        self._task._log.require_key(method)
         if (step := current_step()) is not None and not (step.is_tool and kind == "reservation"):
             raise Invalid(
                 f"{method}({self._name!r}) is inside the step {step.name!r}, which may run again "

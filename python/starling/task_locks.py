@@ -35,6 +35,6 @@ class TaskLocks(Session):
             prefix: Only locks whose keys start with this.
         """
         locks: list[TaskLock] = []
-        async for page in self._pages("/v1/task-locks", "key", prefix=prefix):
+        async for page in self._pages("/v1/task-locks", prefix=prefix):
             locks += map(TaskLock.of, page["items"])
         return locks

@@ -30,7 +30,7 @@ class ToolDefinition:
     description: str
     input_schema: dict[str, Any]
     read_only: bool
-    output_schema: dict[str, Any] | None = None  # earlier nodes have none
+    output_schema: dict[str, Any]
     group: str = ""
     skill: str = ""  # empty for a built-in tool
     wraps: bool = False  # the skill's data is the argument `data`, and not all arguments
@@ -197,7 +197,7 @@ class Tools(Session):
 
 
 def _choice(groups: Iterable[str] | None, skills: Iterable[str], read_only: bool) -> dict[str, Any]:
-    """The fields that differ from the defaults, because earlier nodes reject them in a call."""
+    """The fields that differ from the defaults."""
     choice: dict[str, Any] = {"read_only": bool(read_only), "skills": _joined(skills)}
     if groups is not None:
         choice["groups"] = _joined(groups) or "result_read"  # which every choice has

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from .client.spellings import released
 from .durations import Duration, in_seconds
 from .records import Document
 from .transport.session import Session
@@ -62,13 +61,8 @@ class Upgrades(Session):
         """Returns the level of the mesh, and the levels that each member supports."""
         return UpgradeStatus.of(await self._node.call("GET", "/v1/upgrade"))
 
-    @released(within="timeout")
     async def finish_upgrade(
-        self,
-        *,
-        without: Iterable[str] = (),
-        timeout: Duration = 10.0,
-        within: Duration | None = None,
+        self, *, without: Iterable[str] = (), timeout: Duration = 10.0
     ) -> UpgradeStatus:
         """Raises the level to the highest one that all members support. It cannot be undone.
 

@@ -15,20 +15,18 @@ from .client.generics import UNTYPED, T, TypeOf
 from .client.handler_types import D, DataFirst, NoData, Payload, Unsolved
 from .client.offer_sources import source_in_handler
 from .client.offers import (
-    HTTP_NAMES,
-    TASK_DURATIONS,
     After,
     IfDead,
     OfferOptions,
     Prefer,
     When,
     auction_fields,
+    duration_fields,
     order_and_retry_fields,
     result_of,
     start_fields,
 )
 from .client.skill_names import result_type_of, skill_of
-from .client.spellings import released
 from .client.task_calls import ENDED, TaskCalls
 from .codec.decoding import shape_of
 from .codec.shapes import Shape
@@ -41,7 +39,7 @@ from .steps import step_ids
 from .tracing import fresh_id, parent_task
 from .transport.backoff import Backoff
 from .transport.local_node import log
-from .transport.wire import given, milliseconds, not_a_string
+from .transport.wire import given, milliseconds, not_a_string, timeout_field
 from .workers.runs import current_run
 
 WAITING_MAX = 64  # offers that have a connection each until they end; further ones ask now and then
@@ -49,7 +47,6 @@ LOOK_FIRST = 0.05  # seconds between two looks for the end of a task; doubles up
 LOOK_LAST = 1.0
 REASON_WITHIN = 1.0  # seconds for the node to say why a task has not ended
 HINT_AFTER = 3.0  # seconds without a result
-SOURCES_TRIED_AFTER = 1.0  # seconds after a node of an earlier release has refused one
 INTENDED_WAITS = (
     *("sleep", "event", "human", "subtask", "dependency", "check"),
     *("lock", "vote", "order"),
@@ -64,7 +61,6 @@ class Work(TaskCalls):
         super().__init__(agent)
         self._waiting = 0  # offers that have a connection each
         self._offered: set[str] = set()  # skills
-        self._sources_from = -math.inf  # until then, offers omit their source
 
     @overload
     async def offer(
@@ -150,7 +146,6 @@ class Work(TaskCalls):
         **options: Unpack[OfferOptions],
     ) -> TaskInfo: ...
 
-    @released(HTTP_NAMES, **TASK_DURATIONS, timeout_ms="timeout")
     async def offer(
         self,
         skill: str | Callable[..., Any],
@@ -181,16 +176,6 @@ class Work(TaskCalls):
         agent: str | None = None,
         trace: str | None = None,
         reason: None = None,
-        run_limit_ms: int | None = None,
-        backoff_min_ms: int | None = None,
-        backoff_max_ms: int | None = None,
-        estimate_ms: int | None = None,
-        timeout_ms: int | None = None,
-        key: str | None = None,
-        payload: Any = None,
-        deadline_ms: int | None = None,
-        bid_within_ms: int | None = None,
-        at_ms: int | None = None,
     ) -> Any:
         """Submits a task and returns its result.
 
@@ -251,9 +236,11 @@ class Work(TaskCalls):
             TimedOut: The task has not ended after `within` plus the timeout of connect().
         """
         skill, returns = _skill_and_result_type(skill, returns, wait)
-        if reason or key is not None or payload is not None:
-            _check_offer(skill, reason, data is not None and payload is not None)
-            id, data = id or key, payload if data is None else data
+        if reason:
+            raise Invalid(
+                f"offer({skill!r}): reason= is not supported, because a task stores no reason",
+                "put it in the task's data",
+            )
         if id and not isinstance(id, str):
             raise not_a_string("id", id)
         shape = None if returns is None else _result_shape(skill, returns, wait)
@@ -266,19 +253,17 @@ class Work(TaskCalls):
             fields["quorum"] = False
         if if_dead is not None:
             fields["if_dead"] = if_dead
-        if (priority, attempts, agent, trace, timeout_ms, deadline_ms) != (None,) * 6:
+        if (priority, attempts, agent, trace, timeout) != (None,) * 5:
             fields |= given(priority=priority, attempts=attempts, agent=agent, trace=trace)
-            fields |= given(timeout_ms=timeout_ms, deadline_ms=deadline_ms)
-        if (run_limit_ms, backoff_min_ms, backoff_max_ms, estimate_ms) != (None,) * 4:
-            fields |= given(run_limit_ms=run_limit_ms, estimate_ms=estimate_ms)
-            fields |= given(backoff_min_ms=backoff_min_ms, backoff_max_ms=backoff_max_ms)
-        if (require, prefer, bid_within, bid_within_ms) != (None,) * 4:
-            fields |= given(bid_within_ms=bid_within_ms)
+            fields |= given(timeout_ms=timeout_field(timeout))
+        if (run_limit, backoff_min, backoff_max, estimate) != (None,) * 4:
+            fields |= duration_fields(run_limit, backoff_min, backoff_max, estimate)
+        if (require, prefer, bid_within) != (None,) * 3:
             fields |= auction_fields(require, prefer, bid_within)
         if (order_key, retry_for) != (None, None):
             fields |= order_and_retry_fields(order_key, retry_for)
-        if (at, at_ms, after, when, check) != (None,) * 5:
-            fields |= given(at_ms=at_ms) | start_fields(at, after, when, check)
+        if (at, after, when, check) != (None,) * 4:
+            fields |= start_fields(at, after, when, check)
         if within is not None:
             fields["deadline_ms"] = max(1, milliseconds("within", within))
         self._signed(None, fields).pop("reason", None)
@@ -292,7 +277,8 @@ class Work(TaskCalls):
         return "quorum" not in fields or not self._node.is_remote
 
     async def _submit(self, fields: dict[str, Any], waits: float = 0.0) -> Any:
-        task = await self._post_offer(fields, waits)
+        safe = self._may_repeat(fields)
+        task = await self._node.call("POST", "/v1/tasks", fields, safe=safe, waits=waits)
         if (count := task.get("discarded_steps")) and "if_dead" not in fields:
             log.warning(
                 "the offer of %r restarted a dead letter, and discarded its recorded steps (%d); "
@@ -301,20 +287,6 @@ class Work(TaskCalls):
                 count,
             )
         return task
-
-    async def _post_offer(self, fields: dict[str, Any], waits: float) -> Any:
-        if not self._may_repeat(fields):
-            return await self._node.call("POST", "/v1/tasks", fields, waits=waits)
-        now = asyncio.get_running_loop().time()
-        if now >= self._sources_from:
-            try:
-                return await self._node.call("POST", "/v1/tasks", fields, safe=True, waits=waits)
-            except Invalid as refusal:
-                if refusal.field != "source":
-                    raise
-                self._sources_from = now + SOURCES_TRIED_AFTER
-        older = {name: value for name, value in fields.items() if name != "source"}
-        return await self._node.call("POST", "/v1/tasks", older, safe=True, waits=waits)
 
     async def _await_offer(self, fields: dict[str, Any], within: float | None) -> TaskInfo:
         hint = None
@@ -426,16 +398,6 @@ class Work(TaskCalls):
 def _without_timeout(fields: dict[str, Any]) -> dict[str, Any]:
     """The node refuses a timeout in an offer that does not wait."""
     return {name: value for name, value in fields.items() if name != "timeout_ms"}
-
-
-def _check_offer(skill: str, reason: object, has_two_payloads: bool) -> None:
-    if reason:
-        raise Invalid(
-            f"offer({skill!r}): reason= is not supported, because a task stores no reason",
-            "put it in the task's data",
-        )
-    if has_two_payloads:
-        raise Invalid(f"offer({skill!r}): payload= is the same as data", "pass only data")
 
 
 def _skill_and_result_type(

@@ -86,9 +86,7 @@ def new_builds(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) 
         return
     if request.path.stem.endswith("_deploys"):  # these edit their code
         return
-    monkeypatch.setattr(
-        "starling.deploys.path.Path._is_deploy", lambda path, _: path._choices.are_stored
-    )
+    monkeypatch.setattr("starling.deploys.path.Path._is_deploy", lambda *_: True)
 
 
 @pytest.fixture(scope="session")

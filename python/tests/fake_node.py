@@ -13,7 +13,11 @@ Asked = tuple[str, str, Any]  # method, path, fields
 DROP = "drop"  # ends the connection instead of answering
 HANG = "hang"  # never answers
 # The responses to the requests of connect() and close().
-CONNECTING: dict[str, Any] = {"/v1/status": {}, "/v1/session": [], "/v1/session/drain": {}}
+CONNECTING: dict[str, Any] = {
+    "/v1/status": {"stalled_members": []},
+    "/v1/session": [],
+    "/v1/session/drain": {},
+}
 
 
 class FakeNode:

@@ -193,12 +193,3 @@ def test_each_run_of_one_agent_has_its_own_connection(dev: PrivateMesh) -> None:
         pongs = client.events("twins.pong", since="start")
         next(pongs), next(pongs)
     assert sorted(nodes) == ["dev-2", "dev-3"]
-
-
-def test_the_released_uses_of_the_name_agent_for_records_still_work():
-    record = starling.Agent.of({"agent": "pricing", "node": "n1", "skills": ["quote"]})
-    assert record == starling.Agent("pricing", "n1", ["quote"])
-    assert record == starling.Agent(agent="pricing", node="n1", skills=["quote"])
-    assert type(record) is starling.AgentInfo
-    assert isinstance(record, starling.Agent)
-    assert not isinstance(starling.Agent("pricing"), starling.AgentInfo)

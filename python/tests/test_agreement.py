@@ -48,8 +48,8 @@ async def test_a_string_of_options_or_electors_is_split_at_commas(dev: PrivateMe
 
 async def test_the_operation_keyword_is_the_idempotency_key_of_a_change(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
-        first = await mesh.register_cas("operation", 1, if_version=None, operation="once")
-        again = await mesh.register_cas("operation", 1, if_version=None, operation="once")
+        first = await mesh.register_cas("operation", 1, if_version=None, id="once")
+        again = await mesh.register_cas("operation", 1, if_version=None, id="once")
         assert again.version == first.version
 
 
@@ -74,7 +74,7 @@ async def test_a_lease_has_one_holder_and_a_rising_fence(dev: PrivateMesh) -> No
 
 
 async def _fence(mesh: starling.Mesh, name: str) -> int:
-    async with mesh.lease(name, within=30) as lease:
+    async with mesh.lease(name, timeout=30) as lease:
         return lease.fence
 
 
@@ -88,7 +88,7 @@ async def test_a_lease_is_renewed_while_its_block_runs(dev: PrivateMesh) -> None
 
 
 async def _fence_within(mesh: starling.Mesh, name: str, within: float) -> None:
-    async with mesh.lease(name, within=within):
+    async with mesh.lease(name, timeout=within):
         pass
 
 

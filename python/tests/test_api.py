@@ -32,19 +32,19 @@ INTERNAL = {"of", "begin", "end", "conclude"}  # only the package calls these me
 # its other parameters.
 ROUTES = [
     ("get", "get /v1/state/{key}", ""),
-    ("set", "put /v1/state/{key}", "ttl_ms"),
-    ("update", "put /v1/state/{key}", "value ttl_ms"),
-    ("patch", "patch /v1/state/{key}", "value if ttl_ms"),
+    ("set", "put /v1/state/{key}", ""),
+    ("update", "put /v1/state/{key}", "value"),
+    ("patch", "patch /v1/state/{key}", "value if"),
     ("delete", "delete /v1/state/{key}", ""),
     ("write", "post /v1/state", ""),
     *[(name, "post /v1/state", "steps") for name in ("add", "insert", "remove")],
     ("push_contract", "post /v1/contracts/{contract}", ""),
-    ("publish", "post /v1/events", ""),
+    ("publish", "post /v1/events", "within_ms"),
     ("send", "post /v1/mail", ""),
-    ("register_cas", "post /v1/registers/{register}", ""),
+    ("register_cas", "post /v1/registers/{register}", "expected operation"),
     ("propose", "post /v1/decisions/{decision}", ""),
-    ("lease", "get /v1/holds/{lease}", "wait_ms session fence"),
-    ("offer", "post /v1/tasks", "source retry_for_ms"),
+    ("lease", "get /v1/holds/{lease}", "wait_ms session fence timeout_ms"),
+    ("offer", "post /v1/tasks", "source key payload deadline_ms"),
 ]
 
 
@@ -126,7 +126,8 @@ def test_every_field_of_a_route_is_a_keyword_of_its_method() -> None:
             }
         keywords = inspect.signature(getattr(starling.Mesh, name)).parameters
         assert fields, route
-        assert fields - {*keywords, *derived.split()} == set(), name
+        named = {*keywords, *(f"{each}_ms" for each in keywords), *derived.split()}
+        assert fields - named == set(), name
 
 
 def test_no_method_of_the_client_takes_any_keyword() -> None:

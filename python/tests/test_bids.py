@@ -182,7 +182,7 @@ async def test_a_task_is_watched_and_awaited_by_its_offered_id(dev: PrivateMesh)
 
         await ann.offer("watched", id="watched/1", wait=False)
         with pytest.raises(starling.TimedOut):
-            await ann.result("watched/1", within=0.05)
+            await ann.result("watched/1", timeout=0.05)
         async for task in ann.watch_task("watched/1"):
             if task.note == "half way":
                 seen.set()

@@ -64,7 +64,7 @@ def test_running_clients_follow_a_new_key_without_trusting_its_authority(node):
         renew(node)
         offered = mesh.offer("echo", 2, wait=False)
         with mesh.lease("on-a-new-connection"):
-            assert mesh.result(offered.id, within=60) == 2
+            assert mesh.result(offered.id, timeout=60) == 2
         assert held.is_held
     assert pin_of(ssl.PEM_cert_to_DER_cert(served(node))) in node.token()["url"]
 

@@ -104,9 +104,11 @@ def test_up_says_when_it_founds_a_mesh(operator: Operator) -> None:
 
 def test_host_files_of_mpi_and_slurm_are_read(operator: Operator) -> None:
     text = "# rack 1\r\na slots=4 max_slots=8\r\n\r\nb:2 # MPICH\r\na\r\ngpu[08-10,3],c*2\r\n"
-    (file := operator.home / "hosts").write_text(text, encoding="utf-16")
+    (file := operator.home / "hosts").write_text(text, encoding="utf-8-sig")
     names = [each["name"] for each in operator.report("status", f"--hostfile={file}", code=1)]
     assert names == ["a", "b", "gpu08", "gpu09", "gpu10", "gpu3", "c"]
+    file.write_text(text, encoding="utf-16-le")
+    assert "iconv" in operator.run("status", f"--hostfile={file}").stderr
 
 
 @pytest.mark.parametrize("host", ["-oProxyCommand=x", "a;b", "$(a)", "a:7847", "n[2-1]", "../a"])

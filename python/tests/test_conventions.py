@@ -1,4 +1,4 @@
-"""The rules of docs/reference/conventions.md, and the released spellings beside them."""
+"""The rules of docs/reference/conventions.md."""
 
 from __future__ import annotations
 
@@ -18,7 +18,6 @@ from fake_node import fake_node
 
 import starling
 from starling import work
-from starling.client.spellings import OVERRIDDEN
 from starling.events import moment
 from starling.testing import FakeBidRequest, FakeTask, PrivateMesh
 from starling.transport.backoff import Backoff
@@ -36,35 +35,31 @@ RETURNED = {"Act", "Lease", "Note"}
 HOOKS = {"durable_sleep"}
 DURATION_NAME = re.compile(r"(\w+_)?(within|timeout)|run_limit|backoff\w*|seconds|term|max_age")
 
-WRITE = {"timeout_ms": "timeout", "waited_ms": "waited"}
-TASK = {f"{x}_ms": x for x in ("run_limit", "backoff_min", "backoff_max", "estimate")}
-OFFER = {"timeout_ms": "timeout", "deadline_ms": "within", "bid_within_ms": "bid_within"}
-WAIT = {"within": "timeout"}
-TIMEOUT = {"timeout_ms": "timeout"}
-# Each call with released spellings of durations, its other arguments, and those spellings.
-RELEASED = {
-    "get": (["k"], {}, TIMEOUT),
-    **{name: (["k", 1], {}, WRITE) for name in ("set", "add", "insert", "remove")},
-    "patch": (["k", {}], {}, WRITE),
-    "update": (["new", str], {"id": "i"}, WRITE),
-    "delete": (["k"], {}, WRITE),
-    "write": ([[("set", "k", 1)]], {}, WRITE),
-    "push_contract": (["c", {}], {}, TIMEOUT),
-    "register_cas": (["r", 1], {"if_version": 0}, TIMEOUT),
-    "propose": (["d", "?", ["a"]], {"status_quo": "a"}, TIMEOUT | {"within_ms": "within"}),
-    "publish": (["t"], {}, TIMEOUT),
-    "send": (["bob", 1], {"id": "i"}, TIMEOUT | {"keep_ms": "keep"}),
-    "offer": (["s"], {"wait": False}, TASK | OFFER),
-    "schedule": (["n", "s"], {}, {"run_limit_ms": "run_limit"}),
-    "result": (["i"], {}, WAIT),
-    "get_feature": (["f", "s"], {}, WAIT),
-    "finish_upgrade": ([], {}, WAIT),
-    "act": (["k", "w"], {}, WAIT),
-    "lease": (["l"], {}, WAIT | {"timeout_ms": "quorum_timeout", "term_ms": "term"}),
-    "on": (["t"], {"group": "g"}, {"limit": "run_limit"}),
-    "feature": (["f"], {}, {"limit": "run_limit"}),
-}
-OTHER_DURATIONS = [
+WRITE = "timeout waited"
+# Each call, its other arguments, and its keywords for durations.
+DURATIONS = [
+    ("get", ["k"], {}, "timeout"),
+    *((name, ["k", 1], {}, WRITE) for name in ("set", "add", "insert", "remove")),
+    ("patch", ["k", {}], {}, WRITE),
+    ("update", ["new", str], {"id": "i"}, f"{WRITE} ttl"),
+    ("update", ["new", str], {}, f"{WRITE} ttl"),
+    ("delete", ["k"], {}, WRITE),
+    ("write", [[("set", "k", 1)]], {}, WRITE),
+    ("push_contract", ["c", {}], {}, "timeout"),
+    ("register_cas", ["r", 1], {"if_version": 0}, "timeout"),
+    ("propose", ["d", "?", ["a"]], {"status_quo": "a"}, "timeout within"),
+    ("publish", ["t"], {}, "timeout"),
+    ("send", ["bob", 1], {"id": "i"}, "timeout keep"),
+    ("offer", ["s"], {"wait": False}, "run_limit backoff_min backoff_max estimate"),
+    ("offer", ["s"], {"wait": False}, "timeout within bid_within"),
+    ("schedule", ["n", "s"], {}, "run_limit"),
+    ("result", ["i"], {}, "timeout"),
+    ("get_feature", ["f", "s"], {}, "timeout"),
+    ("finish_upgrade", [], {}, "timeout"),
+    ("act", ["k", "w"], {}, "timeout"),
+    ("lease", ["l"], {}, "timeout quorum_timeout term"),
+    ("on", ["t"], {"group": "g"}, "run_limit"),
+    ("feature", ["f"], {}, "run_limit"),
     ("set", ["k", 1], {}, "ttl"),
     ("ask", ["s"], {}, "within"),
     ("ask", ["s"], {}, "max_age"),
@@ -114,9 +109,6 @@ def annotations_of(function: Any) -> Iterator[tuple[str, str]]:
 
 
 def violations(call: str, function: Any) -> Iterator[str]:
-    released = {*RELEASED[call][2]} if call in RELEASED else set()
-    released |= {"publish": {"within", "within_ms"}, "offer": {"at_ms"}}.get(call, set())
-    released |= {"within"} if call == "wait_event" else set()
     for name, annotation in annotations_of(function):
         kinds = set(annotation.split(" | "))
         is_duration = "Duration" in kinds or {"float", "timedelta"} <= kinds
@@ -127,8 +119,7 @@ def violations(call: str, function: Any) -> Iterator[str]:
             "must be timeout, unless it ends the work": name == "within" and call not in DEADLINES,
             "must be run_limit or within": name in ("limit", "deadline") and is_duration,
         }
-        if name not in released:
-            yield from (f"{call}: {name} {rule}" for rule, is_broken in rules.items() if is_broken)
+        yield from (f"{call}: {name} {rule}" for rule, is_broken in rules.items() if is_broken)
 
 
 def test_public_signatures_follow_the_conventions() -> None:
@@ -148,7 +139,7 @@ async def request_of(name: str, *args: Any, **options: Any) -> str:
     """The first request of a call, without its random ids."""
 
     def answer(method: str, path: str, fields: Any) -> Any:
-        if path == "/v1/state/new":
+        if (method, path) == ("GET", "/v1/state/new"):
             return 404, {"name": "key_missing"}
         if "receipts" in path:
             return [("caught_up", {"place": "0"})]
@@ -180,26 +171,11 @@ def frozen_leases(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("frozen_leases")
-@pytest.mark.parametrize("name", RELEASED)
-async def test_both_spellings_send_the_same_request_and_are_refused_together(name: str) -> None:
-    args, more, pairs = RELEASED[name]
-    for old, new in pairs.items():
-        released = {old: 2500 if old.endswith("_ms") else 2.5}
-        expected = await request_of(name, *args, **more, **released)
-        assert "2500" in expected
-        for value in 2.5, timedelta(seconds=2.5):
-            assert await request_of(name, *args, **more, **{new: value}) == expected
-        if (old, new) in OVERRIDDEN:
-            both = {**released, new: 2.5, OVERRIDDEN[old, new]: 9}
-            assert await request_of(name, *args, **more, **both) == expected
-            continue
-        with pytest.raises(starling.Invalid, match=f"both {new}= .* {old}="):
-            await request_of(name, *args, **more, **released, **{new: 2.5})
-
-
-@pytest.mark.parametrize(("name", "args", "more", "keyword"), OTHER_DURATIONS)
-async def test_timedelta_reaches_the_node_in_milliseconds(name, args, more, keyword) -> None:
-    assert "7000" in await request_of(name, *args, **more, **{keyword: timedelta(seconds=7)})
+@pytest.mark.parametrize(("name", "args", "more", "keywords"), DURATIONS)
+async def test_durations_reach_the_node_in_milliseconds(name, args, more, keywords) -> None:
+    for keyword in keywords.split():
+        for value in 7, timedelta(seconds=7):
+            assert "7000" in await request_of(name, *args, **more, **{keyword: value}), keyword
 
 
 def test_timedelta_in_since_means_that_long_ago() -> None:
@@ -218,13 +194,15 @@ def test_timedelta_is_stored_as_seconds() -> None:
 
 
 async def test_timeout_of_publish_also_limits_the_wait_for_groups() -> None:
-    released = await request_of("publish", "t", seen_by="g", within=2, timeout_ms=2000)
-    assert await request_of("publish", "t", seen_by="g", timeout=2) == released
+    request = await request_of("publish", "t", seen_by="g", timeout=2)
+    assert "('timeout_ms', 2000)" in request
+    assert "('within_ms', 2000)" in request
 
 
 async def test_short_duration_does_not_become_the_default_of_the_node() -> None:
-    shortest = await request_of("offer", "s", timeout_ms=1, run_limit_ms=1)
-    assert await request_of("offer", "s", timeout=0, run_limit=1e-5) == shortest
+    request = await request_of("offer", "s", timeout=0, run_limit=1e-5)
+    assert "('timeout_ms', 1)" in request
+    assert "('run_limit_ms', 1)" in request
 
 
 async def test_timeout_of_a_call_may_exceed_that_of_the_client(dev: PrivateMesh) -> None:
@@ -247,15 +225,14 @@ async def test_timeout_of_an_offer_leaves_the_task(dev, monkeypatch, connections
         assert (await mesh.cancel(task.id)).state == "cancelled"
 
 
-@pytest.mark.parametrize("released_attempt", [1, 2])
-def test_steps_replay_under_the_other_spelling(dev: PrivateMesh, released_attempt: int) -> None:
-    skill, short, runs = f"respelt-{released_attempt}", timedelta(milliseconds=50), []
+def test_steps_that_were_given_seconds_replay_with_timedeltas(dev: PrivateMesh) -> None:
+    skill, short, runs = "conventions-replay", timedelta(milliseconds=50), []
 
     def parent(task: starling.BlockingTask) -> None:
-        if task.attempt == released_attempt:
+        if task.attempt == 1:
             task.sleep("nap", 0.05)
-            event = task.wait_event("paid", skill, within=0.05)
-            child = task.offer(f"{skill}-child", run_limit_ms=60_000)
+            event = task.wait_event("paid", skill, timeout=0.05)
+            child = task.offer(f"{skill}-child", run_limit=60)
         else:
             task.sleep("nap", short)
             event = task.wait_event("paid", skill, timeout=short)
@@ -272,7 +249,7 @@ def test_steps_replay_under_the_other_spelling(dev: PrivateMesh, released_attemp
     assert runs == [(None, [runs[0][1][0], 60])] * 2
 
 
-def test_respelt_coroutine_is_still_a_coroutine_function() -> None:
+def test_only_the_asynchronous_client_has_coroutine_functions() -> None:
     assert inspect.iscoroutinefunction(starling.Mesh.set)  # mock.create_autospec relies on it
     assert not inspect.iscoroutinefunction(starling.SyncMesh.set)
 

@@ -100,7 +100,7 @@ async def test_a_suspect_runs_its_subtask_in_the_same_process(sim: Simulation) -
         await offer_beside_deadly(mesh, {"a": {"takes": 3, "subtask": True}})
         await until(lambda: count(notes, "deadly", "crash") == 2)
         await mesh.cancel("deadly")
-        await mesh.result("a", within=30)
+        await mesh.result("a", timeout=30)
     assert count(notes, "subtask", "end") == 1
 
 

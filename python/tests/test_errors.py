@@ -18,12 +18,9 @@ ENTRIES = GENERATOR["entries_in"](GENERATOR["CATALOGUE"].read_text())
 def test_each_error_of_the_catalogue_has_a_class_below_that_of_its_code() -> None:
     """This also checks the classes that are written by hand."""
     classes = starling.Error._classes
-    contradictions = set()
     for entry in filter(GENERATOR["has_class"], ENTRIES):
         assert getattr(starling, classes[entry.name].__name__) is classes[entry.name]
-        if not issubclass(classes[entry.name], classes[entry.kind]):
-            contradictions.add(entry.name)
-    assert contradictions == set().union(*GENERATOR["RELEASED_BASES"].values())
+        assert issubclass(classes[entry.name], classes[entry.kind])
 
 
 def test_a_new_row_of_the_catalogue_gets_a_class() -> None:

@@ -209,7 +209,7 @@ async def test_keys_of_an_attempt_that_fails_are_not_set(dev: PrivateMesh) -> No
 
         await mesh.ready()
         await asyncio.gather(*(mesh.publish("tally.a") for _ in range(9)))
-        await mesh.publish("tally.a", seen_by=["tally"], within=30)
+        await mesh.publish("tally.a", seen_by=["tally"], timeout=30)
         assert (await mesh.get("tally/a")).value == 10
         with pytest.raises(starling.Invalid):
             handled[0].set("tally/a", 0)
@@ -220,6 +220,6 @@ async def test_set_after_the_handler_has_ended_says_so(dev: PrivateMesh) -> None
     async with starling.connect("late") as mesh:
         mesh.on("late.set", group="late-set")(handled.put)
         await mesh.ready()
-        await mesh.publish("late.set", seen_by="late-set", within=20)
+        await mesh.publish("late.set", seen_by="late-set", timeout=20)
         with pytest.raises(starling.Invalid, match="handler has ended"):
             (await handled.get()).set("late/key", 1)

@@ -85,7 +85,7 @@ def test_a_message_is_answered_once_by_reply_or_by_the_result() -> None:
 
 async def ship(order: Order, task: starling.Task) -> list[object]:
     quote = await task.step("quote", lambda: (order.quantity, len(task.feedback)))
-    paid = await task.wait_event("payment", "paid", subject=order.sku, within=60, returns=Order)
+    paid = await task.wait_event("payment", "paid", subject=order.sku, timeout=60, returns=Order)
     answer = await task.ask_human("approval", "ship?", ["yes", "no"], default="no")
     await task.sleep("grace", 600)
     await task.save((task.saved or 0) + 1)

@@ -32,7 +32,7 @@ async def until(condition: Callable[[], object]) -> None:
 
 
 def get(mesh: starling.Mesh, name: str, subject: str = "acme", **options: Any) -> Any:
-    return asyncio.ensure_future(mesh.get_feature(name, subject, **{"within": LONG, **options}))
+    return asyncio.ensure_future(mesh.get_feature(name, subject, **{"timeout": LONG, **options}))
 
 
 async def test_fifty_agents_and_two_servers_compute_once(dev: PrivateMesh) -> None:
@@ -83,10 +83,10 @@ async def test_a_failure_reaches_all_who_wait_and_is_not_stored(dev: PrivateMesh
         assert (await get(meshes[1], "flaky")).value is None
 
 
-async def test_within_does_not_bound_a_computation_but_limit_does(dev: PrivateMesh) -> None:
+async def test_timeout_does_not_bound_a_computation_but_run_limit_does(dev: PrivateMesh) -> None:
     async with agents(dev, 1) as (mesh,):
 
-        @mesh.feature("slow", slots=1, limit=2.5)
+        @mesh.feature("slow", slots=1, run_limit=2.5)
         async def slow(seconds: str) -> str:
             await asyncio.sleep(float(seconds))
             return seconds
@@ -94,7 +94,7 @@ async def test_within_does_not_bound_a_computation_but_limit_does(dev: PrivateMe
         await mesh.ready()
         with pytest.raises(starling.FeatureFailed, match="time limit of 2500 ms"):
             await get(mesh, "slow", "600")
-        assert (await get(mesh, "slow", "0.01", within=0)).value == "0.01"
+        assert (await get(mesh, "slow", "0.01", timeout=0)).value == "0.01"
 
 
 async def test_computations_lend_their_slot_and_cycles_are_refused(dev: PrivateMesh) -> None:
@@ -168,14 +168,14 @@ async def test_values_and_definitions_are_listed_and_removed(dev: PrivateMesh) -
 
         await mesh.remove_handler(upper)
         with pytest.raises(starling.FeatureUnserved) as unserved:
-            await get(mesh, "a/b", "s01", max_age=0, within=0)
+            await get(mesh, "a/b", "s01", max_age=0, timeout=0)
         assert unserved.value.value.startswith("S01")
         assert unserved.value.age is not None
-        assert (await get(mesh, "a/b", "s01", max_age=0, within=0, or_stale=True)).stale
+        assert (await get(mesh, "a/b", "s01", max_age=0, timeout=0, or_stale=True)).stale
         assert await mesh.remove_feature_value("a/b", "s01")
         assert not await mesh.remove_feature_value("a/b", "s01")
         with pytest.raises(starling.FeatureUnserved) as unserved:
-            await get(mesh, "a/b", "s01", within=0, or_stale=True)
+            await get(mesh, "a/b", "s01", timeout=0, or_stale=True)
         assert unserved.value.age is None
 
         assert await mesh.remove_feature("a/b")
@@ -275,11 +275,11 @@ def test_an_agent_and_the_blocking_client_with_a_typed_value(dev: PrivateMesh) -
 
     @agent.feature("typed")
     def typed(subject: str) -> Score:
-        return Score(agent.sync_mesh.get_feature("length", subject, within=LONG).value)
+        return Score(agent.sync_mesh.get_feature("length", subject, timeout=LONG).value)
 
     with dev.start(agent), dev.connect_sync(node=2) as mesh:
         mesh.feature("length")(len)
-        found = mesh.get_feature("typed", "acme", within=LONG, type=Score)
+        found = mesh.get_feature("typed", "acme", timeout=LONG, type=Score)
         assert (found.value, found.by) == (Score(4), "risk")
 
 
@@ -289,7 +289,7 @@ def test_a_shell_program_serves_and_commands_read(dev: PrivateMesh, tmp_path: Pa
     serve = ["feature", "serve", "shout", "--version", "2", "--as", "sh", "--", "sh", str(script)]
     with subprocess.Popen([dev.program, *serve], env=dev.environment) as server:
         try:
-            assert dev.run("feature", "get", "shout", "a b", "--within", "30s").stdout == "a b!\n"
+            assert dev.run("feature", "get", "shout", "a b", "--wait", "30s").stdout == "a b!\n"
             failed = dev.run("feature", "get", "shout", "bad")
             assert (failed.returncode, "exit code 3: no data" in failed.stderr) == (1, True)
             script.write_text("echo other\n")
@@ -297,7 +297,7 @@ def test_a_shell_program_serves_and_commands_read(dev: PrivateMesh, tmp_path: Pa
             assert (taken.returncode, "another definition" in taken.stderr) == (5, True)
         finally:
             server.terminate()
-    old = ("feature", "get", "shout", "a b", "--max-age", "0ms", "--within", "0ms")
+    old = ("feature", "get", "shout", "a b", "--max-age", "0ms", "--wait", "0ms")
     assert dev.run(*old).returncode == 7
     stale = json.loads(dev.run(*old, "--or-stale", "--json").stdout)
     assert (stale["value"], stale["version"], stale["by"], stale["stale"]) == (

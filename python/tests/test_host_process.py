@@ -12,7 +12,7 @@ from starling.testing import PrivateMesh
 WRAPPERS = """
 import concurrent.futures as futures, multiprocessing.pool, threading
 import starling
-from starling import step_ids, step_pools
+from starling.steps import step_ids, step_pools
 
 def methods():
     owners = threading.Thread, multiprocessing.process.BaseProcess, multiprocessing.pool.Pool

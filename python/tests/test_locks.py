@@ -72,10 +72,10 @@ async def test_a_cancelled_wait_takes_no_act(dev: PrivateMesh) -> None:
                 async with asyncio.timeout(0.2), bob.act(key, "cancelled"):
                     pytest.fail("it began")
             with pytest.raises(starling.NotApplied) as refused:
-                async with bob.act(key, "impatient", within=0):
+                async with bob.act(key, "impatient", timeout=0):
                     pytest.fail("it began")
             assert refused.value.holder == "ann"
-        async with ann.act(key, "second", within=0) as act:
+        async with ann.act(key, "second", timeout=0) as act:
             assert act.unfinished == []
 
 
@@ -120,9 +120,9 @@ async def test_an_interrupted_act_is_unfinished(
                 act.set(sent=True)
                 raise error
         with pytest.raises(ValueError, match="fails"):
-            async with mesh.act(key, "fail", within=0):
+            async with mesh.act(key, "fail", timeout=0):
                 raise ValueError("an act that fails clears no unfinished one")
-        async with mesh.act(key, "look", within=0) as act:
+        async with mesh.act(key, "look", timeout=0) as act:
             assert (act.record, len(act.unfinished)) == (None, unfinished)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 import runpy
@@ -17,7 +18,7 @@ from typing import Any
 
 import httpx
 import pytest
-from agents.testing import ScriptedModel, assistant_message
+from agents.testing import ScriptedModel, assistant_message, function_call
 from conftest import PATIENCE
 from mesh import free_ports
 
@@ -112,6 +113,15 @@ def test_conversation_waits_for_an_approval_and_continues_in_order(web: httpx.Cl
     until(lambda: web.get("/staff").json() == {"questions": {}, "free": 460})
 
 
+@pytest.mark.parametrize("written", ["12.50", "12,5"])
+def test_amount_with_cents_is_refunded_exactly(web: httpx.Client, written: str) -> None:
+    free, url = web.get("/staff").json()["free"], f"/chats/ida/{written}"
+    assert put(web, url, f"Refund {written} EUR for order B-1.") == 200
+    answer(web, "Refund 12.50 EUR for order B-1?", "yes")
+    assert "I have refunded 12.50 EUR" in reply_of(web, url)
+    until(lambda: web.get("/staff").json()["free"] == free - 12.5)
+
+
 def test_bad_requests_are_refused_and_not_repeated(web: httpx.Client) -> None:
     assert put(web, "/chats/eva/1", "x" * 2001) == 422
     assert put(web, f"/chats/{'x' * 300}/1", "Hello.") == 400
@@ -145,6 +155,31 @@ async def test_requeued_message_does_not_erase_later_ones(
         history = (await mesh.get("desk/chats/ann", latest=True)).value
     assert [each["content"] for each in history if each["role"] == "user"] == ["y", "x"]
     assert len(history) == 4
+
+
+@pytest.mark.parametrize(("choice", "spent"), [("yes", 12.5), ("no", 0), ("cancel", 0)])
+async def test_refund_settles_its_reservation(
+    own_mesh: None, monkeypatch: pytest.MonkeyPatch, choice: str, spent: float
+) -> None:
+    for name in "DESK_MODEL", "OPENAI_API_KEY":
+        monkeypatch.setenv(name, "none")
+    worker = runpy.run_path(str(DESK / "desk.py"))
+    call = function_call("refund", {"order": "A-17", "euros": 12.5}, call_id="1")
+    worker["support"].model = ScriptedModel([[call], [assistant_message("Done.")]])
+    async with worker["desk"].running() as mesh, asyncio.timeout(PATIENCE):
+        await mesh.apply_policy(json.loads((DESK / "policy.json").read_text()))
+        await mesh.set_limit("refunds", 500)
+        task = await mesh.offer("reply", {"chat": "ann", "text": "x"}, wait=False)
+        while not (questions := await mesh.questions()):
+            await asyncio.sleep(0.1)
+        if choice == "cancel":
+            await mesh.cancel(task.id)
+        else:
+            await mesh.answer_question(questions[0].id, choice)
+        while any(each.state == "held" for each in (await mesh.limit("refunds")).holders):
+            await asyncio.sleep(0.1)
+        limit = await mesh.limit("refunds")
+    assert (list(limit.holders), limit.spent) == ([], spent)
 
 
 def test_example_has_at_most_150_lines_of_python() -> None:

@@ -218,7 +218,7 @@ async def test_approved_tool_runs_once_although_the_next_request_fails(
 
     async with node.connect() as mesh:
         mesh.skill(f"approve-{is_nested}", suspend_after=0)(handler)
-        task = await mesh.offer(f"approve-{is_nested}", "go", backoff_min_ms=1, wait=False)
+        task = await mesh.offer(f"approve-{is_nested}", "go", backoff_min=0.001, wait=False)
         await answer_next(mesh, task.id, "yes")
         assert (await mesh.result(task.id), paid) == ("ok", [1])
 
@@ -246,7 +246,7 @@ async def test_next_attempt_asks_again_for_invalid_output(node: PrivateMesh) -> 
     agent = Agent("a", model=model, tools=[tool(lambda: paid.append(1))], output_type=int)
     async with node.connect() as mesh:
         mesh.skill("invalid")(handler_of(durable(agent)))
-        assert (await mesh.offer("invalid", "go", backoff_min_ms=1), paid) == (5, [1])
+        assert (await mesh.offer("invalid", "go", backoff_min=0.001), paid) == (5, [1])
 
 
 async def test_retries_of_the_sdk_are_tries_of_one_step() -> None:

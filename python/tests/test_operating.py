@@ -145,7 +145,7 @@ def test_alerts_and_dashboard_use_only_metrics_that_exist(node: Service) -> None
     with starling.connect_sync("metrics", node=node.node, timeout=PATIENCE) as mesh:
         mesh.on("sample", group="sample")(lambda event: None)
         mesh.ready()
-        mesh.publish("sample", seen_by=["sample"], within=PATIENCE)
+        mesh.publish("sample", seen_by=["sample"], timeout=PATIENCE)
         exported = run("metrics", "--node", node.node).stdout
     version = json.loads(run("version", "--json").stdout)
     labels = f'version="{version["version"]}",protocol="{version["wire_version"]}"'

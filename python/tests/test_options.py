@@ -25,9 +25,9 @@ async def async_generator(event):
 REJECTED = [
     ("out=", lambda mesh: mesh.on("opt.a", out="opt.b")(handler)),
     ("batch=", lambda mesh: mesh.on("opt.a", batch=5)(handler)),
-    ("limit=", lambda mesh: mesh.on("opt.a", limit=60)(handler)),
+    ("run_limit=", lambda mesh: mesh.on("opt.a", run_limit=60)(handler)),
     ("batch=0", lambda mesh: mesh.on("opt.a", group="opt", batch=0)(handler)),
-    ("limit=0", lambda mesh: mesh.on("opt.a", group="opt", limit=0)(handler)),
+    ("run_limit=0", lambda mesh: mesh.on("opt.a", group="opt", run_limit=0)(handler)),
     ("event type", lambda mesh: mesh.on(handler)),
     ("event type", lambda mesh: mesh.on("")(handler)),
     ("event type", lambda mesh: mesh.on(["opt.a", "opt.b"])(handler)),
@@ -81,16 +81,10 @@ def test_blocking_skill_without_a_name_is_named_after_its_function(dev: PrivateM
         assert mesh.offer("opt_triple", 4) == 12
 
 
-async def test_within_without_seen_by_is_rejected(dev: PrivateMesh) -> None:
-    async with starling.connect("ann") as mesh:
-        with pytest.raises(starling.Invalid, match="within="):
-            await mesh.publish("opt.within", 1, within=2)
-
-
-async def test_seen_by_accepts_one_group_name(dev: PrivateMesh) -> None:
-    async with starling.connect("ann") as mesh:
-        with pytest.raises(starling.NotSeen, match="opt-nobody"):
-            await mesh.publish("opt.seen", 1, seen_by="opt-nobody", within=0.01)
+def test_seen_by_accepts_one_group_name() -> None:
+    """With a second node, the timeout could already pass during the replication."""
+    with PrivateMesh(1) as alone, pytest.raises(starling.NotSeen, match="opt-nobody"):
+        alone.connect_sync("ann").publish("opt.seen", 1, seen_by="opt-nobody", timeout=0.01)
 
 
 async def test_explicit_agent_and_trace_take_precedence(dev: PrivateMesh) -> None:
@@ -101,8 +95,6 @@ async def test_explicit_agent_and_trace_take_precedence(dev: PrivateMesh) -> Non
         assert (entry["agent"], entry["trace"]) == ("bob", "a" * 32)
 
 
-@pytest.mark.parametrize("more", [{"reason": "why"}, {"key": "k", "id": "i"}, {"payload": 2}])
-def test_offer_rejects_keywords_that_it_would_drop(dev: PrivateMesh, more) -> None:
-    words = f"{next(iter(more))}="
-    with starling.connect_sync("ann") as mesh, pytest.raises(starling.Invalid, match=words):
-        mesh.offer("opt-none", 1, wait=False, **more)
+def test_offer_rejects_a_reason_that_it_would_drop(dev: PrivateMesh) -> None:
+    with starling.connect_sync("ann") as mesh, pytest.raises(starling.Invalid, match="reason="):
+        mesh.offer("opt-none", 1, wait=False, reason="why")

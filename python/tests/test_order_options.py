@@ -27,7 +27,7 @@ def by_tool(dev: PrivateMesh, mesh: starling.SyncMesh, skill: str, key: str) -> 
 
 
 def by_command(dev: PrivateMesh, mesh: starling.SyncMesh, skill: str, key: str) -> None:
-    options = ("--key", key, "--order-key", skill, "--retry-for", "10m", "--timeout", "50s")
+    options = ("--id", key, "--order-key", skill, "--retry-for", "10m", "--timeout", "50s")
     done = dev.run("task", "offer", skill, key, *options)
     assert done.returncode == 0, done.stderr
 

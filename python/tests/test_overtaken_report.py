@@ -44,7 +44,7 @@ async def test_starling_run_executes_a_retry_that_overtakes_its_report(
     async with await asyncio.start_unix_server(relay, socket), starling.connect() as mesh:
         with subprocess.Popen([*command, "--", "sh", "-c", script], cwd=tmp_path) as worker:
             try:
-                assert await mesh.offer("overtaken-run", within=10, backoff_max_ms=1) == 7
+                assert await mesh.offer("overtaken-run", within=10, backoff_max=0.001) == 7
             finally:
                 worker.kill()
     assert awarded_again.is_set()
@@ -87,7 +87,7 @@ async def test_starling_run_submits_a_saved_result_to_an_award_that_overtakes_it
                     await awarded.wait()
                     await asyncio.to_thread(own.restart, 1)
                     (tmp_path / "go").touch()
-                    assert await mesh.result(task.id, within=30) == 7
+                    assert await mesh.result(task.id, timeout=30) == 7
                 finally:
                     run.kill()
     assert awarded_again.is_set()

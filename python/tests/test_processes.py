@@ -117,7 +117,7 @@ with starling.connect_sync("ann") as mesh, mesh.lease("fork-orphan"):
 """
     with subprocess.Popen([sys.executable, "-c", PRELUDE + program], stdin=subprocess.PIPE) as ann:
         assert ann.wait(PATIENCE) == -signal.SIGKILL
-        with starling.connect_sync("bob") as bob, bob.lease("fork-orphan", within=30) as lease:
+        with starling.connect_sync("bob") as bob, bob.lease("fork-orphan", timeout=30) as lease:
             assert lease.is_held
 
 
@@ -155,7 +155,7 @@ def test_runs_of_a_subject_do_not_overlap_after_a_restart(dev: PrivateMesh, limi
     name, steps, go_on = f"overlap-{limit}", [], threading.Event()
     with starling.connect_sync("ann", node="dev-3", timeout=PATIENCE) as mesh:
 
-        @mesh.on(name, group=name, limit=limit)
+        @mesh.on(name, group=name, run_limit=limit)
         def handle(event: starling.Event) -> None:
             steps.append("begin")
             go_on.wait(PATIENCE)
@@ -171,7 +171,7 @@ def test_runs_of_a_subject_do_not_overlap_after_a_restart(dev: PrivateMesh, limi
             assert time.monotonic() < end
             time.sleep(0.05)
         go_on.set()
-        mesh.publish(name, subject="a", seen_by=name, within=30)
+        mesh.publish(name, subject="a", seen_by=name, timeout=30)
     assert steps == ["begin", "end"] * 3
 
 
@@ -223,7 +223,7 @@ async def test_dead_events_are_listed_requeued_and_dropped(dev: PrivateMesh) -> 
 def test_the_event_of_a_stuck_thread_goes_to_another_consumer(dev: PrivateMesh) -> None:
     program = """
 with starling.connect_sync("ann", grace=0.2) as mesh:
-    @mesh.on("hang", group="hang", limit=0.2, slots=2, since="start")
+    @mesh.on("hang", group="hang", run_limit=0.2, slots=2, since="start")
     def hang(event):
         print("begun", flush=True)
         time.sleep(600)

@@ -83,7 +83,7 @@ def test_names_and_locks_pass_a_path_prefix(node, url):
             assert found["items"][0]["value"] == key
         node.must("lease", "run", "a/b", "--term=60s", "--url", url, "--", "true")
         for _ in range(2):
-            with mesh.lease("a/b", term=60, within=10):
+            with mesh.lease("a/b", term=60, timeout=10):
                 pass
 
 

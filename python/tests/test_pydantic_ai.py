@@ -97,7 +97,7 @@ def test_kill_in_the_third_tool_call_repeats_only_that_call_on_another_node(
         assert before == ["model 1", "tool 1", "model 2", "tool 2", "model 3", "tool 3"]
         first.kill()
         second = start("second", 2)
-        assert client.result(task.id, within=60) == "first first second second"
+        assert client.result(task.id, timeout=60) == "first first second second"
         second.kill()
         assert second.stdout.read().splitlines() == ["tool 3", "model 4", "tool 4", "model 5"]
         assert client.task(task.id).winner == nodes.nodes()[1]["id"]

@@ -103,7 +103,7 @@ async def test_next_attempt_asks_again_for_invalid_output_and_repeats_no_tool(
                 raise starling.Retry(after=0.01)
             return output
 
-        assert await mesh.offer("invalid", attempts=3, backoff_min_ms=1) == 5
+        assert await mesh.offer("invalid", attempts=3, backoff_min=0.001) == 5
     assert charges == [1]
 
 
@@ -119,7 +119,7 @@ async def test_model_that_never_gives_valid_output_is_not_asked_without_end(
             return (await agent.run("go")).output
 
         with pytest.raises(starling.DeadLettered, match="OutputRetriesExceeded"):
-            await mesh.offer("hopeless", attempts=2, backoff_min_ms=1)
+            await mesh.offer("hopeless", attempts=2, backoff_min=0.001)
     assert len(asked) == 1 + DISCARDS_MAX
 
 
@@ -143,7 +143,7 @@ async def test_new_response_with_a_reused_call_id_runs_its_tool(node: PrivateMes
         async def reused(_: None) -> str:
             return (await agent.run("go")).output
 
-        assert await mesh.offer("reused", attempts=2, backoff_min_ms=1) == "Oslo"
+        assert await mesh.offer("reused", attempts=2, backoff_min=0.001) == "Oslo"
 
 
 async def test_requeued_task_asks_again_for_invalid_streamed_output(node: PrivateMesh) -> None:
@@ -185,7 +185,7 @@ async def test_invalid_output_of_an_inner_agent_keeps_the_outer_response(node: P
         async def nested(_: None) -> str:
             return (await outer.run("go")).output
 
-        assert await mesh.offer("nested", attempts=2, backoff_min_ms=1) == "ok"
+        assert await mesh.offer("nested", attempts=2, backoff_min=0.001) == "ok"
     assert (asked, answers) == ([1, 3], [])
 
 
@@ -250,7 +250,7 @@ async def test_requeue_asks_the_model_again_after_the_last_discard(node: Private
         async def requeued(_: None) -> int:
             return (await agent.run("go")).output
 
-        task = await mesh.offer("requeued", attempts=2, backoff_min_ms=1, wait=False)
+        task = await mesh.offer("requeued", attempts=2, backoff_min=0.001, wait=False)
         with pytest.raises(starling.DeadLettered):
             await mesh.result(task.id)
         assert await mesh.result((await mesh.requeue_dead_letter(task.id)).id) == 5

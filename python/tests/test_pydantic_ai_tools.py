@@ -74,7 +74,7 @@ async def test_response_is_kept_if_one_of_its_tools_has_run(node: PrivateMesh, h
         agent = clerk(turn, tools=[pay, notify], toolsets=[skills], retries=0)
         mesh.skill(how)(handler_of(agent))
         with pytest.raises(starling.DeadLettered, match="ToolRetriesExceeded"):
-            await mesh.offer(how, attempts=2, backoff_min_ms=1)
+            await mesh.offer(how, attempts=2, backoff_min=0.001)
     assert paid == [1]
 
 
@@ -147,7 +147,7 @@ async def test_retry_does_not_get_past_a_repeated_name(node: PrivateMesh, where:
     async with node.connect() as mesh:
         mesh.skill(where)(handler_of(clerk(*turns, tools=[pay])) if turns else steps)
         with pytest.raises(starling.DeadLettered, match=r"StepRepeated.*'charge'"):
-            await mesh.offer(where, attempts=3, backoff_min_ms=1)
+            await mesh.offer(where, attempts=3, backoff_min=0.001)
     assert len(charged) == 1
 
 

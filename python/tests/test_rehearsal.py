@@ -55,7 +55,7 @@ def fill(node: Node) -> None:
         mesh.set("greeting", "hello")
         mesh.register_cas("conf", "v1", if_version=0)
         mesh.publish("tick", 1)
-        mesh.offer("double", 21, key="waiting", wait=False)
+        mesh.offer("double", 21, id="waiting", wait=False)
     node.must("task", "offer", "double", "4")
 
 

@@ -237,7 +237,7 @@ def test_a_lock_outlives_its_broken_connection_but_not_its_block(cluster: Cluste
             data += secured.recv(65536)
     cluster.must("lease", "run", "ended", "--term", "60s", "--", "true", url=cluster.text(0))
     with starling.connect_sync(url=cluster.text(0)) as mesh:
-        with mesh.lease("ended", within=30):
+        with mesh.lease("ended", timeout=30):
             assert mesh.lease_info("broken").held
 
 
@@ -348,13 +348,13 @@ def test_a_paused_worker_says_that_its_result_came_too_late(cluster: Cluster) ->
     url = cluster.text(0, term=1)
     with cluster.spawn("run", "--skill", "paused", "--", *program, url=url) as worker:
         try:
-            cluster.must("task", "offer", "paused", "1", "--key", "paused", url=cluster.text(0))
+            cluster.must("task", "offer", "paused", "1", "--id", "paused", url=cluster.text(0))
             await_true((cluster.folder / "began").exists)
             worker.send_signal(signal.SIGSTOP)
             (cluster.folder / "go").touch()
             with starling.connect_sync(url=cluster.text(0), timeout=60) as mesh:
                 mesh.skill("paused")(lambda _: "first")
-                assert mesh.offer("paused", 1, key="paused") == "first"
+                assert mesh.offer("paused", 1, id="paused") == "first"
             worker.send_signal(signal.SIGCONT)
             assert worker.stdout
             assert "too late" in next(line for line in worker.stdout if "  done" in line)

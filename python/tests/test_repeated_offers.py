@@ -109,7 +109,7 @@ def test_a_clean_up_starts_when_the_grace_period_of_a_hanging_handler_ends(dev):
 def test_the_command_line_takes_if_dead_and_source(dev):
     async def story(mesh, name):
         effects = serve_refund(mesh, name)
-        offer = ("task", "offer", name, "null", "--key", name, "--wait")
+        offer = ("task", "offer", name, "null", "--id", name, "--wait")
         for options in ("--source", "a"), ("--source", "a"), ("--if-dead", "resume"):
             assert (await asyncio.to_thread(dev.run, *offer, *options)).returncode == 7
         assert effects == ["run", "pay", "run"]
@@ -140,7 +140,7 @@ def test_a_waiting_call_of_any_age_survives_a_short_restart(age):
 
 def test_the_command_for_a_result_survives_a_restart_of_its_node():
     with PrivateMesh(1) as nodes, nodes.as_default():
-        nodes.run("task", "offer", "nobody", "1", "--key", "late")
+        nodes.run("task", "offer", "nobody", "1", "--id", "late")
         words = [os.environ["STARLING_PROGRAM"], "task", "result", "late"]
         with subprocess.Popen(words, stderr=subprocess.PIPE, text=True) as waiting:
             assert "is waiting" in waiting.stderr.readline()

@@ -106,7 +106,7 @@ async def test_replaced_consumer_handles_each_event_once() -> None:
                 seen.append((version, event.data, event.attempt))
 
             await mesh.ready()
-            await mesh.publish("replace.group", version, seen_by="replace", within=30)
+            await mesh.publish("replace.group", version, seen_by="replace", timeout=30)
         assert seen == [(0, 0, 1), (1, 1, 1), (2, 2, 1)]
 
 
@@ -161,5 +161,5 @@ async def test_refused_replacement_restores_the_working_handler() -> None:
             mesh.on("restore.c", group="restore", replace=True)(print)
             with pytest.raises(starling.GroupDiffers):
                 await mesh.ready()
-            await mesh.publish("restore.a", number, seen_by="restore", within=10)
+            await mesh.publish("restore.a", number, seen_by="restore", timeout=10)
         assert seen == [0, 1]

@@ -14,7 +14,7 @@ from starling.testing import FakeEvent, FakeTask, call
 
 pytestmark = pytest.mark.usefixtures("dev")
 
-QUICKLY = {"backoff_min_ms": 1, "backoff_max_ms": 1}
+QUICKLY = {"backoff_min": 0.001, "backoff_max": 0.001}
 
 
 class Effects(Counter):
@@ -336,7 +336,7 @@ async def test_the_holder_of_a_lease_gets_the_slot_of_a_run_that_waits_for_it(ca
             started.append(task.id)
             if len(started) == 2:
                 await mesh.publish("replay.priced", 1)
-            async with mesh.lease("replay/account", within=300):
+            async with mesh.lease("replay/account", timeout=300):
                 await task.wait_event("price", "replay.priced")
 
         started = []

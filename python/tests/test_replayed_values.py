@@ -161,7 +161,9 @@ async def test_defaults_survive_suspensions_failures_and_a_requeue(dev, is_block
         mesh.skill(f"{name}-echo")(lambda data: data)
         await mesh.publish(name, {})
         with pytest.raises(starling.DeadLettered) as dead:
-            await mesh.offer(name, {"lines": [{}]}, attempts=2, backoff_min_ms=1, backoff_max_ms=1)
+            await mesh.offer(
+                name, {"lines": [{}]}, attempts=2, backoff_min=0.001, backoff_max=0.001
+            )
         await mesh.requeue_dead_letter(dead.value.id)
         await mesh.result(dead.value.id)
     assert seen == [seen[0]] * 3
@@ -192,7 +194,7 @@ async def test_a_default_survives_a_worker_that_ends_as_soon_as_it_has_seen_it(
         await mesh.publish(name, {})
         async with starling.connect("bob") as first:
             first.skill(name)(handler)
-            await mesh.offer(name, id=name, wait=False, backoff_min_ms=1, backoff_max_ms=1)
+            await mesh.offer(name, id=name, wait=False, backoff_min=0.001, backoff_max=0.001)
             await has_seen.wait()
         mesh.skill(name)(handler)
         await mesh.result(name)

@@ -79,7 +79,7 @@ async def test_a_payload_is_not_left_to_a_handler_that_was_replaced(
     skill = f"rolling-{secrets.token_hex(4)}"
     async with dev.connect("a", timeout=PATIENCE) as mesh:
         await serve(mesh, skill, new_payload, 1)
-        earlier = [page async for page in mesh._pages("/v1/agents", "last")]
+        earlier = [page async for page in mesh._pages("/v1/agents")]
 
         async def late_listing(*_: Any) -> Any:
             for page in earlier:

@@ -114,7 +114,7 @@ def test_sigterm_lets_running_work_finish(project: Project, options: list[str]) 
     process.terminate()
     time.sleep(0.3)
     project.write("go", "")
-    assert project.client.result(task.id, within=60) == ["one", 1]
+    assert project.client.result(task.id, timeout=60) == ["one", 1]
     assert process.wait(60) == 0
     assert "shut down one" in project.output()
 
@@ -130,7 +130,7 @@ def test_an_edit_of_an_imported_module_drains_and_restarts(project: Project) -> 
     project.expect("words.py changed")
     time.sleep(0.3)
     project.write("go", "")
-    assert project.client.result(task.id, within=60) == ["one", 1]
+    assert project.client.result(task.id, timeout=60) == ["one", 1]
     project.expect("is ready", times=2)
     assert project.ask() == ["two", 1]
     assert "shut down one" in project.output()

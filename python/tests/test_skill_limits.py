@@ -94,7 +94,7 @@ async def test_a_task_beyond_the_rate_waits_and_says_why(limited: PrivateMesh) -
         await mesh.offer("daily", "c", id="third", wait=False)
         await is_held(mesh, "third", "rate")
         with pytest.raises(starling.TimedOut, match="limits the rate"):
-            await mesh.offer("daily", "c", id="third", timeout_ms=100)
+            await mesh.offer("daily", "c", id="third", timeout=0.1)
 
 
 async def test_retry_with_pause_holds_the_skill_until_it_is_resumed(limited: PrivateMesh) -> None:

@@ -209,7 +209,7 @@ def test_work_that_a_step_gives_to_a_thread_or_a_pool_belongs_to_that_step(nodes
 
     with ExitStack() as stack, starling.connect_sync(node=address, timeout=PATIENCE) as mesh:
         mesh.skill(key)(book)
-        mesh.offer(key, backoff_min_ms=1, backoff_max_ms=1)
+        mesh.offer(key, backoff_min=0.001, backoff_max=0.001)
         assert (mesh.get(f"{key}/inside").value, mesh.get(key).value) == (1, 2)
 
 

@@ -6,6 +6,7 @@ import asyncio
 import gc
 import json
 import math
+import time
 import weakref
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -21,6 +22,7 @@ from starling.transport.timeouts import time_limit
 from starling.workers.skills import Skill
 
 ACCEPTED = {"counts": True, "steps": []}
+REPLAY: dict[str, Any] = {"path": []}
 
 
 def step(name: str, value: Any, kind: str = "step", details: Any = None) -> dict[str, Any]:
@@ -34,7 +36,7 @@ class Worker:
         self._node, self._skill = node, skill
 
     def award(self, epoch: str, **assignment: Any) -> None:
-        self._skill._take({"id": "t", "epoch": epoch, **assignment})
+        self._skill._take({"id": "t", "epoch": epoch, "replay": REPLAY, **assignment})
 
     @property
     def actions(self) -> list[str]:
@@ -47,6 +49,9 @@ class Worker:
         while len(self.sent(action)) < times:
             await asyncio.sleep(0.005)
         return self.sent(action)[times - 1]
+
+    async def suspension(self) -> Any:
+        return {name: x for name, x in (await self.sends("suspend")).items() if name != "choices"}
 
 
 @asynccontextmanager
@@ -61,6 +66,8 @@ async def working(
     def respond(_method: str, path: str, fields: Any) -> Any:
         if path.startswith("/v1/serve"):
             return [("task", each) for each in assignments]
+        if path == "/v1/output":
+            return {"items": [{"counts": True} for _ in fields["runs"]]}
         action = path.rpartition("/")[2]
         return answer(action, fields) or (HANG if action == "await" else ACCEPTED)
 
@@ -71,12 +78,16 @@ async def working(
         yield Worker(node, skill)
 
 
-async def test_three_steps_take_four_requests() -> None:
+async def test_three_steps_take_four_requests(monkeypatch) -> None:
+    monkeypatch.setattr(attempts, "CURRENT_FOR", 600)
+
     async def handler(task: Task) -> object:
         return [await task.step(name, lambda: 1) for name in "abcd"]
 
     async with working(handler) as worker:
-        worker.award("1", steps=[step("b", 2)])
+        worker.award(
+            "1", steps=[step("b", 2)], replay=REPLAY | {"sent_ms": int(1000 * time.time())}
+        )
         assert (await worker.sends("finish"))["result"] == [1, 2, 1, 1]
         assert worker.actions == ["step", "step", "step", "finish"]
 
@@ -94,7 +105,7 @@ async def test_a_step_needs_begin_unless_the_run_was_just_confirmed(counts, monk
         await task.step("c", int)
 
     async with working(handler, lambda action, fields: {"counts": counts}) as worker:
-        worker.award("1", replay={})
+        worker.award("1")
         await worker.sends("finish" if counts else "fail")
         rest = ["step", "begin", "step", "finish"] if counts else ["fail"]
         assert (worker.actions, bool(effects)) == (["begin", *rest], counts)
@@ -113,7 +124,7 @@ async def test_a_run_that_gets_no_slot_back_is_handed_over() -> None:
         await task.step("next", nap.cancel)
 
     async with working(handler, suspend_after=600) as worker:
-        worker.award("1", replay={})
+        worker.award("1")
         await worker.sends("await")
         worker.award("2", id="other")
         assert await worker.sends("suspend") == {"epoch": "1", "choices": []}
@@ -126,7 +137,7 @@ async def test_a_sleep_that_suspends_at_once_takes_one_request() -> None:
     async with working(handler, suspend_after=0) as worker:
         worker.award("1")
         wait = {"name": "nap", "kind": "sleep", "duration_ms": 60_000}
-        assert await worker.sends("suspend") == {"epoch": "1", "wait": wait}
+        assert await worker.suspension() == {"epoch": "1", "wait": wait}
         assert worker.actions == ["suspend"]
 
 
@@ -134,7 +145,7 @@ async def test_a_sleep_that_suspends_at_once_takes_one_request() -> None:
 async def test_a_handler_that_only_waits_is_suspended_for_its_run_limit(after: float) -> None:
     async with working(lambda task: task.sleep("nap", 600), suspend_after=after) as worker:
         worker.award("1", run_limit_ms=200)
-        assert await worker.sends("suspend") == {"epoch": "1", "names": ["nap"]}
+        assert await worker.suspension() == {"epoch": "1", "names": ["nap"]}
 
 
 async def test_thousands_of_subtasks_share_few_requests_and_are_not_suspended() -> None:
@@ -195,7 +206,7 @@ async def test_too_many_waiting_handlers_are_suspended_early(
         worker.award("1")
         await worker.sends("await")
         worker.award("2", id="other")
-        assert await worker.sends("suspend") == {"epoch": "2", "names": ["nap"]}
+        assert await worker.suspension() == {"epoch": "2", "names": ["nap"]}
 
 
 @pytest.mark.parametrize("is_async", [True, False])
@@ -242,7 +253,7 @@ async def test_a_run_goes_on_under_a_new_award_only_with_its_own_history(
     def answer(action: str, fields: Any) -> Any:
         if action == "step" and (fields["name"], fields["epoch"]) == ("pending", "1"):
             return {"counts": False}
-        if action == "wait" and fields["epoch"] == "2":
+        if action == "begin" and fields["epoch"] == "2" and fields.get("waits"):
             return {"counts": True, "steps": [step("nap", None, "sleep")]}
         return None
 
@@ -259,7 +270,7 @@ async def test_a_run_goes_on_under_a_new_award_only_with_its_own_history(
         await worker.sends("await")
         worker.award("2", **history)
         assert (await worker.sends("finish"))["epoch"] == "2"
-        assert worker.sent("wait")[-1]["epoch"] == "2"
+        assert [each for each in worker.sent("begin") if each.get("waits")][-1]["epoch"] == "2"
     assert (len(runs), runs[0].stopped == "lost") == ((1, False) if goes_on else (2, True))
 
 
@@ -278,7 +289,7 @@ async def test_a_step_after_the_end_of_its_handler_is_refused() -> None:
 
 async def test_an_assignment_may_have_more_than_64_mib() -> None:
     steps = [step(name, "x" * (13 << 20)) for name in "abcde"]
-    assignment = {"id": "t", "epoch": "1", "steps": steps}
+    assignment = {"id": "t", "epoch": "1", "steps": steps, "replay": REPLAY}
     assert len(json.dumps(assignment)) > 64 << 20
 
     async def handler(task: Task) -> int:

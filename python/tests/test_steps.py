@@ -21,7 +21,7 @@ from starling.testing import PrivateMesh
 
 pytestmark = pytest.mark.usefixtures("dev")
 
-QUICKLY: dict[str, Any] = {"backoff_min_ms": 1, "backoff_max_ms": 1}
+QUICKLY: dict[str, Any] = {"backoff_min": 0.001, "backoff_max": 0.001}
 
 
 @dataclass
@@ -180,7 +180,7 @@ async def test_an_abandoned_wait_takes_no_event() -> None:
             await await_waits("other")
             other.cancel()
             await task.step("publish", lambda: mesh.publish("abandons.go", 7))
-            event = await task.wait_event("second", "abandons.go", within=20)
+            event = await task.wait_event("second", "abandons.go", timeout=20)
             return event and event.data
 
         assert await mesh.offer("abandons", attempts=1) == 7
@@ -265,7 +265,7 @@ def test_a_plain_function_has_steps_and_is_unwound_by_a_suspension(dev: PrivateM
             ends.append(task.stopped)
         with pytest.raises(starling.DeadLettered, match="negative"):
             task.offer("threads-double", -1)
-        event = task.wait_event("none", "threads.never", within=0)
+        event = task.wait_event("none", "threads.never", timeout=0)
         return [quote.cents, task.saved, answer.outcome, answer.by, answer.reason, event]
 
     with dev.start(agent), dev.connect_sync("eva", node=2) as eva:
@@ -273,7 +273,7 @@ def test_a_plain_function_has_steps_and_is_unwound_by_a_suspension(dev: PrivateM
         next(each for each in eva.watch_task(id) if each.why == "human")
         (question,) = eva.questions(f"task-{id}")
         eva.answer_question(question.id, "yes", reason="fine")
-        assert eva.result(id, within=30) == [3, [2, 4], "yes", "human:eva", "fine", None]
+        assert eva.result(id, timeout=30) == [3, [2, 4], "yes", "human:eva", "fine", None]
     assert (ends[:2], quotes) == (["suspended", ""], [1])
 
 

@@ -15,8 +15,11 @@ from types import SimpleNamespace
 import pytest
 
 import starling
+from starling.adapters.extras import MissingExtra
 from starling.errors import timeout_of
 from starling.steps.stored_errors import replayed_error, stored_error
+from starling.transport.wire import Unsent
+from starling.workers.inputs import Undecodable
 
 
 class Code(enum.Enum):
@@ -205,3 +208,12 @@ def test_a_copy_matches_a_class_that_a_library_makes_after_it_was_raised():
     copy = replayed_error(stored)
     assert isinstance(copy, type("NoSuchKey", (ClientError,), {}))
     assert not isinstance(copy, type("NoSuchBucket", (ClientError,), {}))
+
+
+@pytest.mark.parametrize("kind", [MissingExtra, Undecodable, Unsent])
+def test_an_exception_that_was_stored_before_its_module_moved_keeps_its_class(kind):
+    stored = json.dumps(stored_error(kind("why")))
+    earlier = f"starling.{kind.__module__.rpartition('.')[2]}"
+    assert kind.__module__ in stored
+    copy = replayed_error(json.loads(stored.replace(kind.__module__, earlier)))
+    assert (type(copy), str(copy)) == (kind, "why")

@@ -93,12 +93,24 @@ def tell(call):
         names = [each.name for each in traceback.extract_stack(frame)]
     print("ready", flush=True)
 """
+# In debug mode, asyncio times each callback by the wall clock, which also runs while a busy machine
+# does not schedule the process. This applies its limit to the callback's own processor time.
+SLOW_CALLBACKS = """
+import asyncio, logging, sys, time
+def run_timed(handle, run=asyncio.Handle._run):
+    began = time.thread_time()
+    run(handle)
+    if time.thread_time() - began >= handle._loop.slow_callback_duration:
+        print("slow callback:", handle, file=sys.stderr)
+asyncio.Handle._run = run_timed
+logging.getLogger("asyncio").addFilter(lambda line: line.msg != "Executing %s took %.3f seconds")
+"""
 
 
 @pytest.mark.parametrize("form", PROGRAMS)
 def test_ctrl_c_ends_an_agent_quietly(dev: PrivateMesh, form: str) -> None:
     with subprocess.Popen(
-        [sys.executable, "-X", "dev", "-c", TELL + PROGRAMS[form]],
+        [sys.executable, "-X", "dev", "-c", SLOW_CALLBACKS + TELL + PROGRAMS[form]],
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,

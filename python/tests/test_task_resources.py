@@ -10,7 +10,7 @@ import pytest
 import starling
 from starling.testing import FakeTask, call
 
-QUICKLY = {"backoff_min_ms": 1, "backoff_max_ms": 1}
+QUICKLY = {"backoff_min": 0.001, "backoff_max": 0.001}
 YES_NO = ["yes", "no"]
 
 

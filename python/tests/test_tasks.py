@@ -285,4 +285,4 @@ async def test_a_retry_that_is_awarded_before_its_report_is_answered_runs(
             return data
 
         await mesh.ready()
-        assert await mesh.offer("overtaken", 7, within=5, backoff_min_ms=1, backoff_max_ms=2) == 7
+        assert await mesh.offer("overtaken", 7, within=5, backoff_min=0.001, backoff_max=0.002) == 7

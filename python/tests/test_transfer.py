@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import json
 import subprocess
 import time
@@ -191,7 +192,7 @@ def test_a_file_with_a_malformed_line_changes_nothing(
     assert (error["changed"], values(target, "bad/")) == ("no", [])
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-be", "utf-16-le"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_files_of_other_editors_are_read(
     target: PrivateMesh, tmp_path: Path, encoding: str
 ) -> None:
@@ -202,3 +203,107 @@ def test_files_of_other_editors_are_read(
     assert exported(target, record["key"]) == [
         {**record, "type": "lww", "written_at": "2025-01-15T10:00:00.500Z"}
     ]
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be", "utf-32", "cp1252"])
+def test_another_encoding_is_refused_with_iconv(target: PrivateMesh, encoding: str) -> None:
+    error = refusal(target, "import", given='{"key": "wide/é", "value": 1}\n'.encode(encoding))
+    assert (error["name"], error["changed"], values(target, "wide/")) == ("text_not_utf8", "no", [])
+    assert "standard input, line 1: column " in error["message"]
+    assert "iconv" in error["hint"]
+
+
+def test_a_compressed_file_is_refused_with_zcat(target: PrivateMesh) -> None:
+    given = gzip.compress(lines({"key": "zipped", "value": 1}))
+    assert "zcat" in refusal(target, "import", given=given)["hint"]
+
+
+@pytest.mark.parametrize("is_piped", [False, True])
+@pytest.mark.parametrize(
+    ("again", "cause"),
+    [
+        ({"value": 2}, "value"),
+        ({"value": 1.0}, "value"),
+        ({"value": 1, "type": "counter"}, "type"),
+        ({"element": 1, "type": "set"}, "type"),
+        ({"value": 1, "expires_at": "2200-01-01T00:00:00Z"}, "expiry time"),
+    ],
+)
+def test_a_key_with_two_values_is_refused_before_any_write(
+    target: PrivateMesh, tmp_path: Path, again: dict[str, Any], cause: str, is_piped: bool
+) -> None:
+    several_batches = ({"key": f"twice/{n}", "value": n} for n in range(1200))
+    given = lines(*several_batches, {"key": "twice/1", **again})
+    (tmp_path / "keys").write_bytes(given)
+    error = refusal(target, "import", "-" if is_piped else str(tmp_path / "keys"), given=given)
+    assert (error["name"], error["changed"], values(target, "twice/")) == ("conflict", "no", [])
+    assert f"line 1201: 'twice/1' is also on line 2, with a different {cause}" in error["message"]
+
+
+def test_a_key_may_be_repeated_if_no_line_contradicts_another(target: PrivateMesh) -> None:
+    given = lines(
+        {"key": "same/a", "value": 0, "expires_at": "2001-01-01T00:00:00Z"},
+        {"key": "same/a", "value": {"x": 1, "y": 2}},
+        {"key": "same/a", "value": {"y": 2, "x": 1}, "agent": "bob"},
+        {"key": "same/a", "value": 3, "concurrent": True},
+    )
+    assert imported(target, given) == {"expired": 1, "written": 1, "unchanged": 1, "concurrent": 1}
+
+
+@pytest.mark.parametrize(("rule", "value"), [("keep", 1), ("overwrite", 2)])
+def test_existing_chooses_among_the_lines_of_a_key(
+    target: PrivateMesh, rule: str, value: int
+) -> None:
+    imported(target, lines(*({"key": rule, "value": n} for n in (1, 2))), "--existing", rule)
+    assert values(target, rule) == [value]
+
+
+def test_a_pipe_with_a_malformed_line_changes_nothing(target: PrivateMesh) -> None:
+    error = refusal(target, "import", given=lines({"key": "piped/a", "value": 1}) + b"{")
+    assert "line 2: " in error["message"]
+    assert (error["changed"], values(target, "piped/")) == ("no", [])
+
+
+@pytest.mark.parametrize("indent", [None, 2])
+def test_a_plain_object_holds_keys_and_values(
+    target: PrivateMesh, tmp_path: Path, indent: int | None
+) -> None:
+    plain = [{"key": "inner", "value": 2.0}, None, "é", {"$base64": "AP8="}]
+    text = json.dumps({f"plain{indent}/{n}": each for n, each in enumerate(plain)}, indent=indent)
+    (tmp_path / "keys").write_text(f"\n{text}\n\n", encoding="utf-8-sig", newline="\r\n")
+    assert imported(target, b"", str(tmp_path / "keys")) == {"written": 4}
+    assert values(target, f"plain{indent}/") == plain
+    assert imported(target, text.encode()) == {"unchanged": 4}
+
+
+@pytest.mark.parametrize("indent", [None, 2])
+def test_an_object_with_a_key_member_is_a_record(target: PrivateMesh, indent: int | None) -> None:
+    text = json.dumps({"key": f"single{indent}", "value": 1}, indent=indent)
+    assert imported(target, text.encode()) == {"written": 1}
+    assert (values(target, f"single{indent}"), values(target, "value")) == ([1], [])
+
+
+@pytest.mark.parametrize(
+    ("given", "cause"),
+    [
+        (b'{"odd/a": 1, "key": "odd/b"}', "line 1: "),
+        (b'{"odd/a": "odd/b", "value": 1}', "line 1: "),
+        (b'{"odd/a": 1}\n{"odd/b": 2}\n', "line 1: "),
+        (b'{\n"odd/a": 1\n}\n{"odd/b": 2}\n', "line 4, column 1"),
+        (b'\n{\n"odd/a": 1,\n\n"odd/b": 2,\n}', "line 6, column 1"),
+        (b'{"odd/a": 1, "odd/a": 2}', 'duplicate key "odd/a"'),
+    ],
+)
+def test_an_input_that_is_neither_records_nor_one_plain_object_changes_nothing(
+    target: PrivateMesh, given: bytes, cause: str
+) -> None:
+    error = refusal(target, "import", given=given)
+    assert cause in error["message"]
+    assert (error["changed"], values(target, "odd/")) == ("no", [])
+
+
+def test_a_refused_member_of_a_plain_object_is_named(target: PrivateMesh) -> None:
+    error = refusal(target, "import", given=b'{"typed/b": "text", "early/a": 1, "upper/a": 2}')
+    assert (error["name"], error["changed"]) == ("broken_contract", "yes")
+    assert "key 'typed/b': " in error["message"]
+    assert (values(target, "early/"), values(target, "upper/")) == ([1], [])

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import pickle
+from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from decimal import Decimal
@@ -15,6 +16,7 @@ import pytest
 
 import starling
 from starling import Event, Message, Task
+from starling.testing import PrivateMesh
 
 if TYPE_CHECKING:
     from fractions import Fraction
@@ -232,14 +234,21 @@ async def test_dataclass_and_model_are_pushed_as_contracts() -> None:
             await mesh.check_contract("typed-deal", deal)
 
 
-async def test_timeouts_are_timeout_errors_and_keep_their_class() -> None:
-    async with starling.connect("ann") as mesh, mesh.lease("typed-lease"):
+@pytest.fixture
+def alone() -> Iterator[PrivateMesh]:
+    """With a second node, the timeout of publish() could already pass during the replication."""
+    with PrivateMesh(1) as mesh:
+        yield mesh
+
+
+async def test_timeouts_are_timeout_errors_and_keep_their_class(alone: PrivateMesh) -> None:
+    async with alone.connect("ann") as mesh, mesh.lease("typed-lease"):
         waiting = await mesh.offer("typed-nobody", wait=False)
         for kind, call in [
             (starling.DeadLettered, lambda: mesh.offer("typed-nobody", within=0.01)),
-            (starling.TimedOut, lambda: mesh.result(waiting.id, within=0.01)),
-            (starling.NotSeen, lambda: mesh.publish("typed.t", seen_by="none", within=0.01)),
-            (starling.NotApplied, mesh.lease("typed-lease", within=0.05).__aenter__),
+            (starling.TimedOut, lambda: mesh.result(waiting.id, timeout=0.01)),
+            (starling.NotSeen, lambda: mesh.publish("typed.t", seen_by="none", timeout=0.01)),
+            (starling.NotApplied, mesh.lease("typed-lease", timeout=0.05).__aenter__),
         ]:
             with pytest.raises(TimeoutError) as caught:
                 await call()
@@ -276,17 +285,3 @@ def test_wrong_argument_is_named_as_the_caller_wrote_it() -> None:
         ]:
             with pytest.raises((TypeError, starling.Invalid), match=words):
                 call()
-
-
-def test_http_names_of_keywords_take_effect() -> None:
-    with starling.connect_sync("ann") as mesh:
-        mesh.set("typed/http", {"left": 1})
-        with pytest.raises(starling.ConditionFalse):
-            mesh.patch("typed/http", {"left": 0}, **{"if": ".left > 1"})
-        with pytest.raises(starling.NotApplied):
-            mesh.register_cas("typed-http", 1, if_version=None, expected=7)
-        with pytest.raises(starling.DeadLettered, match="deadline"):
-            mesh.offer("typed-nobody", deadline_ms=1)
-        mesh.skill("typed-http")(lambda data, task: [data, task.key, task.run_limit, task.agent])
-        result = mesh.offer("typed-http", payload=1, key="typed-k", run_limit_ms=9000, agent="bob")
-        assert result == [1, "typed-k", 9, "bob"]

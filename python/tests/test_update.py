@@ -220,7 +220,7 @@ async def test_a_repeated_update_waits_for_its_copies(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         for _ in range(2):
             with pytest.raises(starling.CopiesMissing):
-                await mesh.update("update/copies", increment, id="c", copies=9, timeout_ms=100)
+                await mesh.update("update/copies", increment, id="c", copies=9, timeout=0.1)
         assert (await mesh.get("update/copies")).value == 1
 
 

@@ -204,7 +204,7 @@ def test_a_story_fits_a_terminal_and_cannot_steer_it(dev: PrivateMesh) -> None:
 
 
 def test_a_task_is_found_by_its_key_and_by_the_digits_that_listings_show(dev: PrivateMesh) -> None:
-    output(dev, "task", "offer", "why-unserved", "1", "--key", "why-keyed")
+    output(dev, "task", "offer", "why-unserved", "1", "--id", "why-keyed")
     id = json.loads(output(dev, "task", "cancel", "why-keyed", "--json"))["id"]
     for thing in id, id[:8], "why-keyed":
         await_true(lambda thing=thing: '"kind": "offer"' in output(dev, "why", thing, "--json"))

@@ -7,9 +7,8 @@ from .sources import TIMEOUT, Program, python_package
 
 INTRODUCTION = """A node exports these metrics in the Prometheus text format, through
 `starling metrics` and `GET /metrics`. The `starling_group_` metrics appear once a consumer group
-exists. For compatibility, `GET /metrics` also exports some durations under their earlier names in
-nanoseconds, unless the query has `old=false`. [Monitoring](../operations/monitoring.md) explains
-how to collect metrics and which ones to alert on."""
+exists. [Monitoring](../operations/monitoring.md) explains how to collect metrics and which ones to
+alert on."""
 
 
 def scrape(program: Program) -> str:
@@ -22,7 +21,7 @@ def scrape(program: Program) -> str:
         mesh.skill("sample")(lambda data: None)
         mesh.ready()
         mesh.offer("sample", within=TIMEOUT)
-        mesh.publish("sample", seen_by=["sample"], within=TIMEOUT)
+        mesh.publish("sample", seen_by=["sample"], timeout=TIMEOUT)
         return program.text("metrics", "--node", node, "--timeout", f"{TIMEOUT}s")
 
 

@@ -134,30 +134,6 @@ def rank(name: str, common: list[str]) -> int:
     return common.index(name) if name in common else len(common)
 
 
-def released_of(cls: type, method: str) -> dict[str, str]:
-    if cls.__name__ == "SyncMesh":
-        cls = python_package().Mesh
-    return getattr(getattr(cls, method, None), "released_spellings", {})
-
-
-def drop_keywords(arguments: ast.arguments, names: dict[str, str]) -> None:
-    for index in reversed(range(len(arguments.kwonlyargs))):
-        if arguments.kwonlyargs[index].arg in names:
-            del arguments.kwonlyargs[index], arguments.kw_defaults[index]
-
-
-def released_blocks() -> Iterator[str]:
-    calls: dict[tuple[str, str], list[str]] = {}
-    for cls in (getattr(python_package(), name) for name in COMMON_CLASSES):
-        for method in dir(cls):
-            for old, new in released_of(cls, method).items():
-                calls.setdefault((f"`{old}`", f"`{new}`"), []).append(f"`{cls.__name__}.{method}`")
-    yield "## Released spellings"
-    yield "These [earlier keywords](conventions.md#released-spellings) keep working."
-    rows = [(*pair, ", ".join(names)) for pair, names in sorted(calls.items())]
-    yield md.table(("Released", "Conventional", "Calls"), rows)
-
-
 def class_blocks(cls: type) -> Iterator[str]:
     owners = [definition(each) for each in cls.__mro__ if each.__module__.startswith("starling")]
     if cls.__module__.startswith("starling.testing"):
@@ -172,7 +148,6 @@ def class_blocks(cls: type) -> Iterator[str]:
         # A method without a docstring in a blocking class only repeats the asynchronous one.
         repeats = cls.__name__.startswith("Sync") and not ast.get_docstring(function)
         if "property" not in decorators(function) and not repeats:
-            drop_keywords(function.args, released_of(cls, function.name))
             yield from function_blocks(function, f"### {cls.__name__}.{function.name}")
 
 
@@ -232,5 +207,5 @@ def render(_: Program) -> str:
         if cls not in exceptions:
             blocks += class_blocks(cls)
     blocks += adapter_blocks()
-    blocks += [*testing_blocks(), *exception_blocks(exceptions), *released_blocks()]
+    blocks += [*testing_blocks(), *exception_blocks(exceptions)]
     return md.page("Python API", "the Python package", blocks)

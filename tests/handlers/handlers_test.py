@@ -108,7 +108,7 @@ class Stage:
                    "group": ["--on", self.name, "--group", self.name, "--out", self.name + ".out",
                              "--attempts", "1", "--slots", "2"]}[self.kind]
         if self.limit:
-            options += ["--limit", f"{self.limit}s"]
+            options += ["--run-limit", f"{self.limit}s"]
         return [self.dev.program, "run", *options, "--grace", f"{int(self.grace * 1000)}ms", "--",
                 "sh", HERE / "worker.sh", self.log]
 
@@ -138,7 +138,7 @@ class Stage:
         """Returns a probe that gives "ok" or "dead", once the item has ended."""
         mesh, data = self.mesh, f"way:{way}"
         if self.kind == "skill":
-            more = {"run_limit_ms": self.limit * 1000} if self.limit and way == subject else {}
+            more = {"run_limit": self.limit} if self.limit and way == subject else {}
             task = await mesh.offer(self.name, data, wait=False, attempts=1, **more)
 
             async def probe():

@@ -87,7 +87,7 @@ def register(mesh, handler):
     elif KIND == "group":
         slots = 1 if "stuck" in NAME else 2
         mesh.on(NAME, group=NAME, out=NAME + ".out", since="start", attempts=1, slots=slots,
-                limit=LIMIT or None)(handler)
+                run_limit=LIMIT or None)(handler)
     else:
         mesh.on_mail(attempts=1)(handler)
 

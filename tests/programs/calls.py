@@ -80,7 +80,7 @@ class Calls:
         await self.mesh.patch(f"{op.storage}/document", {op.name: True}, **self.id(op))
 
     async def lease(self, op):
-        async with self.mesh.lease(op.key, within=30) as lease:
+        async with self.mesh.lease(op.key, timeout=30) as lease:
             note("fenced", op.key, lease.fence)
 
     async def ask(self, op):

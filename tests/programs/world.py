@@ -6,7 +6,7 @@ import logging
 import starling
 
 EXPERT, OPTIONS, LIMIT, SPARE = "staff", ["yes", "no"], "budget", "spare"
-PATIENT = {"attempts": 20, "backoff_max_ms": 1000}
+PATIENT = {"attempts": 20, "backoff_max": 1}
 ON_DISK = "x" * 1100  # a smaller value stays in memory under any policy
 
 

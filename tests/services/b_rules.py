@@ -35,7 +35,7 @@ async def write(mesh, key: str, **fields) -> None:
 
 
 async def upsell(mesh, key: str, sent: list) -> None:
-    async with mesh.act(key, "upsell", within=30) as act:
+    async with mesh.act(key, "upsell", timeout=30) as act:
         sent.append(act.record)
         act.set(last_upsell="2025-01-15")
 
@@ -49,7 +49,7 @@ async def one_at_a_time(t: Trial) -> None:
     async def act_often(mesh) -> None:
         nonlocal inside, most
         for _ in range(4):
-            async with mesh.act("customer/b1", "call", within=30) as act:
+            async with mesh.act("customer/b1", "call", timeout=30) as act:
                 inside += 1
                 most = max(most, inside)
                 seen.append((act.record or {}).get("calls", 0))
@@ -68,7 +68,7 @@ async def deferral(t: Trial) -> None:
     sent: list = []
     async with t.agents("sales", "support") as (sales, support):
         await upsell(sales, "customer/b2", sent)
-        async with support.act("customer/b2", "open ticket", within=30) as act:
+        async with support.act("customer/b2", "open ticket", timeout=30) as act:
             act.set(ticket=0, status="at_risk")  # 0 is a ticket, too: neither null nor false
         why = await refused(
             starling.Deferred,
@@ -129,7 +129,7 @@ async def unfinished(t: Trial) -> None:
         "sales",
         2,
         """
-        async with mesh.act("customer/b5", "upsell", within=600) as act:
+        async with mesh.act("customer/b5", "upsell", timeout=600) as act:
             say("sent")
             await asyncio.sleep(600)
         """,
@@ -138,12 +138,12 @@ async def unfinished(t: Trial) -> None:
     await seller.kill()
     async with t.connect("marketing", 3) as mesh:
         # the dead one had 600 s: only the end of its session frees the customer
-        async with asyncio.timeout(20), mesh.act("customer/b5", "newsletter", within=30) as act:
+        async with asyncio.timeout(20), mesh.act("customer/b5", "newsletter", timeout=30) as act:
             same("unfinished acts", len(act.unfinished), 1)
             text = told(act.unfinished[0])
             true(f"the upsell by sales is told: {text}", "sales" in text and "upsell" in text)
             act.set(newsletter=True)
-        async with mesh.act("customer/b5", "newsletter", within=30) as act:
+        async with mesh.act("customer/b5", "newsletter", timeout=30) as act:
             same("unfinished acts after somebody decided", list(act.unfinished), [])
 
 
@@ -154,13 +154,13 @@ def told(thing) -> str:
 @check("B6", "an act that fails writes nothing and holds nobody up")
 async def failed_act(t: Trial) -> None:
     async def fail(mesh) -> None:
-        async with mesh.act("customer/b6", "call", within=600) as act:
+        async with mesh.act("customer/b6", "call", timeout=600) as act:
             act.set(called=True)
             raise ValueError("no line")
 
     async with t.agents("marketing", "success") as (marketing, success):
         await refused(ValueError, fail(marketing), "the agent's own error")
-        async with asyncio.timeout(20), success.act("customer/b6", "call", within=30) as act:
+        async with asyncio.timeout(20), success.act("customer/b6", "call", timeout=30) as act:
             same("what the failed act wrote", (act.record or {}).get("called"), None)
 
 
@@ -171,7 +171,7 @@ async def failed_act(t: Trial) -> None:
 async def node_killed(t: Trial) -> None:
     async def call(mesh) -> str:
         try:
-            async with mesh.act("customer/b7", "call", within=60) as act:
+            async with mesh.act("customer/b7", "call", timeout=60) as act:
                 act.set(called=True)
                 await t.restart(4)
             return ""
@@ -180,7 +180,7 @@ async def node_killed(t: Trial) -> None:
 
     async with t.connect("marketing", 4) as marketing, t.connect("success", 1) as success:
         error = await call(marketing)
-        async with asyncio.timeout(20), success.act("customer/b7", "call", within=30) as act:
+        async with asyncio.timeout(20), success.act("customer/b7", "call", timeout=30) as act:
             written, unfinished = (act.record or {}).get("called"), list(act.unfinished)
         true(f"written {written}, error {error!r}, unfinished {unfinished}", written or unfinished)
         true(f"no error though nothing was written; unfinished {unfinished}", written or error)

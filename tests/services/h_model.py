@@ -103,7 +103,7 @@ async def acts(t: Trial) -> None:
         order: list = []
 
         async def other() -> None:
-            async with success.act("customer/h2", "call", within=30) as act:
+            async with success.act("customer/h2", "call", timeout=30) as act:
                 order.append(act.record)
 
         job = asyncio.create_task(other())

@@ -231,7 +231,7 @@ class Spent:
                 "disk_ns": changed["disk_ns"], "disk_runs": changed["disk_runs"],
                 "disk_queued_ns": changed["disk_queued_ns"],
                 "commits": changed["starling_journal_commits_total"],
-                "disk_busy_ns": changed["starling_journal_busy_ns_total"]}
+                "disk_busy_ns": changed["starling_journal_busy_seconds_total"] * 1e9}
 
 
 def added(rows):

@@ -138,7 +138,7 @@ export class Agent {
     if (this.#hasStarted || this.#stopping) {
       throw new Invalid(`the agent ${this.name} starts only once`, { hint: "make a new Agent" });
     }
-    await this.mesh.call("GET /v1/status").catch((error: unknown) => {
+    await this.#session.meet().catch((error: unknown) => {
       if (!this.#stopping) throw error;
     });
     if (this.#stopping) return;

@@ -24,12 +24,15 @@ export type Chunk<T = unknown> = Omit<api.OutputChunk, "data"> & { data: T };
  * Connects to a mesh. `name` is the agent under which the writes are recorded.
  *
  * An idle connection does not keep the process alive.
+ *
+ * @throws NodeTooOld if the node runs a release before 0.3.0.
  */
 export async function connect(name = "", options: ConnectOptions = {}): Promise<Mesh> {
   checkOptions("connect", options, CONNECT_OPTIONS);
-  const mesh = new Mesh(new Session(name, options));
+  const session = new Session(name, options);
+  const mesh = new Mesh(session);
   try {
-    await mesh.call("GET /v1/status");
+    await session.meet();
   } catch (error) {
     await mesh.close();
     throw error;

@@ -1,9 +1,14 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { z } from "zod";
 import {
-  Conflict, connect, Invalid, KeyMissing, type Mesh, NodeUnreachable, NotFound, NumberInexact,
-  Reject, TimedOut, ValueMismatch,
+  Conflict, connect, Invalid, KeyMissing, type Mesh, NodeTooOld, NodeUnreachable, NotFound,
+  NumberInexact, Reject, TimedOut, ValueMismatch,
 } from "../src/index.js";
 import { agentAt, gate } from "./harness.js";
 import { eventually, type Nodes, startNodes } from "./nodes.js";
@@ -60,6 +65,23 @@ test("concurrent updates all count, and one with an id happens once", async () =
   await Promise.all(Array.from({ length: 8 }, () => raise()));
   assert.deepEqual([await raise("once"), await raise(), await raise("once")], [9, 10, 9]);
   assert.equal(await mesh.get("count"), 10);
+});
+
+test("an update and a transaction keep the doubles that their caller did not change", async () => {
+  type Item = { price: number; tax: number; sizes: number[]; note?: string };
+  const change = (item?: Item) => ({ ...item, tax: 3, note: "2.0," }) as Item;
+  for (const key of ["item", "account/item"]) {
+    await nodes.cli(0, "set", key, '{"price":20.0,"tax":2.0,"sizes":[1,1.0,1e15]}');
+    const sizes = /"sizes": ?(\[[^\]]*\])/;
+    const before = sizes.exec(await nodes.cli(0, "get", key))?.[1];
+    if (key === "item") await mesh.update<Item>(key, change);
+    else await mesh.transact([key], (keys) => keys.set(key, change(keys.get(key))));
+    const after = await nodes.cli(0, "get", key);
+    assert.match(after, /"price": ?20\.0\b/);
+    assert.match(after, /"tax": ?3(?!\.)/);
+    assert.ok(before);
+    assert.equal(sizes.exec(after)?.[1], before);
+  }
 });
 
 test("a transaction changes its keys and publishes, all or nothing", async () => {
@@ -197,4 +219,25 @@ test("what the package lacks is refused by name", async (t) => {
   await assert.rejects(mesh.set("x", 1, { ttl: "soon" }), names("ttl"));
   const node = `unix:${nodes.folder}/none.sock`;
   await assert.rejects(connect("ann", { node, timeout: 50 }), NodeUnreachable);
+});
+
+test("a node from before release 0.3.0 is refused after one request", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "sl"));
+  const [node, body] = [join(folder, "node.sock"), '{"ready":true,"voters_awaited":[]}'];
+  const asked: unknown[] = [];
+  const server = createServer((request, response) => {
+    asked.push(request.url);
+    response.writeHead(200, { "Content-Type": "application/json", "Content-Length": body.length });
+    response.end(body);
+  });
+  context.after(() => {
+    server.close().closeAllConnections();
+    rmSync(folder, { recursive: true });
+  });
+  await once(server.listen(node), "listening");
+  await assert.rejects(connect("ann", { node }), NodeTooOld);
+  const agent = agentAt(context, node);
+  agent.skill("upper", () => "A");
+  await assert.rejects(agent.run(), { code: "node_too_old", message: /0\.2\.0.*0\.3\.0/ });
+  assert.deepEqual([asked, agent.lines], [["/v1/status", "/v1/status"], []]);
 });

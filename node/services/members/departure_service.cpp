@@ -73,7 +73,7 @@ Error removed_before_handover() {
             "repeat those writes on another member", Changed::unknown};
 }
 
-// Any other removal, even an earlier farewell that was not stored, says nothing about the latest writes.
+// Any other removal, even a farewell that was not stored, says nothing about the latest writes.
 bool is_confirmed_farewell(const gossip::Removal& farewell, const gossip::Gossip& gossip) {
     const auto& removals = gossip.revocations().removals();
     const auto stored = removals.find(farewell.node);

@@ -56,7 +56,7 @@ async def read_tasks(mesh: Mesh, skill: str, text: str, newest: int) -> list[Tas
     """As Mesh.tasks, which only logs that a listing is partial."""
     found: list[TaskInfo] = []
     is_partial = False
-    pages = mesh._pages("/v1/tasks", "last", skill=skill, q=text, newest=True, max=TASKS_PER_PAGE)
+    pages = mesh._pages("/v1/tasks", skill=skill, q=text, newest=True, max=TASKS_PER_PAGE)
     async with aclosing(pages):
         async for page in pages:
             found += map(TaskInfo.of, page["items"])

@@ -9,8 +9,6 @@ from collections.abc import Iterator
 class MissingExtra(ModuleNotFoundError):
     """An integration was imported without the packages that it needs."""
 
-    __module__ = "starling.extras"  # stored exceptions have the released name
-
 
 @contextlib.contextmanager
 def needs(extra: str) -> Iterator[None]:

@@ -14,7 +14,7 @@ from ..durations import Duration, in_seconds
 from ..errors import Invalid, timeout_of
 from ..named_errors import DeadLettered, TaskCancelled
 from ..records import TaskInfo
-from ..transport.wire import given, milliseconds
+from ..transport.wire import duration_field, given, milliseconds
 
 Prefer: TypeAlias = str | Mapping[str, float] | None
 After: TypeAlias = str | TaskInfo | Iterable[str | TaskInfo] | None
@@ -23,16 +23,6 @@ IfDead: TypeAlias = Literal["restart", "resume", "keep"] | None
 
 ATTEMPTS_MAX = 32
 RETRY_SECONDS_MAX = 366 * 86400
-
-# Released keywords, with their conventional spellings.
-TASK_DURATIONS = {f"{x}_ms": x for x in ("run_limit", "backoff_min", "backoff_max", "estimate")}
-HTTP_NAMES = {
-    "key": "id",
-    "payload": "data",
-    "deadline_ms": "within",
-    "bid_within_ms": "bid_within",
-    "at_ms": "at",
-}
 
 
 class SubtaskOptions(TypedDict, total=False):
@@ -54,10 +44,6 @@ class SubtaskOptions(TypedDict, total=False):
     backoff_min: Duration | None
     backoff_max: Duration | None
     estimate: Duration | None
-    run_limit_ms: int | None
-    backoff_min_ms: int | None
-    backoff_max_ms: int | None
-    estimate_ms: int | None
 
 
 class OfferOptions(SubtaskOptions, total=False):
@@ -69,12 +55,6 @@ class OfferOptions(SubtaskOptions, total=False):
     agent: str | None
     trace: str | None
     timeout: Duration | None
-    timeout_ms: int | None
-    key: str | None
-    payload: Any
-    deadline_ms: int | None
-    bid_within_ms: int | None
-    at_ms: int | None
     reason: None
 
 
@@ -90,7 +70,24 @@ def subtask_fields(options: SubtaskOptions) -> dict[str, Any]:
     fields |= order_and_retry_fields(rest.pop("order_key", None), rest.pop("retry_for", None))
     if (within := rest.pop("within", None)) is not None:
         fields["deadline_ms"] = max(1, milliseconds("within", within))
+    fields |= duration_fields(
+        *(rest.pop(name, None) for name in ("run_limit", "backoff_min", "backoff_max", "estimate"))
+    )
     return fields | given(**rest)
+
+
+def duration_fields(
+    run_limit: Duration | None,
+    backoff_min: Duration | None,
+    backoff_max: Duration | None,
+    estimate: Duration | None,
+) -> dict[str, Any]:
+    return given(
+        run_limit_ms=duration_field("run_limit", run_limit),
+        backoff_min_ms=duration_field("backoff_min", backoff_min),
+        backoff_max_ms=duration_field("backoff_max", backoff_max),
+        estimate_ms=duration_field("estimate", estimate),
+    )
 
 
 def order_and_retry_fields(order_key: str | None, retry_for: Duration | None) -> dict[str, Any]:
@@ -105,7 +102,7 @@ def retry_fields(
     backoff_min: Duration | None,
     backoff_max: Duration | None,
 ) -> dict[str, Any]:
-    """The retries of a skill. Only those that were given, so that older nodes take the others."""
+    """The retries of a skill."""
     if attempts is not None and not (type(attempts) is int and 1 <= attempts <= ATTEMPTS_MAX):
         raise Invalid(f"invalid attempts={attempts!r}", "use 1 to 32, or retry_for= for more")
     least = _positive_ms("backoff_min", backoff_min)
@@ -145,7 +142,6 @@ def start_fields(
 def auction_fields(
     require: str | None, prefer: Prefer, bid_within: Duration | None
 ) -> dict[str, Any]:
-    """Only the fields that were given, so that other offers still work with an older node."""
     bid_within = in_seconds(bid_within)
     if bid_within is not None and not 0 < bid_within < math.inf:
         raise Invalid(f"invalid bid_within={bid_within}", "use more than 0 and at most 30 seconds")

@@ -53,7 +53,6 @@ class EventOptions(TypedDict, total=False):
     out: str
     since: Since
     run_limit: Duration | None
-    limit: Duration | None
     attempts: int | None
     backoff: Duration | None
     slots: int | None

@@ -10,7 +10,7 @@ from ..codec.stored import as_stored, is_identical
 from ..durations import Duration, in_seconds
 from ..errors import Invalid
 from ..fences import Fence, refuse_fence
-from ..transport.wire import given, milliseconds
+from ..transport.wire import duration_field, given, milliseconds, timeout_field
 
 _STEPS = {"set": "value", "add": "amount", "insert": "value", "remove": "value"}
 
@@ -51,12 +51,13 @@ def write_options(
     copies: int | None,
     agent: str | None,
     trace: str | None,
-    timeout_ms: int | None,
-    waited_ms: int | None,
+    timeout: Duration | None,
+    waited: Duration | None,
 ) -> dict[str, Any]:
     """The fields for the options that all writes have. Most writes set none."""
-    if (id, copies, agent, trace, timeout_ms, waited_ms) == (None,) * 6:
+    if (id, copies, agent, trace, timeout, waited) == (None,) * 6:
         return {}
+    timeout_ms, waited_ms = timeout_field(timeout), duration_field("waited", waited)
     return given(
         id=id, copies=copies, agent=agent, trace=trace, timeout_ms=timeout_ms, waited_ms=waited_ms
     )

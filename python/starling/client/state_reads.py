@@ -14,9 +14,8 @@ from ..errors import Invalid
 from ..named_errors import KeyMissing
 from ..records import Record
 from ..transport.session import Session
-from ..transport.wire import path_of, query_of
+from ..transport.wire import path_of, query_of, timeout_field
 from .generics import UNTYPED, T, TypeOf
-from .spellings import released
 from .watched_keys import WatchedKeys
 
 PAGE_KEYS = 996  # the most that a node returns at once
@@ -40,7 +39,6 @@ class StateReads(Session):
         type: str | None = None,
         latest: bool = False,
         timeout: Duration | None = None,
-        timeout_ms: int | None = None,
     ) -> Record[Any]: ...
 
     @overload
@@ -52,10 +50,8 @@ class StateReads(Session):
         type: TypeOf[T],
         latest: bool = False,
         timeout: Duration | None = None,
-        timeout_ms: int | None = None,
     ) -> Record[T | None]: ...
 
-    @released(timeout_ms="timeout")
     async def get(
         self,
         /,
@@ -64,7 +60,6 @@ class StateReads(Session):
         type: Any = None,
         latest: bool = False,
         timeout: Duration | None = None,
-        timeout_ms: int | None = None,
     ) -> Record[Any]:
         """Reads a key from this node's replica.
 
@@ -85,6 +80,7 @@ class StateReads(Session):
         path, shape = path_of("state", key), None
         if type is not None and not isinstance(type, str):
             shape, type = shape_of(type), None
+        timeout_ms = timeout_field(timeout)
         if type or latest or timeout_ms:
             path += query_of({"type": type, "latest": latest, "timeout_ms": timeout_ms})
         try:
@@ -128,7 +124,7 @@ class StateReads(Session):
         query = {"prefix": prefix, "after": after, "reverse": reverse, "keys_only": not values}
         most = None if limit is None else max(1, min(int(limit), PAGE_KEYS))
         records: list[Record[T]] = []
-        async with aclosing(self._pages("/v1/state", "key", max=most, **query)) as pages:
+        async with aclosing(self._pages("/v1/state", max=most, **query)) as pages:
             async for page in pages:
                 as_of = page.get("as_of_ms")
                 items = page["items"][: None if limit is None else limit - len(records)]
@@ -147,7 +143,7 @@ class StateReads(Session):
             A record for each change.
         """
         changes: list[Record] = []
-        async for page in self._pages(path_of("history", key), "last"):
+        async for page in self._pages(path_of("history", key)):
             for item in page["items"]:
                 value = item["amount"] if item.get("action") == "add" else item.get("value")
                 changes.append(Record.of({**item, "key": key, "value": value}))

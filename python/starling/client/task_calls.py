@@ -8,14 +8,13 @@ from contextlib import aclosing
 
 from ..codec.decoding import shape_of
 from ..durations import Duration, in_seconds
-from ..errors import Invalid, error_of
+from ..errors import error_of
 from ..records import TaskInfo
 from ..tracing import parent_task
 from ..transport.session import Session
 from ..transport.wire import milliseconds, path_of, query_of
 from .generics import UNTYPED, T, TypeOf
 from .offers import result_of
-from .spellings import released
 
 ENDED = ("done", "dead", "cancelled")
 
@@ -37,14 +36,12 @@ class TaskCalls(Session):
         """
         return TaskInfo.of(await self._node.call("GET", path_of("tasks", id)))
 
-    @released(within="timeout")
     async def result(
         self,
         id: str,
         *,
         timeout: Duration | None = None,
         returns: TypeOf[T] | None = UNTYPED,
-        within: Duration | None = None,
     ) -> T:
         """Waits for a task to end.
 
@@ -66,16 +63,9 @@ class TaskCalls(Session):
         """
         shape = None if returns is None else shape_of(returns)
         timeout_ms = None if timeout is None else max(1, milliseconds("timeout", timeout))
-        path, query = path_of("tasks", id, "result"), {"timeout_ms": timeout_ms}
+        query = query_of({"timeout_ms": timeout_ms, "within": parent_task(self._node.path)})
         waits = math.inf if timeout is None else in_seconds(timeout) + self._node.timeout
-        waiter = {"within": parent_task(self._node.path)}
-        try:
-            ended = await self._node.call("GET", path + query_of(query | waiter), waits=waits)
-        except Invalid as error:
-            if error.field != "within":
-                raise
-            # An older node does not know that field, and has no order keys either.
-            ended = await self._node.call("GET", path + query_of(query), waits=waits)
+        ended = await self._node.call("GET", path_of("tasks", id, "result") + query, waits=waits)
         result: T = result_of(TaskInfo.of(ended), shape)
         return result
 

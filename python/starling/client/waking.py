@@ -29,7 +29,6 @@ class Waking(Session):
         Raises:
             NotFound: The mesh has no task with this id.
             NoQuorum: The voters have not woken a task in time. The call can be repeated.
-            UpgradeNeeded: The mesh is below protocol level 15.
         """
         if (id is None) == (skill is None) or not (id or skill):
             raise Invalid("wake() needs either the id of a task, or skill=")

@@ -36,8 +36,6 @@ _sorts_sets: ContextVar[bool] = ContextVar("starling_sorts_sets")
 class TooDeep(Exception):
     """The value contains itself, or has more than LEVELS levels."""
 
-    __module__ = "starling.encoding"  # stored exceptions have the released name
-
 
 def is_model(kind: type) -> bool:
     """Whether this is a pydantic model or a pydantic dataclass. It does not import pydantic."""

@@ -31,8 +31,6 @@ _INTEGER = re.compile(r"-?\d{1,40}", re.ASCII).fullmatch
 class Mismatch(Exception):
     """A value does not fit a shape. `path` leads to the part that is wrong."""
 
-    __module__ = "starling.shapes"  # stored exceptions have the released name
-
     def __init__(self, problem: str, path: tuple[str | int, ...] = ()) -> None:
         self.problem = problem
         self.path = path

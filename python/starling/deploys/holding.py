@@ -88,7 +88,7 @@ class Holding:
         """Logs what the run has not used. Returns the fields for its finish or suspension."""
         diverged = self._path.report(has_ended=has_ended)
         self.log_warnings()
-        return {"diverged": diverged} if diverged and self._path.is_known_to_node else {}
+        return {"diverged": diverged} if diverged else {}
 
     def decline(self, stop: Stop) -> Document:
         """Logs a stop, and returns the fields for /decline. They must go without choices."""
@@ -96,8 +96,6 @@ class Holding:
             "task %s is stopped: %s; roll the deploy back, or deploy %s",
             *(self._task, stop.reason, stop.hint),
         )
-        if not self._path.is_known_to_node:
-            return {"reason": reason_of(f"diverged: {stop.reason}")}
         diverged = {"build": self._path.build.digest, "call": stop.call, "recorded": [stop.key]}
         if not stop.may_reuse:  # the node's own advice begins with "reuse"
             diverged["next"] = reason_of(f"roll back, or deploy {stop.hint}")

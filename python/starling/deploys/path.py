@@ -47,7 +47,6 @@ class Path:
     ) -> None:
         self.build = build
         replay = assignment.get("replay") or {}
-        self.is_known_to_node = "path" in replay
         self._last_build: str = replay.get("build", "")
         self.stop: Stop | None = None
         self.added: list[str] = []  # the new calls before the newest recorded one
@@ -55,9 +54,6 @@ class Path:
         self.warnings: list[str] = []  # not logged yet
         self.claims = 0
         self._steps, self._choices = steps, choices
-        self._rejections = len(assignment.get("feedback", ()))
-        self._saved = ""
-        self.note_save(assignment.get("saved"))
         self._calls: dict[str, Recorded] = {}
         self._left: dict[str, Recorded] = {}
         self._altered: set[str] = set()  # left, but made with other work
@@ -74,7 +70,7 @@ class Path:
         self._alike: dict[tuple[str, str], list[Recorded]] = {}  # by position and sign
         self._landmarks: dict[str, list[Recorded]] = {}  # those that can be newest, by position
         if choices.earlier or replay.get("path"):  # a half-done step may have no choice left
-            self._read(recorded_calls(assignment, steps, choices, self._saved))
+            self._read(recorded_calls(assignment, steps, choices))
         self.has_calls = bool(self._calls)  # otherwise each call only needs its mark
 
     @functools.cached_property
@@ -129,22 +125,15 @@ class Path:
             mark["uses"] = call.uses
         if self._is_literal(name, call.label) if call.label else name in build.literals:
             mark["literal"] = "called" if name in build.called else True
-        mark["build"] = build.digest  # in each mark, as a node of 0.2 strikes marks
+        mark["build"] = build.digest
         if call.position:
             mark["position"] = call.position
         can_ask = call.work or call.kind == "sleep"  # otherwise it may not be JSON
         if call.asked and can_ask and len(to_json(call.asked)) <= ASKED_BYTES:
             mark["asked"] = call.asked
-        if not self.is_known_to_node:
-            scope = {"rejections": self._rejections, "saved": self._saved}
-            mark |= {name: value for name, value in scope.items() if value}
-        elif build.changed and call.kind == "step" and (key := build.key_for(name, call.label)):
+        if build.changed and call.kind == "step" and (key := build.key_for(name, call.label)):
             mark["changed"] = build.changed[key]  # for the receipts of its calls
         return mark
-
-    def note_save(self, value: object) -> None:
-        if not self.is_known_to_node:
-            self._saved = "" if value is None else digest_of_data(value)
 
     def claim(self, call: Wanted) -> Stop | None:
         """The run makes a call that is not new. A question may get another name."""
@@ -460,8 +449,8 @@ class Path:
         return self.is_gone(call) or (was_argument and call.name not in self.build.called)
 
     def _is_deploy(self, call: Recorded) -> bool:
-        """I1. A mesh that stores no choices cannot say which build made a call."""
-        return self._choices.are_stored and call.build != self.build.digest
+        """I1"""
+        return call.build != self.build.digest
 
     def _drop(self, name: str) -> None:
         self._left.pop(name, None)

@@ -95,7 +95,7 @@ class Rollout:
     async def _list_others(self) -> list[_Other]:
         found = [
             _Other(agent["node"], agent["agent"], _code_in(worker["labels"] or {}))
-            async for page in self._session._pages("/v1/agents", "last")
+            async for page in self._session._pages("/v1/agents")
             for agent in page["items"]
             if agent["session"] != self._session._session  # its other handler has been replaced
             for worker in agent.get("workers", ())

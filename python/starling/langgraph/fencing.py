@@ -47,5 +47,5 @@ def fenced(saver: BaseCheckpointSaver[Any]) -> BaseCheckpointSaver[Any]:
 
 async def _confirm_run() -> None:
     steps = served_task.get()._log
-    if steps.has_choices:  # the request needs level 14
+    if steps.has_choices:
         await steps.link.store("begin", {"steps": ["checkpoint"]})

@@ -19,7 +19,7 @@ from typing import NamedTuple
 from ..codec.values import from_json, to_json
 from ..errors import Error, Failed, Invalid, NoQuorum, NotFound, Overloaded, Unknown
 from ..mesh import Mesh
-from ..named_errors import TaskNotFound, UpgradeNeeded
+from ..named_errors import TaskNotFound
 from ..records import Document
 from ..transport.backoff import Backoff
 from ..transport.wire import path_of, query_of
@@ -100,11 +100,6 @@ class MeshTasks:
             assignment = await self._read(path_of("tasks", task.id, "replay"))
         except TaskNotFound:
             return b""
-        except NotFound as error:
-            raise UpgradeNeeded(
-                "the node is of release 0.2 or older, and cannot show how a task would be replayed",
-                "upgrade all nodes, and then run: starling upgrade finish",
-            ) from error
         return to_json(assignment | task._asdict()) + b"\n"
 
     async def _read(self, path: str) -> Document:

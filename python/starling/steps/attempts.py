@@ -170,7 +170,7 @@ class Attempt:
 
     def is_current(self) -> bool:
         is_recent = since_boot() - self._confirmed < CURRENT_FOR and not self.is_draining
-        return (is_recent and not self.locks.lack_lease) or not self.choices.are_stored
+        return is_recent and not self.locks.lack_lease
 
     def hands_over(self) -> bool:
         return self.is_draining and self.choices.are_stored and self._may_suspend()
@@ -189,8 +189,7 @@ class Attempt:
             )
         if self.locks.lack_lease and not all(call.fields for call in calls):
             calls = await self._take_leases(calls)
-        groups = groups_of(calls) if self.choices.are_stored else [[call] for call in calls]
-        await self._begin_groups(groups)
+        await self._begin_groups(groups_of(calls))
         for call in calls:  # the functions start in the order of their calls
             if call.kind == "step" and call.outcome is None:
                 self.delivery.begun(call)
@@ -266,12 +265,9 @@ class Attempt:
 
     async def _begin(self, calls: list[Call]) -> None:
         waits = [call.fields for call in calls if call.fields]
+        steps = [call.name for call in calls if not call.fields]
         try:
-            if self.choices.are_stored:
-                steps = [call.name for call in calls if not call.fields]
-                report = await self.store("begin", {"steps": steps, "waits": waits})
-            else:
-                report = await self.store("wait", waits[0]) if waits else {}
+            report = await self.store("begin", {"steps": steps, "waits": waits})
         except Exception as error:
             if len(calls) > 1:  # only the call that has caused the error gets it
                 await self._begin_groups([[call] for call in calls])
@@ -398,10 +394,7 @@ class Attempt:
         if self._resumer is None:
             names = list(self.delivery.listening)
             return {"names": names} if len(names) <= SUSPENDED_WAITS_MAX else None
-        if self.choices.are_stored:
-            return {}
-        ended = [x.name for x in self.delivery.open.values() if isinstance(x.outcome, dict)]
-        return {"names": ended[:1]} if ended else None
+        return {}
 
     def _may_suspend(self) -> bool:
         return not (self._run.pins or self._run.waits or self.delivery.dormant)

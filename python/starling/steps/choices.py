@@ -5,7 +5,7 @@ A run replays the choices of earlier runs, and sends its own with its next reque
 Invariants:
   I1  A request carries the oldest choices that no response has acknowledged, in their order.
   I2  A replayed choice is not sent again.
-  I3  A node without /begin gets no choices.
+  I3  A task without a key has no choices.
   I4  Requests repeat the failure of a step until /begin has said which nested calls it has struck.
 """
 
@@ -33,7 +33,7 @@ class Choices:
 
     def __init__(self, assignment: Document) -> None:
         replay = assignment.get("replay")
-        self.are_stored = replay is not None  # by the node
+        self.are_stored = replay is not None  # the task has a key
         said = (replay or {}).get
         unfit = said("unfit")  # waits whose values have ended an earlier life
         self.unfit: Set[str] = set(unfit) if unfit else _NO_NAMES
@@ -50,7 +50,7 @@ class Choices:
         self._passed: dict[str, int] = {}  # the number of those that this run has gone past
         self._latest: dict[tuple[str, str], Document] = {}
         self._nested: dict[str, set[str]] = {}
-        self._path: list[Document] | None = said("path")  # a node of 0.2.0 has none
+        self._path: list[Document] = said("path", [])
         self._called: set[str] = set()  # the earlier calls that this run has made too
         self._doubtful: dict[str, set[str]] = {}  # nested calls that may be struck, by failed step
         self._unanswered: dict[int, tuple[Document, int]] = {}  # I4: with their indexes in `all`
@@ -131,7 +131,7 @@ class Choices:
         inside = self._latest.get(("began", name), {}).get("inside") or ""
         later = self.all[tries[-1] + 1 : self._first_own]
         exempt = {each["name"] for each in later if is_failure(each)} | self._called
-        exempt |= {each["name"] for each in self._path or () if not each.get("left", True)}
+        exempt |= {each["name"] for each in self._path if not each.get("left", True)}
         began = (x for x in later if x["how"] == "began" and (x.get("inside") or "") == inside)
         names = (each["name"] for each in began if each.get("kind") != "sleep")
         return next((x for x in names if x not in exempt and not x.startswith("starling/")), None)
@@ -149,9 +149,7 @@ class Choices:
             self._passed.pop(name, None)
         ends = ((name, self.all[n]) for name in names for n in self._tries.get(name, ()))
         doubtful = {name for name, choice in ends if choice["how"] != "got"}
-        if self._path is None:
-            self._strike_as_released(doubtful)
-        elif doubtful:
+        if doubtful:
             self._doubtful[step] = doubtful
         return names
 
@@ -176,16 +174,6 @@ class Choices:
         struck = [n for n in tries if n < before and how in ("failed", self.all[n]["how"])]
         for index in struck if how == "failed" else struck[-1:]:
             tries.remove(index)
-
-    def _strike_as_released(self, names: set[str]) -> None:
-        """A node of 0.2.0 does not say what it strikes."""
-        for name in names:
-            tries = self._tries[name]
-            ends = [self.all[index] for index in tries]
-            if any(map(is_failure, ends)) and not any(each.get("retries") for each in ends):
-                tries.clear()
-            elif all(each["how"] != "began" for each in self.all[tries[-1] :]):
-                self._strike("gave_up", name, len(self.all))
 
     # ---- recording
 
@@ -272,12 +260,12 @@ class Choices:
 
     def continue_as(self, assignment: Document) -> bool:
         """Whether another award has only this run's new choices. If so, the rest are sent again."""
-        replay = assignment.get("replay")
         if not self.are_stored:
-            return not (replay and replay.get("choices"))
+            return True
+        replay = assignment["replay"]
         if self._unanswered:  # the node knows their strikes only under the earlier award
             return False
-        if replay is None or not self._first <= replay.get("next_choice", 0) <= self._next:
+        if not self._first <= replay.get("next_choice", 0) <= self._next:
             return False
         own = {each["number"]: (each["how"], each["name"]) for each in self._own}
         for each in replay.get("choices", ()):

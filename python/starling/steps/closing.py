@@ -1,6 +1,6 @@
 """Tells the node what a run has done when it is stopped, so that a compensation can see it.
 
-The node adds this to the task's steps if the task is cancelled or dead, from protocol level 15.
+The node adds this to the task's steps if the task is cancelled or dead.
 It responds to these requests as to any other of a run that is over.
 
 Invariants:

@@ -62,7 +62,7 @@ class LockYielding:
             try:
                 path = f"{self._attempt.path}/yield"
                 fields = {"epoch": self._attempt.epoch, "yields": bool(epoch)}
-                with suppress(Error):  # an older node has no such route
+                with suppress(Error):  # the permit then stays as it is
                     await self._node.call("POST", path, fields, safe=True, waits=math.inf)
                 if not epoch:
                     await self._slots.await_room(self._run)

@@ -99,6 +99,6 @@ class QuorumWaits:
         while told != self._is_lent:
             told, attempt = self._is_lent, self._attempt
             fields = {"epoch": attempt.epoch, "yields": told, "slot": True}
-            with suppress(Error):  # an older node does not know that field
+            with suppress(Error):  # the node then counts the slot as before
                 await self._node.call("POST", f"{attempt.path}/yield", fields, safe=True)
         self._telling = None

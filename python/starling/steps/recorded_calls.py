@@ -1,8 +1,4 @@
-"""The calls that earlier runs of a task have made, as its assignment describes them.
-
-A node lists them in `replay.path`. A node of release 0.2 does not, so for it the marks also say
-after which rejection and which save their calls began.
-"""
+"""The calls of a task's earlier runs, as `replay.path` of its assignment lists them."""
 
 from __future__ import annotations
 
@@ -75,32 +71,21 @@ def is_internal(name: str, kind: str) -> bool:
 
 
 def recorded_calls(
-    assignment: Document, steps: dict[str, Document], choices: Choices, saved: str
+    assignment: Document, steps: dict[str, Document], choices: Choices
 ) -> dict[str, Recorded]:
-    """In the order in which they began. `saved` is the digest of the saved value."""
+    """In the order in which they began."""
     calls = _from_choices(steps, choices)
-    if (path := assignment.get("replay", {}).get("path")) is None:
-        rejections = len(assignment.get("feedback", ()))
-        for call in calls.values():
-            is_replayed = call.inside in steps or choices.will_fail(call.inside)
-            is_skipped = call.inside in calls and not calls[call.inside].is_left
-            is_current = call.mark.get("rejections", 0) == rejections
-            call.is_left = is_current and not (is_replayed or is_skipped)
-            call.before_save = call.mark.get("saved", "") != saved
-    else:
-        for call in calls.values():
-            call.is_left = False
-        for entry in path:
-            name, said = entry["name"], entry.get
-            calls.pop(name, None)
-            call = calls[name] = Recorded(
-                name, entry["kind"], _map(said("mark")), said("build", "")
-            )
-            call.inside, call.is_left = said("inside", ""), bool(said("left"))
-            call.before_save = bool(said("before_save"))
-            if call.is_half_done and not call.build:  # a crash has lost its `began`
-                call.mark = call.mark | _unpacked_mark(call.mark["receipts"])
-                call.build = call.mark.get("build", "")
+    for call in calls.values():
+        call.is_left = False
+    for entry in assignment["replay"]["path"]:
+        name, said = entry["name"], entry.get
+        calls.pop(name, None)
+        call = calls[name] = Recorded(name, entry["kind"], _map(said("mark")), said("build", ""))
+        call.inside, call.is_left = said("inside", ""), bool(said("left"))
+        call.before_save = bool(said("before_save"))
+        if call.is_half_done and not call.build:  # a crash has lost its `began`
+            call.mark = call.mark | _unpacked_mark(call.mark["receipts"])
+            call.build = call.mark.get("build", "")
     for order, call in enumerate(calls.values()):
         call.order, call.label = order, label_of(call.name)
         call.work = str(call.mark.get("work", ""))

@@ -19,9 +19,8 @@ from typing import Protocol, cast
 
 from ..errors import Conflict, Error, NoQuorum, Unknown
 from ..leases import Lease
-from ..named_errors import ScopeMissing, UpgradeNeeded
 from ..records import Document
-from ..transport.local_node import LAST_PAUSE, LocalNode, log
+from ..transport.local_node import LAST_PAUSE, LocalNode
 from ..transport.session import Session
 from ..workers.runs import Run, current_run
 from ..workers.serving import PASSING
@@ -69,7 +68,7 @@ class RunLocks:
         self._stop = stop
         self._agent = ""
         self._blocks: dict[str, set[object]] = {}  # by key
-        self._leases: dict[str, Lease | None] = {}  # None: the node cannot grant it
+        self._leases: dict[str, Lease] = {}
         self._requests: dict[str, asyncio.Task[None]] = {}
 
     @property
@@ -92,14 +91,7 @@ class RunLocks:
             self._release(next(iter(self._blocks)))
 
     def fence(self, key: str) -> int:
-        if key not in self._leases:
-            return 0
-        if (lease := self._leases[key]) is None:
-            raise UpgradeNeeded(
-                "this node gives no fencing token to a worker with this access token",
-                "upgrade the node",
-            )
-        return lease.fence
+        return self._leases[key].fence if key in self._leases else 0
 
     def end_run(self, action: str, fields: Document) -> None:
         if not self._run.stopped:
@@ -129,11 +121,6 @@ class RunLocks:
                     self._leases[key] = lease
                 except (*PASSING, Conflict, NoQuorum, Unknown):
                     await asyncio.sleep(LAST_PAUSE)
-                except ScopeMissing as error:
-                    if "a reserved lease" not in error.message:  # as a node of 0.2.0 refuses it
-                        raise
-                    log.warning("%s uses the lock %r unfenced; upgrade its node", self._run.id, key)
-                    self._leases[key] = None
 
     def _hand_over(self) -> None:
         self.end_run("suspend", {})  # I2

@@ -34,7 +34,7 @@ def name_of_wait(log: StepLog, name: str) -> str:
     step = tool = inside[1] if inside and inside[0] is log else None
     while tool is not None and not tool.is_tool:
         tool = tool.inside
-    if not (step and tool and log.has_choices and name and isinstance(name, str)):
+    if not (step and tool and name and isinstance(name, str)):
         return in_section(log, name)
     own = f"{tool.name}/{name}"
     if tool.is_section or log.has_begun(own) or not log.has_begun(name):

@@ -45,9 +45,8 @@ class StepExecutor:
                 self._delivery.returned(call)
             value = as_replayed(f"step {name}: result", shape.whole(result) if shape else result)
             typed = None if shape is None else typed_result(name, value, shape)
-            fields = {"name": name, "value": value}
-            if self._delivery.choices.are_stored:
-                fields["took_ms"] = int(1000 * (time.monotonic() - began))
+            took_ms = int(1000 * (time.monotonic() - began))
+            fields = {"name": name, "value": value, "took_ms": took_ms}
             try:
                 if call.follows_wait:
                     await self._delivery.let_waits_pass(call)
@@ -63,7 +62,7 @@ class StepExecutor:
     async def _run(self, log: object, call: Call, function: Callable[[], Any]) -> Any:
         choices, context = self._delivery.choices, ""
         failures = choices.failures_of(call.name)
-        if choices.are_stored and self._link.epoch:  # a fake task has none
+        if self._link.epoch:  # a fake task has none
             context = f"{self._link.epoch};{failures};"
             context += choices.key_of(call.name)
         step_pools.install()

@@ -30,7 +30,7 @@ from ..deploys.path import Path
 from ..deploys.work_digests import asked_in, work_of_wait
 from ..errors import Decline, Reject, Retry, ValueMismatch
 from ..failures import Failure, Failures, raise_unchanged
-from ..named_errors import CallChanged, NeedsKey, StepRepeated, TaskEnded, UpgradeNeeded
+from ..named_errors import CallChanged, NeedsKey, StepRepeated, TaskEnded
 from ..records import Document
 from .call_hooks import Guard, hooks, pass_guards, setting
 from .call_names import Numbering, has_exact_names
@@ -200,7 +200,7 @@ class StepLog:
         value = as_replayed("state", state)
         await self.link.check()
         self._refuse_if_ended()
-        self._require_key("task.save")
+        self.require_key("task.save")
         self._numbering.note_save()
         work = Call("", "save", 0.0, None)
         await self.link.resume()
@@ -212,7 +212,6 @@ class StepLog:
                 self._saves.append(to_json(value))
                 await self.link.store("save", {"value": value})
                 self.saved, self._saves = value, self._saves[-1:]
-                self.path.note_save(value)
         finally:
             del self._delivery.running[work]
             self._delivery.poke()
@@ -228,8 +227,7 @@ class StepLog:
         if not (inside and inside[0] is self):
             return numbered([skill, payload], self._offers)
         # A replay skips the failed tries, so each try counts from one.
-        counts = inside[2] if self.has_choices else self._offers
-        name = numbered([skill, payload, inside[1].name], counts)
+        name = numbered([skill, payload, inside[1].name], inside[2])
         if not is_thread_of_step() or self.has_begun(name):
             return name
         # Release 0.2 named the calls of a step's threads as if they were outside the step.
@@ -270,13 +268,15 @@ class StepLog:
 
     # ---- for locks, reservations and adapters
 
-    def require_choices(self, feature: str) -> None:
-        self._require_key(feature)
-        if not self.has_choices:
-            raise UpgradeNeeded(
-                f"{feature} needs protocol level 14",
-                "upgrade all nodes, and then run: starling upgrade finish",
+    def require_key(self, feature: str) -> None:
+        if not self._has_key:
+            error = NeedsKey(
+                f"{feature} is refused: task {self._task} was offered without a quorum or a key",
+                "offer the task with an id, and without quorum=False",
+                code="E527",
             )
+            self.failures.add(Failure(error, [], is_final=True))
+            raise error
 
     def note(self, how: str, name: str, **fields: Any) -> None:
         """Makes a choice, which the next request carries. See Choices.note."""
@@ -315,16 +315,6 @@ class StepLog:
                 "await each step before the handler returns",
             )
 
-    def _require_key(self, feature: str) -> None:
-        if not self._has_key:
-            error = NeedsKey(
-                f"{feature} is refused: task {self._task} was offered without a quorum or a key",
-                "offer the task with an id, and without quorum=False",
-                code="E527",
-            )
-            self.failures.add(Failure(error, [], is_final=True))
-            raise error
-
     async def _admit(
         self, name: str, kind: str, work: str, shape: Stable | None, fields: Document | None = None
     ) -> Call:
@@ -332,7 +322,7 @@ class StepLog:
         self._refuse_if_ended()
         check_name(name)
         if not self._has_key:
-            self._require_key(f"the {'step' if kind == 'step' else 'wait'} {name!r}")
+            self.require_key(f"the {'step' if kind == 'step' else 'wait'} {name!r}")
         inside = enclosing_step()
         step = inside[1] if inside and inside[0] is self else None
         wanted = self.path.wanted(name, kind, work, asked_in(kind, fields) if fields else None)
@@ -364,7 +354,7 @@ class StepLog:
         else:
             self._used.add(name)
             self.choices.has_replayed |= name in self.choices.earlier
-            mark = self.path.mark_of(wanted) if self.has_choices else None
+            mark = self.path.mark_of(wanted)
             return Call(name, kind, time.monotonic(), step, asyncio.current_task(), mark=mark)
         raise StepRepeated(
             f"{problem} {name!r}",
@@ -430,7 +420,7 @@ class StepLog:
             if self.holding.stop_for_unfit(call, error):
                 raise
             call.is_unfit = call.kind == "step"
-            if self.has_choices and not (call.is_unfit or call.choice):
+            if not (call.is_unfit or call.choice):
                 self._used.discard(name)
             self._fail(call, error)
             raise
@@ -448,8 +438,7 @@ class StepLog:
         """I1. The choices already say that the handler got the result, so it must get it."""
         for part in parts_of(defaults):
             self.note("got", name, concurrent=True, value=part)  # that makes it urgent
-        if self.has_choices:
-            await self._delivery.uninterrupted(self.flush())
+        await self._delivery.uninterrupted(self.flush())
 
     def _fail(self, call: Call, error: Exception, is_raised: bool = True) -> None:
         self._delivery.may_be_failing = True
@@ -485,7 +474,7 @@ class StepLog:
                 self.choices.pass_try(call.name)
         elif call.kind == "step":
             self.note("gave_up", call.name, open_ms=call.open_ms, value=age)
-        elif self.has_choices and not call.outlives:
+        elif not call.outlives:
             self.recorded.pop(call.name, None)  # the node frees an event
             self.note("gave_up", call.name, open_ms=call.open_ms, value=age, kind=call.kind)
         await self.link.resume()

@@ -80,7 +80,7 @@ def run_step(
     backoff = BACKOFF if backoff is None else backoff
     _check_seconds("backoff", backoff, 0)
     check_name(name, NAME_BYTES - SUFFIX_BYTES)
-    log.require_choices("a step with attempts=")
+    log.require_key("a step with attempts=")
     one_try = functools.partial(
         log.step, name, function, shape, retries=True, in_thread=in_thread, work=work
     )

@@ -82,7 +82,7 @@ def pending_ms(gave_up: Document) -> int:
 
 
 def steps_in(assignment: Document) -> dict[str, Document]:
-    """An older node gives no times, so its steps keep the order of the log."""
+    """Steps that were recorded without a time keep the order of the log."""
     if not assignment.get("steps"):
         return {}
     steps = enumerate(assignment["steps"], 1)

@@ -9,6 +9,7 @@ Only classes of loaded packages are used, and nothing is unpickled. Neither dire
 from __future__ import annotations
 
 import functools
+import importlib
 import inspect
 import itertools
 import os
@@ -24,6 +25,7 @@ from ..codec.decoding import decoded, shape_of
 from ..codec.encoding import is_typed
 from ..codec.values import from_json, to_json
 from ..errors import Error, timeout_of
+from ..layout import MOVED
 from ..records import Document
 from ..sorted_sets import SortedFrozenSet, SortedSet
 from ..workers.runs import reason_of
@@ -327,6 +329,8 @@ def _late_stand_in(lineage: list[str]) -> type | None:
 def _declared(name: str) -> type | None:
     """A loaded package may provide a module or a class only when it is asked for it."""
     module, _, path = name.partition(":")
+    if module in MOVED:
+        module = importlib.import_module(MOVED[module]).__name__
     parts = path.split(".")
     while module and module not in sys.modules:
         module, _, last = module.rpartition(".")

@@ -96,7 +96,7 @@ class UrlFile:
     def read(self) -> ConnectionString | None:
         """A file that is missing or half written changes nothing."""
         with suppress(OSError, ValueError, Invalid):
-            text = self._path.read_text(encoding="utf-8")
+            text = self._path.read_text(encoding="utf-8-sig")
             if self._latest is None or text != self._latest.text:
                 self._latest = ConnectionString.parse(text)
         return self._latest
@@ -134,7 +134,7 @@ def url_text(url_or_file: str) -> str:
     if "://" in url_or_file:
         return url_or_file
     try:
-        text = _TextOfFile(Path(url_or_file).read_text(encoding="utf-8"))
+        text = _TextOfFile(Path(url_or_file).read_text(encoding="utf-8-sig"))
         text.path = Path(url_or_file).absolute()
         return text if text.path.is_file() else str(text)  # a pipe can be read only once
     except (OSError, ValueError):

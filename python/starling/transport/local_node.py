@@ -22,11 +22,12 @@ from contextlib import suppress
 from typing import Any, TypeVar
 
 from ..client import act_scopes
-from ..errors import Error, Invalid, NotFound, Overloaded, error_of
+from ..errors import Error, Invalid, Overloaded, error_of
 from ..named_errors import (
     CommitStalled,
     ConnectionLost,
     DiskStalled,
+    NodeTooOld,
     NodeUnreachable,
     NotReady,
     TooManyConnections,
@@ -120,12 +121,19 @@ class LocalNode:
         self._bind(loop)  # a pool's child calls asyncio.run() once for each job
 
     async def meet(self, patience: float) -> None:
-        """Sees that the node is there, or comes within its `patience`."""
+        """Sees that a supported node is there, or comes within its `patience`."""
         timeout, self.timeout = self.timeout, patience
         try:
-            await self.call("GET", "/v1/status", waits=timeout)
+            status = await self.call("GET", "/v1/status", waits=timeout)
         finally:
             self.timeout = timeout
+        if "stalled_members" not in status:  # a status has no version, but this came with 0.3.0
+            raise NodeTooOld(
+                f"the node at {self.address} runs Starling 0.2.0 or earlier, and this client "
+                "needs 0.3.0 or later",
+                "upgrade the node, or use a client of the node's release",
+                code="E235",
+            )
 
     async def call(
         self,
@@ -202,7 +210,7 @@ class LocalNode:
             await self._record(step._cause)
             request = request_bytes("POST", "/v1/traces", step._step_fields())
             await self._repeat(request, True, 0.0, [])
-        except (Invalid, NotFound) as refusal:  # by a token's rights, or by an earlier release
+        except Invalid as refusal:  # by a token's rights
             log.debug("the step %r is not recorded: %s", step.reason, refusal)
         except BaseException:
             step._is_recorded = False

@@ -69,14 +69,8 @@ class Session:
             more["reason"] = reason
         return more
 
-    async def _pages(
-        self, path: str, next_of: str, **query: Any
-    ) -> AsyncGenerator[dict[str, Any], None]:
-        """Every page of a listing. A page may be empty; its cursor `last` leads to the next one.
-
-        `next_of` is the field of the last item that serves as the cursor with nodes of earlier
-        releases, which send none with keys and members.
-        """
+    async def _pages(self, path: str, **query: Any) -> AsyncGenerator[dict[str, Any], None]:
+        """Every page of a listing. A page may be empty; its cursor `last` leads to the next one."""
         after, moves = query.get("after") or "", 0
         while True:
             page = await self._node.call("GET", path + query_of({**query, "after": after}))
@@ -93,10 +87,4 @@ class Session:
             yield page
             if not page.get("more"):
                 return
-            after = page.get("last") or (page["items"][-1].get(next_of) if page["items"] else "")
-            if not after:
-                raise Failed(
-                    f"the listing of {path} is incomplete: the node sent an empty page without a "
-                    "cursor",
-                    "upgrade the node, or list a longer prefix",
-                )
+            after = page["last"]

@@ -59,15 +59,11 @@ class Remote(Protocol):
 class Broken(Exception):
     """The connection ended before the answer; the request may have been carried out."""
 
-    __module__ = "starling.wire"  # stored exceptions have the released name
-
     remote: Remote | None = None  # the session that the request was sent in
 
 
 class Unsent(Broken):
     """The connection ended before the request was sent."""
-
-    __module__ = "starling.wire"  # stored exceptions have the released name
 
 
 def path_of(*parts: str) -> str:
@@ -97,6 +93,18 @@ def milliseconds(keyword: str, seconds: Duration) -> int:
         ) from None
     except (OverflowError, ValueError):
         raise Invalid(f"invalid {keyword}={seconds!r}", "use a finite number of seconds") from None
+
+
+def duration_field(keyword: str, seconds: Duration | None) -> int | None:
+    """The node reads 0 as its default or as no limit, so a short duration becomes 1 ms."""
+    if seconds is None:
+        return None
+    return milliseconds(keyword, seconds) or (1 if seconds else 0)
+
+
+def timeout_field(timeout: Duration | None, keyword: str = "timeout") -> int | None:
+    """Like duration_field(), but a timeout of 0 is the shortest one too."""
+    return None if timeout is None else milliseconds(keyword, timeout) or 1
 
 
 def given(**fields: Any) -> dict[str, Any]:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Callable, Generator
-from contextlib import aclosing, suppress
+from contextlib import aclosing
 from typing import Any, Unpack, overload
 
 from ..client.signatures import MailHandler, MailOptions
@@ -15,7 +15,6 @@ from ..codec.values import snapshot
 from ..durations import Duration, in_seconds
 from ..errors import Error, Invalid, error_of
 from ..mail import Message
-from ..named_errors import QueryMalformed
 from ..records import Document
 from ..tracing import follow
 from ..transport.local_node import log
@@ -90,18 +89,8 @@ class _Reader(Serving):
         self._reader_name = secrets.token_hex(16) if options["max_attempts"] else ""
 
     async def _read(self) -> None:
-        if self._reader_name:
-            with suppress(QueryMalformed):  # an older node counts no crashes
-                return await self._read_from(f"{self._path}&reader={self._reader_name}")
-        return await self._read_from(self._path)
-
-    async def _announce_stop(self) -> None:
-        if self._reader_name:
-            report = {"work": self._reader_name, "end": "released"}
-            await self._node.call("POST", "/v1/inbox/done", report, safe=True)
-
-    async def _read_from(self, path: str) -> None:
-        async with aclosing(self._node.events(path)) as stream:
+        reader = f"&reader={self._reader_name}" if self._reader_name else ""
+        async with aclosing(self._node.events(self._path + reader)) as stream:
             async for name, document in stream:
                 if name == "mail" and not self._is_draining:  # else the stream's end releases it
                     self._take(_HandledMessage(document))
@@ -109,6 +98,11 @@ class _Reader(Serving):
                     self._on_opened()
                 elif name == "error":
                     raise error_of(400, document)
+
+    async def _announce_stop(self) -> None:
+        if self._reader_name:
+            report = {"work": self._reader_name, "end": "released"}
+            await self._node.call("POST", "/v1/inbox/done", report, safe=True)
 
     def _take(self, message: _HandledMessage) -> None:
         name = message.sender, message.id

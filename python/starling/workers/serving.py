@@ -180,7 +180,7 @@ class Serving:
             await self._say_farewell()
 
     async def _say_farewell(self) -> None:
-        with suppress(Error, TimeoutError):  # an older node takes the stop for a crash
+        with suppress(Error, TimeoutError):  # the node then takes the stop for a crash
             async with time_limit(FAREWELL):
                 await self._announce_stop()
 

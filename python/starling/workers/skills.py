@@ -149,7 +149,7 @@ class Skill(Serving):
 
     def _on_stop_notice(self, run: Run, why: str) -> None:
         attempt = self._attempts[run]
-        if not attempt.has_ended and attempt.choices.are_stored and run.item.key:
+        if not attempt.has_ended and attempt.choices.are_stored:
 
             def post(action: str, fields: Document, epoch: str = attempt.epoch) -> Awaitable[bool]:
                 return self._post(f"{attempt.path}/{action}", fields | {"epoch": epoch})
@@ -167,17 +167,14 @@ class Skill(Serving):
 
     async def _read(self) -> None:
         try:
-            newer = {"grace_ms": f"&grace_ms={self._grace_ms}", "schema": self._schema}
             while True:
                 try:
-                    return await self._read_events(self._path + "".join(newer.values()))
+                    path = f"{self._path}&grace_ms={self._grace_ms}{self._schema}"
+                    return await self._read_events(path)
                 except Invalid as error:
-                    if error.field in newer:
-                        del newer[error.field]  # an older node does not know that field
-                    elif self._rollout.gives_way(error):
-                        self._path = f"/v1/serve{self._query}"
-                    else:
+                    if not self._rollout.gives_way(error):
                         raise
+                    self._path = f"/v1/serve{self._query}"
         finally:
             self._bidding.cancel()
 
@@ -414,11 +411,6 @@ class Skill(Serving):
         if action == "suspend":
             log.error("%s: %s cannot be suspended: %s", self.name, run.id, error)
             return "fail", {"reason": reason_of(error), "retry": True}
-        is_too_old = getattr(error, "name", "") == "upgrade_needed"
-        if "retry_for_ms" in fields and (is_too_old or isinstance(error, Invalid)):
-            # An older mesh could not end the retries, so this counts as an attempt.
-            del fields["retry_for_ms"], fields["retry_after_ms"]
-            return action, fields
         if action != "finish" or getattr(error, "changed", "no") == "yes":
             return None  # with "yes", the node has failed the attempt itself
         what = "output" if getattr(error, "name", "") == "output_full" else "result"

@@ -170,21 +170,19 @@ def forwarded(mesh: starling.SyncMesh) -> None:
     assert_type(length("s"), int)
 
 
-async def spellings(mesh: starling.Mesh, sync: starling.SyncMesh, task: Task[Order]) -> None:
+async def durations(mesh: starling.Mesh, sync: starling.SyncMesh, task: Task[Order]) -> None:
     minute = timedelta(minutes=1)
     await mesh.offer("price", within=minute, run_limit=minute, timeout=1.5)
-    await mesh.offer("price", deadline_ms=1, run_limit_ms=1, timeout_ms=1, key="k", payload=1)
-    await task.offer("price", run_limit=minute, estimate_ms=1)
-    await task.wait_event("paid", "paid", within=1)
+    await task.offer("price", run_limit=minute, estimate=1)
+    await task.wait_event("paid", "paid", timeout=1)
     await mesh.get("k", timeout=minute)
-    sync.set("k", 1, ttl=minute, timeout_ms=1)
-    sync.result("id", within=1)
-    sync.lease("l", within=1, term_ms=1)
-    sync.on("t", group="g", limit=1)
+    sync.set("k", 1, ttl=minute, timeout=1)
+    sync.result("id", timeout=1)
+    sync.lease("l", timeout=1, term=1)
     sync.on("t", group="g", run_limit=minute)
     assert_type(starling.Bid(seconds=minute).seconds, float | None)
     sync.lease("l", timeout="1s")  # wrong
-    sync.set("k", 1, timeout_ms=minute)  # wrong
+    sync.set("k", 1, timeout_ms=1)  # wrong
 
 
 def unions(mesh: starling.SyncMesh) -> None:

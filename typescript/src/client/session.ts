@@ -1,7 +1,7 @@
 // An agent at its node. It gives each request its cause, and the context of the enclosing step.
 
-import { Invalid } from "../errors.js";
-import type { Routes, Written } from "../generated/routes.js";
+import { Invalid, NodeTooOld } from "../errors.js";
+import type { Routes, Status, Written } from "../generated/routes.js";
 import { type Abortable, type Duration, type Fields, milliseconds } from "../options.js";
 import { causeHeader, scopes, traceOf } from "../scope.js";
 import type { Call } from "../steps/call.js";
@@ -60,6 +60,15 @@ export class Session {
       console.error(`starling: ${line}`);
     };
     this.transport = new Transport(options, milliseconds("timeout", options.timeout ?? 5000), log);
+  }
+
+  /** Throws unless a supported node responds. */
+  async meet(): Promise<void> {
+    // A status has no version, but this member came with 0.3.0.
+    if ((await this.call<Partial<Status>>("GET", "/v1/status")).stalled_members) return;
+    const message = `the node at ${this.transport.address} runs Starling 0.2.0 or earlier, ` +
+      "and this client needs 0.3.0 or later";
+    throw new NodeTooOld(message, { hint: "upgrade the node" });
   }
 
   get isInStep(): boolean {

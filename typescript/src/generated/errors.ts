@@ -77,8 +77,8 @@ export class BrokenContract extends Invalid {}
 /** Other code has made a call on the same keys in this step, so the task has stopped. */
 export class CallChanged extends Conflict {}
 
-/** The node runs an older version that does not support this request. */
-export class CallUnknown extends Failed {}
+/** The node does not support this request. */
+export class CallUnknown extends Invalid {}
 
 /** Too many requests are pending on this node. */
 export class CallsWaiting extends Overloaded {}
@@ -239,9 +239,6 @@ export class LockInterrupted extends Conflict {}
 /** 1,000 tasks already hold or wait for this lock. */
 export class LockQueueFull extends Conflict {}
 
-/** The change log of a node that runs an older version is full. Nothing changed. */
-export class LogFull extends Overloaded {}
-
 /** This agent lost something that it held, such as a lease. */
 export class Lost extends Conflict {}
 
@@ -283,6 +280,9 @@ export class NodeStalled extends Failed {}
 
 /** This node shut down because its mesh knows a newer process with the same node key. */
 export class NodeSuperseded extends Failed {}
+
+/** The node runs a release that is older than those that this client supports. */
+export class NodeTooOld extends Failed {}
 
 /** No node is listening on the socket, or at any address of the connection string. */
 export class NodeUnreachable extends Failed {}
@@ -331,8 +331,8 @@ export class OutputGone extends NotFound {}
 /** A claim pattern must be a name or a directory tree, such as src/db/schema.sql or src/db/**. */
 export class PatternMalformed extends Invalid {}
 
-/** An earlier version dead-lettered this task without storing its payload. */
-export class PayloadMissing extends Failed {}
+/** The dead letter was stored without its payload. */
+export class PayloadMissing extends NotFound {}
 
 /** The payload exceeds 16 MiB. */
 export class PayloadTooLarge extends Invalid {}
@@ -515,10 +515,10 @@ export class TooManyWaiting extends Overloaded {}
 export class TypeMismatch extends Invalid {}
 
 /** The level was not raised: a member is offline or not upgraded, or the finish was cancelled. */
-export class UpgradeBlocked extends Failed {}
+export class UpgradeBlocked extends Conflict {}
 
 /** The request needs a higher protocol level than the mesh has. Nothing changed. */
-export class UpgradeNeeded extends Failed {}
+export class UpgradeNeeded extends Conflict {}
 
 /** A value does not fit the type that the client asked for. */
 export class ValueMismatch extends Invalid {}
@@ -683,7 +683,6 @@ export const errorClasses: Readonly<Record<string, typeof StarlingError>> = {
   limit_reached: LimitReached,
   lock_interrupted: LockInterrupted,
   lock_queue_full: LockQueueFull,
-  log_full: LogFull,
   lost: Lost,
   mail_malformed: MailMalformed,
   mailbox_full: MailboxFull,
@@ -699,6 +698,7 @@ export const errorClasses: Readonly<Record<string, typeof StarlingError>> = {
   node_not_found: NodeNotFound,
   node_stalled: NodeStalled,
   node_superseded: NodeSuperseded,
+  node_too_old: NodeTooOld,
   node_unreachable: NodeUnreachable,
   not_addressee: NotAddressee,
   not_applied: NotApplied,

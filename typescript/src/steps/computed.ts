@@ -13,8 +13,7 @@ const TIME = /^\d{4}-\d\d|\d\d:\d\d|^\d{10,13}$/;
 export async function stabilized<T>(
   log: StepLog, name: string, stored: unknown, output: T, read: () => T | Promise<T>,
 ): Promise<T> {
-  const { key, replay } = log.attempt.assignment;
-  if (!key || !replay?.path || isDeepStrictEqual(stored, output)) return output;
+  if (!log.attempt.assignment.key || isDeepStrictEqual(stored, output)) return output;
   const [given, again] = [leavesOf(stored), leavesOf(await read())];
   // Two readings of a clock can be equal.
   const computed = [...leavesOf(output)].filter(([path, leaf]) =>

@@ -98,10 +98,7 @@ class Lease {
         const streaming = { signal: this.#ending.signal, onOpen };
         for await (const item of transport.stream<HoldStream>(target, streaming)) {
           if (item.event === "held") this.#renew(item.data.fence, item.data.until_boot_ms);
-          // A node below level 15 refuses to take a lease over, which stays valid all the same.
-          const isGone =
-            item.event === "over" && !(item.data.held && item.data.fence === this.fence);
-          if (isGone && this.fence) this.#lose();
+          if (item.event === "over" && this.fence) this.#lose();
         }
       } catch (error) {
         const passes = isPassing(error, Conflict, NoQuorum, Unknown);

@@ -12,7 +12,7 @@ import { Holding } from "../deploys/holding.js";
 import { type Wanted, wantedOf } from "../deploys/marks.js";
 import { Path } from "../deploys/path.js";
 import {
-  isSignal, NeedsKey, reasonOf, StepMalformed, StepRepeated, UpgradeNeeded, ValueMismatch,
+  isSignal, NeedsKey, reasonOf, StepMalformed, StepRepeated, ValueMismatch,
 } from "../errors.js";
 import type { Assignment, NewWait, TaskChoice } from "../generated/routes.js";
 import { type Schema, validated } from "../options.js";
@@ -204,7 +204,7 @@ export class StepLog {
 
   /** Throws if the code cannot make a durable call, and never settles in a stopped run. */
   check(what: string, scope: Scope): Promise<never> | undefined {
-    const { assignment: { id, key, replay }, delivery, stopped } = this.attempt;
+    const { assignment: { id, key }, delivery, stopped } = this.attempt;
     const step = scope.step?.call;
     if (stopped) return this.freeze(scope);
     if (step?.aborted) throw step.aborted.reason;
@@ -219,9 +219,7 @@ export class StepLog {
       this.failures.set(error, { names: [], isFinal: true });
       throw error;
     }
-    if (replay?.path) return undefined;
-    const hint = "upgrade all nodes, and then run: starling upgrade finish";
-    throw new UpgradeNeeded(`${what} needs a node of release 0.3 and protocol level 14`, { hint });
+    return undefined;
   }
 
   /** Gives the call up. Without `isChoice`, a later try of the enclosing step makes it again. */

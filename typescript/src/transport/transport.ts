@@ -34,6 +34,8 @@ export interface Sending {
   headers?: string;
   /** Is awaited before each try. */
   prepare?: () => Promise<void>;
+  /** Receives the JSON text of the response. */
+  onText?: (text: string) => void;
 }
 
 export interface Streaming extends Sending {
@@ -73,6 +75,11 @@ export class Transport {
     const source = where.url ?? (this.#wanted.startsWith(SCHEME) ? this.#wanted : undefined);
     if (source !== undefined) this.#url = new ConnectionString(source);
     else if (url && !this.#wanted) this.#url = new ConnectionString(url);
+  }
+
+  /** The node that is in use, for messages. */
+  get address(): string | undefined {
+    return this.#peer?.address;
   }
 
   get isRemote(): boolean {
@@ -177,6 +184,10 @@ export class Transport {
 
   async #repeat(call: Try): Promise<unknown> {
     const { message, waits, signal } = call;
+    const read = (reply: Reply): unknown => {
+      call.onText?.(reply.body);
+      return documentIn(reply);
+    };
     const safe = call.safe === true || message.method === "GET";
     for (let [began, failures] = [performance.now(), 0]; ; failures++) {
       const sent = performance.now();
@@ -184,7 +195,7 @@ export class Transport {
       try {
         await call.prepare?.();
         const exchange = async () => this.#exchange(call, await this.#currentPeer());
-        return documentIn(await (waits ? exchange() : this.#turns.run(exchange)));
+        return read(await (waits ? exchange() : this.#turns.run(exchange)));
       } catch (error) {
         signal?.throwIfAborted();
         failure = error instanceof Broken ? this.#lost(message) : error;
@@ -194,7 +205,7 @@ export class Transport {
         }
         if (!this.#mayRepeat(error, message)) throw failure;
         const reply = error instanceof Broken && error.wasSent && (await this.#askFirstNode(call));
-        if (reply) return documentIn(reply);
+        if (reply) return read(reply);
         if (error instanceof Broken && performance.now() - sent > MARGIN) {
           [began, failures] = [performance.now(), 0]; // the node had been there for long
         }
@@ -300,7 +311,7 @@ export class Transport {
 
   #lost({ method, target }: Request): ConnectionLost {
     const cause =
-      this.isClosed ? CLOSED : `the node at ${this.#peer?.address} closed the connection`;
+      this.isClosed ? CLOSED : `the node at ${this.address} closed the connection`;
     const message = `${cause} during ${method} ${target.replace(/\?.*/, "")}`;
     const hint = "it may have taken effect; check before you repeat it";
     return new ConnectionLost(message, { hint, changed: "unknown" });
