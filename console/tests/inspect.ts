@@ -33,6 +33,20 @@ const ALL_LOOKS: Look[] = [
   [NARROW, "light"],
 ];
 export const ONE_LOOK = ALL_LOOKS.slice(0, 1);
+export const SMALL_LOOKS: Look[] = [
+  [1280, "light"],
+  [NARROW, "light"],
+];
+
+/** Runs in the page. It names what reaches beyond its pane, unless that is meant to scroll. */
+function overflowing(): string[] {
+  const boxes = document.querySelectorAll<HTMLElement>(
+    ".scroll:has(> table:not([class]), > .stacked), .card, .pad, .aside, .listing, dialog",
+  );
+  return [...boxes]
+    .filter((box) => box.scrollWidth > box.clientWidth + 1)
+    .map((box) => `${box.scrollWidth} px do not fit: ${box.outerHTML.slice(0, 200)}`);
+}
 
 /** Saves a picture of the page in each look, and asserts that it is accessible and fits. */
 export async function inspect(tab: Tab, name: string, looks = ALL_LOOKS): Promise<void> {
@@ -42,6 +56,10 @@ export async function inspect(tab: Tab, name: string, looks = ALL_LOOKS): Promis
   for (const [width, colorScheme] of looks) {
     await page.setViewportSize({ width, height: WIDE.height });
     await page.emulateMedia({ colorScheme });
+    // A table fits itself to a new width in the next frame.
+    await page.evaluate(async () => {
+      for (let frame = 0; frame < 3; frame++) await new Promise(requestAnimationFrame);
+    });
     // The pictures are for people, and a busy Chromium can fail to capture one.
     await page
       .screenshot({ path: `${PICTURES}/${name}-${width}-${colorScheme}.png` })
@@ -50,6 +68,7 @@ export async function inspect(tab: Tab, name: string, looks = ALL_LOOKS): Promis
     const rules =
       colorScheme === "dark" ? { runOnly: ["color-contrast", "link-in-text-block"] } : {};
     const found = await lastingFindings(page, rules);
+    found.push(...(await page.evaluate(overflowing)));
     const needed = await page.evaluate(() => document.documentElement.scrollWidth);
     if (needed > width) found.push(`the page is ${needed} px wide`);
     problems.push(...found.map((finding) => `${width} px, ${colorScheme}: ${finding}`));

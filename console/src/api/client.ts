@@ -18,6 +18,13 @@ const DOT_NAME: Failure = {
   changed: "no",
 };
 
+const NOT_JSON: Failure = {
+  name: "json_malformed",
+  message: "the value is not valid JSON",
+  hint: "correct it; a string needs double quotes",
+  changed: "no",
+};
+
 function isFailure(error: unknown): error is Failure {
   return typeof member(error, "changed") === "string";
 }
@@ -25,10 +32,11 @@ function isFailure(error: unknown): error is Failure {
 /** An error that is no Failure was thrown before anything was sent, as by invalid JSON. */
 export function failureOf(error: unknown): Failure {
   if (isFailure(error)) return error;
+  if (error instanceof SyntaxError) return NOT_JSON;
   return {
-    name: error instanceof SyntaxError ? "json_malformed" : "request_not_sent",
+    name: "request_not_sent",
     message: error instanceof Error ? error.message : String(error),
-    hint: "correct the input; a string in JSON needs double quotes",
+    hint: "correct the input",
     changed: "no",
   };
 }

@@ -1,9 +1,10 @@
 // Loads a document, and loads it again when the feed reports a change of its topics.
 
-import { useEffect, useLayoutEffect, useState } from "react";
-import { type Failure, failureOf, request, UNREACHABLE } from "./client";
+import { useEffect, useLayoutEffect, useRef, useState } from "react";
+import { type Failure, failureOf, UNREACHABLE } from "./client";
 import { member } from "./json";
 import { changes, lost, paused, reloads } from "./live";
+import { getSkippingEmpty } from "./pages";
 import { Store } from "./store";
 
 /** After a failure, `data` is the last document that was loaded, if any. */
@@ -12,6 +13,8 @@ export type Resource<T> = { data?: T; failure?: Failure };
 type Options<T> = {
   /** Replaces the single request. It must be the same function in every render. */
   get?: (path: string) => Promise<T>;
+  /** The items of a listing that the screen shows. A page without one is skipped. */
+  wanted?: (item: never) => boolean;
   /** Ignore changes that name only other things. */
   name?: string;
   /** The least time between the end of one load and the next, which limits the mesh's work. */
@@ -32,6 +35,7 @@ function follow<T>(
   let state: "idle" | "loading" | "resting" | "ended" = "idle";
   let wanted: "no" | "soon" | "now" = "no";
   let rest: ReturnType<typeof setTimeout> | undefined;
+  const ending = new AbortController();
 
   function finish(failure?: Failure): void {
     if (state === "ended") return;
@@ -51,7 +55,10 @@ function follow<T>(
     clearTimeout(rest);
     state = "loading";
     wanted = "no";
-    (options.get ? options.get(path) : request<T>("GET", path)).then(
+    (options.get
+      ? options.get(path)
+      : getSkippingEmpty<T>(path, options.wanted ?? (() => true), ending.signal)
+    ).then(
       (loaded) => {
         data = loaded;
         finish();
@@ -77,6 +84,7 @@ function follow<T>(
   load();
   return () => {
     state = "ended";
+    ending.abort();
     clearTimeout(rest);
     for (const end of subscriptions) end();
   };
@@ -90,9 +98,14 @@ export function useResource<T>(
 ): Resource<T> {
   const [loaded, setLoaded] = useState<Resource<T> & { path?: string }>({});
   const { get, name, restMs } = options;
+  const filter = useRef(options.wanted);
+  filter.current = options.wanted;
   useEffect(() => {
     if (path === null) return undefined;
-    return follow<T>(path, topics, { get, name, restMs }, (next) => setLoaded({ ...next, path }));
+    const wanted = (item: never) => filter.current?.(item) ?? true;
+    return follow<T>(path, topics, { get, wanted, name, restMs }, (next) =>
+      setLoaded({ ...next, path }),
+    );
   }, [path, topics, get, name, restMs]);
 
   const pending = path !== null && loaded.path !== path;

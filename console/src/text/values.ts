@@ -1,6 +1,6 @@
 // Users' values as short text, and the differences between values.
 
-import { isMap, member, parseJson, printJson } from "../api/json";
+import { Digits, isMap, member, parseJson, printJson } from "../api/json";
 import { shorten } from "./format";
 
 /** A value on one line. A string has no quotes, unless it looks like another type. */
@@ -22,6 +22,20 @@ export function unwrapped(value: unknown): unknown {
 
 export function same(left: unknown, right: unknown): boolean {
   return (left === undefined) === (right === undefined) && printJson(left) === printJson(right);
+}
+
+/** Whether a value that a person typed is this stored one, whose fields the node has sorted. */
+export function isStoredAs(typed: unknown, stored: unknown): boolean {
+  const equal = (left: unknown, right: unknown): boolean => {
+    if (left instanceof Digits || right instanceof Digits)
+      return typeof left?.valueOf() === "number" && left?.valueOf() === right?.valueOf();
+    if (Array.isArray(left) && Array.isArray(right))
+      return left.length === right.length && left.every((item, at) => equal(item, right[at]));
+    if (!isMap(left) || !isMap(right)) return left === right;
+    const names = [...Object.keys(left), ...Object.keys(right)];
+    return names.every((name) => equal(member(left, name), member(right, name)));
+  };
+  return equal(parseJson(printJson(typed), true), stored);
 }
 
 /** The top-level fields in which the values differ; empty unless all values are maps. */

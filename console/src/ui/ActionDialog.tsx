@@ -19,8 +19,11 @@ type Action = {
 
 const open = new Store<Action | null>(null);
 
-export function ActionButton({ label, ...action }: Action & { label: string }) {
-  const obstacle = useObstacle();
+/** `refusal` says why the node would refuse this change. */
+type ButtonProps = Action & { label: string; refusal?: string };
+
+export function ActionButton({ label, refusal, ...action }: ButtonProps) {
+  const obstacle = useObstacle() ?? refusal;
   return (
     <button
       className="button"
@@ -34,9 +37,16 @@ export function ActionButton({ label, ...action }: Action & { label: string }) {
   );
 }
 
-type FieldProps = { name: string; label: string; initial?: string; rows?: number; code?: boolean };
+type FieldProps = {
+  name: string;
+  label: string;
+  initial?: string;
+  rows?: number;
+  code?: boolean;
+  required?: boolean;
+};
 
-export function TextField({ name, label, initial, rows = 2, code }: FieldProps) {
+export function TextField({ name, label, initial, rows = 2, code, required }: FieldProps) {
   const id = useId();
   return (
     <div className="stack tight">
@@ -50,6 +60,10 @@ export function TextField({ name, label, initial, rows = 2, code }: FieldProps) 
         defaultValue={initial}
         className={code ? "mono" : undefined}
         spellCheck={!code}
+        required={required}
+        onChange={({ target }) =>
+          target.setCustomValidity(required && !target.value.trim() ? "Fill in this field." : "")
+        }
       />
     </div>
   );

@@ -1,24 +1,33 @@
 // Controls that keep their state in the address.
 
-import { useEffect, useState } from "react";
+import { useContext, useEffect, useState } from "react";
 import { go, replace, useAddress } from "../shell/address";
 import { count } from "../text/format";
 import { Icon } from "./Icon";
+import { cleared, Selection } from "./Panes";
 
 const TYPING_MS = 300;
 
-/** A text field for the parameter `name`. A change returns to the first page. */
+/** The address with another value of a filter: its first page, without a selection. */
+function useFiltered(name: string): (value: string) => string {
+  const [address, selection] = [useAddress(), useContext(Selection)];
+  return (value) => address.with({ ...cleared([...selection, "after", "older"]), [name]: value });
+}
+
+/** A text field for the parameter `name`. */
 export function FilterField({ name, label }: { name: string; label: string }) {
   const address = useAddress();
   const [typed, setTyped] = useState<string>();
+  const filtered = useFiltered(name);
+  const target = typed === undefined ? undefined : filtered(typed);
   useEffect(() => {
-    if (typed === undefined) return undefined;
+    if (target === undefined) return undefined;
     const timer = setTimeout(() => {
-      replace(address.with({ [name]: typed, after: null }));
+      replace(target);
       setTyped(undefined);
     }, TYPING_MS);
     return () => clearTimeout(timer);
-  }, [typed, address, name]);
+  }, [target]);
   return (
     <label className="field">
       <Icon name="search" />
@@ -37,6 +46,7 @@ export type Tab = { value: string; label: string; count?: number | null };
 /** One button for each value of the parameter `name`. */
 export function Tabs({ name, tabs }: { name: string; tabs: Tab[] }) {
   const address = useAddress();
+  const filtered = useFiltered(name);
   return (
     <div className="tabs">
       {tabs.map((tab) => (
@@ -44,7 +54,7 @@ export function Tabs({ name, tabs }: { name: string; tabs: Tab[] }) {
           key={tab.value}
           type="button"
           aria-pressed={tab.value === address.get(name)}
-          onClick={() => go(address.with({ [name]: tab.value, after: null }))}
+          onClick={() => go(filtered(tab.value))}
         >
           {tab.label} {tab.count != null && <span>{count(tab.count)}</span>}
         </button>

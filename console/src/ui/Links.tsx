@@ -14,7 +14,7 @@ export function WhyButton({ thing }: { thing: string }) {
 
 export function WhyLink({ thing, version }: { thing: string; version?: string }) {
   return (
-    <a className="link small" href={whyLink(thing, version)}>
+    <a className="link small why-link" href={whyLink(thing, version)}>
       Why?
     </a>
   );

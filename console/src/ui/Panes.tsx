@@ -1,7 +1,7 @@
 // A list beside the details of its selection. A narrow window shows one of them at a time.
 // Choosing a row moves the focus to the details, and Escape moves it back.
 
-import { type ReactNode, useEffect, useRef } from "react";
+import { createContext, type ReactNode, useEffect, useRef } from "react";
 import { useAddress } from "../shell/address";
 import { Icon } from "./Icon";
 import { useShortcut } from "./keys";
@@ -13,6 +13,13 @@ type Props = {
   list: ReactNode;
   children: ReactNode;
 };
+
+/** Inside a list, the parameters of its selection. A tab or a filter of the list clears them. */
+export const Selection = createContext<string[]>([]);
+
+export function cleared(names: string[]): Record<string, null> {
+  return Object.fromEntries(names.map((name) => [name, null]));
+}
 
 export function Panes({ look, selection, list, children }: Props) {
   const address = useAddress();
@@ -29,11 +36,11 @@ export function Panes({ look, selection, list, children }: Props) {
     if (key === "Escape") listing.current?.querySelector<HTMLElement>("[aria-current]")?.focus();
     return false;
   });
-  const back = address.with(Object.fromEntries(selection.map((name) => [name, null])));
+  const back = address.with(cleared(selection));
   return (
     <div className={`panes ${look} ${picked ? "picked" : "unpicked"}`}>
       <div className="listing" ref={listing}>
-        {list}
+        <Selection.Provider value={selection}>{list}</Selection.Provider>
       </div>
       <div className="details" ref={details} tabIndex={-1}>
         <a className="back link" href={back}>
@@ -65,9 +72,14 @@ export function Title({
   );
 }
 
-/** The selection or, without one, the first row that the list ever had. */
-export function useSelection(picked: string, first: string | undefined): string | undefined {
-  const fallback = useRef(first);
-  fallback.current ??= first;
-  return picked || fallback.current;
+/** The selection or, without one, the first row that the list has had since `query` changed. */
+export function useSelection(
+  picked: string,
+  first: string | undefined,
+  query = "",
+): string | undefined {
+  const fallback = useRef({ query, first });
+  if (fallback.current.query !== query) fallback.current = { query, first };
+  fallback.current.first ??= first;
+  return picked || fallback.current.first;
 }

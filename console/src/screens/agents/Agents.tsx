@@ -4,7 +4,7 @@ import { useContext } from "react";
 import { useAddress } from "../../shell/address";
 import { Summary } from "../../shell/summary";
 import { dotted, duration, plural } from "../../text/format";
-import { NoMatch } from "../../ui/Empty";
+import { Empty, NoMatch } from "../../ui/Empty";
 import { FilterField } from "../../ui/Filters";
 import { Icon } from "../../ui/Icon";
 import { List, Row } from "../../ui/List";
@@ -18,12 +18,12 @@ const LISTED_MAX = 100;
 
 function AgentPanes({ agents }: { agents: AgentSummary[] }) {
   const address = useAddress();
-  const name = useSelection(address.get("name"), agents[0] && agentKey(agents[0]));
-  if (name === undefined) return <NoAgents />;
   const filter = address.get("q");
   const matches = agents.filter((agent) =>
     agentKey(agent).toLowerCase().includes(filter.toLowerCase()),
   );
+  const name = useSelection(address.get("name"), matches[0] && agentKey(matches[0]), filter);
+  if (name === undefined && agents.length === 0) return <NoAgents />;
   const list = (
     <>
       <div className="filters stack">
@@ -57,7 +57,15 @@ function AgentPanes({ agents }: { agents: AgentSummary[] }) {
   );
   return (
     <Panes look="plain" selection={["name"]} list={list}>
-      <AgentDetails key={name} name={name} agent={agents.find((each) => agentKey(each) === name)} />
+      {name === undefined ? (
+        <Empty icon="agents" title="No agent is selected" />
+      ) : (
+        <AgentDetails
+          key={name}
+          name={name}
+          agent={agents.find((each) => agentKey(each) === name)}
+        />
+      )}
     </Panes>
   );
 }

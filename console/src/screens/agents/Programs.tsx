@@ -74,6 +74,7 @@ export function Programs({ belongs }: { belongs: (program: Api.Agent) => boolean
   const after = useAddress().get("programs");
   const agents = useResource<Api.AgentPage>(withQuery("/v1/agents", { after }), "agents beat", {
     restMs: 3000,
+    wanted: belongs,
   });
   return (
     <Card
@@ -90,7 +91,7 @@ export function Programs({ belongs }: { belongs: (program: Api.Agent) => boolean
                   {rows.slice(0, ROWS_MAX)}
                 </Table>
               ) : (
-                <p className="body faint">{page.more ? "None on this page." : "None."}</p>
+                <p className="body faint">{after ? "No others." : "None."}</p>
               )}
               {rows.length > ROWS_MAX && <Omitted rows={rows.length} />}
               <Pager page={page} name="programs" />

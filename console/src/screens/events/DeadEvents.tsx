@@ -54,19 +54,21 @@ function DeadRow({ dead: { event, reason } }: { dead: Api.DeadEvent }) {
 
 export function DeadEvents({ group }: { group: Api.Group }) {
   const path = withQuery("/v1/dead-events", { after: useAddress().get("after") });
-  const dead = useResource<Api.DeadEventPage>(path, "groups", { name: group.group, restMs: 5000 });
+  const wanted = (each: Api.DeadEvent) => each.group === group.group;
+  const dead = useResource<Api.DeadEventPage>(path, "groups", {
+    name: group.group,
+    restMs: 5000,
+    wanted,
+  });
   return (
     <Card title="Dead letters" actions={<Requeue group={group} />}>
       <Loaded from={dead}>
         {(page) => (
           <>
-            <Steady
-              items={page.items.filter((each) => each.group === group.group)}
-              keyOf={(each) => each.event.place}
-            >
+            <Steady items={page.items.filter(wanted)} keyOf={(each) => each.event.place}>
               {(rows) =>
                 rows.length === 0 ? (
-                  <p className="body faint">None on this page.</p>
+                  <p className="body faint">No others.</p>
                 ) : (
                   <Table label="Dead letters" head={["Time", "Event", "Reason", num("Cause")]}>
                     {rows.map((each) => (

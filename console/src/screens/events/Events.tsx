@@ -14,7 +14,7 @@ import { Panes, Title } from "../../ui/Panes";
 import { Shell } from "../../ui/Shell";
 import { GroupDetails } from "./GroupDetails";
 import { useLagSamples } from "./lag";
-import { groupLook } from "./looks";
+import { groupLook, troubledFirst } from "./looks";
 import { Tail } from "./Tail";
 
 function AllEvents() {
@@ -24,7 +24,7 @@ function AllEvents() {
       <Title>All events</Title>
       <FilterField name="topic" label="An event type, or a pattern such as order.*" />
       <Tail type={topic} clear={topic && link("events", { view: "all" })} />
-      <Shell command={command("event tail", topic ? [topic] : [])} />
+      <Shell command={command("event ls", topic ? [topic] : [])} />
     </div>
   );
 }
@@ -33,7 +33,6 @@ function GroupPanes({ groups }: { groups: Api.Group[] }) {
   const name = useAddress().get("group");
   const samples = useLagSamples(groups);
   const selected = groups.find((group) => group.group === name);
-  const rank = (group: Api.Group) => (groupLook(group).tone === "bad" ? 0 : 1);
   const list = (
     <>
       <ul className="list">
@@ -54,11 +53,7 @@ function GroupPanes({ groups }: { groups: Api.Group[] }) {
           command="starling run --on 'order.*' --group audit -- cat"
         />
       )}
-      <List
-        label="Groups"
-        items={[...groups].sort((a, b) => rank(a) - rank(b))}
-        keyOf={(group) => group.group}
-      >
+      <List label="Groups" items={troubledFirst(groups)} keyOf={(group) => group.group}>
         {(group) => (
           <Row
             href={link("events", { group: group.group })}
@@ -67,6 +62,9 @@ function GroupPanes({ groups }: { groups: Api.Group[] }) {
             aside={group.lag > 0 && duration(group.oldest_ms)}
             sub={dotted(
               groupLook(group).label,
+              group.dead > 0 &&
+                groupLook(group).tone === "bad" &&
+                plural(group.dead, "dead letter"),
               group.lag > 0 && plural(group.lag, "event waits", "events wait"),
             )}
           >

@@ -32,6 +32,7 @@ function Reset({ group }: { group: string }) {
           name="from"
           label="From: “start”, or a time such as 10:00 on the node's clock"
           rows={1}
+          required
         />
       }
       send={async (field) => {

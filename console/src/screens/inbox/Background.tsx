@@ -1,6 +1,6 @@
 // The most telling steps of the chain that led to a question.
 
-import { useResource } from "../../api/resource";
+import type { Resource } from "../../api/resource";
 import type * as Api from "../../openapi";
 import { link, whyLink } from "../../shell/address";
 import { clock, count } from "../../text/format";
@@ -9,7 +9,7 @@ import { Icon } from "../../ui/Icon";
 import { List, Row } from "../../ui/List";
 import { Loaded } from "../../ui/Loaded";
 import { Tag } from "../../ui/Tag";
-import { familyOf, Headline, type Step, subline, whyPath } from "../why/steps";
+import { familyOf, Headline, type Step, subline } from "../why/steps";
 
 const SHOWN = 5;
 
@@ -23,8 +23,7 @@ function highlights({ items }: Api.Explanation): Step[] {
   return chain.filter((step, index) => index === 0 || chosen.includes(step));
 }
 
-export function Background({ thing }: { thing: string }) {
-  const story = useResource<Api.Explanation>(whyPath(thing), "questions", { name: thing });
+export function Background({ thing, story }: { thing: string; story: Resource<Api.Explanation> }) {
   const total = story.data?.items.length;
   if (total === 0) return null;
   const all = total && (

@@ -4,7 +4,7 @@ import { useEffect, useRef } from "react";
 import type * as Api from "../../openapi";
 import { command } from "../../text/command";
 import { clock, quoted } from "../../text/format";
-import { same } from "../../text/values";
+import { isStoredAs } from "../../text/values";
 import { Banner } from "../../ui/Banner";
 import { Shell } from "../../ui/Shell";
 import { answerText, lookOf } from "./questions";
@@ -35,7 +35,7 @@ export function Ending({ question, own, next }: Props) {
   const mine =
     question.state === "answered" &&
     question.by === own?.agent &&
-    same(question.answer, own.answer);
+    isStoredAs(own.answer, question.answer);
   return (
     <div className="aside stack" ref={pane} tabIndex={-1}>
       <h2>Outcome</h2>

@@ -96,7 +96,7 @@ export function Inbox() {
   const [state, after] = [address.get("state"), address.get("after")];
   const ended = state !== "" && state !== "open";
   const open = useResource<Api.HumanQuestionPage>(
-    withQuery("/v1/questions", { max: PAGE, after: ended ? null : after }),
+    withQuery("/v1/questions", { by_deadline: true, max: PAGE, after: ended ? null : after }),
     "questions",
   );
   const closedQuery = ended
@@ -106,10 +106,9 @@ export function Inbox() {
     state === "open" ? null : withQuery("/v1/questions", { ...closedQuery, newest: true }),
     "questions",
   );
-  const waiting = [...(open.data?.items ?? [])].sort((a, b) =>
-    (a.until ?? "z").localeCompare(b.until ?? "z"),
-  );
-  const id = useSelection(address.get("id"), ended ? undefined : waiting[0]?.id);
+  const waiting = open.data?.items ?? [];
+  const first = (ended ? closed.data?.items : waiting)?.[0]?.id;
+  const id = useSelection(address.get("id"), first, `${state} ${after}`);
   const tabs = [
     { value: "", label: "All" },
     { value: "open", label: "Open", count: open.data?.open },

@@ -9,12 +9,26 @@ import { WhyButton } from "../../ui/Links";
 import { Loaded } from "../../ui/Loaded";
 import { Title } from "../../ui/Panes";
 import { TaskLabel } from "../tasks/TaskLabel";
+import { whyPath } from "../why/steps";
 import { Answer } from "./Answer";
 import { Background } from "./Background";
 import { Evidence } from "./Evidence";
 
+/** The task whose run caused the question or its vote. The node names only a task that owns it. */
+function causingTask(id: string, { items }: Api.Explanation): string | undefined {
+  let step = items.find(({ kind, subject }) => kind === "question" && subject === id);
+  while (step && ["question", "decision", "ballot", "vote"].includes(step.kind)) {
+    const [cause] = step.causes;
+    step = items.find((each) => each.id === cause);
+  }
+  return step?.kind === "attempt" ? step.subject : undefined;
+}
+
 function Details({ question, next }: { question: Api.HumanQuestion; next?: string }) {
   useWhere(shorten(question.question, 50));
+  const { id } = question;
+  const story = useResource<Api.Explanation>(whyPath(id), "questions", { name: id });
+  const task = question.task ?? (story.data && causingTask(id, story.data));
   return (
     <div className="panes answer">
       <div className="pad stack">
@@ -23,11 +37,11 @@ function Details({ question, next }: { question: Api.HumanQuestion; next?: strin
           <p className="soft">
             Asked by {question.agent || "the mesh"} at {clock(question.asked_at)}
             {question.to && `, for ${question.to}`}
-            {question.task && (
+            {task && (
               <>
                 , in the task{" "}
-                <a className="link" href={link("tasks", { id: question.task })}>
-                  <TaskLabel id={question.task} />
+                <a className="link" href={link("tasks", { id: task })}>
+                  <TaskLabel id={task} />
                 </a>
               </>
             )}
@@ -40,7 +54,7 @@ function Details({ question, next }: { question: Api.HumanQuestion; next?: strin
           </Banner>
         )}
         <Evidence question={question} />
-        <Background thing={question.id} />
+        <Background thing={id} story={story} />
       </div>
       <Answer question={question} next={next} />
     </div>

@@ -5,7 +5,6 @@ import { Tag } from "../../ui/Tag";
 
 const LABELS = { asker: "from the asker", withheld: "withheld", unknown: "unverified" };
 
-/** A node of an older release names no source. */
-export function Source({ of = "unknown" }: { of?: Api.Evidence["source"] }) {
+export function Source({ of }: { of: Api.Evidence["source"] }) {
   return of === "mesh" ? null : <Tag tone="warn">{LABELS[of]}</Tag>;
 }

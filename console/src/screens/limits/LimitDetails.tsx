@@ -23,7 +23,7 @@ import { Meter, variables } from "../../ui/Meter";
 import { Title } from "../../ui/Panes";
 import { Shell } from "../../ui/Shell";
 import { Steady } from "../../ui/Steady";
-import { num, Table } from "../../ui/Table";
+import { Name, num, Table } from "../../ui/Table";
 import { Tag } from "../../ui/Tag";
 import { Age } from "../../ui/Time";
 import { limitLook } from "./looks";
@@ -75,7 +75,9 @@ function Settle({ limit, hold }: { limit: Api.Limit; hold: Api.Reservation }) {
         "Its holder cannot settle another amount afterwards."
       }
       confirm="Settle"
-      fields={<TextField name="spent" label={label} initial={String(hold.counted)} rows={1} />}
+      fields={
+        <TextField name="spent" label={label} initial={String(hold.counted)} rows={1} required />
+      }
       send={async (field) => {
         const body = { limit: limit.name, amount: field("spent").trim() };
         await request("POST", route`/v1/reservations/${hold.id}/settle`, body);
@@ -90,10 +92,12 @@ function Holders({ limit }: { limit: Api.Limit }) {
   const keyOf = (hold: Api.Reservation) => hold.node + hold.id;
   const row = (hold: Api.Reservation) => (
     <tr key={keyOf(hold)}>
-      <th scope="row">{agentName(hold.agent)}</th>
+      <th scope="row">
+        <Name>{agentName(hold.agent)}</Name>
+      </th>
       <td className="soft">{names.node(hold.node)}</td>
       <td>
-        <code>{shortId(hold.id)}</code>{" "}
+        <Name code>{shortId(hold.id)}</Name>{" "}
         {hold.state === "unsettled" && <Tag tone="warn">unsettled</Tag>}
       </td>
       <td className="num">{amount(hold.counted, limit.unit)}</td>

@@ -17,7 +17,7 @@ import { limitLook } from "./looks";
 function LimitList({ page, selected }: { page: Api.LimitPage; selected?: string }) {
   const address = useAddress();
   const prefix = address.get("prefix");
-  if (page.items.length === 0 && !page.more) {
+  if (page.items.length === 0) {
     return prefix ? (
       <NoMatch title={`No limit begins with “${prefix}”`} clear={link("limits")} />
     ) : (
@@ -59,7 +59,7 @@ export function Limits() {
     after: address.get("after"),
   });
   const limits = useResource<Api.LimitPage>(path, "limits beat", { restMs: 3000 });
-  const name = useSelection(address.get("name"), limits.data?.items[0]?.name);
+  const name = useSelection(address.get("name"), limits.data?.items[0]?.name, path);
   const list = (
     <>
       <div className="filters stack">

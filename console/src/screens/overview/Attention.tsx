@@ -82,10 +82,42 @@ function AttentionRow({ item }: { item: Item }) {
   );
 }
 
+// The screen that lists all things of a kind.
+const LISTINGS: Record<string, [label: string, href: string]> = {
+  question: ["questions", link("inbox", { state: "open" })],
+  conflict: ["conflicts", link("records", { view: "conflicts" })],
+  group: ["groups", link("events")],
+  node: ["nodes", link("nodes")],
+  agent: ["agents", link("agents")],
+};
+
+/** The node lists only the worst few of each kind. */
+function Unlisted({ overview }: { overview: Api.Overview }) {
+  const kinds = new Set(overview.attention.map((item) => item.kind));
+  const links = Object.entries(LISTINGS).filter(([kind]) => kinds.has(kind));
+  return (
+    <p className="more line wrap">
+      {plural(
+        overview.attention_total - overview.attention.length,
+        "less urgent one is",
+        "less urgent ones are",
+      )}{" "}
+      not listed.
+      <span className="push" />
+      {links.map(([kind, [label, href]]) => (
+        <a key={kind} className="link" href={href}>
+          All {label}
+        </a>
+      ))}
+    </p>
+  );
+}
+
 export function Attention({ overview, shared }: { overview: Api.Overview; shared: Shared }) {
   const [all, setAll] = useState(false);
   const items: Item[] = [...overview.attention, ...shared.map(sharing)];
   const total = overview.attention_total + shared.length;
+  const shown = all ? items : items.slice(0, SHOWN);
   const toggle = items.length > SHOWN && (
     <button className="button quiet" type="button" onClick={() => setAll(!all)}>
       {all ? "Show fewer" : `Show ${count(items.length - SHOWN)} more`}
@@ -94,7 +126,10 @@ export function Attention({ overview, shared }: { overview: Api.Overview; shared
   return (
     <Card
       title="Needs attention"
-      hint={total > 0 && `${count(total)}, worst first`}
+      hint={
+        total > 0 &&
+        `${shown.length < total ? `${count(shown.length)} of ` : ""}${count(total)}, worst first`
+      }
       actions={toggle}
     >
       {items.length === 0 ? (
@@ -106,12 +141,13 @@ export function Attention({ overview, shared }: { overview: Api.Overview; shared
           key={String(all)}
           label="Problems"
           look="list attention"
-          items={all ? items : items.slice(0, SHOWN)}
+          items={shown}
           keyOf={(item) => `${item.name} ${item.thing}`}
         >
           {(item) => <AttentionRow item={item} />}
         </List>
       )}
+      {shown.length === items.length && total > items.length && <Unlisted overview={overview} />}
     </Card>
   );
 }

@@ -3,7 +3,7 @@
 import { Fragment } from "react";
 import type * as Api from "../../openapi";
 import { link } from "../../shell/address";
-import { clock, DASH, duration, durationParts, figure, plural } from "../../text/format";
+import { clock, DASH, duration, durationParts, figure, plural, shorten } from "../../text/format";
 import { Icon } from "../../ui/Icon";
 import { Sparkline } from "../../ui/Sparkline";
 
@@ -150,7 +150,11 @@ export function Gauges({ overview }: { overview: Api.Overview }) {
           title="Event lag, worst group"
           gauge={gauges.event_lag}
           idle="No consumer group"
-          remark="The policy sets no max_lag"
+          remark={
+            overview.lagging_group
+              ? `In the group ${shorten(overview.lagging_group, 20)}`
+              : "No event waits"
+          }
         />
       </div>
       <Coverage overview={overview} />

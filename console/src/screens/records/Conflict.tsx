@@ -16,7 +16,7 @@ const RUNGS: Record<string, string> = {
   human: "A question waits in the inbox.",
 };
 
-export function Conflict({ conflict }: { conflict: Api.Conflict }) {
+export function Conflict({ conflict, refusal }: { conflict: Api.Conflict; refusal?: string }) {
   const { key, values } = conflict;
   const fields = differingFields(values.map((each) => each.value));
   function label(value: unknown): string {
@@ -44,6 +44,7 @@ export function Conflict({ conflict }: { conflict: Api.Conflict }) {
           >
             <ActionButton
               label={`Take ${label(write.value)}`}
+              refusal={refusal}
               title={`Resolve the conflict on ${key}?`}
               effect={
                 `All readers will get ${brief(write.value, 200)}. ` +

@@ -12,6 +12,7 @@ import { List, Row } from "../../ui/List";
 import { Loaded } from "../../ui/Loaded";
 import { Tag } from "../../ui/Tag";
 import { Age } from "../../ui/Time";
+import { isReserved } from "./rights";
 
 type Folder = NonNullable<Api.EntryPage["prefixes"]>[number];
 type Branch = { name: string; folder?: Folder; entry?: Api.Entry };
@@ -20,6 +21,11 @@ const PAGE = 50;
 
 const cursorName = (prefix: string) => `after:${prefix}`;
 const folderOf = (key: string) => key.slice(0, key.lastIndexOf("/") + 1);
+
+/** The console's token may not list the mesh's own keys. */
+export function foldersOf(page: Api.EntryPage): Folder[] {
+  return (page.prefixes ?? []).filter((folder) => !isReserved(folder.prefix));
+}
 
 export function useLevel(prefix: string) {
   const after = useAddress().get(cursorName(prefix));
@@ -93,7 +99,7 @@ function Level({
   page: Api.EntryPage;
 }) {
   const branches: Branch[] = [
-    ...(page.prefixes ?? []).map((folder) => ({ name: `prefix ${folder.prefix}`, folder })),
+    ...foldersOf(page).map((folder) => ({ name: `prefix ${folder.prefix}`, folder })),
     ...page.items.map((entry) => ({ name: `${entry.type} ${entry.key}`, entry })),
   ];
   return (
@@ -116,7 +122,7 @@ export function KeyTree({ prefix, page }: { prefix: string; page: Api.EntryPage 
   const address = useAddress();
   if (
     page.items.length > 0 ||
-    page.prefixes?.length ||
+    foldersOf(page).length > 0 ||
     page.more ||
     address.get(cursorName(prefix))
   ) {

@@ -13,6 +13,7 @@ import { Tag } from "../../ui/Tag";
 import { Conflict } from "./Conflict";
 import { History } from "./History";
 import { Freshness, Rules } from "./Rules";
+import { isReserved, ownerRefusal } from "./rights";
 import { ValueCard } from "./ValueCard";
 import { Write } from "./Write";
 
@@ -52,7 +53,11 @@ export function RecordDetails({ name }: { name: string }) {
   );
   const conflict = conflicts.data?.items.find((each) => each.key === name);
   const writable = entries.find((entry) => entry.type !== "counter" && entry.type !== "set");
+  const rule = useResource<Api.KeyRule>(route`/v1/rules/${name}`, "policy");
   const absent = state.failure?.name === "key_missing";
+  const refusal = isReserved(name)
+    ? "This is one of the mesh's own keys, which the console cannot write."
+    : ownerRefusal(rule.data, conflict);
   return (
     <div className="panes record">
       <div className="pad stack">
@@ -61,7 +66,9 @@ export function RecordDetails({ name }: { name: string }) {
           actions={
             <>
               <WhyButton thing={name} />
-              {writable && <Write entry={writable} resolves={conflict !== undefined} />}
+              {writable && rule.data && !isReserved(name) && (
+                <Write entry={writable} rule={rule.data} conflict={conflict} />
+              )}
             </>
           }
         >
@@ -72,7 +79,8 @@ export function RecordDetails({ name }: { name: string }) {
             <b>This key has no value.</b> It was deleted, or never written.
           </Banner>
         )}
-        {conflict && <Conflict conflict={conflict} />}
+        {refusal && <p className="faint small">{refusal}</p>}
+        {conflict && <Conflict conflict={conflict} refusal={refusal} />}
         {!absent && (
           <Loaded from={state}>
             {({ items }) =>
@@ -85,7 +93,7 @@ export function RecordDetails({ name }: { name: string }) {
         <History name={name} concurrent={conflict?.values.map((each) => each.version) ?? []} />
       </div>
       <div className="aside stack">
-        <Rules name={name} />
+        <Rules rule={rule} />
         {state.data && <Freshness page={state.data} />}
         <Shell command={command(conflict ? "conflict show" : "history", [name])} />
       </div>

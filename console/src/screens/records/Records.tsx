@@ -11,7 +11,7 @@ import { Icon } from "../../ui/Icon";
 import { List, Row } from "../../ui/List";
 import { Loaded } from "../../ui/Loaded";
 import { Panes } from "../../ui/Panes";
-import { KeyTree, useLevel } from "./KeyTree";
+import { foldersOf, KeyTree, useLevel } from "./KeyTree";
 import { RecordDetails } from "./RecordDetails";
 
 function Conflicts() {
@@ -25,7 +25,7 @@ function Conflicts() {
     <Loaded from={useResource<Api.ConflictPage>(path, "conflicts records", { restMs: 3000 })}>
       {(page) => (
         <>
-          {page.items.length === 0 && !page.more && (
+          {page.items.length === 0 && (
             <NoMatch
               title="No key is in conflict"
               clear={address.with({ view: null, prefix: null, after: null })}
@@ -52,7 +52,7 @@ function Conflicts() {
 
 /** The number of keys, if the first page counts them all. */
 function totalOf(page: Api.EntryPage | undefined): number | undefined {
-  const prefixes = page?.prefixes ?? [];
+  const prefixes = page ? foldersOf(page) : [];
   if (!page || page.more || prefixes.some((each) => !each.exact)) return undefined;
   return prefixes.reduce((sum, each) => sum + each.keys, page.items.length);
 }

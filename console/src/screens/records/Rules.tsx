@@ -1,7 +1,6 @@
 // The policy's rule for a key, and how fresh this node's replica is.
 
-import { route } from "../../api/client";
-import { useResource } from "../../api/resource";
+import type { Resource } from "../../api/resource";
 import type * as Api from "../../openapi";
 import { useSummary } from "../../shell/summary";
 import { capital, DASH, duration } from "../../text/format";
@@ -21,8 +20,7 @@ function conflictRule(rule: Api.KeyRule): string {
   return capital(steps.filter(Boolean).join(", then ")) || "Open until the next write";
 }
 
-export function Rules({ name }: { name: string }) {
-  const rule = useResource<Api.KeyRule>(route`/v1/rules/${name}`, "policy");
+export function Rules({ rule }: { rule: Resource<Api.KeyRule> }) {
   const prefix = rule.data?.prefix;
   return (
     <Part title={prefix ? `Rules of ${prefix}` : "Rules"}>

@@ -5,15 +5,24 @@ import type * as Api from "../../openapi";
 import { useNames } from "../../shell/summary";
 import { agentName, clock, quoted } from "../../text/format";
 import { Facts } from "../../ui/Facts";
+import { Age } from "../../ui/Time";
 import { Value } from "../../ui/Value";
 
 type Props = {
-  write: Api.ConcurrentValue;
+  write: Api.ConcurrentValue & { expires_at?: string | null };
   number?: number;
   marked?: string[];
   tag?: ReactNode;
   children?: ReactNode;
 };
+
+export function Expiry({ at }: { at: string }) {
+  return (
+    <>
+      {clock(at)}, in <Age at={at} until />
+    </>
+  );
+}
 
 export function ValueCard({ write, number, marked, tag, children }: Props) {
   const node = useNames().node(write.node);
@@ -32,6 +41,7 @@ export function ValueCard({ write, number, marked, tag, children }: Props) {
           rows={[
             ["By", agentName(write.agent)],
             ["At", clock(write.written_at, true)],
+            ["Expires", write.expires_at && <Expiry key="expiry" at={write.expires_at} />],
             ["Reason", quoted(write.reason)],
           ]}
         />

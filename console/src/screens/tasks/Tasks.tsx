@@ -71,7 +71,7 @@ export function Tasks() {
   // A listing of stuck or stopped tasks counts only those.
   const others = isFlag ? withQuery("/v1/tasks", { ...query, max: 1 }) : null;
   const unfiltered = useResource<Api.TaskPage>(others, "tasks", { restMs: 4000 });
-  const id = useSelection(address.get("id"), tasks.data?.items[0]?.id);
+  const id = useSelection(address.get("id"), tasks.data?.items[0]?.id, path);
   const counts = (isFlag ? unfiltered : tasks).data?.counts;
   const flagged = tasks.data?.counts?.total;
   const stops = useContext(Summary).data?.attention.some(({ name }) => name === "tasks_diverged");
