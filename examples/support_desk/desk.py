@@ -1,31 +1,35 @@
 """The worker: a durable agent that answers customers, and refunds what the staff approve."""
 
 import os
+from typing import Annotated
 
 import agents
 import starling
 from openai import AsyncOpenAI
-from pydantic import PositiveInt
+from pydantic import Field
 from starling.openai_agents import durable
 
 desk = starling.Agent("support-desk")
 
 
 @agents.function_tool
-async def refund(order: str, euros: PositiveInt) -> str:
+async def refund(order: str, euros: Annotated[float, Field(ge=0.01)]) -> str:
     """Refunds an order, if a member of staff approves."""
-    task, question = starling.current_task(), f"Refund {euros} EUR for order {order}?"
+    amount = f"{euros:.2f}".removesuffix(".00")
+    task, question = starling.current_task(), f"Refund {amount} EUR for order {order}?"
     try:
-        async with task.reserve("budget", "refunds", euros) as held:
+        async with task.reserve("budget", "refunds", amount) as held:
+            held.settle(0)  # also if the task is cancelled while it waits
             asked = await task.ask_human("approval", question, ["yes", "no"], default="no")
             if asked.answer != "yes":
-                held.settle(0)
                 return "A colleague has declined the refund."
+            held.settle(amount)
             # The payment. Inside a step, a repeated write to the mesh has no second effect.
-            await desk.mesh.update(f"desk/refunded/{order}", lambda paid: (paid or 0) + euros)
+            key = f"desk/refunded/{order}"
+            await desk.mesh.update(key, lambda paid: round((paid or 0) + float(amount), 2))
     except starling.LimitReached:
         return "Today's budget for refunds is used up."
-    return f"I have refunded {euros} EUR for order {order}."
+    return f"I have refunded {amount} EUR for order {order}."
 
 
 agents.set_tracing_disabled(True)  # it would send the conversations to OpenAI

@@ -17,9 +17,10 @@ async def complete(request: dict):
     text = f"Thank you for message {number}. For a refund, tell me the amount and the order."
     if messages[-1]["role"] == "tool":
         text = f"{last} Is there anything else that I can do for you?"
-    elif asked := re.search(r"(?P<euros>\d+) EUR.* order (?P<order>[\w-]+)", last):
+    elif asked := re.search(r"(?<![\d.,-])(\d+(?:[.,]\d\d?)?) EUR.* order ([\w-]+)", last):
         text = "I am sorry about that. Let me ask a colleague to approve your refund."
-        call = {"name": "refund", "arguments": json.dumps(asked.groupdict())}
+        arguments = {"euros": float(asked[1].replace(",", ".")), "order": asked[2]}
+        call = {"name": "refund", "arguments": json.dumps(arguments)}
         deltas = [{"tool_calls": [{"index": 0, "id": f"call-{number}", "function": call}]}]
     for delta in [*({"content": word} for word in re.findall(r"\S+ ?", text)), *deltas]:
         await asyncio.sleep(0.05)

@@ -44,9 +44,12 @@ async def follow(chat: str, id: str, last_event_id: str | None = Header(None)):
 @app.get("/staff")
 async def staff():
     questions, budget = await app.state.mesh.questions(), await app.state.mesh.limit("refunds")
-    return {"questions": {each.id: each.question for each in questions}, "free": budget.free}
+    refunds = {each.id: each.question for each in questions if each.agent == "support-desk"}
+    return {"questions": refunds, "free": budget.free}
 
 
 @app.put("/staff/{id:path}")
 async def answer(id: str, answer: str = Body()):
+    if (await app.state.mesh.question(id)).agent != "support-desk":
+        raise starling.NotFound("this is not a question of the desk")
     await app.state.mesh.answer_question(id, answer, agent="staff")
