@@ -8,26 +8,25 @@
 
 `each` includes `all`, and both include an undisturbed trial and one with all suspensions. A failed
 trial prints its handler, its history and the options that repeat it. STARLING_PROGRAM names the
-program, else it is the release build. PYTHONPATH may name another client.
+program, else it is the release build.
 """
 
 import argparse
 import asyncio
-import importlib
 import logging
 import os
 import random
 import sys
 from collections import Counter
-from contextlib import suppress
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
-sys.path.insert(1 + bool(os.environ.get("PYTHONPATH")), str(ROOT / "python"))
+sys.path.insert(1, str(ROOT / "python"))
 os.environ.setdefault("STARLING_PROGRAM", str(ROOT / "build/release/starling"))
 
 from script import script_of  # noqa: E402 - the path above
+from starling.deploys import holding  # noqa: E402
 from starling.testing import PrivateMesh  # noqa: E402
 from trial import FAULTS, SUSPEND, Trial, points_of  # noqa: E402
 
@@ -85,8 +84,7 @@ def main():
     parser.add_argument("--show", type=int, default=3, help="failed trials to print in full")
     options = parser.parse_args()
     logging.getLogger("starling").setLevel(logging.CRITICAL)  # handlers fail on purpose
-    with suppress(ImportError):  # a stop waits for running steps, and these wait for their moves
-        importlib.import_module("starling.deploys.holding").STEPS_WITHIN = 0.3
+    holding.STEPS_WITHIN = 0.3  # a stop waits for running steps, and these wait for their moves
     with PrivateMesh() as mesh:
         return 0 if asyncio.run(play_all(mesh, options)) else 1
 

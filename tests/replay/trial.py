@@ -20,7 +20,7 @@ import starling
 from handlers import RefusedError, handle
 from script import FAILED, GATED
 
-OPTIONS = {"attempts": 32, "backoff_min_ms": 1, "backoff_max_ms": 1}
+OPTIONS = {"attempts": 32, "backoff_min": 0.001, "backoff_max": 0.001}
 TICK = 0.003  # seconds between two moves; nodes order outcomes by milliseconds
 LOOK = 0.03  # seconds between two polls, and the length of a drain or a timeout
 OUTAGE = "an outage that no handler catches"
@@ -115,9 +115,8 @@ class TaskPort:
         is_recorded = call in trial.delivered and call.outcome not in (FAILED, "late")
         is_past = is_recorded or call.ended <= trial.reached[self.path]
         await self.require(not is_past, f"{call} runs again after the handler went past it")
-        if hasattr(self.task, "step_key"):  # the test also runs with released clients
-            key = self.task.step_key(self.name_of(call))
-            await self.require(key == f"{self.task.id}/{call.name}", f"{call} has the key {key}")
+        key = self.task.step_key(self.name_of(call))
+        await self.require(key == f"{self.task.id}/{call.name}", f"{call} has the key {key}")
         trial.reached[self.path] = max(trial.reached[self.path], call.made)
         trial.note(trial.begun, call, "begins")
         if call.kind != "instant":
@@ -268,8 +267,7 @@ class Trial:
         if move not in self.published and self.takes_fault(call, "kill-before", "deploy", "edit"):
             await (self.kill() if self.fault == "kill-before" else self.drain(call))
             if self.fault == "edit" and not self.remedy:
-                steps = (x for x in self.delivered if x.kind in (*GATED, "instant", "timeout"))
-                self.renamed = frozenset((each.path, each.name) for each in steps)
+                self.renamed = frozenset([each async for each in self.recorded_steps()])
             await self.publish_from(n)
         await self.publish(move)
         if not call:
@@ -284,6 +282,15 @@ class Trial:
                 await self.beside(self.client.result(self.id))
             await self.client.requeue_dead_letter(self.id)
         await self.until(lambda: call in self.delivered)
+
+    async def recorded_steps(self):
+        """A result is stored before it is delivered, but a failure only with the next request."""
+        for call in [x for x in self.delivered if x.kind in (*GATED, "instant", "timeout")]:
+            if call.outcome in (FAILED, "late"):
+                task = await self.client.request("GET", f"/v1/tasks/{self.tasks[call.path]}/replay")
+                if all(each["name"] != call.name for each in task["replay"]["path"]):
+                    continue
+            yield call.path, call.name
 
     async def publish(self, move):
         if move.event and move not in self.published:
@@ -370,7 +377,7 @@ class Trial:
             return await self.serve(worker, task, renamed)
 
         self.builds += 1
-        worker._version = str(self.builds)  # a released client has no such option
+        worker._version = str(self.builds)
         options = {"slots": 16, "suspend_after": 10 * (self.fault != SUSPEND)}
         options |= {"changed": self.remedy} if self.remedy else {}
         worker.skill(self.skill, **options)(handler)
