@@ -19,6 +19,7 @@ starling_script_test(python_packages LABELS install TIMEOUT 600
   COMMAND ${scripts}/python --install PROPERTIES FIXTURES_SETUP python_packages)
 file(GLOB files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/python/tests/test_*.py)
 set(options_of_python_docs -k "not guides")
+set(options_of_python_receipts --sim-jobs 1 --sim-hang 3600)
 foreach(file IN LISTS files)
   string(REGEX REPLACE ".*/test_(.+)\\.py" "python_\\1" name ${file})
   starling_script_test(${name} LABELS python TIMEOUT 180
@@ -31,7 +32,8 @@ starling_script_test(python_guides LABELS python
 set_tests_properties(python_guides python_wheel PROPERTIES COST 1000 TIMEOUT 1800)
 set_tests_properties(python_large_values PROPERTIES RUN_SERIAL ON)  # it saturates the machine
 set_tests_properties(python_type_checkers PROPERTIES TIMEOUT 3600)
-set_property(TEST python_type_checkers APPEND PROPERTY LABELS clockless)
+set_tests_properties(python_receipts PROPERTIES TIMEOUT 600)  # it only simulates
+set_property(TEST python_receipts python_type_checkers APPEND PROPERTY LABELS clockless)
 starling_script_test(generated_programs LABELS python clockless TIMEOUT 300
   COMMAND ${scripts}/python --file ${CMAKE_CURRENT_SOURCE_DIR}/programs/test_programs.py
     --sim-jobs 1 --sim-hang 3600
@@ -56,6 +58,10 @@ starling_script_test(typescript_rules LABELS typescript TIMEOUT 300
 starling_script_test(typescript_refunds LABELS typescript TIMEOUT 400
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/replay/refunds.py --typescript
     --kill worker
+  PROPERTIES FIXTURES_REQUIRED python_packages)
+starling_script_test(released_tasks LABELS python TIMEOUT 400
+  COMMAND ${PROJECT_SOURCE_DIR}/build/python/bin/python -B
+    ${CMAKE_CURRENT_SOURCE_DIR}/released/tasks_test.py
   PROPERTIES FIXTURES_REQUIRED python_packages)
 
 starling_script_test(console_packages LABELS install TIMEOUT 600

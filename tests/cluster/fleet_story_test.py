@@ -64,10 +64,10 @@ class Robot:
     def offer(self, number):
         key = f"{self.host.name}-{number}"
         task = self.mesh.offer("carry", id=key, quorum=False, wait=False)
-        self.results[task.id] = self.mesh.result(task.id, within=5)
+        self.results[task.id] = self.mesh.result(task.id, timeout=5)
 
     def lock(self, _):
-        with self.mesh.lease("door", within=5) as lease:
+        with self.mesh.lease("door", timeout=5) as lease:
             began = time.monotonic()
             time.sleep(0.05)
             self.holds.append((began, time.monotonic(), lease.fence))

@@ -62,16 +62,18 @@ async def check_work(name: str) -> None:
     release = work_test.RELEASES[name]
     with rehearsed(name, release.date, release.worker_node) as node:
         async with work_test.client_of(node) as mesh:
-            work_test.expect("level", (await mesh.upgrade_status()).level, release.level)
+            work_test.expect("level", (await mesh.upgrade_status()).level, work_test.LOWEST_LEVEL)
             (share,) = node.told("limit", "show", "credit")["shares"]
             node.told("limit", "reconcile", "credit", share["node"], "380")
             await work_test.read_lasting(mesh, release)
-            await work_test.read_retained(mesh)
+            await work_test.read_retained(mesh, release)
             await work_test.read_results(mesh, release)
             node.told("upgrade", "finish")
             if release.level >= 14:
                 await complete_work_of_level_14(node, mesh)
             await work_test.complete_work(mesh)
+            if release.level >= 15:
+                await work_test.complete_work_of_level_15(mesh)
 
 
 def main() -> None:

@@ -249,13 +249,13 @@ class Restart(unittest.TestCase):
                 self.dev.must("dev", "restart", "dev-1")
                 self.assertNotEqual(offer.await_end(), 0)
                 said = " ".join(offer.err)
-            self.assertIn("--key ", said)
-            key = said.split("--key ")[1].split()[0]
+            self.assertIn("--id ", said)
+            key = said.split("--id ")[1].split()[0]
             with open(self.dev.root + "/go", "w", encoding="utf-8"):
                 pass
             await_true(lambda: starling("status", "--node", "1", env=self.dev.environment)[0] == 0,
                        "dev-1 to answer")
-            again = self.offer("pay", "7", "--wait", "--timeout", "30s", "--key", key)
+            again = self.offer("pay", "7", "--wait", "--timeout", "30s", "--id", key)
             self.assertEqual(again["result"], 7)
             self.assertEqual(self.count_runs(), 1)
 

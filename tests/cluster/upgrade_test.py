@@ -24,6 +24,7 @@ from starling import UpgradeBlocked, UpgradeNeeded, connect_sync
 
 NEXT = sys.argv.pop(1)
 NOT_PERMITTED = 8
+LOWEST_LEVEL = 15
 
 
 def next_release() -> AbstractContextManager[Any]:
@@ -54,9 +55,11 @@ class Upgrade(unittest.TestCase):
                 upgrade(node)
             mesh.wait_alive()
             where = f"unix:{voters[0].socket}"
-            self.assertRegex(must("upgrade", "--node", where), rf"dan +online +no +13-{level}")
+            shown = must("upgrade", "--node", where)
+            self.assertRegex(shown, rf"dan +online +no +{LOWEST_LEVEL}-{level}")
             with connect_sync(node=where) as client:
-                self.assertEqual(client.upgrade_status().members[0].levels, range(13, level + 1))
+                levels = client.upgrade_status().members[0].levels
+                self.assertEqual(levels, range(LOWEST_LEVEL, level + 1))
                 self.assertRaisesRegex(UpgradeNeeded, "dan", client.mark, "trail")
                 self.assertRaisesRegex(UpgradeBlocked, "dan", client.finish_upgrade)
                 self.assertIsNone(client.cancel_upgrade().next)

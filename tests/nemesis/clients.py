@@ -67,7 +67,6 @@ class Run:
     struck: list[int] = field(default_factory=list)  # by the current fault
     slowdown: float = 1  # multiplies the pause between the requests of a client
     is_loading: bool = True
-    has_transactions: bool = True
     copies: int = 1  # of a shared write; it takes 2 to survive the loss of a disk
     machines: list[int] = field(default_factory=lambda: list(NODES))  # that each node runs on
     work: dict[tuple[str, str], Work] = field(default_factory=dict)  # by kind and id
@@ -200,8 +199,6 @@ class Clients:
 
     async def _transfer(self) -> None:
         async for number, rng in self._paced("bank", 0.25):
-            if not self.run.has_transactions:
-                continue
             keys, amount = rng.sample(ACCOUNTS, 2), rng.randint(1, 1000)
             self.history.transfers.append(transfer := Transfer(keys[0], keys[1], amount))
             move = functools.partial(moved, amount)
@@ -258,14 +255,14 @@ class Clients:
             seconds = rng.uniform(0.02, 0.12)
             try:
                 if kind == "lease":
-                    async with self.mesh.lease("lock", term=3, within=2) as lease:
+                    async with self.mesh.lease("lock", term=3, timeout=2) as lease:
                         await self._hold(self._new_hold(kind, patterns, lease), lease, seconds)
                 elif kind == "claim":
                     async with self.mesh.claim(patterns) as claim:
                         lease = claim._lease
                         await self._hold(self._new_hold(kind, patterns, lease), lease, seconds)
                 else:
-                    async with self.mesh.act(ACTED_KEY, "count", within=2) as act:
+                    async with self.mesh.act(ACTED_KEY, "count", timeout=2) as act:
                         hold = self._new_hold(kind, patterns, act._lease)
                         hold.read = (act.record or {}).get("number", 0)
                         act.set(number=hold.read + 1)

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import checks
-from clients import POLICY, Run
+from clients import Run
 from cluster import Cluster
 from history import NODES
 from lifecycle import NOT_PERMITTED, Stuck
@@ -46,11 +46,7 @@ class Releases(Cluster):
 
     def calls_that_need(self, new: Path) -> list[list[str]]:
         """Commands that the mesh refuses until the upgrade to this program has finished."""
-        if new.name == "starling_next":
-            return [["mark", "trail"]]
-        policy = self._folder / "level-15.json"
-        policy.write_text(json.dumps(POLICY | {"storage": {"events": "1.5GB"}}))
-        return [["apply", str(policy)]]
+        return [["mark", "trail"]] if new.name == "starling_next" else []
 
 
 class Rollout:
@@ -125,7 +121,6 @@ async def upgrade(cluster: Releases, rollout: Rollout, order: list[int], *progra
 async def exercise(cluster: Releases, run: Run, old: Path, new: Path, pause: float) -> list[str]:
     """Returns the violations."""
     rollout = Rollout(cluster, run, pause)
-    run.has_transactions = False  # the old program may lack them
     order = random.Random(f"{run.seed}/upgrade").sample(NODES, len(NODES))
     try:
         async with Load(cluster, run) as load:
@@ -134,7 +129,6 @@ async def exercise(cluster: Releases, run: Run, old: Path, new: Path, pause: flo
                 await rollout.restart(node, old)
             of_restart = rollout.errors_of("7 restarts")
             await upgrade(cluster, rollout, order, old, new)
-            run.has_transactions = True
             await load.finish(lambda: checks.quick_violations(run.history))
             of_upgrade = rollout.errors_of("5 upgrades, a rollback, its upgrade and the finish")
         for node in NODES:

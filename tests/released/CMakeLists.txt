@@ -6,11 +6,11 @@ starling_test(released_layouts PROGRAM released_test
   SOURCES layouts_test.cpp)
 
 if(TARGET starling_program)
-  foreach(topic node mesh policy services stop values)
+  foreach(topic node mesh policy services values)
     starling_script_test(released_${topic} LABELS cluster TIMEOUT 240
       COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${topic}_test.py)
   endforeach()
-  foreach(release defe4e27 9372c7f2)
+  foreach(release defe4e27 9372c7f2 346b8df2)
     starling_script_test(released_work_${release} LABELS cluster TIMEOUT 240
       COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/work_test.py ${release})
   endforeach()

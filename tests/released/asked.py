@@ -31,9 +31,12 @@ class Kept(Node):
         return json.loads(must(*words[:at], "--node", f"unix:{self.socket}", "--json", *words[at:]))
 
 
-def answers(node):
-    """Every document that commands and routes show of the node's state, by question."""
-    commands = [["ls", ""], ["members"], ["status"], ["task", "ls"], ["dlq", "ls"]]
+def answers(node, dead="dead"):
+    """Every document that commands and routes show of the node's state, by question.
+
+    `dead` is the name of the command for dead letters in the node's release.
+    """
+    commands = [["ls", ""], ["members"], ["status"], ["task", "ls"], ["dead", "ls"]]
     routes = ["/v1/state", "/v1/members", "/v1/status", "/v1/tasks", "/v1/dead-letters"]
     for entry in node.get("/v1/state")["items"]:
         commands.append(["get", entry["key"]])
@@ -42,14 +45,15 @@ def answers(node):
         commands.append(["task", "show", task["id"]])
         routes.append("/v1/tasks/" + task["id"])
     for task in node.get("/v1/dead-letters")["items"]:
-        commands.append(["dlq", "show", task["id"]])
+        commands.append(["dead", "show", task["id"]])
         routes.append("/v1/dead-letters/" + task["id"])
     for name in ("leader", "gone"):
         commands.append(["register", "get", name])
         routes.append("/v1/registers/" + name)
     commands += [["lease", "show", "printer"], ["decide", "show", "ship"]]
     routes += ["/v1/leases/printer", "/v1/decisions/ship"]
-    return {**{"starling " + " ".join(words): node.told(*words) for words in commands},
+    return {**{"starling " + " ".join([first, *rest]):
+               node.told(dead if first == "dead" else first, *rest) for first, *rest in commands},
             **{"GET " + route: node.get(route) for route in routes}}
 
 

@@ -149,9 +149,7 @@ TEST_CASE("a node reads every frame that was sent", "[released]") {
     for (const Sent& each : sent_frames()) {
         Village mesh(1);
         mesh.run(std::chrono::milliseconds{20});
-        Bytes frame = each.frame;
-        frame.front() = protocol;  // another number is refused before anything is read
-        const FrameVerdict verdict = mesh.inject(0, 0, frame);
+        const FrameVerdict verdict = mesh.inject(0, 0, each.frame);
         INFO(each.name << " " << to_hex(each.frame));
         CHECK(verdict != FrameVerdict::unknown_version);
         CHECK(verdict != FrameVerdict::unknown_kind);

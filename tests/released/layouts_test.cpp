@@ -240,10 +240,9 @@ TEST_CASE("a client sends the layout of its calls, so that older nodes refuse it
     CHECK(current_layouts().call_layout == std::string(call_layouts.back()));
 }
 
-TEST_CASE("a node accepts the layout of every released client", "[released]") {
+TEST_CASE("a node accepts the layout of the previous release's client", "[released]") {
     const std::set<std::string_view> accepted(call_layouts.begin(), call_layouts.end());
-    CHECK(accepted.contains("0d7d1191173e3c60"));  // defe4e27
-    CHECK(accepted.contains("04fcaeed4394f750"));  // 9372c7f2
+    CHECK(accepted.contains("1dea576be75cf454"));  // 346b8df2
 }
 
 template <class Record>

@@ -1,6 +1,6 @@
 """The stored meshes of the releases without levels show everything, at once and a minute later.
 
-    mesh_test.py [--kills N] [--seed N] [--later SECONDS]
+    mesh_test.py [--kills N] [--seed N] [--later SECONDS] [--apart SECONDS]
 
 Each mesh has three data directories, two of them from nodes that were killed. While the minute
 passes, each opens N more times from fresh copies: every node's first start is killed within 300 ms,
@@ -28,7 +28,7 @@ from mesh import await_true, free_ports, must, say  # noqa: E402  (asked knows w
 FIRST_START = 0.3                    # seconds in which a kill comes
 # By release: the file that holds what a command printed then. The first one lists the keys.
 QUESTIONS = {
-    "f58e42e": {"ls1.json": ["ls", ""], "tasks.json": ["task", "ls"], "dlq.json": ["dlq", "ls"],
+    "f58e42e": {"ls1.json": ["ls", ""], "tasks.json": ["task", "ls"], "dlq.json": ["dead", "ls"],
                 "ship.json": ["decide", "show", "ship"],
                 "leader.json": ["register", "get", "leader"],
                 "conf.json": ["register", "get", "conf"]},
@@ -116,13 +116,13 @@ def kill_first_start(nodes, moments):
 
 
 @contextlib.contextmanager
-def opened(release, moments=(), date=DATE):
+def opened(release, moments=(), date=DATE, archive="nodes.tar.gz", apart=0):
     """Running nodes on fresh copies, after a first start that was killed at these moments."""
     root = tempfile.mkdtemp(prefix="starling-released-")
     nodes = [Kept(root, name) for name in ("n1", "n2", "n3")]
     try:
-        with tarfile.open(stored(release, "nodes.tar.gz")) as archive:
-            archive.extractall(root)
+        with tarfile.open(stored(release, archive)) as file:
+            file.extractall(root)
         if os.path.exists(stored(release, "mesh.json")):  # later archives include it
             shutil.copyfile(stored(release, "mesh.json"), os.path.join(root, "mesh.json"))
         mesh = moved_mesh(root)
@@ -132,6 +132,7 @@ def opened(release, moments=(), date=DATE):
         if moments:
             kill_first_start(nodes, moments)
         for node in nodes:
+            time.sleep(0 if node is nodes[0] else apart)
             node.start()
         for node in nodes:
             node.wait_ready()
@@ -143,17 +144,24 @@ def opened(release, moments=(), date=DATE):
         shutil.rmtree(root)
 
 
+def add_apart_option(parser):
+    parser.add_argument("--apart", type=float, default=0, metavar="SECONDS",
+                        help="wait this long between the starts of two nodes")
+
+
 def main():
     words = argparse.ArgumentParser(description=__doc__,
                                     formatter_class=argparse.RawDescriptionHelpFormatter)
     words.add_argument("--kills", type=int, default=5)
     words.add_argument("--seed", type=int, default=1)
     words.add_argument("--later", type=float, default=60)
+    add_apart_option(words)
     args = words.parse_args()
     releases = list(QUESTIONS)
     draw = random.Random(args.seed)
     with contextlib.ExitStack() as stack:
-        meshes = {release: stack.enter_context(opened(release)) for release in releases}
+        meshes = {release: stack.enter_context(opened(release, apart=args.apart))
+                  for release in releases}
         later = time.monotonic() + args.later
         for release, nodes in meshes.items():
             check_whole(release, nodes)
@@ -161,7 +169,7 @@ def main():
             moments = [draw.uniform(0, FIRST_START) for _ in range(3)]
             say(check="killed_first_start", release=release,
                 moments_ms=[round(each * 1000) for each in moments])
-            with opened(release, moments) as nodes:
+            with opened(release, moments, apart=args.apart) as nodes:
                 check_whole(release, nodes)
         time.sleep(max(0.0, later - time.monotonic()))
         for release, nodes in meshes.items():

@@ -46,14 +46,14 @@ class NodeTest(unittest.TestCase):
             self.fail("\n".join(last))
 
     def test_work_goes_on_where_it_was(self):
-        again = self.node.told("task", "offer", "upper", '"hello"', "--key", "upper-1", "--wait")
+        again = self.node.told("task", "offer", "upper", '"hello"', "--id", "upper-1", "--wait")
         self.assertEqual((again["state"], again["result"]), ("done", "HELLO"))
         waiting = next(task for task in self.shown["GET /v1/tasks"]["items"]
                        if task["state"] == "waiting")
         worker = start([program(), "run", "--skill", "nobody", "--node",
                         f"unix:{self.node.socket}", "--", "cat"], stdout=subprocess.DEVNULL,
                        stderr=subprocess.DEVNULL)
-        done = self.node.told("task", "offer", "nobody", '{"for": "later"}', "--key", "waiting-1",
+        done = self.node.told("task", "offer", "nobody", '{"for": "later"}', "--id", "waiting-1",
                               "--wait")
         end(worker)
         self.assertEqual((done["id"], done["result"]), (waiting["id"], {"for": "later"}))

@@ -1,9 +1,7 @@
-"""A node opens the records of every service of defe4e27, and serves that release's C++ client."""
+"""A node opens the records of every service of defe4e27."""
 import json
 import os
 import shutil
-import socket
-import struct
 import sys
 import tarfile
 import tempfile
@@ -20,9 +18,6 @@ LASTING = ["get plan/a", "get visits", "get tags", "get draft/a", "policy show",
 # Their items expire, but the node must decode a record before it can know that.
 EXPIRING = ["feature ls", "feature ls score", "inbox ls", "decide ls", "conflict ls", "group ls",
             "dead ls", "task ls", "token ls", "lease ls", "marks trail/", "mail ls --as bob"]
-FRAME_HEADER = struct.Struct("<IBQ")
-LAST, STATE = 3, 4
-SUCCESS = b"\x92\xc3"
 
 
 class StoredServicesTest(unittest.TestCase):
@@ -47,24 +42,6 @@ class StoredServicesTest(unittest.TestCase):
         events = self.node.events()
         for event in ("node.record_undecodable", "quorum.records_damaged"):
             self.assertEqual(events.get(event, 0), 0, event)
-
-    def test_the_requests_of_the_released_client_succeed(self):
-        with open(os.path.join(HERE, "client.txt"), encoding="utf-8") as file:
-            handshake, *calls = map(bytes.fromhex, file)
-        with socket.socket(socket.AF_UNIX) as client, client.makefile("rb") as responses:
-            client.settimeout(60)
-            client.connect(self.node.socket)
-            client.sendall(handshake)
-            self.assertIn(b" 101 ", responses.readline())
-            while responses.readline().strip():
-                pass
-            for call in calls:
-                client.sendall(call)
-                kind = STATE
-                while kind == STATE:
-                    size, kind, _ = FRAME_HEADER.unpack(responses.read(FRAME_HEADER.size))
-                    body = responses.read(size)
-                self.assertEqual((kind, body[:2]), (LAST, SUCCESS), (call, body))
 
 
 if __name__ == "__main__":

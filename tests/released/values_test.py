@@ -1,4 +1,4 @@
-"""A large value gets a file, and its journal format 10, only after the upgrade is finished."""
+"""A journal from before value files gives a new large value a file, and keeps its old ones."""
 
 from pathlib import Path
 from typing import Any
@@ -7,7 +7,7 @@ from mesh_test import opened
 from work_test import expect, starling
 
 PATIENCE = 120  # seconds
-VALUES = {"before": "b" * 700_000, "after": "a" * 700_000}
+VALUES = {"long": "abc" * 400_000, "new": "n" * 700_000}  # the first is in the stored mesh
 
 
 def stored_form(node: Any) -> tuple[int, bool]:
@@ -25,12 +25,8 @@ def connect(node: Any) -> Any:
 
 def check(node: Any) -> None:
     with connect(node) as mesh:
-        mesh.set("before", VALUES["before"])
-    expect("at level 14", stored_form(node), (9, False))
-    with connect(node) as mesh:
-        expect("level", mesh.finish_upgrade().level, 15)
-        mesh.set("after", VALUES["after"])
-    expect("at level 15", stored_form(node), (10, True))
+        mesh.set("new", VALUES["new"])
+    expect("stored form", stored_form(node), (10, True))
     with connect(node) as mesh:
         expect("values", {key: mesh.get(key).value for key in VALUES} == VALUES, True)
 

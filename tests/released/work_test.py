@@ -1,9 +1,10 @@
 """The stored meshes of the releases with levels show their data, upgrade, and complete their work.
 
-    work_test.py [--real-date] [RELEASE...]
+    work_test.py [--real-date] [--apart SECONDS] [RELEASE...]
 
-Every node reads all data before and after `upgrade finish`. Then `replay` checks the tasks that
-the release left unfinished, and a worker completes them and its events.
+Each mesh starts at the lowest level of this version. Every node reads all data before and after
+`upgrade finish`. `replay` checks the tasks that the release left unfinished, and a worker then
+completes them and its events.
 
 --real-date is for a static program, which cannot load the library of fixed_date.py. The test then
 leaves out the data whose retention has ended.
@@ -19,13 +20,14 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
 from fixed_date import DATE
-from mesh_test import ROOT, opened
+from mesh_test import ROOT, add_apart_option, opened
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import starling
 
 SETTLING = 15  # seconds in which a node would free or convert stored data by mistake
+LOWEST_LEVEL = 15
 ALMOST_A_YEAR = 360 * 86400
 # The yearly schedule is due on this day, and the retention of tasks and events ends soon after.
 RETAINED_UNTIL = datetime(2027, 12, 1, tzinfo=UTC)
@@ -33,7 +35,7 @@ RETAINED_UNTIL = datetime(2027, 12, 1, tzinfo=UTC)
 
 @dataclass(frozen=True)
 class Release:
-    level: int
+    level: int  # at which it wrote the mesh
     date: datetime  # on which its nodes run
     results_until: datetime  # the end of the retention of its finished tasks
     worker_node: int
@@ -44,6 +46,7 @@ RELEASES = {
     # It retains a finished task for one day only.
     "defe4e27": Release(13, DEFE4E27_DATE, DEFE4E27_DATE + timedelta(hours=12), 2),
     "9372c7f2": Release(14, DATE, RETAINED_UNTIL, 0),
+    "346b8df2": Release(15, DATE, RETAINED_UNTIL, 0),
 }
 
 
@@ -69,15 +72,21 @@ async def read_lasting(mesh, release):
             expect("value on disk", (await mesh.get(f"doc/{n}")).value, f"{n:02}" * 30_000)
         accounts = await mesh.get_many(["plan/from", "plan/to"], latest=True)
         expect("transaction", [each.value for each in accounts], [70, 30])
+    if release.level >= 15:
+        expect("value file", (await mesh.get("scan")).value, bytes(range(256)) * 4000)
+        expect("deleted value file", bool(await mesh.get("gone")), False)
+        expect("patched value", (await mesh.get("form")).value, {"a": 1, "b": {"c": 2, "d": 3}})
 
 
-async def read_retained(mesh):
+async def read_retained(mesh, release):
     expect("key with a TTL", (await mesh.get("visa")).value, "valid")
     expect("mail", [each["data"] for each in await mesh.messages(unread=True)], [{"pr": 42}])
     expect("vote", (await mesh.decision("ship-1")).outcome, "yes")
     expect("dead task", (await mesh.task("dead-1")).state, "dead")
     expect("dead events", len(await mesh.dead_events("billing")), 1)
     expect("questions", len(await mesh.questions()), 1)
+    if release.level >= 15:
+        expect("history", len(await mesh.history("form")), 2)
 
 
 async def read_results(mesh, release):
@@ -155,6 +164,22 @@ async def complete_work_of_level_14(mesh):
     expect("task without a quorum", await mesh.result("mow-1"), "LAWN")
 
 
+async def complete_work_of_level_15(mesh):
+    """It needs the skill `measure` of complete_work()."""
+    turns = []
+
+    @mesh.skill("chat", slots=5)
+    async def chat(n):
+        await asyncio.sleep(0.25 - n / 20)  # without their order key, later turns would end first
+        turns.append(n)
+
+    mesh.skill("fetch", bid=starling.Bid(cost=1))(lambda goal: goal + 1)
+    expect("payload in a file", await mesh.result("queued-2"), 700_000)
+    expect("joint auction", await mesh.result("fetch-1"), 8)
+    await mesh.result("chat-4")
+    expect("conversation", turns, [0, 1, 2, 3, 4])
+
+
 @contextlib.asynccontextmanager
 async def client_of(node):
     client = starling.connect("reviewer", node=f"unix:{node.socket}", timeout=30)
@@ -169,17 +194,16 @@ async def read_everywhere(nodes, release, now, level):
             expect("level", (await mesh.upgrade_status()).level, level)
             await read_lasting(mesh, release)
             if now < RETAINED_UNTIL:
-                await read_retained(mesh)
+                await read_retained(mesh, release)
             if now < release.results_until:
                 await read_results(mesh, release)
 
 
-async def check(name, real_date):
+async def check(name, real_date, apart):
     release = RELEASES[name]
     now = datetime.now(UTC) if real_date else release.date
-    with opened(name, date=None if real_date else release.date) as nodes:
-        await read_everywhere(nodes, release, now, release.level)
-        expect("replay before the upgrade", replay(nodes[0])[0], 2)
+    with opened(name, date=None if real_date else release.date, apart=apart) as nodes:
+        await read_everywhere(nodes, release, now, LOWEST_LEVEL)
         nodes[0].told("upgrade", "finish")
         highest = max(each["max_level"] for each in nodes[0].told("upgrade")["items"])
         await read_everywhere(nodes, release, now, highest)
@@ -191,7 +215,9 @@ async def check(name, real_date):
                 if release.level >= 14:
                     await complete_work_of_level_14(mesh)
                 await complete_work(mesh)
-    print(f"{name}: passed on {now:%Y-%m-%d}, at levels {release.level} and {highest}")
+                if release.level >= 15:
+                    await complete_work_of_level_15(mesh)
+    print(f"{name}: passed on {now:%Y-%m-%d}, at levels {LOWEST_LEVEL} and {highest}")
 
 
 def main():
@@ -199,11 +225,12 @@ def main():
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("releases", nargs="*", metavar="RELEASE", default=list(RELEASES))
     parser.add_argument("--real-date", action="store_true")
+    add_apart_option(parser)
     options = parser.parse_args()
     for name in options.releases:
         if name not in RELEASES:
-            parser.error(f"unknown release {name}; expected {' or '.join(RELEASES)}")
-        asyncio.run(check(name, options.real_date))
+            parser.error(f"unknown release {name}; expected one of {', '.join(RELEASES)}")
+        asyncio.run(check(name, options.real_date, options.apart))
 
 
 if __name__ == "__main__":
