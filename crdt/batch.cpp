@@ -151,7 +151,9 @@ std::size_t Batch::origins_named() const {
 
 void Batch::encode(Writer& out) const {
     OriginTable origins = table_of(*this);
-    out.list(retired.empty() ? 9 : 10);
+    const bool has_order = order != HybridTime{};
+    const bool has_retired = has_order || !retired.empty();
+    out.list(9U + (has_retired ? 1U : 0U) + (has_order ? 1U : 0U));
     out.id(origin.node);
     out.ordinal(origin.boot);
     out.uint(first);
@@ -162,7 +164,8 @@ void Batch::encode(Writer& out) const {
     encode_lineage(out, lineage);
     out.list(sections.size());
     for (const Section& section : sections) section.encode(out, origins);
-    if (!retired.empty()) encode_retired(out, retired);
+    if (has_retired) encode_retired(out, retired);
+    if (has_order) out.uint(order.packed);
 }
 
 bool Batch::decode(Reader& in, Batch& out) {
@@ -179,6 +182,7 @@ bool Batch::decode(Reader& in, Batch& out) {
         Reader items = in.list(limits::operations_per_batch);
         while (items.remaining() > 0) out.sections.push_back(Section::decode(items, origins));
         if (in.remaining() > 0) out.retired = decode_retired(in, out);
+        if (in.remaining() > 0) out.order.packed = in.uint();
     }
     const bool fits = out.operations() <= limits::operations_per_batch;
     return in.ok() && fits && out.first > 0 && looks_back(out);

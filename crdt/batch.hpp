@@ -71,6 +71,12 @@ struct Batch {
     // Earlier origins of the node, ascending, and where they ended: whoever applies this batch has
     // all of them, and drops their entries (retirement.hpp).  Such a batch has no sections.
     std::vector<HeadEntry> retired{};
+    // Level 16. Set only if `time` is not above the rank of every batch that the writer had
+    // applied, which takes clocks that are more than a minute apart.
+    HybridTime order{};
+
+    // It exceeds the rank of every batch that this one follows, whatever the clocks say.
+    [[nodiscard]] HybridTime rank() const { return std::max(time, order); }
 
     // Of all sections.
     [[nodiscard]] std::size_t operations() const;

@@ -39,8 +39,8 @@ void BatchFilters::add(const Dot& first, ByteView record, std::uint64_t volume) 
         if (operation.type == Type::event) return;
         run.filter.resize(filter_bytes);
         add_to_filter(run.filter, short_hash(view_of(operation.key), 0));
-        run.oldest = std::min(run.oldest, batch->time);
-        run.newest = std::max(run.newest, batch->time);
+        run.oldest = std::min(run.oldest, batch->rank());
+        run.newest = std::max(run.newest, batch->rank());
     });
 }
 

@@ -51,7 +51,7 @@ public:
     // Forgets the runs whose volumes have been dropped.
     void drop_before(std::uint64_t volume);
 
-    // The runs that may have changed the key at `until` or earlier, the newest last.
+    // The runs that may have changed the key at the rank `until` or below, the newest last.
     [[nodiscard]] std::vector<Candidate> runs_with(std::string_view key, HybridTime until) const;
 
 private:
@@ -60,7 +60,7 @@ private:
         std::uint64_t last = 0;
         std::uint64_t volume = 0;
         std::size_t bytes = 0;
-        HybridTime oldest{UINT64_MAX};  // of its changes
+        HybridTime oldest{UINT64_MAX};  // the ranks of its changes
         HybridTime newest{};
         Bytes filter{};  // empty while it has only events
     };

@@ -2,11 +2,14 @@
 
 #include "base/limits.hpp"
 
+#include <algorithm>
+
 namespace starling::crdt {
 namespace {
 
-constexpr std::size_t time_bytes = 8;
-constexpr std::size_t tail_bytes = time_bytes + dot_key_bytes;
+constexpr std::size_t rank_bytes = 8;
+constexpr std::size_t counter_bytes = 8;
+constexpr std::size_t tail_bytes = rank_bytes + dot_key_bytes;
 
 struct BatchBegin {
     std::uint64_t counter = 0;
@@ -42,7 +45,8 @@ Bytes head_of(std::uint64_t volume, std::string_view key) {
 
 Bytes record_key(std::uint64_t volume, std::string_view key, const Place& place) {
     Bytes bytes = head_of(volume, key);
-    append(bytes, tail_of(place));
+    append(bytes, key_of(~place.rank.packed));
+    append(bytes, key_of(place.dot));
     return bytes;
 }
 
@@ -51,7 +55,7 @@ Bytes record_key(std::uint64_t volume, std::string_view key, const Place& place)
 void add_to_history(const Batch& batch, std::uint64_t volume, Effects& out) {
     batch.each_operation([&](const Section&, const Operation& operation, const Dot& dot) {
         if (operation.type == Type::event) return;
-        out.persist(Table::history, record_key(volume, operation.key, {dot, batch.time}),
+        out.persist(Table::history, record_key(volume, operation.key, {dot, batch.rank()}),
                     BatchBegin{batch.first});
     });
 }
@@ -68,8 +72,7 @@ Bytes history_end(std::uint64_t volume) {
 
 Bytes history_begin(std::uint64_t volume, std::string_view key, ByteView after) {
     Bytes bytes = head_of(volume, key);
-    append(bytes, after);
-    if (!after.empty()) bytes.push_back(0);
+    append(bytes, after.first(std::min(after.size(), tail_bytes - counter_bytes)));
     return bytes;
 }
 
@@ -80,13 +83,13 @@ Bytes history_end(std::uint64_t volume, std::string_view key) {
 }
 
 Bytes tail_of(const Place& place) {
-    Bytes tail = key_of(~place.time.packed);
-    append(tail, key_of(place.dot));
+    Bytes tail = key_of(~place.rank.packed);
+    append(tail, key_of(Dot{place.dot.origin, counter_max - place.dot.counter}));
     return tail;
 }
 
-HybridTime time_in_tail(ByteView tail) {
-    return {tail.size() < time_bytes ? UINT64_MAX : ~load_u64(tail)};
+HybridTime rank_in_tail(ByteView tail) {
+    return {tail.size() < rank_bytes ? UINT64_MAX : ~load_u64(tail)};
 }
 
 std::vector<Place> places_in_batch(ByteView record, std::string_view key) {
@@ -97,7 +100,7 @@ std::vector<Place> places_in_batch(ByteView record, std::string_view key) {
     if (!batch) return places;
     batch->each_operation([&](const Section&, const Operation& operation, const Dot& dot) {
         if (operation.type == Type::event || operation.key != key) return;
-        places.push_back({dot, batch->time, batch->first});
+        places.push_back({dot, batch->rank(), batch->first});
     });
     return places;
 }
@@ -108,7 +111,7 @@ std::optional<Place> place_of(ByteView record_key, ByteView value) {
     if (!begin || record_key.size() < tail_bytes) return std::nullopt;
     const ByteView tail = record_key.last(tail_bytes);
     Place place;
-    place.time.packed = ~load_u64(tail.first(time_bytes));
+    place.rank.packed = ~load_u64(tail.first(rank_bytes));
     place.dot = *dot_of(tail.last(dot_key_bytes));
     place.batch = begin->counter;
     return place;

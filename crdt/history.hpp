@@ -2,7 +2,7 @@
 //
 //   batch applied ──add_to_history──> Table::history ──a range of it──> Place ──> Table::batches
 //
-//   record:  volume of the log, key, 0, all ones - time, dot of the operation
+//   record:  volume of the log, key, 0, all ones - rank of the batch, dot of the operation
 //            ->  where its batch begins
 //
 // HistoryService decides whether a node keeps this index, or uses batch_filters.hpp instead.
@@ -34,25 +34,25 @@ void add_to_history(const Batch& batch, std::uint64_t volume, Effects& out);
 [[nodiscard]] Bytes history_begin(std::uint64_t volume);
 [[nodiscard]] Bytes history_end(std::uint64_t volume);
 
-// The volume's records of a key lie between these.  `after`: the tail of the record that the first
-// one comes behind; empty: none.
+// The volume's records of a key lie between these. With the tail `after`, they begin at the first
+// record of its batch, because a batch's records are stored in the order of its operations.
 [[nodiscard]] Bytes history_begin(std::uint64_t volume, std::string_view key, ByteView after);
 [[nodiscard]] Bytes history_end(std::uint64_t volume, std::string_view key);
 
 // An operation, and its batch in the log.
 struct Place {
     Dot dot;
-    HybridTime time;
+    HybridTime rank;
     std::uint64_t batch = 0;  // counter with which it begins
 
     [[nodiscard]] Bytes batch_key() const { return key_of(Dot{dot.origin, batch}); }
 };
 
-// The part of a record behind its key, by which newer records sort first.
+// Bytes by which a later change sorts before an earlier one, also within a batch.
 [[nodiscard]] Bytes tail_of(const Place& place);
 
-// No record behind this tail is newer. The bytes may be any, because they come from a client.
-[[nodiscard]] HybridTime time_in_tail(ByteView tail);
+// No change behind this tail has a higher rank. A client may have sent any bytes.
+[[nodiscard]] HybridTime rank_in_tail(ByteView tail);
 
 // The changes of a key in a record of Table::batches.
 [[nodiscard]] std::vector<Place> places_in_batch(ByteView record, std::string_view key);

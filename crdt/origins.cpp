@@ -17,7 +17,8 @@ struct HeadRecord {
     Head head;
 
     void encode(Writer& out) const {
-        out.list(11);
+        const bool has_order = head.order != HybridTime{};
+        out.list(has_order ? 12 : 11);
         write_origin(out, origin);
         out.uint(head.counter);
         out.id(head.chain);
@@ -28,6 +29,7 @@ struct HeadRecord {
         out.uint(head.from);
         out.ordinal(head.retired.boot);
         out.uint(head.retired.counter);
+        if (has_order) out.uint(head.order.packed);
     }
 
     static bool decode(Reader& in, HeadRecord& out) {
@@ -43,6 +45,7 @@ struct HeadRecord {
             out.head.retired.boot = in.ordinal<Boot>();
             out.head.retired.counter = in.uint(counter_max);
         }
+        if (in.remaining() > 0) out.head.order.packed = in.uint();
         return in.ok();
     }
 };
@@ -84,6 +87,7 @@ Origins::Origins(const Origin& own, const RecordSource& records) : own_(own) {
         const auto record = loaded_record<HeadRecord>(decoder, Table::heads, key, value);
         make(record.origin) = record.head;
         told_ = std::max(told_, record.head.told);
+        rank_ = std::max({rank_, record.head.time, record.head.order});
         root_ += share_of(record.origin, record.head);
         log_bytes_ += record.head.bytes;
     });
@@ -137,6 +141,8 @@ void Origins::advance(const Batch& batch, const Hash256& chain, std::uint64_t lo
     head.counter = batch.last();
     head.chain = chain;
     head.time = std::max(head.time, batch.time);
+    head.order = std::max(head.order, batch.order);
+    rank_ = std::max(rank_, batch.rank());
     head.bytes += log_bytes;
     head.told = told_;
     root_ += share_of(batch.origin, head);
@@ -162,6 +168,8 @@ void Origins::jump(const Origin& origin, const Head& to, Effects& out) {
     head.counter = to.counter;
     head.chain = to.chain;
     head.time = std::max(head.time, to.time);
+    head.order = std::max(head.order, to.order);
+    rank_ = std::max({rank_, to.time, to.order});
     head.told = told_;
     head.from = to.counter + 1;
     root_ += share_of(origin, head);
@@ -194,6 +202,7 @@ std::vector<Dot> Origins::retire(const Origin& by, const Retired& last, Effects&
         root_ -= share_of(origin, head);
         later.bytes += head.bytes;
         later.time = std::max(later.time, head.time);
+        later.order = std::max(later.order, head.order);
         untold_.erase(origin);  // I3: whatever brings `by` this far implies it
         out.erase(Table::heads, key_of(origin));
         index_.erase(origin);

@@ -48,6 +48,7 @@ struct Head {
     bool frozen = false;
     std::uint64_t from = 1;  // earlier batches are not stored
     Retired retired{};       // by this origin
+    HybridTime order{};      // the greatest Batch::order, of origins it retired too
 
     friend bool operator==(const Head&, const Head&) = default;
 };
@@ -84,6 +85,9 @@ public:
     [[nodiscard]] const HeadMap& all() const { return heads_; }
 
     [[nodiscard]] std::uint64_t root() const { return root_; }
+
+    // The greatest Batch::rank() of all that this node has applied.
+    [[nodiscard]] HybridTime rank() const { return rank_; }
 
     // All that ever came into the log.
     [[nodiscard]] std::uint64_t log_bytes() const { return log_bytes_; }
@@ -133,6 +137,7 @@ private:
     std::set<Origin> untold_;
     std::uint64_t told_ = 0;  // batches of this node, all its origins together
     std::uint64_t root_ = 0;
+    HybridTime rank_;
     std::uint64_t log_bytes_ = 0;
 };
 

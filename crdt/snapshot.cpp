@@ -48,6 +48,7 @@ std::uint64_t sum_of(const Snapshot& part) {
         hasher.add(each.head.chain.view()).add(each.head.time.packed);
         hasher.add(std::uint64_t{each.head.frozen}).add(each.head.retired.boot.value);
         hasher.add(each.head.retired.counter);
+        if (each.head.order != HybridTime{}) hasher.add(each.head.order.packed);
     }
     for (const ByteView slot : part.slots) hasher.add(slot);
     return hasher.finish64();
@@ -108,7 +109,8 @@ void Snapshot::encode(Writer& out) const {
     out.boolean(is_last);
     out.list(heads.size());
     for (const SnapshotHead& each : heads) {
-        out.list(8);
+        const bool has_order = each.head.order != HybridTime{};
+        out.list(has_order ? 9 : 8);
         write_origin(out, each.origin);
         out.uint(each.head.counter);
         out.id(each.head.chain);
@@ -116,6 +118,7 @@ void Snapshot::encode(Writer& out) const {
         out.boolean(each.head.frozen);
         out.ordinal(each.head.retired.boot);
         out.uint(each.head.retired.counter);
+        if (has_order) out.uint(each.head.order.packed);
     }
     out.list(slots.size());
     for (const ByteView slot : slots) out.bytes(slot);
@@ -137,6 +140,7 @@ bool Snapshot::decode(Reader& in, Snapshot& out) {
         each.head.frozen = fields.boolean();
         const Retired retired{fields.ordinal<Boot>(), fields.uint(counter_max)};
         each.head.retired = retired;
+        if (fields.remaining() > 0) each.head.order.packed = fields.uint();
         const bool ends_others = retired == Retired{} || retired.boot < each.origin.boot;
         if (!ends_others) fields.fail();
     }

@@ -46,7 +46,7 @@ struct SnapshotWanted {
 
 struct SnapshotHead {
     Origin origin;
-    Head head;  // counter, chain, time, frozen, retired
+    Head head;  // counter, chain, time, frozen, retired, order
 };
 
 // Rows of one slot.  One that does not fit into a part goes on in the next.

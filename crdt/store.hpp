@@ -28,6 +28,7 @@
 #include "base/limits.hpp"
 #include "base/moment.hpp"
 #include "base/records.hpp"
+#include "crdt/applied_batches.hpp"
 #include "crdt/catch_up.hpp"
 #include "crdt/copy_waits.hpp"
 #include "crdt/event_gaps.hpp"
@@ -49,7 +50,6 @@
 #include "crdt/volumes.hpp"
 #include "crdt/waiting.hpp"
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -96,37 +96,6 @@ enum class HeadsVerdict : std::uint8_t { level, behind, suspicious };
 
 enum class CopiesVerdict : std::uint8_t { counted, not_mine };
 
-// Batches applied of late, told by their signatures: a flood brings each again over every link.
-// What nobody verified is not among them: a signature under bytes that it was not made for would
-// keep the right ones from being heard.
-class AppliedBatches {
-public:
-    void insert(const Signature& signature, const NodeId& writer) {
-        marks_[place_of(signature)] = {signature.prefix(), writer.prefix()};
-    }
-
-    // From somebody who is not its writer, who may wait for an answer.
-    [[nodiscard]] bool contains(const Signature& signature, const NodeId& from) const {
-        const Mark& mark = marks_[place_of(signature)];
-        const bool is_set = mark.writer != 0;
-        return is_set && mark.signature == signature.prefix() && mark.writer != from.prefix();
-    }
-
-    void clear() { marks_ = {}; }
-
-private:
-    struct Mark {
-        std::uint64_t signature = 0;
-        std::uint64_t writer = 0;
-    };
-
-    static constexpr std::size_t places = 128;  // whoever needs the same place takes it
-
-    static std::size_t place_of(const Signature& signature) { return signature.prefix() % places; }
-
-    std::array<Mark, places> marks_{};
-};
-
 // Whom a writer's own links lead to.
 enum class Reach : std::uint8_t {
     some,  // they pass its batches on
@@ -167,13 +136,11 @@ public:
 
     // As in Values.
     [[nodiscard]] std::uint64_t agreed_version(std::string_view key, Effects& out) {
-        join_key(key, out);
-        return values_.agreed_version(key);
+        return values(key, out).agreed_version(key);
     }
 
     [[nodiscard]] bool has_agreed(std::string_view key, std::uint64_t version, Effects& out) {
-        join_key(key, out);
-        return values_.has_agreed(key, version);
+        return values(key, out).has_agreed(key, version);
     }
 
     // All that this node has seen: a node that has these dots has it, too.  More than position_dots
@@ -351,8 +318,15 @@ public:
 
     [[nodiscard]] const std::map<Origin, Head>& heads() const { return origins_.all(); }
 
-    // Without what a snapshot still has to change (is_joining).
+    // Without what a snapshot still has to change (is_joining), except under `key`.
     [[nodiscard]] const Values& values() const { return values_; }
+
+    [[nodiscard]] const Values& values(std::string_view key, Effects& out) {
+        join_key(key, out);
+        return values_;
+    }
+
+    void before_agreed_change(Values::KeyHook hook) { values_.before_agreed(std::move(hook)); }
 
     [[nodiscard]] bool is_joining() const { return taken_.is_joining(); }
 
@@ -360,6 +334,9 @@ public:
     [[nodiscard]] std::size_t staged() const { return taken_.staged(); }
 
     [[nodiscard]] const Volumes& volumes() const { return volumes_; }
+
+    // Later batches of this node may have a Batch::order.
+    void order_batches() { orders_batches_ = true; }
 
     // Later batches do not enter the index of history.hpp.
     void stop_indexing_history() { indexes_history_ = false; }
@@ -485,6 +462,7 @@ private:
     std::vector<CopiesReached> reached_;
     bool origin_reused_ = false;
     bool indexes_history_ = true;
+    bool orders_batches_ = false;
     std::uint32_t open_operations_ = 0;  // of open_; 0 without it
     BootTime ticked_{};
 };

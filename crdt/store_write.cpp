@@ -177,6 +177,9 @@ Batch Store::next_batch(Moment now) {
         batch.previous = origins_.find(batch.lineage->origin)->chain;
     }
     batch.time = clock_.tick(now.wall);
+    if (const HybridTime seen = origins_.rank(); orders_batches_ && seen >= batch.time) {
+        batch.order.packed = std::max(seen.packed, seen.packed + 1);  // a false time must not wrap
+    }
     batch.deps = origins_.untold();
     return batch;
 }

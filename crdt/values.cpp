@@ -88,6 +88,7 @@ public:
           place_(values.slots_.at_least(packed_)),
           is_there_(place_ && equal(place_.key(), packed_)),
           out_(out) {
+        if (key.type == Type::agreed && values.before_agreed_) values.before_agreed_(key.key);
         if (is_there_) unpack(place_.value(), key.type, values.names_, rows_);
         rows_before_ = rows_.size();
         before_ = shown(key, rows_);

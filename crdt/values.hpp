@@ -145,6 +145,11 @@ public:
     // Who hears of rows that go from now on; null: nobody.
     void tell(Departures* departures) { departures_ = departures; }
 
+    // The hook runs before an agreed value may change. It must not change the values.
+    using KeyHook = std::function<void(const std::string& key)>;
+
+    void before_agreed(KeyHook hook) { before_agreed_ = std::move(hook); }
+
     // One view per type that lives under the key, types ascending. Here and below, values that
     // have expired at `now_ms` are left out.
     [[nodiscard]] std::vector<View> read(std::string_view key, std::uint64_t now_ms = 0) const;
@@ -243,6 +248,7 @@ private:
     Names names_;
     Deadlines deadlines_;
     Departures* departures_ = nullptr;
+    KeyHook before_agreed_;
     std::size_t rows_ = 0;
     std::uint64_t losses_ = 0;
     std::set<std::pair<std::string, Type>> contested_;

@@ -210,6 +210,7 @@ target_sources(starling_node PRIVATE
   services/listings/find_service.cpp
   services/listings/task_search.cpp
   services/scan/scan_service.cpp
+  services/scan/strict_past.cpp
   services/marks/mark_service.cpp
   services/members/address_service.cpp
   services/members/agent_service.cpp

@@ -28,8 +28,9 @@ struct ScanPage {
     bool more = false;
     bool partial = false;  // the node is still applying a snapshot
     std::optional<std::chrono::nanoseconds> as_of{};
+    std::uint64_t moment = 0;  // as of which it shows the strict keys
 
-    STARLING_FIELDS(rows, entries, next, more, partial, as_of)
+    STARLING_FIELDS_LATER((rows, entries, next, more, partial, as_of), moment)
 };
 
 // Reads the keys that meet all four conditions, except those under starling/.
@@ -45,8 +46,11 @@ struct ScanAsk {
     bool with_values = false;
     bool with_authors = false;
     bool with_versions = false;
+    std::uint64_t moment = 0;  // from a page of the last minute; 0: now
 
-    STARLING_FIELDS(prefix, any_case, from, until, max, with_values, with_authors, with_versions)
+    STARLING_FIELDS_LATER((prefix, any_case, from, until, max, with_values, with_authors,
+                           with_versions),
+                          moment)
 };
 
 template <class Number>

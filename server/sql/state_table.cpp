@@ -36,10 +36,11 @@ bool uses_columns(const SqlScan& scan, StateColumn first, StateColumn last) {
     return (scan.columns & (2 * bit(last) - bit(first))) != 0;
 }
 
-node::ScanAsk scan_ask_of(const SqlScan& scan) {
+node::ScanAsk scan_ask_of(const SqlScan& scan, std::uint64_t moment) {
     constexpr std::size_t longer_than_keys = limits::key_bytes + 1;
     node::ScanAsk ask{.prefix = scan.prefix("key").substr(0, longer_than_keys),
-                      .max = first_scan_keys};
+                      .max = first_scan_keys,
+                      .moment = moment};
     ask.with_values = uses_columns(scan, StateColumn::value, StateColumn::value);
     ask.with_authors = uses_columns(scan, StateColumn::agent, StateColumn::expires);
     ask.with_versions = uses_columns(scan, StateColumn::node, StateColumn::version);
@@ -72,7 +73,7 @@ class StateCursor final : public SqlCursor {
 public:
     StateCursor(SqlSession& session, const SqlScan& scan)
         : session_(session),
-          ask_(scan_ask_of(scan)),
+          ask_(scan_ask_of(scan, session.moment)),
           coming_(session.reader.ask(scan_request(ask_))) {
         page_.more = true;
     }
@@ -141,6 +142,7 @@ private:
             return false;
         }
         page_ = std::move(*page);
+        session_.moment = ask_.moment = page_.moment;
         if (page_.more) {
             ask_.from = page_.next;
             ask_.max = later_scan_keys;

@@ -104,6 +104,7 @@ struct SqlSession {
     bool may_collate = false;      // the query contains the word COLLATE
     bool partial = false;
     bool has_read_keys = false;
+    std::uint64_t moment = 0;  // of its first scan of keys, which all later ones name
     std::optional<std::chrono::nanoseconds> as_of{};     // the stalest of all reads of keys
     std::map<std::string_view, SqlPage> kept{};          // of tables that are read once
     std::map<std::uintptr_t, const SqlTable*> tables{};  // by the address of the virtual table

@@ -20,7 +20,6 @@ starling_test(node_test PROGRAM node_test SOURCES
   causes_test.cpp
   checks_test.cpp
   conflicts_test.cpp
-  nested_fields_test.cpp
   ladder_test.cpp
   contract_calls_test.cpp
   contracts_test.cpp
@@ -47,6 +46,8 @@ starling_test(node_test PROGRAM node_test SOURCES
   holds_test.cpp
   joining_test.cpp
   large_values_test.cpp
+  nested_fields_test.cpp
+  scan_test.cpp
   limits_test.cpp
   links_test.cpp
   listings_test.cpp

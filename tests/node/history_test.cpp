@@ -140,6 +140,46 @@ TEST_CASE("a history comes in pages and misses nothing", "[node][history]") {
     CHECK(changes.front().type == KeyType::counter);
 }
 
+TEST_CASE("the writes of one batch are in their order, on every page", "[node][history]") {
+    Pair mesh;
+    mesh.restart(1, large_log);
+    constexpr std::int64_t writes = 2 * limits::operations_per_batch;
+    for (std::int64_t first = 0; first < writes; first += limits::operations_per_batch) {
+        WriteAsk ask;
+        for (std::size_t place = 0; place < limits::operations_per_batch; ++place) {
+            ask.steps.push_back(WriteStep::set("n", first + static_cast<std::int64_t>(place)));
+        }
+        mesh.call(0, ask);
+    }
+    mesh.run(100ms);
+    for (const std::size_t asked : {0U, 1U}) {
+        std::int64_t expected = writes;
+        for (const PastChange& change : mesh.history(asked, "n", 31)) {
+            REQUIRE(change.value == Value(--expected));
+        }
+        CHECK(expected == 0);
+    }
+}
+
+TEST_CASE("a history is in causal order, whatever the clocks say", "[node][history]") {
+    Pair mesh;
+    mesh.clock_leads[0] = GENERATE(Duration(5min), Duration(-5min), Duration(24h * 365));
+    const std::uint64_t log_bytes = GENERATE(limits::log_bytes, large_log);
+    std::vector<std::string> expected;
+    for (std::size_t round = 0; round < 6; ++round) {
+        const std::size_t writer = round % 2;
+        if (round >= 2) mesh.restart(writer, log_bytes);
+        if (round == 4) mesh.clock_leads.clear();
+        expected.insert(expected.begin(), std::to_string(round));
+        mesh.write(writer, round == 2 ? WriteStep::del("valve") : WriteStep::set("valve", 1),
+                   expected.front());
+        mesh.run(1s);
+    }
+    for (const std::size_t asked : {0U, 1U}) {
+        CHECK(reasons_of(mesh.history(asked, "valve", 2)) == expected);
+    }
+}
+
 TEST_CASE("large values of a history do not fit into one page", "[node][history]") {
     Pair mesh;
     for (int i = 0; i < 9; ++i) {

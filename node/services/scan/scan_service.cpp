@@ -48,12 +48,20 @@ std::optional<std::string> next_in_any_case(std::string_view key, std::string_vi
     return std::nullopt;
 }
 
+Error moment_gone() {
+    return {ErrorCode::overloaded, "overloaded",
+            "more than 32 MiB of strict keys changed during the query, so the node no longer has "
+            "the values from its start",
+            "run the query again, or let it read fewer keys", Changed::no};
+}
+
 class ScanPageBuilder {
 public:
-    ScanPageBuilder(const ScanAsk& ask, const crdt::Values& values, const Policy& policy,
-                    WallTime now)
+    ScanPageBuilder(const ScanAsk& ask, const crdt::Values& values, const StrictPast& past,
+                    const Policy& policy, WallTime now)
         : ask_(ask),
           values_(values),
+          past_(past.keys()),
           policy_(policy),
           now_(now),
           now_ms_(wall_ms(now)),
@@ -64,15 +72,47 @@ public:
         seek_ = std::max(ask_.from, ask_.prefix);
         while (seek_) {
             const std::string from = *std::exchange(seek_, std::nullopt);
+            changed_ = past_.lower_bound(from);
+            bool goes_on = true;
             // I2: expired values come here too, so that they count as work.
-            values_.scan(from, 0, [this](const crdt::Glance& glance) { return visit(glance); });
+            values_.scan(from, 0, [&](const crdt::Glance& glance) {
+                goes_on = visit_changed(glance.key) && visit(glance);
+                return goes_on;
+            });
+            if (goes_on) visit_changed(std::nullopt);
         }
         return std::move(page_);
     }
 
 private:
+    // I4. Shows the strict keys up to `last` that have changed since the moment, as they were then.
+    bool visit_changed(std::optional<std::string_view> last) {
+        for (; changed_ != past_.end() && (!last || changed_->first <= *last); ++changed_) {
+            const auto* views = StrictPast::at(changed_->second, ask_.moment);
+            if (views == nullptr) continue;
+            if (!admit(changed_->first)) return false;
+            replaced_ = changed_->first;
+            const auto view = std::ranges::find(*views, crdt::Type::agreed, &crdt::View::type);
+            if (view != views->end() && !crdt::has_expired(view->expires_ms, now_ms_)) {
+                add_entry({*view}, crdt::Type::agreed);
+            }
+        }
+        return true;
+    }
+
     bool visit(const crdt::Glance& glance) {
-        const std::string_view key = glance.key;
+        if (!admit(glance.key)) return false;
+        if (glance.type == crdt::Type::agreed && glance.key == replaced_) return true;
+        if (!is_packable(glance)) {
+            add_entry(values_.read(glance.key, now_ms_), glance.type);
+        } else if (!crdt::has_expired(glance.row->expires_ms, now_ms_)) {
+            add_packed(glance);
+        }
+        return true;
+    }
+
+    // False: the page ends before this key, or continues at `seek_`.
+    bool admit(std::string_view key) {
         if (!key.starts_with(ask_.prefix) || (!ask_.until.empty() && key >= ask_.until)) {
             return false;
         }
@@ -93,11 +133,6 @@ private:
             return seek(next_in_any_case(key, ask_.any_case));
         }
         ++work_;
-        if (!is_packable(glance)) {
-            add_entry(glance);
-        } else if (!crdt::has_expired(glance.row->expires_ms, now_ms_)) {
-            add_packed(glance);
-        }
         return true;
     }
 
@@ -132,10 +167,10 @@ private:
         if (ask_.with_versions) put_scanned_text(rows, view_of(version_text(glance.row->dot)));
     }
 
-    void add_entry(const crdt::Glance& glance) {
+    void add_entry(std::vector<crdt::View> views, crdt::Type type) {
         work_ += scan_entry_work;
-        for (const crdt::View& view : shown_views(values_.read(glance.key, now_ms_), policy_)) {
-            if (view.type != glance.type) continue;
+        for (const crdt::View& view : shown_views(std::move(views), policy_)) {
+            if (view.type != type) continue;
             page_.rows.push_back(0);
             Entry& entry = page_.entries.emplace_back(entry_of(view, now_));
             entry_bytes_ += ask_.with_values ? listed_size_of(view) : size_of(view);
@@ -145,6 +180,7 @@ private:
 
     const ScanAsk& ask_;
     const crdt::Values& values_;
+    const StrictPast::Keys& past_;
     const Policy& policy_;
     WallTime now_;
     std::uint64_t now_ms_;
@@ -152,16 +188,29 @@ private:
     KeyStorage of_prefix_;
     ScanPage page_;
     std::optional<std::string> seek_;
+    StrictPast::Keys::const_iterator changed_;
     std::string_view visited_;
+    std::string_view replaced_;  // the last key that was shown from the past
     std::size_t work_ = 0;
     std::size_t entry_bytes_ = 0;
 };
 
 }  // namespace
 
-void ScanService::on(CallId call, const ScanAsk& ask, const Turn& turn) {
+ScanService::ScanService(const Cores& cores)
+    : store_(cores.store), gossip_(cores.gossip), rules_(cores.rules), blobs_(cores.blobs) {
+    store_.before_agreed_change(
+        [this](const std::string& key) { past_.before_change(key, store_.values()); });
+}
+
+void ScanService::on(CallId call, const ScanAsk& asked, const Turn& turn) {
     rules_.refresh(store_, turn.out);
-    ScanPage page = ScanPageBuilder(ask, store_.values(), rules_.policy(), turn.now.wall).build();
+    ScanAsk ask = asked;
+    if (ask.moment == 0) ask.moment = past_.begin_moment(turn.now.boot_time);
+    if (!past_.has(ask.moment)) return turn.out.answer(call, Failed{moment_gone()});
+    ScanPage page =
+        ScanPageBuilder(ask, store_.values(), past_, rules_.policy(), turn.now.wall).build();
+    page.moment = ask.moment;
     page.partial = store_.is_joining();
     const auto level = gossip_.as_of(turn.now.boot_time);
     if (level && store_.has_caught_up()) page.as_of = turn.now.boot_time - *level;

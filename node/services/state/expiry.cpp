@@ -83,11 +83,11 @@ void Reclaimer::make_way(const std::string& key, const Turn& turn) {
     if (store_.values().deadlines().empty() && !store_.is_joining()) return;
     const std::uint64_t now_ms = wall_ms(turn.now.wall);
     std::vector<crdt::Operation> operations;
-    for (const crdt::View& view : store_.read(key, turn.out)) {
-        if (!crdt::is_register(view.type)) continue;
-        auto rows = store_.values().dots_expiring({key, view.type, {}}, 0, now_ms);
+    const crdt::Values& values = store_.values(key, turn.out);
+    for (const crdt::Type type : {crdt::Type::lww, crdt::Type::mv}) {
+        auto rows = values.dots_expiring({key, type, {}}, 0, now_ms);
         if (rows.empty()) continue;
-        operations.push_back(crdt::Operation::expire(key, view.type, std::move(rows)));
+        operations.push_back(crdt::Operation::expire(key, type, std::move(rows)));
     }
     if (operations.empty()) return;
     // If the store refuses this, it also refuses the write, which reports the error.

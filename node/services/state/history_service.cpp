@@ -5,6 +5,7 @@
 #include "base/limits.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/key_records.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/services/state/state_values.hpp"
@@ -26,6 +27,11 @@ constexpr std::uint64_t gap_slot = HistoryService::page_max;  // the lower ones 
 constexpr std::uint64_t run_slot = gap_slot + 1;
 constexpr std::uint64_t volume_slots = run_slot + 1;  // from this slot on
 constexpr std::uint64_t volumes_max = slot_mask - volume_slots;
+
+// The records of a page, with all those of the batches in which it begins and ends.
+constexpr std::size_t places_needed = HistoryService::page_max + 2 * limits::operations_per_batch;
+constexpr std::size_t place_bytes_max = limits::key_bytes + crdt::dot_key_bytes + 32;
+static_assert(places_needed * place_bytes_max <= limits::fetch_bytes);
 
 std::uint64_t tag_of(std::uint64_t number, std::uint64_t slot) {
     return tag_base | number << slot_bits | slot;
@@ -105,6 +111,7 @@ bool is_copy_of(const PastChange& change, std::string_view version) {
 
 HistoryService::HistoryService(const Cores& cores)
     : store_(cores.store),
+      level_(cores.level),
       has_large_log_(cores.setup.history_bytes > limits::log_bytes),
       index_(cores.records.read(Table::history, whole_mark) ? Index::whole : Index::missing) {}
 
@@ -119,6 +126,7 @@ void HistoryService::on_call_ended(CallId call) {
 }
 
 void HistoryService::on_tick(const Turn& turn) {
+    if (level_.current() >= level_16) store_.order_batches();
     if (index_ == Index::abandoned) return;
     if (!has_large_log_) {
         if (index_ == Index::whole) turn.out.erase(Table::history, whole_mark);  // I3
@@ -175,7 +183,7 @@ void HistoryService::begin_reading(Waiting waiting, const Turn& turn) {
     }
     const std::uint64_t number = ++last_number_;
     Reading reading{waiting.call, std::move(waiting.ask), std::move(*after)};
-    reading.runs = filters_.runs_with(reading.ask.key, crdt::time_in_tail(reading.after));
+    reading.runs = filters_.runs_with(reading.ask.key, crdt::rank_in_tail(reading.after));
     const crdt::Volumes& volumes = store_.volumes();
     for (std::uint64_t each = volumes.current() + 1; each > volumes.oldest(); --each) {
         if (reading.searches == volumes_max) break;
@@ -273,7 +281,7 @@ void HistoryService::Reading::add_place(const crdt::Place& place) {
 }
 
 void HistoryService::Reading::take_places(std::span<const FetchedRecord> records) {
-    for (const FetchedRecord& record : records.first(std::min(page_max + 1, records.size()))) {
+    for (const FetchedRecord& record : records.first(std::min(places_needed, records.size()))) {
         if (const auto place = crdt::place_of(record.key, record.value)) add_place(*place);
     }
 }
@@ -287,7 +295,7 @@ void HistoryService::Reading::take_run(std::span<const FetchedRecord> records) {
 
 // It fetches no run that is older than all places of a full page.
 void HistoryService::Reading::fetch_runs(std::uint64_t number, const Turn& turn) {
-    const HybridTime oldest = places.size() > count() ? places.rbegin()->second.time : HybridTime{};
+    const HybridTime oldest = places.size() > count() ? places.rbegin()->second.rank : HybridTime{};
     for (std::size_t i = 0; i < ranges_max && !runs.empty() && runs.back().newest >= oldest; ++i) {
         fetch_batch_range(tag_of(number, run_slot), runs.back().batches, turn);
         runs.pop_back();
@@ -359,7 +367,7 @@ HistoryPage HistoryService::Reading::page(std::uint64_t since_ms) const {
         }
         page.last = slot.cursor;
         if (!slot.change) {
-            page.since_ms = std::max(page.since_ms, slot.place.time.ms() + 1);
+            page.since_ms = std::max(page.since_ms, slot.place.rank.ms() + 1);
             continue;
         }
         const std::string& version = slot.change->version;
