@@ -2627,7 +2627,7 @@ export type Overview = {
   rollbacks: RollbackCounts;
   /** When a node last started, if that is within the window; its earlier figures are lost. */
   since_at: string | null;
-  /** Up to 100 skills, by name; empty below protocol level 15. */
+  /** Up to 100 skills, by name. */
   skills: OverviewSkill[];
   /** The length of a step. The last step is still running. */
   step_ms: number;
@@ -3580,7 +3580,7 @@ export type TaskReplay = {
   path: RecordedCall[];
   /** The task's first call was recorded without choices. */
   predates_choices: boolean;
-  /** The version of the rules for strikes: 2 if the task made its first call at level 15. */
+  /** The version of the rules for strikes: 2, or 1 for a task that was stored with it. */
   rules: number;
   /** The number of the first choice after the last save; 0 without one. */
   saved_at: number;
@@ -3923,10 +3923,7 @@ export interface Routes {
   /** returns metrics in Prometheus text format */
   "GET /metrics": {
     path: Record<string, never>;
-    query: {
-      /** include the metric names of earlier versions (default true) */
-      old?: boolean;
-    };
+    query: Record<string, never>;
     body: Record<string, never>;
     response: string;
   };
@@ -4614,6 +4611,8 @@ export interface Routes {
       wait_ms?: number;
       /** list events of one type in the order of their publishers' clocks */
       by_time?: boolean;
+      /** list the newest events first, back to `from`; `after` then leads to older ones */
+      newest?: boolean;
     };
     body: Record<string, never>;
     response: EventPage;
@@ -5455,6 +5454,8 @@ export interface Routes {
       state?: string;
       /** reverse the order */
       newest?: boolean;
+      /** list the open questions that expire next first */
+      by_deadline?: boolean;
       /** only questions that this person may answer */
       to?: string;
       /** only questions whose id begins with this */
