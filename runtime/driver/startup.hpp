@@ -67,7 +67,7 @@ struct Ground {
 [[nodiscard]] std::vector<TraceRecord> journal_warnings(const Ground& ground);
 
 // Makes the node ephemeral if the options or its directory say so, and keeps that choice there.
-// Errors: voter_needed, upgrade_needed, file_unreadable, file_unwritable.
+// Errors: voter_needed, file_unreadable, file_unwritable.
 [[nodiscard]] Result<void> settle_ephemeral(const DriverOptions& options, const Ground& ground,
                                             node::Setup& setup);
 

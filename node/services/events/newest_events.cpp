@@ -7,7 +7,6 @@
 #include "node/services/events/event_values.hpp"
 
 #include <algorithm>
-#include <ranges>
 #include <string>
 #include <utility>
 
@@ -124,8 +123,8 @@ void NewestEvents::take(Reading& reading, std::span<const FetchedRecord> records
 }
 
 void NewestEvents::close_window(Reading& reading) {
-    for (Match& match : std::views::reverse(reading.window->matches)) {
-        reading.page.events.push_back(std::move(match.event));
+    for (auto& matches = reading.window->matches; !matches.empty(); matches.pop_back()) {
+        reading.page.events.push_back(std::move(matches.back().event));
     }
     reading.end = reading.window->first;
     reading.window.reset();

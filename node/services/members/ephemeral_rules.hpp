@@ -3,7 +3,7 @@
 // Invariants:
 //   I1  A node that has voted, or that founded the mesh, never becomes ephemeral.
 //
-// Errors: invalid, voter_needed, upgrade_needed. Pure functions, thread safe.
+// Errors: invalid, voter_needed. Pure functions, thread safe.
 #pragma once
 
 #include "base/records.hpp"

@@ -7,7 +7,7 @@
 //   I3  The chunks of a run that is told to stop enter its closing log at once, and those that its
 //       worker still sends follow before its report.
 //
-// Errors: needs_key, output_full, step_malformed, upgrade_needed. Not thread safe.
+// Errors: needs_key, output_full, step_malformed. Not thread safe.
 #pragma once
 
 #include "auction/news.hpp"

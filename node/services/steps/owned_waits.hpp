@@ -31,7 +31,7 @@ public:
 
     explicit OwnedWaits(const Cores& cores);
 
-    // Errors: upgrade_needed, step_malformed, and those of an invalid reservation or vote.
+    // Errors: step_malformed, and those of an invalid reservation or vote.
     [[nodiscard]] std::optional<Error> fault_in(const RunSteps& run, const TaskWait& request) const;
 
     [[nodiscard]] OwningRun run_of(const RunSteps& run);

@@ -8,7 +8,7 @@
 //   I1  A task is reported as woken only after a majority has stored the end of its suspension.
 //   I2  One request wakes a task once, even if its next run is suspended at once.
 //
-// Errors: invalid, task_not_found, no_quorum, upgrade_needed. Not thread safe.
+// Errors: invalid, task_not_found, no_quorum. Not thread safe.
 #pragma once
 
 #include "auction/auctions.hpp"

@@ -18,7 +18,7 @@ from urllib.parse import quote
 from weakref import WeakValueDictionary
 
 from ..client.clock import since_boot
-from ..named_errors import UpgradeNeeded
+from ..named_errors import NeedsKey
 
 LEFTOVER_SECONDS = 3600.0  # as long as a node remembers the id of a write
 
@@ -160,9 +160,8 @@ def mesh_of(assignment: dict[str, Any]) -> str:
     """The id of the mesh that has assigned a task."""
     if mesh := assignment.get("replay", {}).get("mesh"):
         return str(mesh)
-    raise UpgradeNeeded(
-        "a step key with the id of the mesh needs a node of release 0.3, and protocol level 14",
-        "upgrade all nodes, and then run: starling upgrade finish",
+    raise NeedsKey(
+        "a step key with the id of the mesh needs a task with a key", "offer the task with a key"
     )
 
 
