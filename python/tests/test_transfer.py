@@ -154,8 +154,6 @@ def test_overwrite_replaces_a_value_of_another_type(target: PrivateMesh) -> None
         ({"key": "owned/a", "agent": "bob"}, "not_owner"),
         ({"key": "typed/a", "value": "text"}, "broken_contract"),
         ({"key": "shared/a", "type": "strict"}, "key_not_strict"),
-        ({"key": "starling/policy"}, "invalid"),
-        ({"key": "a//b"}, "key_invalid"),
     ],
 )
 def test_a_refused_line_is_named_and_only_the_lines_before_it_are_written(
@@ -167,6 +165,16 @@ def test_a_refused_line_is_named_and_only_the_lines_before_it_are_written(
     assert "line 2: " in error["message"]
     assert "(1 written)" in error["message"]
     assert values(target, f"{name}/") == [1]
+
+
+@pytest.mark.parametrize(("key", "name"), [("starling/policy", "invalid"), ("a//b", "key_invalid")])
+def test_a_pipe_with_an_invalid_key_changes_nothing(
+    target: PrivateMesh, key: str, name: str
+) -> None:
+    records = ({"key": each, "value": 1} for each in (f"{name}/1", key, f"{name}/3"))
+    error = refusal(target, "import", given=lines(*records))
+    assert (error["name"], error["changed"], values(target, f"{name}/")) == (name, "no", [])
+    assert "line 2: " in error["message"]
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,8 @@ class FakeNode(socketserver.ThreadingUnixStreamServer):
 
     def __init__(self, path: str, status: dict[str, Any]) -> None:
         super().__init__(path, Requests)
-        self.documents = {"/v1/status": status, "/v1/state/plan": {"key": "plan", "value": 7}}
+        entries = {"items": [{"key": "plan", "value": 7}]}
+        self.documents = {"/v1/status": status, "/v1/state/plan": entries}
         self.paths: list[str] = []
 
 

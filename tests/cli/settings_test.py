@@ -104,7 +104,7 @@ def a_secret_or_key_is_read_from_utf8_and_refused_in_utf16(place):
     key = Path(place.path, "node", "root.key").read_text(encoding="ascii")
     secret = run(place, "cluster secret").stdout
     assert diff(key, "utf-8-sig").returncode == 0
-    assert "root_key_foreign" in diff(secret, "utf-8-sig").stderr  # valid, but of another mesh
+    assert "error E621" in diff(secret, "utf-8-sig").stderr  # valid, but of another mesh
     for text in (key, secret):
         for encoding in ("utf-16", "utf-16-le", "utf-16-be"):
             done = diff(text, encoding)
