@@ -108,7 +108,8 @@ def a_secret_or_key_is_read_from_utf8_and_refused_in_utf16(place):
     for text in (key, secret):
         for encoding in ("utf-16", "utf-16-le", "utf-16-be"):
             done = diff(text, encoding)
-            assert done.returncode != 0 and "iconv" in done.stderr, done.stderr
+            assert done.returncode != 0, done.stderr
+            assert "iconv" in done.stderr, done.stderr
 
 
 def apply_says_when_a_key_overrides_may_apply(place):
