@@ -747,8 +747,8 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
     {"E807", "query_malformed", Kind::invalid, Exit::usage,
      "A query parameter or body field is unknown, missing or invalid.",
      "correct the field or argument named in the message; starling openapi lists the HTTP fields"},
-    {"E808", "tool_unknown", Kind::not_found, Exit::usage,
-     "The node has no MCP tool with this name.", "list the tools with GET /v1/tools"},
+    {"E808", "tool_unknown", Kind::invalid, Exit::usage, "The node has no MCP tool with this name.",
+     "list the tools with GET /v1/tools"},
     {"E809", "token_refused", Kind::invalid, Exit::not_permitted,
      "A request to a TCP port has no valid token: it is missing, damaged or for another mesh, or "
      "its issuer was removed.",

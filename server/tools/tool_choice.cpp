@@ -54,7 +54,7 @@ bool selects_tool(std::string_view name, const Tool& tool) {
 Error unknown_tool_group(const std::string& name) {
     std::string names = "default, all";
     for (const ToolGroup& group : tool_groups) names += ", " + std::string(group.name);
-    return {ErrorCode::not_found, "tool_unknown", "there is no group or tool " + printable(name),
+    return {ErrorCode::invalid, "tool_unknown", "there is no group or tool " + printable(name),
             "name a single tool, or one of the groups " + names, Changed::no};
 }
 

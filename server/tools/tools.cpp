@@ -85,7 +85,7 @@ Value::Map unknown_tool(const ToolRequest& request, bool exists) {
     }
     const std::string name = printable(request.tool);
     const char* why = request.choice.read_only ? " in read-only mode" : "";
-    return refusal_document({ErrorCode::not_found, "tool_unknown",
+    return refusal_document({ErrorCode::invalid, "tool_unknown",
                              exists ? fmt::format("the tool {} is not enabled{}", name, why)
                                     : "there is no tool " + name,
                              "", Changed::no},
