@@ -20,9 +20,11 @@ starling_script_test(python_packages LABELS install TIMEOUT 600
 file(GLOB files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/python/tests/test_*.py)
 set(options_of_python_docs -k "not guides")
 set(options_of_python_receipts --sim-jobs 1 --sim-hang 3600)
+set(labels_of_python_receipts clockless)  # it only simulates
+set(labels_of_python_type_checkers clockless)
 foreach(file IN LISTS files)
   string(REGEX REPLACE ".*/test_(.+)\\.py" "python_\\1" name ${file})
-  starling_script_test(${name} LABELS python TIMEOUT 180
+  starling_script_test(${name} LABELS python ${labels_of_${name}} TIMEOUT 180
     COMMAND ${scripts}/python --file ${file} ${options_of_${name}}
     PROPERTIES FIXTURES_REQUIRED python_packages)
 endforeach()
@@ -31,9 +33,6 @@ starling_script_test(python_guides LABELS python
   PROPERTIES FIXTURES_REQUIRED python_packages)
 set_tests_properties(python_guides python_wheel PROPERTIES COST 1000 TIMEOUT 1800)
 set_tests_properties(python_large_values PROPERTIES RUN_SERIAL ON)  # it saturates the machine
-set_tests_properties(python_type_checkers PROPERTIES TIMEOUT 3600)
-set_tests_properties(python_receipts PROPERTIES TIMEOUT 600)  # it only simulates
-set_property(TEST python_receipts python_type_checkers APPEND PROPERTY LABELS clockless)
 starling_script_test(generated_programs LABELS python clockless TIMEOUT 300
   COMMAND ${scripts}/python --file ${CMAKE_CURRENT_SOURCE_DIR}/programs/test_programs.py
     --sim-jobs 1 --sim-hang 3600
