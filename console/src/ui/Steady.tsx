@@ -17,7 +17,7 @@ function moveFocus(box: HTMLElement, event: KeyboardEvent): void {
   links[index + (event.key === "ArrowDown" ? 1 : -1)]?.focus();
 }
 
-export function Omitted({ rows }: { rows: number }) {
+function Omitted({ rows }: { rows: number }) {
   return (
     <p className="more">
       Only {ROWS_MAX} of {count(rows)} rows are shown. The command line lists them all.

@@ -35,7 +35,7 @@ function AgentPanes({ agents }: { agents: AgentSummary[] }) {
       <List key={filter} label="Agents" items={matches} keyOf={agentKey}>
         {(agent) => (
           <Row
-            href={address.with({ name: agentKey(agent) })}
+            href={address.with({ name: agentKey(agent), programs: null, skip: null })}
             current={agentKey(agent) === name}
             icon={<Icon {...HEALTH[agent.health]} />}
             aside={duration(agent.decision_p95_ms)}

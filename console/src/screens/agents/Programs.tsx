@@ -7,10 +7,9 @@ import { link, useAddress } from "../../shell/address";
 import { useNames } from "../../shell/summary";
 import { capital, count, DASH, words } from "../../text/format";
 import { Card } from "../../ui/Card";
-import { Pager } from "../../ui/Filters";
+import { Paged } from "../../ui/Filters";
 import { Loaded } from "../../ui/Loaded";
 import { Meter } from "../../ui/Meter";
-import { Omitted, ROWS_MAX } from "../../ui/Steady";
 import { num, Table } from "../../ui/Table";
 import { Tag } from "../../ui/Tag";
 import { agentKey } from "./looks";
@@ -82,22 +81,19 @@ export function Programs({ belongs }: { belongs: (program: Api.Agent) => boolean
       note={agents.data?.partial && "Some nodes did not respond, so programs may be missing."}
     >
       <Loaded from={agents}>
-        {(page) => {
-          const rows = rowsOf(page.items.filter(belongs));
-          return (
-            <>
-              {rows.length > 0 ? (
+        {(page) => (
+          <Paged page={page} name="programs" rows={rowsOf(page.items.filter(belongs))}>
+            {(rows) =>
+              rows.length > 0 ? (
                 <Table label="Programs" head={HEAD}>
-                  {rows.slice(0, ROWS_MAX)}
+                  {rows}
                 </Table>
               ) : (
                 <p className="body faint">{after ? "No others." : "None."}</p>
-              )}
-              {rows.length > ROWS_MAX && <Omitted rows={rows.length} />}
-              <Pager page={page} name="programs" />
-            </>
-          );
-        }}
+              )
+            }
+          </Paged>
+        )}
       </Loaded>
     </Card>
   );

@@ -8,7 +8,7 @@ import { clock, plural } from "../../text/format";
 import { brief } from "../../text/values";
 import { ActionButton } from "../../ui/ActionDialog";
 import { Card } from "../../ui/Card";
-import { Pager } from "../../ui/Filters";
+import { Paged } from "../../ui/Filters";
 import { WhyLink } from "../../ui/Links";
 import { Loaded } from "../../ui/Loaded";
 import { Steady } from "../../ui/Steady";
@@ -61,25 +61,26 @@ export function DeadEvents({ group }: { group: Api.Group }) {
     wanted,
   });
   return (
-    <Card title="Dead letters" actions={<Requeue group={group} />}>
+    <Card title="Dead letters" hint="oldest first" actions={<Requeue group={group} />}>
       <Loaded from={dead}>
         {(page) => (
-          <>
-            <Steady items={page.items.filter(wanted)} keyOf={(each) => each.event.place}>
-              {(rows) =>
-                rows.length === 0 ? (
-                  <p className="body faint">No others.</p>
-                ) : (
-                  <Table label="Dead letters" head={["Time", "Event", "Reason", num("Cause")]}>
-                    {rows.map((each) => (
-                      <DeadRow key={each.event.place} dead={each} />
-                    ))}
-                  </Table>
-                )
-              }
-            </Steady>
-            <Pager page={page} />
-          </>
+          <Paged page={page} rows={page.items.filter(wanted)}>
+            {(part) => (
+              <Steady items={part} keyOf={(each) => each.event.place}>
+                {(rows) =>
+                  rows.length === 0 ? (
+                    <p className="body faint">No others.</p>
+                  ) : (
+                    <Table label="Dead letters" head={["Time", "Event", "Reason", num("Cause")]}>
+                      {rows.map((each) => (
+                        <DeadRow key={each.event.place} dead={each} />
+                      ))}
+                    </Table>
+                  )
+                }
+              </Steady>
+            )}
+          </Paged>
         )}
       </Loaded>
     </Card>

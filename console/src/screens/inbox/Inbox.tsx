@@ -101,7 +101,7 @@ export function Inbox() {
   );
   const closedQuery = ended
     ? { state, max: PAGE, after }
-    : { state: "answered,expired,withdrawn", max: 10 };
+    : { state: "answered,expired,withdrawn", max: 10, after: address.get("older") };
   const closed = useResource<Api.HumanQuestionPage>(
     state === "open" ? null : withQuery("/v1/questions", { ...closedQuery, newest: true }),
     "questions",
@@ -134,7 +134,10 @@ export function Inbox() {
                 ) ?? []
               }
             />
-            <Pager page={page} />
+            <Pager page={page} next={ended ? "Older" : "More open questions"} />
+            {state === "" && closed.data && (
+              <Pager page={closed.data} name="older" next="Older closed questions" />
+            )}
           </>
         )}
       </Loaded>

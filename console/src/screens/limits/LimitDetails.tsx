@@ -29,6 +29,7 @@ import { Age } from "../../ui/Time";
 import { limitLook } from "./looks";
 
 const PORTIONS = ["spent", "held", "unreported", "free"] as const;
+const HOLDS_LISTED = 20;
 
 function Use({ limit }: { limit: Api.Limit }) {
   const period = limit.per_ms ? ` every ${duration(limit.per_ms)}` : "";
@@ -113,7 +114,14 @@ function Holders({ limit }: { limit: Api.Limit }) {
     </tr>
   );
   return (
-    <Card title="Holders" hint="open and unsettled reservations">
+    <Card
+      title="Holders"
+      hint="open and unsettled reservations"
+      note={
+        limit.holders.length >= HOLDS_LISTED &&
+        `There may be more: a node lists at most ${HOLDS_LISTED} open and ${HOLDS_LISTED} unsettled holds.`
+      }
+    >
       <Steady items={limit.holders} keyOf={keyOf}>
         {(holds) =>
           holds.length === 0 ? (

@@ -6,7 +6,7 @@ import type * as Api from "../../openapi";
 import { link, useAddress } from "../../shell/address";
 import { amount, count } from "../../text/format";
 import { Empty, NoMatch } from "../../ui/Empty";
-import { FilterField, Pager } from "../../ui/Filters";
+import { FilterField, Paged } from "../../ui/Filters";
 import { Icon } from "../../ui/Icon";
 import { List, Row } from "../../ui/List";
 import { Loaded } from "../../ui/Loaded";
@@ -31,24 +31,25 @@ function LimitList({ page, selected }: { page: Api.LimitPage; selected?: string 
     );
   }
   return (
-    <>
-      <List label="Limits" items={page.items} keyOf={(limit) => limit.name}>
-        {(limit) => (
-          <Row
-            href={address.with({ name: limit.name })}
-            current={limit.name === selected}
-            icon={<Icon {...limitLook(limit)} />}
-            aside={`${count(100 - (100 * Number(limit.free)) / Number(limit.amount) || 0)} % used`}
-            sub={`${amount(limit.free)} of ${amount(limit.amount, limit.unit)} free`}
-          >
-            <code className="cut">
-              <b>{limit.name}</b>
-            </code>
-          </Row>
-        )}
-      </List>
-      <Pager page={page} />
-    </>
+    <Paged page={page} rows={page.items}>
+      {(rows) => (
+        <List label="Limits" items={rows} keyOf={(limit) => limit.name}>
+          {(limit) => (
+            <Row
+              href={address.with({ name: limit.name })}
+              current={limit.name === selected}
+              icon={<Icon {...limitLook(limit)} />}
+              aside={`${count(100 - (100 * Number(limit.free)) / Number(limit.amount) || 0)} % used`}
+              sub={`${amount(limit.free)} of ${amount(limit.amount, limit.unit)} free`}
+            >
+              <code className="cut">
+                <b>{limit.name}</b>
+              </code>
+            </Row>
+          )}
+        </List>
+      )}
+    </Paged>
   );
 }
 

@@ -48,7 +48,7 @@ function NodePanes({ page }: { page: Api.MemberPage }) {
       <List label="Nodes" items={members} keyOf={(member) => member.id}>
         {(member) => (
           <Row
-            href={address.with({ name: memberName(member) })}
+            href={address.with({ name: memberName(member), programs: null, skip: null })}
             current={member.id === selected?.id}
             icon={<Icon {...NODE_LOOKS[member.state]} />}
             aside={member.self ? "you" : roundTrip(member)}

@@ -12,6 +12,8 @@ import { num, Table } from "../../ui/Table";
 type Skill = Api.OverviewSkill;
 
 const SHOWN = 8;
+/** The overview has at most so many skills. */
+const LISTED_MAX = 100;
 /** The name under which a node counts the skills past its limit. */
 const OTHERS = "(other)";
 
@@ -67,7 +69,12 @@ export function SkillTable({ skills }: { skills: Skill[] }) {
     </button>
   );
   return (
-    <Card title="Skills" hint="runs in the window, most failures first" actions={toggle}>
+    <Card
+      title="Skills"
+      hint="runs in the window, most failures first"
+      actions={toggle}
+      note={skills.length >= LISTED_MAX && `At most ${LISTED_MAX} skills are listed.`}
+    >
       <Steady
         key={String(all)}
         items={all ? sorted : sorted.slice(0, SHOWN)}

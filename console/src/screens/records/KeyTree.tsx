@@ -113,7 +113,7 @@ function Level({
           )
         }
       </List>
-      <Pager page={page} name={cursorName(prefix)} next={`Next ${PAGE}`} />
+      <Pager page={page} name={cursorName(prefix)} next="More keys" />
     </>
   );
 }

@@ -6,7 +6,7 @@ import type * as Api from "../../openapi";
 import { useAddress } from "../../shell/address";
 import { useNames, useSummary } from "../../shell/summary";
 import { Empty, NoMatch } from "../../ui/Empty";
-import { FilterField, Pager, Tabs } from "../../ui/Filters";
+import { FilterField, Paged, Tabs } from "../../ui/Filters";
 import { Icon } from "../../ui/Icon";
 import { List, Row } from "../../ui/List";
 import { Loaded } from "../../ui/Loaded";
@@ -31,19 +31,22 @@ function Conflicts() {
               clear={address.with({ view: null, prefix: null, after: null })}
             />
           )}
-          <List label="Keys" items={page.items} keyOf={(conflict) => conflict.type + conflict.key}>
-            {({ key, values }) => (
-              <Row
-                href={address.with({ key })}
-                current={key === address.get("key")}
-                icon={<Icon name="fork" tone="warn" label="Conflict" />}
-                sub={values.map((each) => names.actor(each.agent, each.node)).join(", ")}
-              >
-                <code className="cut">{key}</code>
-              </Row>
+          <Paged page={page} rows={page.items}>
+            {(rows) => (
+              <List label="Keys" items={rows} keyOf={(conflict) => conflict.type + conflict.key}>
+                {({ key, values }) => (
+                  <Row
+                    href={address.with({ key })}
+                    current={key === address.get("key")}
+                    icon={<Icon name="fork" tone="warn" label="Conflict" />}
+                    sub={values.map((each) => names.actor(each.agent, each.node)).join(", ")}
+                  >
+                    <code className="cut">{key}</code>
+                  </Row>
+                )}
+              </List>
             )}
-          </List>
-          <Pager page={page} />
+          </Paged>
         </>
       )}
     </Loaded>

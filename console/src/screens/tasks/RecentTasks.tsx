@@ -4,6 +4,7 @@ import { type Query, withQuery } from "../../api/client";
 import { useResource } from "../../api/resource";
 import type * as Api from "../../openapi";
 import { link } from "../../shell/address";
+import { count } from "../../text/format";
 import { Card } from "../../ui/Card";
 import { List } from "../../ui/List";
 import { Loaded } from "../../ui/Loaded";
@@ -24,6 +25,14 @@ export function RecentTasks({
   return (
     <Card
       title="Recent tasks"
+      hint={tasks.data?.more && `only the newest ${count(tasks.data.items.length)}`}
+      actions={
+        tasks.data?.more && (
+          <a className="link small" href={link("tasks")}>
+            All tasks
+          </a>
+        )
+      }
       note={tasks.data?.partial && "Some nodes did not respond, so tasks may be missing."}
     >
       <Loaded from={tasks}>

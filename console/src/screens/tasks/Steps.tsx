@@ -7,6 +7,7 @@ import { bytes, DASH, duration, plural, shorten } from "../../text/format";
 import { unwrapped } from "../../text/values";
 import { Card, Part } from "../../ui/Card";
 import { Loaded } from "../../ui/Loaded";
+import { reveal } from "../../ui/reveal";
 import { num, Table } from "../../ui/Table";
 import { Tag } from "../../ui/Tag";
 import { TextOrValue, Value } from "../../ui/Value";
@@ -106,8 +107,4 @@ export function Steps({ task, messages, title = "Steps" }: Props) {
       )}
     </Card>
   );
-}
-
-function reveal(element: HTMLElement | null): void {
-  element?.scrollIntoView({ block: "nearest" });
 }
