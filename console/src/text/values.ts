@@ -1,6 +1,6 @@
 // Users' values as short text, and the differences between values.
 
-import { Digits, isMap, member, parseJson, printJson } from "../api/json";
+import { Digits, isMap, member, parseJson, printJson, verbatim } from "../api/json";
 import { shorten } from "./format";
 
 /** A value on one line. A string has no quotes, unless it looks like another type. */
@@ -8,6 +8,21 @@ export function brief(value: unknown, length = 60): string {
   const plain =
     typeof value === "string" && /^(?!true$|false$|null$|[-+.\de]+$)[^\s"[{]/.test(value);
   return shorten(plain ? value : printJson(value), length);
+}
+
+function printsUnchanged(number: string): boolean {
+  if (/^-?[1-9]\d*$/.test(number)) return BigInt.asIntN(64, BigInt(number)) === BigInt(number);
+  const value = Number(number);
+  return Number.isFinite(value) && [String(value), `${value}.0`].includes(number);
+}
+
+/**
+ * Parses a value as the command line does (docs/reference/values.md), so 1.10 stays a string.
+ * Throws if the text begins like JSON but is not valid.
+ */
+export function typedValue(text: string): unknown {
+  const core = text.trim();
+  return /^[{["]|^(true|false|null)$/.test(core) || printsUnchanged(core) ? verbatim(core) : text;
 }
 
 /** Parses a string that is the JSON of a map or a list. Any other value stays as it is. */

@@ -3,12 +3,12 @@
 import { type FormEvent, useId, useRef, useState } from "react";
 import { useChange, useObstacle } from "../../api/change";
 import { failureOf, request, route } from "../../api/client";
-import { verbatim } from "../../api/json";
 import { session } from "../../api/session";
 import { useStore } from "../../api/store";
 import type * as Api from "../../openapi";
 import { command } from "../../text/command";
 import { clock, shorten } from "../../text/format";
+import { typedValue } from "../../text/values";
 import { Banner, Problem } from "../../ui/Banner";
 import { useShortcut } from "../../ui/keys";
 import { Shell } from "../../ui/Shell";
@@ -19,18 +19,12 @@ import { answerText } from "./questions";
 
 type Question = Api.HumanQuestion;
 
-function printsUnchanged(number: string): boolean {
-  if (/^-?[1-9]\d*$/.test(number)) return BigInt.asIntN(64, BigInt(number)) === BigInt(number);
-  return [String(Number(number)), `${Number(number)}.0`].includes(number);
-}
-
-/** JSON if the text is JSON. As on the command line, a number such as 1.10 stays a string. */
-function freeAnswer(text: string): unknown {
-  if (/^\s*[-\d]/.test(text) && !printsUnchanged(text.trim())) return text;
+/** Mistyped JSON is refused when it is sent, and not while it is being typed. */
+function freeAnswer(text: string): { answer: unknown; refusal?: unknown } {
   try {
-    return verbatim(text);
-  } catch {
-    return text;
+    return { answer: typedValue(text) };
+  } catch (refusal) {
+    return { answer: text, refusal };
   }
 }
 
@@ -122,11 +116,12 @@ export function Answer({ question, next }: { question: Question; next?: string }
   const obstacle = useObstacle() ?? foreign;
   const free = question.options.length === 0;
   const final = ended ?? (question.state === "open" ? undefined : question);
-  const answer = free ? freeAnswer(text) : text;
+  const { answer, refusal } = free ? freeAnswer(text) : { answer: text };
 
   function submit(event: FormEvent): void {
     event.preventDefault();
     send(async () => {
+      if (refusal) throw refusal;
       try {
         setEnded(
           await request<Question>("POST", route`/v1/questions/${question.id}/answer`, {
