@@ -20,6 +20,13 @@ group("long names push nothing out of view", async ({ mesh, check, open }) => {
     });
   }
 
+  await check("on a laptop, the steps of a story end within their card", async () => {
+    await page.setViewportSize({ width: 1280, height: 900 });
+    await tab.go("why", views.find((view) => view.screen === "why" && view.query.thing)?.query);
+    const story = page.getByRole("group", { name: "Story" });
+    assert.ok(await story.evaluate((box) => box.scrollWidth <= box.clientWidth));
+  });
+
   await check("a long reservation id leaves Settle in its row", async () => {
     await mesh.ask("POST /v1/limits/ads", { amount: 500, unit: "EUR" });
     await mesh.ask("POST /v1/limits/ads/reserve", { id: `task-${LONG}-budget`, amount: 4 });

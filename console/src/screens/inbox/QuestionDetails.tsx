@@ -28,6 +28,7 @@ function Details({ question, next }: { question: Api.HumanQuestion; next?: strin
   useWhere(shorten(question.question, 50));
   const { id } = question;
   const story = useResource<Api.Explanation>(whyPath(id), "questions", { name: id });
+  const ofConflict = question.evidence.source === "mesh" && question.evidence.values.length > 0;
   const task = question.task ?? (story.data && causingTask(id, story.data));
   return (
     <div className="panes answer">
@@ -35,7 +36,8 @@ function Details({ question, next }: { question: Api.HumanQuestion; next?: strin
         <div>
           <Title actions={<WhyButton thing={question.id} />}>{question.question}</Title>
           <p className="soft">
-            Asked by {question.agent || "the mesh"} at {clock(question.asked_at)}
+            Asked by {question.agent || (ofConflict ? "the mesh" : "a client")} at{" "}
+            {clock(question.asked_at)}
             {question.to && `, for ${question.to}`}
             {task && (
               <>

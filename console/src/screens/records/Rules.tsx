@@ -8,6 +8,7 @@ import { Part } from "../../ui/Card";
 import { Facts } from "../../ui/Facts";
 import { Loaded } from "../../ui/Loaded";
 import { Age } from "../../ui/Time";
+import { Expiry } from "./ValueCard";
 
 function conflictRule(rule: Api.KeyRule): string {
   if (rule.strict) return "None: writes are ordered";
@@ -54,12 +55,15 @@ export function Rules({ rule }: { rule: Resource<Api.KeyRule> }) {
 
 export function Freshness({ page }: { page: Api.EntryPage }) {
   const node = useSummary()?.name || "this node";
+  // The concurrent values of a conflict do not carry the key's expiry.
+  const expiry = page.items.find((entry) => entry.conflicted)?.expires_at;
   return (
     <Part title={`Freshness on ${node}`}>
       <Facts
         rows={[
           ["Age", <Age key="age" at={page.items[0]?.written_at} />],
           ["As of", page.as_of_ms === null ? DASH : `${duration(page.as_of_ms)} ago`],
+          ["Expires", expiry && <Expiry key="expiry" at={expiry} />],
         ]}
       />
     </Part>

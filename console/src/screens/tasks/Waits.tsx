@@ -1,5 +1,7 @@
 // What a task waits for.
 
+import { route } from "../../api/client";
+import { useResource } from "../../api/resource";
 import type * as Api from "../../openapi";
 import { link, useAddress } from "../../shell/address";
 import { clock, quoted } from "../../text/format";
@@ -25,10 +27,11 @@ const TASK_KINDS: Record<string, string> = {
 const OWNED_KINDS: Record<string, string> = {
   lock: "The lock",
   reservation: "The reservation",
-  vote: "The vote",
 };
 
-function describe({ kind, subject, until_at }: Wait): [IconName, string] {
+function describe({ kind, subject, until_at }: Wait, vote?: Api.Decision): [IconName, string] {
+  if (vote?.question_id) return ["ask", `A person's answer to ${quoted(vote.question)}`];
+  if (kind === "vote") return ["wait", vote ? `The vote on ${quoted(vote.question)}` : "A vote"];
   if (kind === "sleep") return ["clock", `Until ${clock(until_at)}`];
   if (kind === "human") return ["ask", "The answer to a question"];
   if (kind === "order")
@@ -47,8 +50,11 @@ function Awaited({ wait: { kind, name, task } }: { wait: Wait }) {
 
 function WaitRow({ wait }: { wait: Wait }) {
   const address = useAddress();
-  const [icon, text] = describe(wait);
-  const question = wait.kind === "human" && link("inbox", { id: wait.subject });
+  const path = wait.kind === "vote" ? route`/v1/decisions/${wait.subject}` : null;
+  const vote = useResource<Api.Decision>(path, "questions").data;
+  const [icon, text] = describe(wait, vote);
+  const asked = wait.kind === "human" ? wait.subject : vote?.question_id;
+  const question = asked && link("inbox", { id: asked });
   const href = question || (wait.task ? address.with({ id: wait.task }) : undefined);
   const left = wait.until_at && (
     <>

@@ -61,7 +61,7 @@ function StepRow({ row: { step, offsetMs }, current }: { row: Placed; current: b
   return (
     <li className="step" ref={item} aria-current={current || undefined}>
       <time title={clock(step.at, true)}>{offset || clock(step.at).slice(-8)}</time>
-      <div className="cut">
+      <div className="cut" title={`${step.what}\n${subline(step)}`}>
         <a href={address.with({ step: step.id })}>
           <Headline step={step} />
         </a>
