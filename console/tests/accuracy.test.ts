@@ -82,11 +82,8 @@ async function checkGroups({ mesh, check }: Group, tab: Tab): Promise<void> {
   await check("a reset without a time is not sent", async () => {
     await button(tab, "Reset…").click();
     const dialog = tab.page.getByRole("dialog");
-    for (const text of ["", " "]) {
-      await dialog.getByLabel("From").fill(text);
-      await dialog.locator("[type=submit]").click();
-      await dialog.locator("textarea:invalid:focus").waitFor();
-    }
+    await dialog.locator("[type=submit]").click();
+    await dialog.locator("input:invalid:focus").waitFor();
     await button(tab, "Close").click();
     tab.assertNoFault();
   });
@@ -161,6 +158,7 @@ async function checkQuestions({ mesh, check }: Group, tab: Tab): Promise<void> {
       await mesh.question({ id: `slow-${number}`, question: `Ship o-${number}?` });
     }
     await mesh.question({ id: "due", question: "Stop the truck?", within_ms: 3_600_000 });
+    await tab.page.mouse.move(0, 0); // A list keeps its rows while the pointer is on it.
     await tab.go("overview");
     await rowsOf(tab, "Problems").getByText("Stop the truck?").waitFor();
     await button(tab, /^Show \d+ more/)
@@ -208,6 +206,25 @@ async function checkQuestions({ mesh, check }: Group, tab: Tab): Promise<void> {
     await tab.page.getByRole("heading", { level: 2, name: "refund case-9" }).waitFor();
     await mesh.ask(`POST /v1/questions/${id}/answer`, { answer: "no", agent: "eva" });
   });
+  await check("a task that waits for a vote links to the vote's question", async () => {
+    const motion = { question: "Pay c-3?", options: ["yes", "no"], electors: ["risk"] };
+    const wait = { name: "vote", kind: "vote", vote: { ...motion, within_ms: 500, human: {} } };
+    await mesh.serve({ skill: "claim" }, 1, {
+      task: ({ id, epoch, steps }: Api.Assignment) =>
+        steps?.length
+          ? mesh.ask(`POST /v1/tasks/${id}/finish`, { epoch })
+          : mesh.ask(`POST /v1/tasks/${id}/suspend`, { epoch, wait }),
+    });
+    const { id } = await mesh.ask<Api.Task>("POST /v1/tasks", { skill: "claim", key: "c-3" });
+    await tab.go("tasks", { id });
+    const question = rowsOf(tab, "Waits").getByRole("link", { name: "Pay c-3?" });
+    await question.waitFor();
+    await inspect(tab, "task-vote", SMALL_LOOKS);
+    await question.click();
+    await tab.page.getByRole("radio", { name: "yes" }).check();
+    await button(tab, /^Answer .* as/).click();
+    await reaches(mesh, id, (task) => task.state === "done");
+  });
 }
 
 async function checkPanes({ mesh, check }: Group, tab: Tab): Promise<void> {
@@ -248,6 +265,21 @@ async function checkPanes({ mesh, check }: Group, tab: Tab): Promise<void> {
   });
 }
 
+/** It runs last, because the partition adds problems to the Overview. */
+async function checkConflict({ mesh, check }: Group, tab: Tab): Promise<void> {
+  await check("a key in conflict shows its expiry", async () => {
+    await mesh.run("dev", "cut", "5", "--timeout", "60s");
+    for (const node of [1, 5]) {
+      const write = { value: node, agent: `shop-${node}`, ttl_ms: 3_600_000 };
+      await mesh.ask("PUT /v1/state/cache/price", write, node);
+    }
+    await mesh.run("dev", "heal", "--timeout", "60s");
+    await tab.go("records", { key: "cache/price" });
+    await tab.reads(/at the same time.*Expires.*, in /s);
+    await inspect(tab, "conflict-expiry", SMALL_LOOKS);
+  });
+}
+
 group("the screens agree with the mesh", async (context) => {
   const { mesh, open } = context;
   const tab = await open(mesh.link);
@@ -260,4 +292,5 @@ group("the screens agree with the mesh", async (context) => {
   await checkRights(context, tab);
   await checkQuestions(context, tab);
   await checkPanes(context, tab);
+  await checkConflict(context, tab);
 });

@@ -182,13 +182,13 @@ async function checkEvents({ mesh, check }: Group, tab: Tab): Promise<void> {
     await tab.page.getByRole("button", { name: "Reset…" }).click();
     const dialog = tab.page.getByRole("dialog");
     assert.match((await dialog.textContent()) ?? "", /skips earlier events.*dead letters/);
-    await dialog.getByLabel("From").fill("soon");
+    await dialog.getByLabel("From").fill("2100-01-01T10:00");
     await dialog.locator("[type=submit]").click();
     await dialog.getByRole("alert").waitFor();
     assert.match(tab.faults.splice(0).join(), /^400 for \S+reset$/);
     await inspect(tab, "action-refused");
     await tab.page.keyboard.press("Escape");
-    await act(tab, "Reset", { From: "start" });
+    await act(tab, "Reset", { From: "2020-01-01T10:00" });
     await until("the third delivery", async () => handled >= 3);
   });
 }

@@ -11,7 +11,7 @@ export type Group = {
   /** Runs one test of the group. */
   check: (name: string, body: () => Promise<void>) => Promise<void>;
   /** Opens a link in a new browser profile. */
-  open: (link: string) => Promise<Tab>;
+  open: (link: string, timezoneId?: string) => Promise<Tab>;
 };
 
 export class Tab {
@@ -94,8 +94,8 @@ export class Tab {
   }
 }
 
-async function openIn(browser: Browser, link: string): Promise<Tab> {
-  const context = await browser.newContext({ viewport: WIDE, reducedMotion: "reduce" });
+async function openIn(browser: Browser, link: string, timezoneId?: string): Promise<Tab> {
+  const context = await browser.newContext({ viewport: WIDE, reducedMotion: "reduce", timezoneId });
   context.setDefaultTimeout(PATIENCE);
   return Tab.in(context, link);
 }
@@ -114,7 +114,7 @@ export function group(name: string, body: (group: Group) => Promise<void>): void
       await body({
         mesh,
         check: (title, run) => context.test(title, run),
-        open: (link) => openIn(launched, link),
+        open: (link, timezoneId) => openIn(launched, link, timezoneId),
       });
     } finally {
       await browser?.close();

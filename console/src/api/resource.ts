@@ -12,7 +12,7 @@ export type Resource<T> = { data?: T; failure?: Failure };
 
 type Options<T> = {
   /** Replaces the single request. It must be the same function in every render. */
-  get?: (path: string) => Promise<T>;
+  get?: (path: string, stop: AbortSignal) => Promise<T>;
   /** The items of a listing that the screen shows. A page without one is skipped. */
   wanted?: (item: never) => boolean;
   /** Ignore changes that name only other things. */
@@ -56,7 +56,7 @@ function follow<T>(
     state = "loading";
     wanted = "no";
     (options.get
-      ? options.get(path)
+      ? options.get(path, ending.signal)
       : getSkippingEmpty<T>(path, options.wanted ?? (() => true), ending.signal)
     ).then(
       (loaded) => {

@@ -22,14 +22,17 @@ export function Banner({ tone, icon, role, children }: Props) {
 /** An error of the API. A change with an unknown outcome is shown as neither done nor failed. */
 export function Problem({ failure }: { failure: Failure }) {
   const undecided = failure.changed === "unknown";
+  // The name and the usual hint of this error are for authors of HTTP clients.
+  const ofField = failure.name === "query_malformed";
+  const hint = ofField && failure.hint?.includes("openapi") ? "correct the input" : failure.hint;
   return (
     <Banner tone={undecided ? "warn" : "bad"} icon={undecided ? "clock" : "dead"} role="alert">
       <b>{undecided ? "Undecided" : "Error"}:</b> {sentence(failure.message)}{" "}
-      <code>{failure.name}</code>
-      {failure.hint && (
+      {!ofField && <code>{failure.name}</code>}
+      {hint && (
         <>
           <br />
-          <b>Next step:</b> {failure.hint}
+          <b>Next step:</b> {hint}
         </>
       )}
     </Banner>

@@ -1,9 +1,7 @@
-import { request, route } from "../../api/client";
 import type * as Api from "../../openapi";
 import { useWhere } from "../../shell/where";
 import { command } from "../../text/command";
 import { clock, count, duration, plural } from "../../text/format";
-import { ActionButton, TextField } from "../../ui/ActionDialog";
 import { Banner } from "../../ui/Banner";
 import { Card } from "../../ui/Card";
 import { Strip } from "../../ui/Facts";
@@ -14,34 +12,8 @@ import { Tag } from "../../ui/Tag";
 import { DeadEvents } from "./DeadEvents";
 import { growth, type Sample } from "./lag";
 import { groupLook } from "./looks";
+import { Reset } from "./Reset";
 import { Tail } from "./Tail";
-
-function Reset({ group }: { group: string }) {
-  return (
-    <ActionButton
-      label="Reset"
-      title={`Reset the group ${group}?`}
-      effect={
-        "The group handles all retained events from this time again, and publishes its output " +
-        "as new events. It skips earlier events, even those that it has not handled yet. " +
-        "All its dead letters are deleted, so requeue them first if you need them."
-      }
-      confirm="Reset"
-      fields={
-        <TextField
-          name="from"
-          label="From: “start”, or a time such as 10:00 on the node's clock"
-          rows={1}
-          required
-        />
-      }
-      send={async (field) => {
-        await request("POST", route`/v1/groups/${group}/reset`, { from: field("from").trim() });
-        return "The group was reset.";
-      }}
-    />
-  );
-}
 
 function trend(samples: Sample[]): string {
   const rate = growth(samples);
@@ -79,10 +51,7 @@ export function GroupDetails({ group, samples }: { group: Api.Group; samples: Sa
   const look = groupLook(group);
   return (
     <div className="pad stack">
-      <Title
-        tags={<Tag tone={look.tone}>{look.label}</Tag>}
-        actions={<Reset group={group.group} />}
-      >
+      <Title tags={<Tag tone={look.tone}>{look.label}</Tag>} actions={<Reset group={group} />}>
         {group.group} <code className="soft">{group.type}</code>
       </Title>
       {look.tone === "bad" && (
