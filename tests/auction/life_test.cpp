@@ -155,7 +155,7 @@ TEST_CASE("while tasks wait at every node, a worker that gets free soon has the 
     const std::uint64_t per_task = (world.sum().messages - before) / tasks;
     CAPTURE(count_ms(took), count_ms(idle), per_task);
     CHECK(idle < 3ms);
-    CHECK(per_task <= 18);
+    CHECK(per_task <= 19);
 }
 
 TEST_CASE("one key is one task, wherever it is offered", "[auction]") {

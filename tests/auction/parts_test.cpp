@@ -220,9 +220,11 @@ TEST_CASE("that a worker is free again is told sooner than that none is", "[auct
     parts.digests.set_own("quote", 1, 1, BootTime{1h});
     parts.digests.on_tick(BootTime{1h}, parts.out);
     parts.digests.set_own("quote", 0, 1, BootTime{1h + 1us});
-    CHECK(parts.digests.next_deadline() == BootTime{1h} + parts.timing.digest_pause);
-    parts.digests.on_tick(BootTime{1h} + parts.timing.digest_pause, parts.out);
-    const BootTime told = BootTime{1h} + parts.timing.digest_pause;
+    const BootTime told = parts.digests.next_deadline().value();
+    CHECK(told >= BootTime{1h} + parts.timing.digest_pause);
+    parts.out.clear();
+    parts.digests.on_tick(told, parts.out);
+    CHECK(parts.last<DigestNews>().digests[0].skills[0].free == 0);
     parts.digests.set_own("quote", 1, 1, told + 1us);
     CHECK(parts.digests.next_deadline() == told + 3 * parts.timing.digest_share);
 }

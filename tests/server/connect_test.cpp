@@ -6,6 +6,7 @@
 #include "tests/server/served_alone.hpp"
 #include <starling/connect.hpp>
 #include <starling/run_agent.hpp>
+#include <starling/version.hpp>
 
 #include <sys/wait.h>
 

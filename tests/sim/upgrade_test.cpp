@@ -48,7 +48,7 @@ struct Machines final : Check {
     }
 
     void on_traced(std::uint32_t host, const TraceRecord& record, Duration /*now*/) override {
-        if (record.event != Event::level_raised) return;
+        if (record.event != Event::level_raised || record.fields[0] != next_level) return;
         raised.insert(host);
         check_releases();
     }
