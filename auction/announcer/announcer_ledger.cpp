@@ -11,6 +11,22 @@
 #include <iterator>
 
 namespace starling::auction {
+namespace {
+
+// A rival that recorded the key at a few replicas has no majority, because this node has one.
+bool is_late_rival(const Work& work, const Epoch& epoch) {
+    const Epoch first = work.record.first_epoch();
+    return epoch.round == first.round && work.epoch() == first;
+}
+
+// Whether another coordinator has taken the task, and is still there.
+bool is_successor(const Work& work, const Epoch& epoch, const Members& members, BootTime now) {
+    const bool is_own = epoch.granter == members.self() && epoch.boot == members.boot();
+    return epoch > work.epoch() && !is_own && !is_late_rival(work, epoch) &&
+           !members.is_gone(epoch.granter, epoch.boot, now);
+}
+
+}  // namespace
 
 bool Announcer::is_own(const Epoch& epoch) const {
     return epoch.granter == shared_.members.self() && epoch.boot == shared_.members.boot();
@@ -75,9 +91,16 @@ Verdict Announcer::on_granted(const NodeId& from, const GrantAnswer& message, Mo
     Work* work = find(message.task);
     if (work == nullptr) return Verdict::unknown_task;
     if (!counts_vote(*work, from, message.electorate, now, out)) return Verdict::not_invited;
-    const bool is_displaced = (work->stage == Stage::open || work->stage == Stage::collecting) &&
-                              (message.accepted || message.verdict == GrantVerdict::lower ||
-                               message.verdict == GrantVerdict::superseded);  // I11
+    const bool is_lower = message.verdict == GrantVerdict::lower;
+    // The successor takes the run over. Its renewals would then stop coming here, and this node
+    // would outbid the successor to start the task again, and the successor would do the same.
+    const bool loses_run = (work->stage == Stage::awarded || work->stage == Stage::running) &&
+                           is_lower &&
+                           is_successor(*work, message.highest, shared_.members, now.boot_time);
+    const bool is_displaced =
+        loses_run ||
+        ((work->stage == Stage::open || work->stage == Stage::collecting) &&
+         (message.accepted || is_lower || message.verdict == GrantVerdict::superseded));  // I11
     if (!(talks_to_ledger(work->stage) || is_displaced) || message.epoch != work->epoch())
         return Verdict::stale;
     merge(work->attempts, message.attempts);
@@ -238,21 +261,17 @@ void Announcer::acknowledge(Work& work, BootTime now, Effects& out) {
 }
 
 // Somebody was granted a higher epoch.  A runner that is there keeps the task; from one that is
-// gone, and for a cancellation, it is taken.  A rival that recorded the key at a few custodians has
-// no majority, as this node has it: its epoch, of round 1, is gone beyond.
+// gone, and for a cancellation, it is taken.
 void Announcer::outbid(Work& work, const Epoch& highest, Moment now, Effects& out) {
     if (highest <= work.epoch()) return;
     STARLING_PROBE(announcer_outbid);
     out.trace(Event::task_superseded, work.record.id.prefix(), work.epoch().round, highest.round);
-    const bool own = is_own(highest);
-    const bool gone = shared_.members.is_gone(highest.granter, highest.boot, now.boot_time);
-    const Epoch first = work.record.first_epoch();
-    const bool late = highest.round == first.round && work.epoch() == first;
+    const bool has_successor = is_successor(work, highest, shared_.members, now.boot_time);
     if (work.stage == Stage::recording && !work.acknowledged) {
         join(work, work.record, now, out);
         return;
     }
-    if (work.intent != Intent::cancel && !gone && !own && !late) {
+    if (work.intent != Intent::cancel && has_successor) {
         ++shared_.counters.superseded;
         // Offers that joined an adoption begin again, since no majority has confirmed the record.
         const TaskSpec spec = work.record.spec;
@@ -265,9 +284,9 @@ void Announcer::outbid(Work& work, const Epoch& highest, Moment now, Effects& ou
         for (const CallId call : offers) static_cast<void>(offer(spec, call, now, out, life_max));
         return;
     }
-    if (!own && !late) work.previous = highest;
+    if (!is_own(highest) && !is_late_rival(work, highest)) work.previous = highest;
     work.proposer.adopt(highest);
-    const std::size_t contests = gone || own || late ? 0 : work.proposer.count_contest();
+    const std::size_t contests = has_successor ? work.proposer.count_contest() : 0;
     if (contests == 0) return ask(work, work.intent, now, out);
     // The other node may be cancelling too. Without a pause, neither could store its outcome.
     take_next_epoch(work, work.intent, now.boot_time, out);

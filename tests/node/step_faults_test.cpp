@@ -252,5 +252,26 @@ TEST_CASE("a forced recovery keeps the steps that only another survivor has", "[
     mesh.finish(second);
 }
 
+TEST_CASE("a run goes on when the first coordinator returns and takes its task back", "[steps]") {
+    Mesh mesh;
+    const std::size_t first = GENERATE(0U, 1U, 2U);
+    Worker dying = mesh.serve(first);
+    mesh.begin(dying, job(), first);
+    mesh.run(1s);
+    Worker heir = mesh.serve(3);
+    mesh.kill(first);
+    const Run task = mesh.next(heir);
+    mesh.run(5s);
+    mesh.start(first);
+    mesh.await_ready(first);
+    Worker returned = mesh.serve(first);
+    CHECK_FALSE(mesh.next_within(returned, 40s));
+    CHECK_FALSE(mesh.next_within(heir, 1s));
+    CHECK(heir.stops.empty());
+    const auto attempts = mesh.show("job", 3).attempts;
+    CHECK(attempts.size() <= 3);
+    mesh.finish(task, 1);
+}
+
 }  // namespace
 }  // namespace starling::node::step_mesh::step_faults_test
