@@ -94,8 +94,8 @@ Verdict Announcer::on_granted(const NodeId& from, const GrantAnswer& message, Mo
     const bool is_lower = message.verdict == GrantVerdict::lower;
     // The successor takes the run over. Its renewals would then stop coming here, and this node
     // would outbid the successor to start the task again, and the successor would do the same.
-    const bool loses_run = (work->stage == Stage::awarded || work->stage == Stage::running) &&
-                           is_lower &&
+    // Until the replicas know of the run, only this node can pass a cancellation on to it.
+    const bool loses_run = work->stage == Stage::running && !work->confirm_at && is_lower &&
                            is_successor(*work, message.highest, shared_.members, now.boot_time);
     const bool is_displaced =
         loses_run ||

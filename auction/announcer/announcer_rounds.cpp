@@ -33,6 +33,20 @@ std::size_t invited_after(std::size_t empty_rounds) {
     return std::min(count, limits::bids_per_auction);
 }
 
+// Of two nodes that still run the task, the earlier one may already have been told to stop.
+void prefer_latest_run(std::vector<Bid>& bids, const Attempts& attempts) {
+    if (bids.front().standing != Standing::running) return;
+    const auto last_award = [&](const Bid& bid) {
+        Epoch last;
+        for (const Attempt& each : attempts) {
+            if (each.node == bid.node && bid.standing == Standing::running)
+                last = std::max(last, each.epoch);
+        }
+        return last;
+    };
+    std::iter_swap(bids.begin(), std::ranges::max_element(bids, {}, last_award));
+}
+
 }  // namespace
 
 void Announcer::open(Work& work, Moment now, Effects& out) {
@@ -290,6 +304,7 @@ void Announcer::decide(Work& work, Moment now, Effects& out) {
         leave_round(work, out);
         return await_permit(work, now.boot_time);
     }
+    prefer_latest_run(bids, work.attempts);
     close_round(work);
     work.empty_rounds = 0;
     for (std::size_t i = 1; i < bids.size(); ++i) {

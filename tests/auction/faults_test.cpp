@@ -276,7 +276,10 @@ TEST_CASE("a worker whose task others did while it was cut off is told to stop",
     const auto told = std::count_if(stopped.begin(), stopped.end(), [&](const Stopped& each) {
         return each.task == story.task && each.reason == StopReason::lost;
     });
-    CHECK(told == (run > 10s ? 1 : 0));
+    // If the first worker's late result is accepted, the second one is stopped instead.
+    const auto outcome = story.world.outcome(story.task);
+    const bool overtakes = !done && outcome && outcome->executor == story.world.id(loser);
+    CHECK(told == (run > 10s || overtakes ? 1 : 0));
 }
 
 TEST_CASE("nobody reports under an epoch that was awarded to another", "[auction][faults]") {
