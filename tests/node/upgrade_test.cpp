@@ -53,6 +53,7 @@ struct Upgrading : CallingVillage {
     }
 
     Error refusal;
+    const std::size_t raised_by_founding = 4;  // each empty journal gets the lowest level
 };
 
 UpgradeFinishAsk finish_without(const std::string& name) {
@@ -66,7 +67,7 @@ TEST_CASE("a finish changes nothing if no member supports a higher level", "[nod
     CHECK(status.available == protocol);
     CHECK(status.member_count == 4);
     CHECK(mesh.value(3, UpgradeCancelAsk{}).next == 0);
-    CHECK(mesh.traced(Event::level_raised) == 0);
+    CHECK(mesh.traced(Event::level_raised) == mesh.raised_by_founding);
 }
 
 TEST_CASE("a restarted voter is ready only when it votes again", "[node][upgrade]") {
@@ -123,7 +124,7 @@ TEST_CASE("a node that has confirmed can roll back only after a cancellation", "
     CHECK(mesh.answer<UpgradeStatus>(finish).error().name == "upgrade_blocked");
     mesh.run(1s);
     CHECK(mesh.runs(1, old_release));
-    CHECK(mesh.traced(Event::level_raised) == 0);
+    CHECK(mesh.traced(Event::level_raised) == mesh.raised_by_founding);
 }
 
 TEST_CASE("confirmations do not outlast a cancellation that the node missed", "[node][upgrade]") {
@@ -147,7 +148,7 @@ TEST_CASE("confirmations do not outlast a cancellation that the node missed", "[
     REQUIRE(mesh.value(3, UpgradeStatusAsk{}).next == next_level);
     mesh.lost = {};
     CHECK_FALSE(mesh.answer<UpgradeStatus>(finish));
-    CHECK(mesh.traced(Event::level_raised) == 0);
+    CHECK(mesh.traced(Event::level_raised) == mesh.raised_by_founding);
 }
 
 TEST_CASE("a finish that timed out names the member and can be repeated", "[node][upgrade]") {

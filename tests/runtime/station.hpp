@@ -40,6 +40,7 @@ struct Station {
 
     // One round: sleeps at most 5 ms.
     void turn() {
+        transport->flush();
         poller.wait(transport->busy() ? Duration{0} : std::chrono::milliseconds{5});
         if (reading) transport->collect(512);
         transport->step(io::read_clocks());

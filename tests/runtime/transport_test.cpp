@@ -120,8 +120,12 @@ TEST_CASE("a link's queue takes so many frames and no more", "[io][transport]") 
     ann.dial(bob, 1);
     for (std::size_t i = 0; i < limits::link_queue_frames; ++i) {
         REQUIRE(ann.send(bob, Kind::batches, "x") == SendVerdict::queued);
+        ann.transport->flush();
     }
-    CHECK(ann.send(bob, Kind::batches, "x") == SendVerdict::queue_full);
+    CHECK(ann.transport->numbers().frames_dropped == 0);
+    ann.send(bob, Kind::batches, "x");
+    ann.transport->flush();
+    CHECK(ann.transport->numbers().frames_dropped == 1);
 }
 
 TEST_CASE("a link's queue takes so many bytes and no more", "[io][transport]") {
@@ -132,7 +136,10 @@ TEST_CASE("a link's queue takes so many bytes and no more", "[io][transport]") {
     for (int i = 0; i < 4; ++i) {
         REQUIRE(ann.send(bob, Kind::batches, quarter) == SendVerdict::queued);
     }
-    CHECK(ann.send(bob, Kind::batches, "") == SendVerdict::queue_full);
+    ann.send(bob, Kind::batches, "");
+    ann.transport->flush();
+    CHECK(ann.transport->numbers().frames_dropped == 1);
+    CHECK(ann.send(bob, Kind::batches, quarter) == SendVerdict::queue_full);
 }
 
 TEST_CASE("a frame of exactly the limit arrives and one byte more is never sent",

@@ -121,6 +121,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     Plan before = drawn_plan(100);
     before.faults.clear();
     before.healed_at = 10s;
+    before.upgrade_from = first_level;
     before.network.loss = 1;
     before.disk.journal = false;
     before.process.stall_guard = false;
