@@ -8,7 +8,6 @@ std::span<const Guess> guesses() {
     static const std::vector<Guess> all{
         {{"publish", "pub", "emit", "produce", "event send", "event emit"}, "event publish"},
         {{"events", "tail", "subscribe", "sub", "listen", "event watch"}, "event tail"},
-        {{"event list"}, "event ls"},
         {{"groups", "consumers"}, "group ls"},
         {{"offer", "submit", "enqueue", "task submit", "task add", "task create", "task run"},
          "task offer"},

@@ -231,7 +231,7 @@ const std::vector<Command> transfer_table{
                   "fail"}},
      .examples = {"starling import keys.jsonl",
                   "starling import --node new --existing overwrite < keys.jsonl",
-                  R"(echo '{"price/tea": 10, "price/milk": 3}' | starling import)"},
+                  "starling import prices.json"},
      .notes =
          "The input is UTF-8; without FILE, or with -, it is standard input. Each line is a "
          "record, which needs key and value, and may have type, agent, reason, trace, written_at "
