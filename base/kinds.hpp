@@ -45,6 +45,10 @@ enum class Kind : std::uint8_t {
     volatile_rows = 27,
     volatile_ack = 28,
 
+    // conditional writes of shared keys
+    turn_wanted = 75,  // to the home of a key
+    turn_told = 84,    // it is queued, given or returned
+
     // quorum
     purge = 29,  // these names may come free
     prepare = 30,
@@ -200,8 +204,9 @@ enum class Kind : std::uint8_t {
         // quorum: what a proposer asks (its boot is durable, and no boot uses a round twice), and
         // a refusal: no outcome rests on it, only how soon and how high the next ballot goes
         Kind::prepare, Kind::accept, Kind::read, Kind::conflict, Kind::lease_freed, Kind::purge,
-        // the queues of leases and volatile keys are in memory only
+        // volatile keys, and the queues of leases and turns, are in memory only
         Kind::lease_wanted, Kind::lease_queue, Kind::volatile_rows, Kind::volatile_ack,
+        Kind::turn_wanted,
         // what a majority keeps, or will
         Kind::edit_asked, Kind::edit_ended,
         // questions, and an electorate that a quorum has chosen

@@ -3,6 +3,7 @@
 //
 //   set                 [value]
 //   patch, update       [value, {base, clock, the stamps of its fields (field_stamps.hpp)}]
+//   conditional write   the same, or [value, {}] if it is no map, with its own dot as `tested`
 //   commit of a group   [value, {slot, number of the commit, time}]
 //
 // Invariants:
@@ -56,7 +57,8 @@ struct Ancestry {
     std::uint64_t commit = 0;
     std::uint64_t time_ms = 0;
 
-    Bytes runs{};  // level 16: the stamps of the fields at any depth
+    Bytes runs{};       // level 16: the stamps of the fields at any depth
+    ShortDot tested{};  // level 16: the last conditional write; all zero: none
 
     // Empty for a value that has none, or a malformed one.
     [[nodiscard]] static Ancestry in(ByteView bytes);
@@ -67,7 +69,7 @@ struct Ancestry {
     [[nodiscard]] bool covers(const ShortDot& dot) const;
     void cover(const ShortDot& dot);
 
-    STARLING_FIELDS_LATER((base, clock, stamps, slot, commit, time_ms), runs)
+    STARLING_FIELDS_LATER((base, clock, stamps, slot, commit, time_ms), runs, tested)
 };
 
 }  // namespace starling::crdt

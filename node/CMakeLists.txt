@@ -278,8 +278,13 @@ target_sources(starling_node PRIVATE
   services/state/key_walk.cpp
   services/state/state_operations.cpp
   services/state/state_prefixes.cpp
+  services/state/key_turns.cpp
+  services/state/overwritten_values.cpp
+  services/state/state_conflicts.cpp
   services/state/state_rules.cpp
   services/state/state_service.cpp
+  services/state/state_writes.cpp
+  services/state/turn_home.cpp
   services/state/state_values.cpp
   services/state/strict_edits.cpp
   services/state/strict_errors.cpp

@@ -125,7 +125,7 @@ inline constexpr auto mutants = std::to_array<Mutant>({
     {64, "node/core/core.cpp",
      "a node that starts again votes before it heard whether its disk was put back",
      "votes_are_remembered"},
-    {65, "node/services/state/state_service.cpp",
+    {65, "node/services/state/state_writes.cpp",
      "a write does not wait for the copies that it was asked for", "copies_are_kept"},
     {70, "crdt/store_receive.cpp", "the signature of a batch is not checked",
      "values_were_written"},
@@ -544,6 +544,10 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "node_state_is_consistent"},
     {537, "node/core/core_tick.cpp", "a call between services wakes no service",
      "node_state_is_consistent"},
+    {538, "node/services/state/key_turns.cpp", "a conditional write is decided locally",
+     "node_test"},
+    {539, "node/services/state/overwritten_values.cpp",
+     "a write replaces the losers of a conflict without keeping them", "updates_are_kept"},
 });
 
 }  // namespace starling::sim

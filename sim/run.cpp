@@ -54,6 +54,7 @@
 #include "sim/clients/task_load.hpp"
 #include "sim/clients/task_survey.hpp"
 #include "sim/clients/token_load.hpp"
+#include "sim/clients/update_load.hpp"
 #include "sim/clients/upgrade_load.hpp"
 #include "sim/clients/vote_load.hpp"
 #include "sim/clients/wall_load.hpp"
@@ -164,6 +165,7 @@ struct Programs {
           questions(load_setup(plan, plan.load.questions, tasks_settle), findings),
           votes(load_setup(plan, plan.load.votes, tasks_settle), findings),
           conflicts(slow_writer_setup(plan, plan.load.conflicts, lost), findings),
+          updates(slow_writer_setup(plan, plan.load.conflicts, lost), plan, findings),
           groups(publisher_setup(plan, plan.load.records + plan.load.events, lost, retention),
                  findings),
           retries(publisher_setup(plan, retry_rate(plan), lost, retention), findings),
@@ -194,7 +196,7 @@ struct Programs {
                 &mail,      &watches, &members,      &names,    &bids,     &retries,   &asks,
                 &questions, &votes,   &reservations, &features, &tokens,   &steps,     &marks,
                 &expiries,  &choices, &walls,        &fleet,    &bank,     &outputs,   &large,
-                &schedules, &gates,   &progress};
+                &schedules, &gates,   &progress,     &updates};
     }
 
     Survey survey;
@@ -216,6 +218,7 @@ struct Programs {
     QuestionLoad questions;
     VoteLoad votes;
     ConflictLoad conflicts;
+    UpdateLoad updates;
     GroupLoad groups;
     RetryLoad retries;
     MailLoad mail;

@@ -52,6 +52,10 @@ std::string ladder_stage(const Value& conflict) {
     return state == "open" ? text_at(conflict, "rung") : state;
 }
 
+bool is_overwritten(const Value& rival) {
+    return at(rival, "overwritten") == Value(true);
+}
+
 std::string conflicts_text(const Value::List& conflicts) {
     std::vector<std::vector<std::string>> rows{{"KEY", "VALUE", "BY", "RUNG", "VERSION"}};
     for (const Value& conflict : conflicts) {
@@ -59,7 +63,8 @@ std::string conflicts_text(const Value::List& conflicts) {
             const std::string agent = printable(text_at(each, "agent"));
             rows.push_back({printable(text_at(conflict, "key")),
                             shortened(value_line(at(each, "value")), conflict_value_width),
-                            agent.empty() ? brief_at(each, "node") : agent, ladder_stage(conflict),
+                            agent.empty() ? brief_at(each, "node") : agent,
+                            is_overwritten(each) ? "overwritten" : ladder_stage(conflict),
                             text_at(each, "version")});
         }
     }
@@ -104,10 +109,11 @@ std::string conflict_story(const Value& document) {
     std::string text;
     for (const Value& conflict : list_at(document, "conflicts")) {
         for (const Value& each : list_at(conflict, "values")) {
-            text += fmt::format("{}\n  by {} at {}, version {}\n", value_line(at(each, "value")),
+            text += fmt::format("{}\n  by {} at {}, version {}{}\n", value_line(at(each, "value")),
                                 text_at(each, "agent").empty() ? brief_at(each, "node")
                                                                : printable(text_at(each, "agent")),
-                                text_at(each, "written_at"), text_at(each, "version"));
+                                text_at(each, "written_at"), text_at(each, "version"),
+                                is_overwritten(each) ? ", overwritten" : "");
         }
     }
     if (text.empty()) text = printable(text_at(document, "key")) + " has no concurrent values\n";
@@ -190,7 +196,9 @@ const std::vector<Command> conflict_table{
      .examples = {"starling conflict ls draft/", "starling conflict ls --escalated"},
      .notes =
          "Reads return the first value listed for a key. The next write to the key resolves "
-         "the conflict. RUNG shows where an escalated conflict waits: negotiation, arbiter or "
+         "a conflict of plain sets. If a conditional write or a patch took part, the values that "
+         "lost stay listed as overwritten for 7 days, or until conflict resolve. RUNG shows where "
+         "an escalated conflict waits: negotiation, arbiter or "
          "human. Conflicts that a merge rule resolves are not listed; see starling help apply.",
      .run = conflict_ls},
     {.name = "conflict show",

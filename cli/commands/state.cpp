@@ -33,8 +33,11 @@ const std::vector<Option> write_options{
     {"id", "ID", "idempotency key: repeating the write within an hour has no effect"},
 };
 
-const Option if_version_option{
-    "if-version", "N", "write only if the strict key still has this version, as printed by get"};
+const Option if_version_option{"if-version", "N",
+                               "write only if the key still has this version, as printed by get"};
+
+const Option local_option{
+    "local", "", "test the condition on this node alone, which may conflict with other nodes"};
 
 const Option key_ttl_option{"ttl", "TIME", "expire the value after TIME, such as 30s or 7d"};
 
@@ -68,13 +71,14 @@ Result<Exit> write(const Invocation& call, Terminal& terminal, Value::Map step) 
     if (!ttl) return tl::unexpected(ttl.error());
     if (!ttl->is_null()) step["ttl_ms"] = *ttl;
     step["key"] = call.words[0];
-    const Value body = Value::Map{{"steps", Value::List{std::move(step)}},
-                                  {"agent", call.text("as")},
-                                  {"reason", call.text("reason")},
-                                  {"trace", call.text("trace")},
-                                  {"id", call.text("id")},
-                                  {"copies", static_cast<std::int64_t>(*copies)},
-                                  {"timeout_ms", timeout_value(call)}};
+    Value::Map body = Value::Map{{"steps", Value::List{std::move(step)}},
+                                 {"agent", call.text("as")},
+                                 {"reason", call.text("reason")},
+                                 {"trace", call.text("trace")},
+                                 {"id", call.text("id")},
+                                 {"copies", static_cast<std::int64_t>(*copies)},
+                                 {"timeout_ms", timeout_value(call)}};
+    if (call.has("local")) body["local"] = true;
     const auto answer = client->post("/v1/state", body);
     return print(answer, terminal, [&](const Value& written) {
         // Only a strict key has numbers for versions.
@@ -330,6 +334,7 @@ const std::vector<Command> state_table{
           "lww"},
          key_ttl_option,
          if_version_option,
+         local_option,
      })),
      .examples = {"starling set stock/sku-42 6 --reason 'recount' --as picker-1",
                   "starling set session/ann online --ttl 1m", "starling set page - < page.json",
@@ -345,6 +350,7 @@ const std::vector<Command> state_table{
           "update only if the value meets this condition; otherwise exit with code 5"},
          key_ttl_option,
          if_version_option,
+         local_option,
      })),
      .examples = {"starling update plan/sku-42 '{\"price\":\"keep\"}' --if .reorder",
                   "starling update stock/sku-42 '{\"left\":5}' --if '.left == 6 and .open'"},

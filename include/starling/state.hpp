@@ -57,8 +57,9 @@ struct STARLING_EXPORT WriteStep {
     KeyType type{};  // put: last_writer or multi_value; of no meaning for a strict key
     std::int64_t amount = 0;  // add; negative to subtract
 
-    // Only if this node still has this version of the key, as Entry::version told it; empty: no
-    // value.  Else nothing is written: error conflict.  Other nodes may write at the same time.
+    // Only if the key still has this version, as Entry::version told it; empty: no value.  Else
+    // nothing is written: error conflict.  Conditional writes of a shared key are atomic among the
+    // nodes that reach each other.
     std::optional<std::string> if_version{};
 
     // Only if this holds of the value, such as `.left < 10 and .price == "keep"`.  Else nothing is
@@ -129,9 +130,9 @@ struct WriteOptions {
     // contents.
     std::string id{};
 
-    // How long this conditional write of a strict key has been retried. Above zero, it takes turns
-    // with other such writes, the oldest first: its refusal may be held back for half a second, and
-    // later writes wait for its retry, a quarter of a second at most.
+    // How long this conditional write has been retried. Above zero, it takes turns with other such
+    // writes: its refusal may be held back, and later ones wait for its retry, a quarter of a
+    // second at most.
     std::chrono::nanoseconds waited{};
 
     // From sign_policy(), for a write of "starling/policy": it counts whatever `may_apply` says.
@@ -142,6 +143,10 @@ struct WriteOptions {
     // groups has handled the event. After `seen_within` it is not_seen, with Changed::yes.
     std::vector<std::string> seen_by{};
     std::chrono::nanoseconds seen_within = std::chrono::seconds(1);
+
+    // Tests the conditions of shared keys on this node alone, which saves a round trip. The write
+    // may then conflict with one of another node.
+    bool local = false;
 };
 
 struct STARLING_EXPORT Written {
@@ -219,14 +224,16 @@ struct Rival {
     std::string agent;
     std::string reason;
     std::uint64_t written_ms = 0;  // by the writer's clock: milliseconds since 1970
+    bool overwritten = false;      // it lost, and a later write has replaced it
 };
 
 // A shared key that was written at the same time on several nodes.  It ends, on all nodes alike,
-// with the next write that saw the values.
+// with the next write that saw the values.  If a conditional write or a patch took part, the values
+// that lost stay in it for seven days, or until it is resolved.
 struct Contest {
     std::string key;
     KeyType type{};
-    std::vector<Rival> values;  // that which readers are shown first
+    std::vector<Rival> values;  // that which readers are shown first, and overwritten ones last
 
     // If it is escalated: the names of its rung and state (starling/conflict.hpp).
     std::string rung{};

@@ -21,8 +21,10 @@ STARLING_DESCRIBE_LATER(WriteStep,
                         (key, action, value, type, amount, if_version, condition, act, derived,
                          replace, ttl),
                         only_checks)
-STARLING_DESCRIBE(WriteOptions, agent, reason, trace, copies, within, id, waited, root_signature,
-                  seen_by, seen_within)
+STARLING_DESCRIBE_LATER(WriteOptions,
+                        (agent, reason, trace, copies, within, id, waited, root_signature, seen_by,
+                         seen_within),
+                        local)
 STARLING_DESCRIBE_LATER(Written, (version, copies), values, node, sequence)
 
 STARLING_DESCRIBE(Act, id, agent, what, began_ms, runs)
@@ -37,7 +39,7 @@ inline void read_struct(Reader& in, Entry& entry) {
 }
 
 STARLING_DESCRIBE(EntryPage, entries, more, as_of, last)
-STARLING_DESCRIBE(Rival, value, version, node, agent, reason, written_ms)
+STARLING_DESCRIBE_LATER(Rival, (value, version, node, agent, reason, written_ms), overwritten)
 STARLING_DESCRIBE(Contest, key, type, values, rung, state)
 STARLING_DESCRIBE(ContestPage, contests, more, last)
 STARLING_DESCRIBE_LATER(StateChange, (phase, entry, removed, remote, lost, staleness, expired),
@@ -78,13 +80,14 @@ struct WriteAsk {
     WriteOptions options{};
     bool is_transaction = false;             // starling/transaction.hpp
     std::vector<std::uint64_t> act_marks{};  // of the act that it begins (node/kit/act_marks.hpp)
+    bool resolves = false;  // it ends the conflict of its one key, with the overwritten values
 
     Footprint footprint() const {
         return {Target::keys(steps), growth_of(steps), Actor::agent(options.agent)};
     }
 
     std::string& trace_field() { return options.trace; }
-    STARLING_FIELDS_LATER((steps, options), is_transaction, act_marks)
+    STARLING_FIELDS_LATER((steps, options), is_transaction, act_marks, resolves)
 };
 
 // Answered with an EntryPage: empty when there is no such key, by type otherwise.

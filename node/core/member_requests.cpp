@@ -10,6 +10,7 @@
 #include "node/services/members/storage_service.hpp"
 #include "node/services/overview/stranded_shares.hpp"
 #include "node/services/schedules/schedule_service.hpp"
+#include "node/services/state/state_service.hpp"
 #include "node/services/voters/voter_service.hpp"
 
 #include <algorithm>
@@ -90,6 +91,7 @@ void on(const Serving& request, const DiagnoseAsk&) {
         found.insert(found.begin(), (*first)->begin(), (*first)->end());
         parts.the<ScheduleService>().find_ahead(found, later);
         parts.the<LimitService>().find_ahead(found, later);
+        parts.the<StateService>().find_overwritten(found);
         parts.the<DoctorService>().diagnose(call, parts.differing, std::move(found), later);
     };
     parts.the<StorageService>().audit(call, diagnose, turn);

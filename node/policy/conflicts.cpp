@@ -1,5 +1,6 @@
 #include "node/policy/conflicts.hpp"
 
+#include "base/blob_ref.hpp"
 #include "base/hash.hpp"
 #include "base/json_numbers.hpp"
 #include "crdt/ancestry.hpp"
@@ -102,15 +103,27 @@ std::optional<Value> by_rule(Merge merge, const std::vector<const Value*>& value
     return *best;
 }
 
-// False: they are not all changes of one base.
-bool join_changes(Contenders& all, Merge merge) {
+// Whether one of them has a conditional write that another has not seen.
+bool has_concurrent_test(const Contenders& all) {
+    return std::ranges::any_of(all, [&](const Contender& one) {
+        return std::ranges::any_of(all, [&](const Contender& other) {
+            return !other.ancestry.covers(one.ancestry.tested);
+        });
+    });
+}
+
+// `tied`: they are joined, but equal values are still a conflict. Two updates that each lower a
+// stock from 5 to 4 have sold two items.
+enum class Joining : std::uint8_t { impossible, joined, tied };
+
+Joining join_changes(Contenders& all, Merge merge) {
     std::vector<MapVersion> versions;
     for (const Contender& each : all) versions.push_back({&each.value, &each.ancestry});
     auto joined = join_fields(versions, [&](const auto& live) { return by_rule(merge, live); });
-    if (!joined) return false;
+    if (!joined) return Joining::impossible;
     for (std::size_t place = 0; place < all.size(); ++place)
-        all[place].written.value = std::move((*joined)[place]);
-    return true;
+        all[place].written.value = std::move(joined->values[place]);
+    return joined->has_tie && has_concurrent_test(all) ? Joining::tied : Joining::joined;
 }
 
 void join_values(Contenders& all, Merge merge) {
@@ -131,7 +144,8 @@ bool settle_conflict(crdt::View& view, const ConflictRule& rule) {
     Contenders all = contenders_in(view);
     keep_last_commits(all);
     prefer_agent(all, rule.owner);
-    const bool joins = all.size() > 1 && join_changes(all, rule.merge);
+    const Joining joining = all.size() > 1 ? join_changes(all, rule.merge) : Joining::impossible;
+    const bool joins = joining != Joining::impossible;
     if (!joins && all.size() > 1) join_values(all, rule.merge);
     prefer_agent(all, rule.winner);
     for (const std::string& agent : rule.priority) prefer_agent(all, agent);
@@ -142,7 +156,8 @@ bool settle_conflict(crdt::View& view, const ConflictRule& rule) {
     for (Contender& each : all) {
         if (each.written.value.size() > limits::encoded_value_bytes) return false;
         const auto equal = std::ranges::find(left, each.written.value, &crdt::Sibling::value);
-        if (equal == left.end()) left.push_back(std::move(each.written));
+        if (equal == left.end() || joining == Joining::tied)
+            left.push_back(std::move(each.written));
     }
     view.blend = imprint_of(view);  // I2
     view.value = left.front().value;
@@ -157,11 +172,15 @@ bool settle_conflict(crdt::View& view, const ConflictRule& rule) {
 }
 
 Bytes changed_fields(const crdt::View* view, const Value& next, const crdt::Dot& dot,
-                     crdt::Depth depth) {
+                     crdt::Depth depth, bool is_tested) {
     const Value before = view == nullptr ? Value(Value::Map{}) : detail::unpacked(view->value);
     const auto* old = before.as<Value::Map>();
     const auto* fields = next.as<Value::Map>();
-    if (old == nullptr || fields == nullptr) return value_bytes(next);
+    const crdt::ShortDot own = crdt::ShortDot::of(dot);
+    if (old == nullptr || fields == nullptr) {
+        if (!is_tested || BlobRef::from_value(next)) return value_bytes(next);
+        return crdt::Ancestry{.tested = own}.behind(next);
+    }
     crdt::Ancestry ancestry;
     std::optional<crdt::FieldStamps> stamps;
     if (view != nullptr) {
@@ -174,8 +193,9 @@ Bytes changed_fields(const crdt::View* view, const Value& next, const crdt::Dot&
         if (!stamps) ancestry = {.base = imprint_of(*view)};
     }
     if (!stamps) stamps.emplace();
-    stamps->change(*old, *fields, crdt::ShortDot::of(dot), depth);
-    ancestry.cover(crdt::ShortDot::of(dot));
+    stamps->change(*old, *fields, own, depth);
+    ancestry.cover(own);
+    if (is_tested) ancestry.tested = own;
     stamps->store_in(ancestry, *fields, depth);
     return ancestry.behind(next);
 }

@@ -62,7 +62,8 @@ struct FieldFault {
 bool settle_conflict(crdt::View& view, const ConflictRule& rule);
 
 // The bytes of `next`, which a write with this dot makes of a settled view; null: of no value.
+// `is_tested`: the write has a condition.
 [[nodiscard]] Bytes changed_fields(const crdt::View* view, const Value& next, const crdt::Dot& dot,
-                                   crdt::Depth depth);
+                                   crdt::Depth depth, bool is_tested = false);
 
 }  // namespace starling::node

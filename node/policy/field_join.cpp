@@ -35,7 +35,7 @@ public:
 
     // `maps` has a null for each version that has no map in this place.
     std::vector<Value::Map> join_maps(const std::vector<const Value::Map*>& maps,
-                                      const FieldSides& sides, FieldStamps& stamps) const {
+                                      const FieldSides& sides, FieldStamps& stamps) {
         std::set<std::string> names;
         for (const Value::Map* map : maps) {
             if (map == nullptr) continue;
@@ -58,6 +58,8 @@ public:
         }
         return joined;
     }
+
+    [[nodiscard]] bool has_tie() const { return has_tie_; }
 
 private:
     [[nodiscard]] bool is_replaced(const FieldSides& sides, const ShortDot& dot) const {
@@ -91,7 +93,7 @@ private:
     }
 
     // The value of each version; empty if the field is gone.
-    std::vector<Value> join_field(const FieldSides& sides, FieldStamps& stamps) const {
+    std::vector<Value> join_field(const FieldSides& sides, FieldStamps& stamps) {
         std::vector<const Value::Map*> maps;
         for (const FieldSide& side : sides)
             maps.push_back(side.value == nullptr ? nullptr : stamped_fields(*side.value, depth_));
@@ -103,8 +105,15 @@ private:
             if (maps[each] == nullptr) wholes.push_back(sides[each].value);
         }
         const auto differs = [&](const Value* each) { return *each != *wholes.front(); };
-        if (wholes.size() == live.size() && std::ranges::any_of(wholes, differs)) {  // I2
-            if (const auto ruled = rule_(wholes)) return std::vector<Value>(sides.size(), *ruled);
+        const auto is_other_write = [&](std::size_t each) {
+            return !std::ranges::equal(sides[each].dots(), sides[live.front()].dots());
+        };
+        if (wholes.size() == live.size()) {  // I2
+            const bool is_equal = std::ranges::none_of(wholes, differs);
+            const bool is_tie = is_equal && std::ranges::any_of(live, is_other_write);
+            const auto ruled = is_equal && !is_tie ? std::nullopt : rule_(wholes);
+            if (ruled && !is_equal) return std::vector<Value>(sides.size(), *ruled);
+            has_tie_ = has_tie_ || (is_tie && !ruled);
         }
         std::vector<Value> values;
         for (std::size_t each = 0; each < sides.size(); ++each) {
@@ -119,12 +128,13 @@ private:
     std::span<const MapVersion> versions_;
     const FieldRule& rule_;
     crdt::Depth depth_;
+    bool has_tie_ = false;
 };
 
 }  // namespace
 
-std::optional<std::vector<Bytes>> join_fields(std::span<const MapVersion> versions,
-                                              const FieldRule& rule) {
+std::optional<JoinedFields> join_fields(std::span<const MapVersion> versions,
+                                        const FieldRule& rule) {
     const auto is_nested = [](const MapVersion& each) { return !each.ancestry->runs.empty(); };
     const auto depth =
         std::ranges::any_of(versions, is_nested) ? crdt::Depth::nested : crdt::Depth::top;  // I3
@@ -139,16 +149,19 @@ std::optional<std::vector<Bytes>> join_fields(std::span<const MapVersion> versio
         maps.push_back(map);
         read.push_back(std::move(*stamps));
         for (const ShortDot& dot : each.ancestry->clock) ancestry.cover(dot);
+        ancestry.tested = std::max(ancestry.tested, each.ancestry->tested);
     }
     FieldSides sides;
     for (std::size_t each = 0; each < versions.size(); ++each)
         sides.push_back({versions[each].value, &read[each]});
     FieldStamps stamps;
-    std::vector<Bytes> joined;
-    for (Value::Map& map : FieldJoin(versions, rule, depth).join_maps(maps, sides, stamps)) {
+    FieldJoin join(versions, rule, depth);
+    JoinedFields joined;
+    for (Value::Map& map : join.join_maps(maps, sides, stamps)) {
         stamps.store_in(ancestry, map, depth);
-        joined.push_back(ancestry.behind(std::move(map)));
+        joined.values.push_back(ancestry.behind(std::move(map)));
     }
+    joined.has_tie = join.has_tie();
     return joined;
 }
 

@@ -29,9 +29,13 @@ struct MapVersion {
 // Makes one value of the different live values of a field. Nothing: they stay contested.
 using FieldRule = std::function<std::optional<Value>(const std::vector<const Value*>& live)>;
 
-// The bytes of each version after the join, with their ancestry. Nothing: the versions are not all
-// changes of one base.
-[[nodiscard]] std::optional<std::vector<Bytes>> join_fields(std::span<const MapVersion> versions,
-                                                            const FieldRule& rule);
+struct JoinedFields {
+    std::vector<Bytes> values;  // of each version, with their ancestry
+    bool has_tie = false;       // two versions changed a field to one value, and no rule decides
+};
+
+// Nothing: the versions are not all changes of one base.
+[[nodiscard]] std::optional<JoinedFields> join_fields(std::span<const MapVersion> versions,
+                                                      const FieldRule& rule);
 
 }  // namespace starling::node

@@ -23,7 +23,7 @@ from .transport.wire import given, path_of
 DELETED_AT_ONCE = 200  # steps of one write
 
 _NEVER = ". and . == null"  # a condition that no value meets
-_INCIDENTAL = {"agent", "trace", "timeout_ms", "waited_ms"}  # options that need no write
+_INCIDENTAL = {"agent", "trace", "timeout_ms", "waited_ms", "local"}  # options that need no write
 
 
 class State(StateReads):
@@ -45,6 +45,7 @@ class State(StateReads):
         trace: str | None = None,
         timeout: Duration | None = None,
         waited: Duration | None = None,
+        local: bool | None = None,
         derived: bool | None = None,
     ) -> str:
         """Sets a key to a value of at most 16 MiB, or 64 KiB if the key is strict.
@@ -55,13 +56,15 @@ class State(StateReads):
             ttl: The seconds after which the value expires. The default is the `ttl` of the key's
                 prefix in the policy, or no expiry.
             reason: Why the change is made. It is stored with the change.
-            if_version: Write only if the key has this version on this node. "" means no value.
+            if_version: Write only if the key has this version. "" means no value.
             type: "lww" keeps the last of concurrent values, and "mv" keeps all.
             id: An idempotency key, which is remembered for an hour.
             copies: Wait until this many nodes have the write on disk.
             agent, trace: The agent and trace id to record, instead of those of the caller.
             timeout: How long to wait for the replicas.
-            waited: How long this strict write has been retried. Above 0, it takes turns.
+            waited: How long this conditional write has been retried. Above 0, it takes turns.
+            local: Test the condition of a shared key on this node alone, which saves a round trip.
+                The write may then conflict with one of another node.
             derived: A retry with the same `id` may carry another value.
 
         Returns:
@@ -74,7 +77,7 @@ class State(StateReads):
             CopiesMissing: The write is stored, but too few replicas confirmed it in time.
             TypeError: The value has a type that cannot be sent.
         """
-        fields = write_options(id, copies, agent, trace, timeout, waited)
+        fields = write_options(id, copies, agent, trace, timeout, waited, local)
         fields["value"] = value
         if ttl is not None:
             fields |= ttl_field(ttl)
@@ -99,6 +102,7 @@ class State(StateReads):
         trace: str | None = None,
         timeout: Duration | None = None,
         waited: Duration | None = None,
+        local: bool | None = None,
     ) -> str:
         """Sets the fields in `changes` and leaves the others unchanged. None removes a field.
 
@@ -107,7 +111,7 @@ class State(StateReads):
             changes: A JSON merge patch.
             when: A condition that the current value must meet, such as ".left > 3".
             ttl: As for set(), but by default the value keeps its expiry time.
-            if_version, reason, id, copies, agent, trace, timeout, waited: As for set().
+            if_version, reason, id, copies, agent, trace, timeout, waited, local: As for set().
 
         Returns:
             The version of the write.
@@ -115,7 +119,7 @@ class State(StateReads):
         Raises:
             ConditionFalse: The value does not meet `when`. See set() for other errors.
         """
-        fields = write_options(id, copies, agent, trace, timeout, waited)
+        fields = write_options(id, copies, agent, trace, timeout, waited, local)
         fields |= {"value": changes, **ttl_field(ttl)}
         if when is not None:
             fields["if"] = when
@@ -138,6 +142,7 @@ class State(StateReads):
         trace: str | None = None,
         timeout: Duration | None = None,
         waited: Duration | None = None,
+        local: bool | None = None,
         derived: bool | None = None,
         if_version: None = None,
     ) -> Record:
@@ -146,10 +151,9 @@ class State(StateReads):
         `change` may return a new value, or modify its argument in place and return it.
         If the result is identical to the stored value, nothing is written unless `id`, `copies` or
         `ttl` is given; 1, 1.0 and True are different values.
-        If another agent on this node writes first, `change` is called again with the new value.
-        Two nodes can update a shared key at the same time; then different fields are both kept,
-        and of the same field one value wins. For a strict key `change` is called again instead,
-        and concurrent updates take turns, the oldest first.
+        If another agent writes first, `change` is called again with the new value, and concurrent
+        updates take turns. Both sides of a partition can update a shared key; then different
+        fields are both kept, and a change of the same field is listed as a conflict.
 
         An update with an `id` happens once within an hour. A repetition does not call `change`. It
         returns the record of the first call, or the current one if the history has lost that value.
@@ -159,7 +163,7 @@ class State(StateReads):
             key: The key.
             change: A function from the current plain value to the new value.
             ttl: As for set(), but by default the value keeps its expiry time.
-            type, derived, reason, id, copies, agent, trace, timeout, waited: As for set().
+            type, derived, reason, id, copies, agent, trace, timeout, waited, local: As for set().
             if_version: Not supported, because `change` gets the current version.
 
         Returns:
@@ -175,7 +179,7 @@ class State(StateReads):
             )
         if not callable(change):
             raise TypeError(f"update() needs a function, but got {change!r:.60}; use set() instead")
-        more = write_options(None, copies, agent, trace, timeout, waited)
+        more = write_options(None, copies, agent, trace, timeout, waited, local)
         check_type("update", type)
         more |= given(type=type, derived=derived) | ttl_field(ttl)
         began = time.monotonic()
@@ -209,10 +213,14 @@ class State(StateReads):
             return first or await self.get(key)
         value = changed_value(record.value, change)
         if record and is_identical(value, record.value) and may_skip:
-            if record.document.get("type") != "strict":
+            if more.get("local"):
                 return record
             # This replica may be stale, and then the update is not a no-op.
-            latest = await self.get(key, latest=True)
+            is_strict = record.document.get("type") == "strict"
+            if not is_strict:  # a write that cannot succeed still waits for the key's turn
+                version = record.version
+                await self._written_under(secrets.token_hex(16), record, reason, more, version)
+            latest = await self.get(key, latest=is_strict)
             return latest if latest.version == record.version else None
         fields: dict[str, Any] = (
             {"id": id, "derived": True} if id else {"id": secrets.token_hex(16)}
@@ -238,11 +246,16 @@ class State(StateReads):
         return Record.of(self._signed(reason, known))
 
     async def _written_under(
-        self, id: str, record: Record, reason: str | None, more: dict[str, Any]
+        self,
+        id: str,
+        record: Record,
+        reason: str | None,
+        more: dict[str, Any],
+        if_version: str | None = None,
     ) -> Document | None:
         """Repeats the update with this id if there was one, and writes nothing otherwise."""
         step = {"key": record.key, "value": record.value, "derived": True, "if": _NEVER}
-        step |= given(ttl_ms=more.get("ttl_ms"))
+        step |= given(ttl_ms=more.get("ttl_ms"), if_version=if_version)
         options = {name: more[name] for name in more.keys() - {"type", "derived", "ttl_ms"}}
         try:
             fields = self._signed(reason, {"steps": [step], "id": id, **options})
@@ -278,6 +291,7 @@ class State(StateReads):
         trace: str | None = None,
         timeout: Duration | None = None,
         waited: Duration | None = None,
+        local: bool | None = None,
     ) -> str:
         """Deletes a key, or all keys that this node has under a prefix.
 
@@ -287,7 +301,7 @@ class State(StateReads):
         Args:
             key: The key.
             prefix: The beginning of the keys to delete, instead of `key`. It cannot be empty.
-            if_version, reason, id, copies, agent, trace, timeout, waited: As for set().
+            if_version, reason, id, copies, agent, trace, timeout, waited, local: As for set().
 
         Returns:
             The version of the last write, or "" if there was no key under the prefix.
@@ -296,7 +310,7 @@ class State(StateReads):
             KeyMissing: The key does not exist. See set() for other errors.
             Invalid: The prefix holds a counter, which cannot be deleted. Nothing was deleted.
         """
-        fields = write_options(id, copies, agent, trace, timeout, waited)
+        fields = write_options(id, copies, agent, trace, timeout, waited, local)
         if key is None and prefix and (if_version, id) == (None, None):
             return await self._delete_under(prefix, reason, fields)
         if key is None or prefix is not None:

@@ -120,7 +120,7 @@ void ConflictLoad::write(const std::string& key, const std::string& agent, bool 
     const bool is_judged = key.starts_with(judged_prefix);
     if (is_judged) judged_[key].is_overwritten = judged_[key].is_overwritten || !is_blind;
     ++counts_.edits;
-    ask(any_host(), node::WriteAsk{{step}, {.agent = agent}},
+    ask(any_host(), node::WriteAsk{{step}, {.agent = agent, .local = true}},
         [=, this](const Written& written, Duration now) {
             if (is_judged && now <= setup_.until) judged_[key].versions[agent] = written.version;
         });

@@ -17,6 +17,7 @@
 #include "node/services/members/upgrade_service.hpp"
 #include "node/services/overview/overview_frames.hpp"
 #include "node/services/recovery/recovery_frames.hpp"
+#include "node/services/state/turn_frames.hpp"
 #include "node/services/state/volatile_rows.hpp"
 #include "runtime/cluster/datagrams.hpp"
 #include "tests/fuzz/wire.hpp"
@@ -33,4 +34,4 @@ STARLING_FUZZ_MESSAGES(Reject, Mark, Recalled, BlobWanted, BlobPiece, BlobKeep, 
                        TasksSought, TasksFound, AgentsAsked, AgentsTold, Checkup, LevelCheck,
                        ActivityWanted, ActivityReport, FeedPulse, SalvageWanted, SalvageGiven,
                        SignedDatagram, ClusterRequest, PeerReport, MeshPiece, AdmissionVerdict,
-                       LanPresence, VolatileRows, VolatileAck)
+                       LanPresence, VolatileRows, VolatileAck, TurnWanted, TurnTold)

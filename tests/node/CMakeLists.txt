@@ -45,6 +45,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   history_test.cpp
   holds_test.cpp
   joining_test.cpp
+  key_turns_test.cpp
   large_values_test.cpp
   nested_fields_test.cpp
   scan_test.cpp

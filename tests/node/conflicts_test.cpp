@@ -80,7 +80,10 @@ TEST_CASE("the same field is a conflict, and each value has the other changes",
     }
     mesh.at_once(patch({{"a", 3}}), patch({{"b", 4}}));
     CHECK(mesh.everywhere() == Value(Map{{"a", 3}, {"b", 4}, {"by", shown["by"]}}));
-    CHECK(mesh.contests().empty());
+    const auto listed = mesh.contests().at(0).values;
+    REQUIRE(listed.size() == 2);
+    CHECK(listed[1].overwritten);
+    CHECK(listed[1].value == rivals[1].value);
 }
 
 TEST_CASE("an update undoes no field that came after its read", "[node][conflicts]") {

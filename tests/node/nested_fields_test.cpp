@@ -171,7 +171,10 @@ TEST_CASE("nested fields merge once the upgrade is finished, also in a value pat
     const Value shown = fleet.everywhere();
     fleet.patch_at_once(robots({{"r3", 3}}), robots({{"r4", 4}}));
     CHECK(fleet.everywhere() == merged(shown, robots({{"r3", 3}, {"r4", 4}})));
-    CHECK(fleet.rivals().empty());
+    const auto listed = fleet.value(2, ContestsAsk{}).contests.at(0).values;
+    REQUIRE(listed.size() == 2);
+    CHECK(listed.back().overwritten);  // the patch that lost before the finish
+    CHECK(listed.back().value == apart.at(listed.back().agent));
 }
 
 TEST_CASE("stamps that do not describe their value are not read", "[node][conflicts]") {

@@ -28,6 +28,7 @@
 #include "node/services/output/output.hpp"
 #include "node/services/overview/overview_frames.hpp"
 #include "node/services/recovery/recovery_frames.hpp"
+#include "node/services/state/turn_frames.hpp"
 #include "node/services/state/volatile_rows.hpp"
 #include "quorum/homes.hpp"
 #include "quorum/lease_queues.hpp"
@@ -105,7 +106,8 @@ constexpr auto known = messages<
     GroupLogWanted, GroupLogGiven, FeatureWanted, FeatureTold, FeatureClock, VoterTime, BlobWanted,
     BlobPiece, BlobKeep, BlobKept, PermitsWanted, PermitsGiven, auction::LogWrite,
     auction::LogWritten, auction::LogWanted, auction::LogGiven, LevelCheck, quorum::LeaseWanted,
-    quorum::LeaseQueue, VolatileRows, VolatileAck, OutputWanted, OutputGiven>();
+    quorum::LeaseQueue, VolatileRows, VolatileAck, OutputWanted, OutputGiven, TurnWanted,
+    TurnTold>();
 
 TEST_CASE("every kind of frame has a frame that was sent", "[released]") {
     std::set<std::string> names;

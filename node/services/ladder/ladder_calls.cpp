@@ -4,6 +4,7 @@
 #include "node/kit/carried_causes.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/ladder/ladder_service.hpp"
+#include "node/services/state/overwritten_values.hpp"
 #include "node/services/state/state_values.hpp"
 
 #include <algorithm>
@@ -37,6 +38,13 @@ Failed conflict_ended(const Escalation& ended) {
     return {std::move(error)};
 }
 
+Error no_such_rival(const ConflictResolveAsk& ask) {
+    return {ErrorCode::not_found, "not_found",
+            "'" + ask.key + "' has no concurrent value" +
+                (ask.choice.value ? "s" : " with this version"),
+            "starling conflict show " + ask.key, Changed::no};
+}
+
 // The concurrent values of the key that the choice is about, and the value that it chooses.
 Result<std::pair<Contest, Value>> chosen_value(const ConflictResolveAsk& ask,
                                                std::vector<crdt::View> views,
@@ -56,10 +64,7 @@ Result<std::pair<Contest, Value>> chosen_value(const ConflictResolveAsk& ask,
                 "' holds values of different types, which are separate values and not a conflict",
             "delete the key and write it again; if it holds a counter, use a new key");
     }
-    return failure(ErrorCode::not_found, "not_found",
-                   "'" + ask.key + "' has no concurrent value" +
-                       (ask.choice.value ? "s" : " with this version"),
-                   "starling conflict show " + ask.key);
+    return tl::unexpected(no_such_rival(ask));
 }
 
 }  // namespace
@@ -94,10 +99,35 @@ void LadderService::describe(Contest& contest, const Turn& turn) {
     contest.state = name_of(record->shown.state);
 }
 
-void LadderService::on(CallId call, const ConflictResolveAsk& ask, const Turn& turn) {
-    const ConflictChoice& choice = ask.choice;
-    if (const auto fault = choice_fault(choice)) return turn.out.answer(call, Failed{*fault});
+void LadderService::on(CallId call, const ConflictResolveAsk& asked, const Turn& turn) {
+    if (const auto fault = choice_fault(asked.choice)) return turn.out.answer(call, Failed{*fault});
     rules_.refresh(store_, turn.out);
+    ConflictResolveAsk ask = asked;
+    const std::vector<Rival> overwritten = overwritten_values(store_, ask.key, turn);
+    const auto taken = std::ranges::find(overwritten, ask.choice.take, &Rival::version);
+    if (taken != overwritten.end()) {
+        ask.choice.take.clear();
+        ask.choice.value = taken->value;
+    }
+    const auto views =
+        shown_views(store_.read(ask.key, turn.out, wall_ms(turn.now.wall)), rules_.policy());
+    if (overwritten.empty() || std::ranges::any_of(views, &crdt::View::conflicted)) {
+        return resolve_concurrent(call, ask, turn);
+    }
+    // Only overwritten values are left. Keeping the present value must not undo a later update.
+    const auto present = std::ranges::find(views, crdt::Type::lww, &crdt::View::type);
+    const bool keeps = present != views.end() && version_text(*present) == ask.choice.take;
+    if (!keeps && !ask.choice.value) return turn.out.answer(call, Failed{no_such_rival(ask)});
+    WriteStep step =
+        WriteStep::set(ask.key, keeps ? detail::unpacked(present->value) : *ask.choice.value);
+    step.derived = true;  // keeps the expiry
+    if (keeps) step.if_version = ask.choice.take;
+    resolve_by_write(call, ask, std::move(step), {}, turn);
+}
+
+void LadderService::resolve_concurrent(CallId call, const ConflictResolveAsk& ask,
+                                       const Turn& turn) {
+    const ConflictChoice& choice = ask.choice;
     const ConflictRule rule = rules_.policy().conflict_rule(ask.key);
     const auto chosen = chosen_value(ask, store_.read(ask.key, turn.out), rule);
     if (!chosen) return turn.out.answer(call, Failed{chosen.error()});
@@ -161,7 +191,9 @@ void LadderService::resolve_by_write(CallId call, const ConflictResolveAsk& ask,
         if (written) return later.out.answer(call, Ok{*written});
         later.out.answer(call, Failed{written.error()});
     };
-    calls_.ask(WriteAsk{{std::move(step)}, std::move(options)}, then);
+    calls_.ask(
+        WriteAsk{.steps = {std::move(step)}, .options = std::move(options), .resolves = true},
+        then);
 }
 
 void LadderService::resolve_by_record(CallId call, const LadderRecord& record,

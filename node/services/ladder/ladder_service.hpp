@@ -125,6 +125,7 @@ private:
 
     // ladder_calls.cpp
     void describe(Contest& contest, const Turn& turn);
+    void resolve_concurrent(CallId call, const ConflictResolveAsk& ask, const Turn& turn);
     void resolve_by_write(CallId call, const ConflictResolveAsk& ask, WriteStep step,
                           const Cause& conflict, const Turn& turn);
     void resolve_by_record(CallId call, const LadderRecord& record, const RungVerdict& verdict,

@@ -155,12 +155,14 @@ std::string writers_of_conflict(const Contest& conflict) {
 }
 
 AttentionItem attention_for(const Contest& conflict) {
+    const bool is_past = std::ranges::any_of(conflict.values, &Rival::overwritten);
     return {"conflict_open",
             Severity::warning,
             "conflict",
             conflict.key,
             plural_of(conflict.values.size(), "value") + " for " + excerpt_of(conflict.key),
-            "They were written concurrently by " + writers_of_conflict(conflict) + ".",
+            is_past ? "A write lost a conflict and was overwritten."
+                    : "They were written concurrently by " + writers_of_conflict(conflict) + ".",
             command_about("starling conflict show", conflict.key)};
 }
 

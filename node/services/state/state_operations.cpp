@@ -103,7 +103,9 @@ Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<cr
     if (!changes_fields(step)) return with_deadline(operation_of(step));
     const Value next = step.action == WriteAction::patch ? merged(here, step.value) : step.value;
     if (const auto fault = detail::fault_in(next)) return tl::unexpected(*fault);
-    return with_deadline(crdt::Operation::assign(step.key, changed_fields(view, next, dot, depth)));
+    const bool is_tested = depth == crdt::Depth::nested && (step.if_version || step.condition);
+    return with_deadline(
+        crdt::Operation::assign(step.key, changed_fields(view, next, dot, depth, is_tested)));
 }
 
 }  // namespace starling::node

@@ -15,7 +15,6 @@
 namespace starling::node {
 namespace {
 
-constexpr std::size_t contests_per_page = 32;
 constexpr std::size_t keys_counted_per_page = 200'000;
 
 // The key up to and including the first delimiter after the prefix; empty if it has none.
@@ -158,33 +157,6 @@ void StateService::on(CallId call, const PrefixesAsk& ask, const Turn& turn) {
     const KeyWalk walk{store_.values(), rules, query.prefix, 0, wall_ms(turn.now.wall)};
     for (KeyPrefix& each : page.prefixes) each.keys = volatile_.count(each.prefix);
     count_prefixes(page.prefixes, walk, !store_.is_joining());
-    answer_listing(blobs_, call, std::move(page), turn);
-}
-
-void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
-    const std::size_t max = std::clamp<std::size_t>(ask.max, 1, contests_per_page);
-    const Policy& rules = policy(turn);
-    const auto& all = store_.values().contested();
-    const std::string start = std::max(ask.prefix, ask.after);
-    ContestPage page;
-    page.last = ask.after;
-    std::size_t bytes = 0;
-    for (auto each = all.lower_bound({start, crdt::Type::any}); each != all.end(); ++each) {
-        const auto& [key, type] = *each;
-        if (!key.starts_with(ask.prefix)) break;
-        if (key == ask.after || needs_voters(rules.storage_of(key))) continue;
-        if (rules.conflict_rule(key).merge == Merge::latest) continue;
-        const bool is_full = page.contests.size() >= max || bytes > limits::page_bytes;
-        page.more = is_full && key != page.last;  // the cursor cannot point between types of a key
-        if (page.more) break;
-        page.last = key;
-        for (const crdt::View& view : read(key, turn)) {
-            if (view.type != type || !view.conflicted) continue;
-            page.contests.push_back(contest_of(view));
-            if (hooks_.describe_conflict) hooks_.describe_conflict(page.contests.back(), turn);
-            for (const crdt::Sibling& one : view.siblings) bytes += whole_size(one.value);
-        }
-    }
     answer_listing(blobs_, call, std::move(page), turn);
 }
 

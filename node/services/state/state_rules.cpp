@@ -55,6 +55,11 @@ std::optional<Error> option_without_effect(const WriteStep& step, const WriteAsk
                      "if_version and condition do not apply to the event '" + step.key + "'",
                      "set them on a step that writes a key", Changed::no};
     }
+    if (options.local && !is_event && needs_voters(rules.storage_of(step.key))) {
+        return Error{ErrorCode::invalid, "invalid",
+                     "local does not apply to the strict key '" + step.key + "'",
+                     "omit it: the voters decide every write of a strict key", Changed::no};
+    }
     const bool has_changes = step.action == WriteAction::begin || step.action == WriteAction::end;
     if ((step.derived && step.action != WriteAction::put && !ask.is_transaction) ||
         (step.replace && !has_changes)) {

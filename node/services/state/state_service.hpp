@@ -4,6 +4,7 @@
 //     │                 copies > 1: once that many nodes hold it, or at the deadline with what is
 //     │                 known
 //     ├─ strict key ──> agreed first (strict_keys.hpp, transactions.hpp)
+//     ├─ with a condition ──> waits for the key's turn (key_turns.hpp)
 //     └─ volatile key ──> memory only (volatile_keys.hpp)
 //   watch ──> current values, some per turn ──> caught_up ──> every change, as it is delivered
 //                                                 └─ once this node has caught up with its mesh
@@ -30,11 +31,14 @@
 #include "node/policy/standing_rules.hpp"
 #include "node/services/state/disk_values.hpp"
 #include "node/services/state/expiry.hpp"
+#include "node/services/state/key_turns.hpp"
+#include "node/services/state/overwritten_values.hpp"
 #include "node/services/state/state_steps.hpp"
 #include "node/services/state/strict_keys.hpp"
 #include "node/services/state/transactions.hpp"
 #include "node/services/state/volatile_keys.hpp"
 #include "node/services/state/watchers.hpp"
+#include <starling/diagnosis.hpp>
 
 #include <cstdint>
 #include <map>
@@ -49,7 +53,7 @@ class StateService final : public Service {
 public:
     using Asks = std::tuple<WriteAsk, GetAsk, LatestAsk, ListAsk, WatchAsk, ContestsAsk,
                             PolicyCheckAsk, PrefixesAsk, KeyRuleAsk, GetManyAsk>;
-    using Frames = std::tuple<VolatileRows, VolatileAck>;
+    using Frames = std::tuple<VolatileRows, VolatileAck, TurnWanted, TurnTold>;
 
     explicit StateService(const Cores& cores)
         : store_(cores.store),
@@ -67,21 +71,25 @@ public:
           strict_(cores, steps_),
           transactions_(cores, strict_, steps_),
           reclaimer_(cores.store, cores.gossip, strict_),
-          volatile_(cores) {}
+          volatile_(cores),
+          turns_(cores),
+          overwritten_(cores.store) {}
 
     void on(CallId call, const WriteAsk& ask, const Turn& turn);
     void on(CallId call, const GetAsk& ask, const Turn& turn);
     void on(CallId call, const LatestAsk& ask, const Turn& turn);
     void on(CallId call, const ListAsk& ask, const Turn& turn);  // state_prefixes.cpp
     void on(CallId call, const WatchAsk& ask, const Turn& turn);
-    void on(CallId call, const ContestsAsk& ask, const Turn& turn);
+    void on(CallId call, const ContestsAsk& ask, const Turn& turn);  // state_conflicts.cpp
     void on(CallId call, const PolicyCheckAsk& ask, const Turn& turn);
     void on(CallId call, const PrefixesAsk& ask, const Turn& turn);  // state_prefixes.cpp
     void on(CallId call, const KeyRuleAsk& ask, const Turn& turn);
     void on(CallId call, const GetManyAsk& ask, const Turn& turn);
     void on_call_ended(CallId call) override;
 
-    [[nodiscard]] bool is_busy() const override { return transactions_.is_busy(); }
+    [[nodiscard]] bool is_busy() const override {
+        return transactions_.is_busy() || turns_.is_busy();
+    }
 
     void check(Invariants& found) const override { transactions_.check(found); }
 
@@ -89,6 +97,14 @@ public:
     void on(const NodeId& from, const Frame& frame, const Turn& turn) {
         (void)policy(turn);  // the newest counts
         volatile_.on(from, frame, turn);
+    }
+
+    void on(const NodeId& from, const TurnWanted& frame, const Turn& turn) {
+        turns_.on(from, frame, turn);
+    }
+
+    void on(const NodeId& from, const TurnTold& frame, const Turn& turn) {
+        turns_.on(from, frame, turn);
     }
 
     void on_member(const gossip::MemberChange& change, const Turn& /*turn*/) override {
@@ -113,6 +129,9 @@ public:
     // How long ago all whom this node observes last showed equal state roots; nothing until this
     // node has caught up with its mesh.
     [[nodiscard]] std::optional<Duration> as_of(BootTime now) const;
+
+    // Adds a warning if values that lost a conflict have been overwritten.
+    void find_overwritten(std::vector<Finding>& found) const;  // state_conflicts.cpp
 
     // From the commit at the writer to the change here, by the wall clocks.
     [[nodiscard]] const std::vector<std::uint64_t>& staleness_counts() const { return staleness_; }
@@ -143,6 +162,8 @@ private:
                                                       const Turn& turn);
     [[nodiscard]] Entry entry(const crdt::View& view, const Turn& turn);
 
+    [[nodiscard]] std::vector<Contest> contests_of(const std::string& key, const Turn& turn);
+
     // What the rules refuse before a majority is asked.
     [[nodiscard]] std::optional<Error> refusal_of(const WriteAsk& ask, const Turn& turn);
     // Of a new policy, which then replaces only the one by which it was judged.
@@ -160,6 +181,8 @@ private:
     // Applies the steps to the current values of their keys, if the rules allow it.
     [[nodiscard]] Result<std::vector<crdt::Operation>> operations_of(const WriteAsk& ask,
                                                                      const Turn& turn);
+    [[nodiscard]] Result<void> keep_losers(std::span<const crdt::Operation> operations,
+                                           bool is_conditional, const Turn& turn);
     void write_shared(CallId call, const WriteAsk& ask, const Turn& turn);
     // `version`: what the program is told, if not that of the write itself.
     void write(std::optional<CallId> call, std::vector<crdt::Operation> operations,
@@ -198,6 +221,8 @@ private:
     Transactions transactions_;
     Reclaimer reclaimer_;
     VolatileKeys volatile_;
+    KeyTurns turns_;
+    OverwrittenValues overwritten_;
     Watchers watchers_;
     std::multimap<std::uint64_t, Waiting>
         waiting_;                         // by counter of the write, which may be repeated

@@ -175,6 +175,12 @@ Entry entry_of(const crdt::View& view, WallTime now) {
 
 Contest contest_of(const crdt::View& view) {
     Contest contest{view.key, key_type_of(view.type), {}};
+    if (view.siblings.empty()) {
+        contest.values.push_back({detail::unpacked(view.value), version_text(view),
+                                  view.version.origin.node.hex(), view.author.agent,
+                                  view.author.reason,
+                                  shown_trace(view.author.trace, view.time.ms()).written_ms});
+    }
     for (const crdt::Sibling& each : view.siblings) {
         contest.values.push_back({detail::unpacked(each.value), version_text(each.version),
                                   each.version.origin.node.hex(), each.author.agent,

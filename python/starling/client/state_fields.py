@@ -53,14 +53,14 @@ def write_options(
     trace: str | None,
     timeout: Duration | None,
     waited: Duration | None,
+    local: bool | None = None,
 ) -> dict[str, Any]:
     """The fields for the options that all writes have. Most writes set none."""
-    if (id, copies, agent, trace, timeout, waited) == (None,) * 6:
+    if (id, copies, agent, trace, timeout, waited, local) == (None,) * 7:
         return {}
     timeout_ms, waited_ms = timeout_field(timeout), duration_field("waited", waited)
-    return given(
-        id=id, copies=copies, agent=agent, trace=trace, timeout_ms=timeout_ms, waited_ms=waited_ms
-    )
+    fields = given(id=id, copies=copies, agent=agent, trace=trace, local=local or None)
+    return fields | given(timeout_ms=timeout_ms, waited_ms=waited_ms)
 
 
 def ttl_field(ttl: Duration | None) -> dict[str, Any]:

@@ -116,6 +116,7 @@ void publish_event(Node& node, const HttpRequest& request, const Exchange& excha
                {.field = "within", .called = "timeout_ms"},
                {.field = "id", .is_elsewhere = true},
                {.field = "waited", .is_elsewhere = true},
+               {.field = "local", .is_elsewhere = true},
                {.field = "root_signature", .is_elsewhere = true},
                {.field = "seen_within", .called = "within_ms"}});
     if (in.has("within_ms") && !in.has("seen_by"))

@@ -34,6 +34,7 @@ void send_mail(Node& node, const HttpRequest& request, const Exchange& exchange)
                {.field = "within", .called = "timeout_ms"},
                {.field = "id", .is_elsewhere = true},
                {.field = "waited", .is_elsewhere = true},
+               {.field = "local", .is_elsewhere = true},
                {.field = "root_signature", .is_elsewhere = true},
                {.field = "seen_by", .is_elsewhere = true},
                {.field = "seen_within", .is_elsewhere = true}});

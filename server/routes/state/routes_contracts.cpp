@@ -79,6 +79,7 @@ void push_contract(Node& node, const HttpRequest& request, const Exchange& excha
                {.field = "copies", .is_elsewhere = true},
                {.field = "id", .is_elsewhere = true},
                {.field = "waited", .is_elsewhere = true},
+               {.field = "local", .is_elsewhere = true},
                {.field = "root_signature", .is_elsewhere = true},
                {.field = "seen_by", .is_elsewhere = true},
                {.field = "seen_within", .is_elsewhere = true}});

@@ -368,13 +368,14 @@ std::vector<Field> write_fields_and(std::vector<Field> more) {
          {"timeout_ms", "how long to wait for the replicas", Field::duration},
          {"id", "idempotency key: repeating the write has no effect"},
          {"waited_ms",
-          "how long this strict write has been retried; above 0, it takes turns, the oldest first",
-          Field::duration}});
+          "how long this conditional write has been retried; above 0, others wait for its retry",
+          Field::duration},
+         {"local", "test the conditions of shared keys on this node alone", Field::flag}});
     return more;
 }
 
-constexpr Field if_version_field{
-    "if_version", "write only if the key has this version on this node; empty means absent"};
+constexpr Field if_version_field{"if_version",
+                                 "write only if the key has this version; empty means absent"};
 
 constexpr Field key_ttl_field{"ttl_ms", "the value expires this long after the write",
                               Field::duration};
@@ -453,7 +454,7 @@ const std::vector<Route> state_route_table{
           if_version_field}),
      Answer::late},
     {"DELETE", "/v1/state/{key}", needs(scope::write), "Written", "deletes a key", erase_entry,
-     write_fields_and({if_version_field})},
+     write_fields_and({if_version_field}), Answer::late},
     {"GET",
      "/v1/history/{key}",
      needs(scope::read | scope::write),

@@ -14,7 +14,7 @@ import { type Session, WRITE_OPTIONS, type WriteOptions } from "./session.js";
 
 const NEVER = ". and . == null"; // a condition that no value meets
 const RACES = ["conflict", "condition_false"];
-const SET_OPTIONS = [...WRITE_OPTIONS, "ttl", "ifVersion"];
+const SET_OPTIONS = [...WRITE_OPTIONS, "ttl", "ifVersion", "local"];
 
 /** A key with its value, version and author. */
 export type Entry<T = unknown> = Omit<api.Entry, "value"> & { value: T };
@@ -34,9 +34,11 @@ export interface SetOptions extends WriteOptions {
   ttl?: Duration;
   /** Writes only if the key has this version, or with "" if it has no value. */
   ifVersion?: string;
+  /** Tests a shared key on this node alone, so the write may conflict with one of another. */
+  local?: boolean;
 }
 
-export type UpdateOptions<T> = WriteOptions & Returns<T> & Pick<SetOptions, "ttl">;
+export type UpdateOptions<T> = WriteOptions & Returns<T> & Pick<SetOptions, "ttl" | "local">;
 
 /** The keys of `mesh.transact()` at one moment. Its changes are committed together. */
 export type Transaction = Pick<Draft, "get" | "set" | "delete" | "publish">;
@@ -130,7 +132,7 @@ export class Keys {
 
   /** Deletes a key. It throws `KeyMissing` if the key has no value. */
   async delete(key: string, options: Omit<SetOptions, "ttl"> = {}): Promise<api.Written> {
-    const fields = fieldsOf("mesh.delete", options, [...WRITE_OPTIONS, "ifVersion"]);
+    const fields = fieldsOf("mesh.delete", options, [...WRITE_OPTIONS, "ifVersion", "local"]);
     return this.session.write("DELETE", pathOf("state", key), fields, options);
   }
 
@@ -155,7 +157,7 @@ export class Keys {
     options: UpdateOptions<T> = {},
   ): Promise<T> {
     const { ttl_ms, ...fields } =
-      fieldsOf("mesh.update", options, [...WRITE_OPTIONS, "ttl"], ["returns", "signal"]);
+      fieldsOf("mesh.update", options, [...WRITE_OPTIONS, "ttl", "local"], ["returns", "signal"]);
     const { id, returns, signal } = options;
     checkFunction("mesh.update()", change);
     const result = await this.#optimistically("update", [key], fields, options, async (commit) => {

@@ -26,11 +26,15 @@ export function Conflict({ conflict, refusal }: { conflict: Api.Conflict; refusa
   return (
     <>
       <Banner tone="warn" icon="fork">
-        <b>
-          {values.length === 2 ? "Two" : count(values.length)} writes changed{" "}
-          {fields.length > 0 ? <code>{fields.slice(0, 4).join(", ")}</code> : "the value"}
-          {fields.length > 4 && ` and ${count(fields.length - 4)} more`} at the same time.
-        </b>{" "}
+        {values.some((each) => each.overwritten) ? (
+          <b>A write lost a conflict, and was overwritten later.</b>
+        ) : (
+          <b>
+            {values.length === 2 ? "Two" : count(values.length)} writes changed{" "}
+            {fields.length > 0 ? <code>{fields.slice(0, 4).join(", ")}</code> : "the value"}
+            {fields.length > 4 && ` and ${count(fields.length - 4)} more`} at the same time.
+          </b>
+        )}{" "}
         {conflict.type === "mv" ? "Readers get all values." : "Readers get only one value."}{" "}
         {conflict.state === "open" && RUNGS[conflict.rung]}
       </Banner>
@@ -40,7 +44,13 @@ export function Conflict({ conflict, refusal }: { conflict: Api.Conflict; refusa
             key={write.version}
             write={write}
             marked={fields}
-            tag={index === 0 && conflict.type !== "mv" && <Tag>Readers get this</Tag>}
+            tag={
+              write.overwritten ? (
+                <Tag tone="warn">Overwritten</Tag>
+              ) : (
+                index === 0 && conflict.type !== "mv" && <Tag>Readers get this</Tag>
+              )
+            }
           >
             <ActionButton
               label={`Take ${label(write.value)}`}

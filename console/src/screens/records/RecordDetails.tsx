@@ -45,9 +45,9 @@ export function RecordDetails({ name }: { name: string }) {
   useWhere(name);
   const state = useResource<Api.EntryPage>(route`/v1/state/${name}`, "records conflicts", { name });
   const entries = state.data?.items ?? [];
-  const conflicted = entries.some((entry) => entry.conflicted);
+  // A key that is no longer conflicted, or is deleted, may still have overwritten values.
   const conflicts = useResource<Api.ConflictPage>(
-    conflicted ? withQuery("/v1/conflicts", { prefix: name }) : null,
+    withQuery("/v1/conflicts", { prefix: name }),
     "records conflicts",
     { name },
   );

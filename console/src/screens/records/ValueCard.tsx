@@ -9,7 +9,7 @@ import { Age } from "../../ui/Time";
 import { Value } from "../../ui/Value";
 
 type Props = {
-  write: Api.ConcurrentValue & { expires_at?: string | null };
+  write: Omit<Api.ConcurrentValue, "overwritten"> & { expires_at?: string | null };
   number?: number;
   marked?: string[];
   tag?: ReactNode;

@@ -1,0 +1,93 @@
+// State service: the list of conflicts, with the values that were overwritten.
+#include "base/blob_ref.hpp"
+#include "node/kit/mesh_level.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/services/state/lost_values.hpp"
+#include "node/services/state/state_service.hpp"
+#include "node/services/state/state_values.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr std::size_t contests_per_page = 32;
+
+}  // namespace
+
+Result<void> StateService::keep_losers(std::span<const crdt::Operation> operations,
+                                       bool is_conditional, const Turn& turn) {
+    if (mesh_level_.current() < level_16) return {};
+    return overwritten_.keep(operations, is_conditional, rules_.policy(), turn);
+}
+
+std::vector<Contest> StateService::contests_of(const std::string& key, const Turn& turn) {
+    const Policy& rules = policy(turn);
+    if (needs_voters(rules.storage_of(key)) || rules.conflict_rule(key).merge == Merge::latest)
+        return {};
+    std::vector<Rival> overwritten;
+    if (overwritten_.keys().contains(key)) overwritten = overwritten_values(store_, key, turn);
+    std::vector<Contest> contests;
+    for (const crdt::View& view : read(key, turn)) {
+        if (!view.conflicted && (view.type != crdt::Type::lww || overwritten.empty())) continue;
+        contests.push_back(contest_of(view));
+        if (view.conflicted && hooks_.describe_conflict)
+            hooks_.describe_conflict(contests.back(), turn);
+    }
+    if (overwritten.empty()) return contests;
+    if (contests.empty() || contests.front().type != KeyType::last_writer) {
+        contests.insert(contests.begin(), {key, KeyType::last_writer, {}});  // it was deleted
+    }
+    std::vector<Rival>& values = contests.front().values;
+    for (Rival& each : overwritten) {
+        if (std::ranges::count(values, each.version, &Rival::version) == 0)
+            values.push_back(std::move(each));
+    }
+    return contests;
+}
+
+void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
+    const std::size_t max = std::clamp<std::size_t>(ask.max, 1, contests_per_page);
+    // No key has a control character, so this one sorts right after the cursor.
+    const auto next_after = [&](const std::string& after) -> std::optional<std::string> {
+        const std::string first = std::max(ask.prefix, after.empty() ? after : after + '\1');
+        const auto& contested = store_.values().contested();
+        const auto live = contested.lower_bound({first, crdt::Type::any});
+        const auto past = overwritten_.keys().lower_bound(first);
+        std::optional<std::string> key;
+        if (live != contested.end()) key = live->first;
+        if (past != overwritten_.keys().end() && (!key || *past < *key)) key = *past;
+        return key && key->starts_with(ask.prefix) ? key : std::nullopt;
+    };
+    ContestPage page;
+    page.last = ask.after;
+    std::size_t bytes = 0;
+    for (auto key = next_after(ask.after); key; key = next_after(*key)) {
+        std::vector<Contest> contests = contests_of(*key, turn);
+        if (contests.empty()) continue;
+        page.more = page.contests.size() >= max || bytes > limits::page_bytes;
+        if (page.more) break;
+        page.last = *key;
+        for (Contest& contest : contests) {
+            for (const Rival& each : contest.values) bytes += whole_size(value_bytes(each.value));
+            page.contests.push_back(std::move(contest));
+        }
+    }
+    answer_listing(blobs_, call, std::move(page), turn);
+}
+
+// The message names no key, because a token with the scope `metrics` may run the doctor.
+void StateService::find_overwritten(std::vector<Finding>& found) const {
+    const std::size_t keys = overwritten_.keys().size();
+    if (keys == 0) return;
+    found.push_back({"conflicts",
+                     "writes_overwritten",
+                     Severity::warning,
+                     {},
+                     "acknowledged writes of " + std::to_string(keys) +
+                         (keys == 1 ? " key" : " keys") + " lost a conflict and were overwritten",
+                     "see starling conflict ls, and end each with starling conflict resolve"});
+}
+
+}  // namespace starling::node
