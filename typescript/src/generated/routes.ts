@@ -697,6 +697,8 @@ export type ConcurrentValue = {
   agent: string;
   /** The id of the writer's node. */
   node: string | null;
+  /** It lost the conflict, and a later write has replaced it. */
+  overwritten: boolean;
   /** Why it wrote. */
   reason: string;
   /** The value. */
@@ -717,7 +719,7 @@ export type Conflict = {
   state: string;
   /** Its type. */
   type: KeyType;
-  /** The concurrent values, the winner first. */
+  /** The concurrent values, the winner first and overwritten ones last. */
   values: ConcurrentValue[];
 };
 
@@ -5966,6 +5968,8 @@ export interface Routes {
       copies?: number;
       /** idempotency key: repeating the write has no effect */
       id?: string;
+      /** test the conditions of shared keys on this node alone */
+      local?: boolean;
       /** a human-readable reason */
       reason?: string;
       /** the signature of a policy, as created by starling apply --root-key */
@@ -5979,7 +5983,7 @@ export interface Routes {
       timeout_ms?: number;
       /** W3C trace id */
       trace?: string;
-      /** how long this strict write has been retried; above 0, it takes turns, the oldest first */
+      /** how long this conditional write has been retried; above 0, others wait for its retry */
       waited_ms?: number;
     };
     response: Written;
@@ -5990,7 +5994,7 @@ export interface Routes {
       key: string;
     };
     query: {
-      /** write only if the key has this version on this node; empty means absent */
+      /** write only if the key has this version; empty means absent */
       if_version?: string;
       /** the agent name to act as */
       agent?: string;
@@ -6004,8 +6008,10 @@ export interface Routes {
       timeout_ms?: number;
       /** idempotency key: repeating the write has no effect */
       id?: string;
-      /** how long this strict write has been retried; above 0, it takes turns, the oldest first */
+      /** how long this conditional write has been retried; above 0, others wait for its retry */
       waited_ms?: number;
+      /** test the conditions of shared keys on this node alone */
+      local?: boolean;
     };
     body: Record<string, never>;
     response: Written;
@@ -6041,8 +6047,10 @@ export interface Routes {
       id?: string;
       /** update only if the value meets this condition, such as .left < 10 and .open */
       if?: string;
-      /** write only if the key has this version on this node; empty means absent */
+      /** write only if the key has this version; empty means absent */
       if_version?: string;
+      /** test the conditions of shared keys on this node alone */
+      local?: boolean;
       /** a human-readable reason */
       reason?: string;
       /** how long to wait for the replicas */
@@ -6053,7 +6061,7 @@ export interface Routes {
       ttl_ms?: number;
       /** the patch */
       value: unknown;
-      /** how long this strict write has been retried; above 0, it takes turns, the oldest first */
+      /** how long this conditional write has been retried; above 0, others wait for its retry */
       waited_ms?: number;
     };
     response: Written;
@@ -6076,8 +6084,10 @@ export interface Routes {
       derived?: boolean;
       /** idempotency key: repeating the write has no effect */
       id?: string;
-      /** write only if the key has this version on this node; empty means absent */
+      /** write only if the key has this version; empty means absent */
       if_version?: string;
+      /** test the conditions of shared keys on this node alone */
+      local?: boolean;
       /** a human-readable reason */
       reason?: string;
       /** how long to wait for the replicas */
@@ -6090,7 +6100,7 @@ export interface Routes {
       type?: string;
       /** any JSON */
       value: unknown;
-      /** how long this strict write has been retried; above 0, it takes turns, the oldest first */
+      /** how long this conditional write has been retried; above 0, others wait for its retry */
       waited_ms?: number;
     };
     response: Written;
@@ -6679,6 +6689,8 @@ export interface Routes {
       derived?: boolean;
       /** idempotency key: repeating the write has no effect */
       id?: string;
+      /** test the conditions of shared keys on this node alone */
+      local?: boolean;
       /** a human-readable reason */
       reason?: string;
       /**
@@ -6690,7 +6702,7 @@ export interface Routes {
       timeout_ms?: number;
       /** W3C trace id */
       trace?: string;
-      /** how long this strict write has been retried; above 0, it takes turns, the oldest first */
+      /** how long this conditional write has been retried; above 0, others wait for its retry */
       waited_ms?: number;
     };
     response: Written;
