@@ -110,7 +110,7 @@ type PagedProps<T> = Pick<PagerProps, "page" | "name"> & {
   children: (rows: T[]) => ReactNode;
 };
 
-/** For a route whose pages can exceed ROWS_MAX. "Next page" leads through the rest of each first. */
+/** For a route whose pages can exceed ROWS_MAX. "Next page" first shows the rest of each. */
 export function Paged<T>({ page, name, rows, children }: PagedProps<T>) {
   const asked = Number(useAddress().get("skip"));
   const skip = asked > 0 && asked < rows.length ? asked : 0;

@@ -119,7 +119,8 @@ function Holders({ limit }: { limit: Api.Limit }) {
       hint="open and unsettled reservations"
       note={
         limit.holders.length >= HOLDS_LISTED &&
-        `There may be more: a node lists at most ${HOLDS_LISTED} open and ${HOLDS_LISTED} unsettled holds.`
+        `There may be more: a node lists at most ${HOLDS_LISTED} open and ` +
+          `${HOLDS_LISTED} unsettled holds.`
       }
     >
       <Steady items={limit.holders} keyOf={keyOf}>

@@ -39,7 +39,7 @@ function LimitList({ page, selected }: { page: Api.LimitPage; selected?: string 
               href={address.with({ name: limit.name })}
               current={limit.name === selected}
               icon={<Icon {...limitLook(limit)} />}
-              aside={`${count(100 - (100 * Number(limit.free)) / Number(limit.amount) || 0)} % used`}
+              aside={`${count(100 * (1 - Number(limit.free) / Number(limit.amount)) || 0)} % used`}
               sub={`${amount(limit.free)} of ${amount(limit.amount, limit.unit)} free`}
             >
               <code className="cut">

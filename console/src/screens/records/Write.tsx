@@ -85,7 +85,7 @@ export function Write(props: Props) {
     else await replace({ ...change, id });
     return "The value was written.";
   }
-  const unless = rule.is_volatile ? "" : ", unless the key has changed on this node meanwhile";
+  const unless = rule.is_volatile ? "" : ", unless the key has changed meanwhile";
   return (
     <ActionButton
       label="Write another value"
