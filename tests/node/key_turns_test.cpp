@@ -161,6 +161,13 @@ TEST_CASE("a node that dies with the turn holds the others up only briefly", "[t
     must(mesh.reply(3, mesh.sale(3)));
 }
 
+TEST_CASE("a conditional write of an invalid key is refused at once", "[turns]") {
+    Shop mesh;
+    const BootTime began = mesh.now().boot_time;
+    CHECK_FALSE(mesh.reply(4, WriteAsk{{over({.key = std::string(1000, 'k')}, 1)}}));
+    CHECK(mesh.now().boot_time - began < 100ms);
+}
+
 TEST_CASE("a local write asks no other node, and is refused for a strict key", "[turns]") {
     Shop mesh;
     const auto errors = mesh.at_once([&](std::size_t index) {

@@ -25,8 +25,9 @@ constexpr Duration turn_wait_min = std::chrono::seconds{4};
 std::vector<std::string> keys_tested_by(const WriteAsk& ask) {
     std::set<std::string> keys;
     for (const WriteStep& step : ask.steps) {
-        if (step.if_version || (step.condition && step.condition != impossible_condition))
-            keys.insert(step.key);
+        const bool tests =
+            step.if_version || (step.condition && step.condition != impossible_condition);
+        if (tests && crdt::is_key(step.key)) keys.insert(step.key);  // the store refuses others
     }
     return {keys.begin(), keys.end()};
 }
