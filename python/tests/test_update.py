@@ -110,6 +110,27 @@ async def test_a_stale_replica_does_not_turn_an_update_into_a_no_op() -> None:
     assert [fields["if_version"] for method, _, fields in node.asked if method == "PUT"] == ["2"]
 
 
+async def test_a_shared_key_loses_no_update_and_lists_those_of_a_partition() -> None:
+    async def sell(mesh: starling.Mesh) -> None:
+        for _ in range(10):
+            await mesh.update("sold", increment)
+
+    with PrivateMesh(3) as private, private.as_default():
+        async with starling.connect("ann", node=1) as ann, starling.connect("bob", node=2) as bob:
+            await asyncio.gather(sell(ann), sell(ann), sell(bob), sell(bob))
+            assert (await bob.update("sold", lambda sold: sold)).value == 40
+
+            private.cut(2)
+            await asyncio.gather(ann.update("sold", increment), bob.update("sold", increment))
+            await bob.update("sold", increment, local=True)
+            private.heal()
+            async for record in ann.watch("sold"):
+                if record.document["conflicted"]:
+                    break
+            assert (await ann.update("sold", increment)).value == 43
+            assert "overwritten" in private.run("conflict", "ls", "--node=1").stdout
+
+
 async def test_an_update_succeeds_when_only_the_read_after_it_fails() -> None:
     answers = [entry(5, "1"), {"version": "2"}, (503, {"name": "overloaded"})]
     async with (

@@ -65,6 +65,7 @@ test("concurrent updates all count, and one with an id happens once", async () =
   await Promise.all(Array.from({ length: 8 }, () => raise()));
   assert.deepEqual([await raise("once"), await raise(), await raise("once")], [9, 10, 9]);
   assert.equal(await mesh.get("count"), 10);
+  assert.equal(await mesh.update<number>("count", (count = 0) => count + 1, { local: true }), 11);
 });
 
 test("an update and a transaction keep the doubles that their caller did not change", async () => {
