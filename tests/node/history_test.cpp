@@ -143,11 +143,11 @@ TEST_CASE("a history comes in pages and misses nothing", "[node][history]") {
 TEST_CASE("the writes of one batch are in their order, on every page", "[node][history]") {
     Pair mesh;
     mesh.restart(1, large_log);
-    constexpr std::int64_t writes = 2 * limits::operations_per_batch;
-    for (std::int64_t first = 0; first < writes; first += limits::operations_per_batch) {
+    std::int64_t writes = 0;
+    for (int batch = 0; batch < 2; ++batch) {
         WriteAsk ask;
-        for (std::size_t place = 0; place < limits::operations_per_batch; ++place) {
-            ask.steps.push_back(WriteStep::set("n", first + static_cast<std::int64_t>(place)));
+        while (ask.steps.size() < limits::operations_per_batch) {
+            ask.steps.push_back(WriteStep::set("n", writes++));
         }
         mesh.call(0, ask);
     }

@@ -8,6 +8,12 @@ namespace {
 
 constexpr const char* tea = "stock/tea";
 
+Entry absent(std::string key) {
+    Entry entry;
+    entry.key = std::move(key);
+    return entry;
+}
+
 WriteStep over(const Entry& entry, Value value) {
     WriteStep step = WriteStep::set(entry.key, std::move(value));
     step.if_version = entry.version;
@@ -23,7 +29,7 @@ struct Shop : Mesh {
 
     Entry entry(std::size_t index, const std::string& key = tea) {
         const auto entries = must(reply(index, GetAsk{key, {}})).entries;
-        return entries.empty() ? Entry{.key = key} : entries.front();
+        return entries.empty() ? absent(key) : entries.front();
     }
 
     WriteAsk sale(std::size_t index) {
@@ -91,7 +97,7 @@ TEST_CASE("writes that test several keys in any order are atomic and do not dead
         WriteAsk write;
         for (std::size_t each = 0; each < 3; ++each) {
             const std::string key = "seat/" + std::to_string((index + 2 * each) % 5);
-            write.steps.push_back(over({.key = key}, index));
+            write.steps.push_back(over(absent(key), index));
         }
         return write;
     });
@@ -155,7 +161,7 @@ TEST_CASE("nodes without a voter still take turns among themselves", "[turns]") 
 
 TEST_CASE("a node that dies with the turn holds the others up only briefly", "[turns]") {
     Shop mesh;
-    WriteAsk outdated{{over({.key = tea}, 0)}, {.waited = 1s}};
+    WriteAsk outdated{{over(absent(tea), 0)}, {.waited = 1s}};
     REQUIRE(error_of(mesh.reply(4, outdated)) == "conflict");
     mesh.kill(4);
     must(mesh.reply(3, mesh.sale(3)));
@@ -164,7 +170,7 @@ TEST_CASE("a node that dies with the turn holds the others up only briefly", "[t
 TEST_CASE("a conditional write of an invalid key is refused at once", "[turns]") {
     Shop mesh;
     const BootTime began = mesh.now().boot_time;
-    CHECK_FALSE(mesh.reply(4, WriteAsk{{over({.key = std::string(1000, 'k')}, 1)}}));
+    CHECK_FALSE(mesh.reply(4, WriteAsk{{over(absent(std::string(1000, 'k')), 1)}}));
     CHECK(mesh.now().boot_time - began < 100ms);
 }
 

@@ -2,6 +2,7 @@
 #include "base/blob_ref.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/carried_causes.hpp"
+#include "node/kit/public_values.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/ladder/ladder_service.hpp"
 #include "node/services/state/overwritten_values.hpp"
