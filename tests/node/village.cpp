@@ -185,9 +185,10 @@ void Village::replace_stored(std::size_t index, const Bytes& before, const Bytes
     for (const Table table : {Table::values, Table::registers}) {
         shelf(index).scan(table, [&](ByteView key, ByteView stored) {
             Bytes bytes = copy_of(stored);
-            const auto found = std::ranges::search(bytes, before);
-            if (found.empty()) return;
-            std::ranges::copy(after, found.begin());
+            const auto found =
+                std::search(bytes.begin(), bytes.end(), before.begin(), before.end());
+            if (found == bytes.end()) return;
+            std::ranges::copy(after, found);
             changes.persist(table, key, ByteView(bytes));
         });
     }
