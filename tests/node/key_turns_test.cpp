@@ -151,6 +151,24 @@ TEST_CASE("a conditional write succeeds right after a cut, and is atomic again a
     CHECK(mesh.at_once([&](std::size_t index) { return mesh.sale(index); }).count("no error") == 1);
 }
 
+TEST_CASE("conditional writes are atomic beside a broken link", "[turns]") {
+    Shop mesh;
+    const std::size_t one = GENERATE(0U, 1U, 2U);
+    const std::size_t other = GENERATE(as<std::size_t>(), 3U, 1U);
+    const bool is_one_way = GENERATE(false, true);
+    mesh.drops = [=](std::size_t from, std::size_t to, Kind) {
+        return from != to &&
+               ((from == one && to == other) || (!is_one_way && from == other && to == one));
+    };
+    for (int round = 0; round < 6; ++round) {
+        const std::string key = "seat/" + std::to_string(round);
+        const auto errors =
+            mesh.at_once([&](std::size_t index) { return WriteAsk{{over(absent(key), index)}}; });
+        CHECK(errors.count("no error") == 1);
+        CHECK(errors.count("conflict") == 4);
+    }
+}
+
 TEST_CASE("nodes without a voter still take turns among themselves", "[turns]") {
     Shop mesh;
     mesh.cut_off({3, 4});
@@ -174,7 +192,7 @@ TEST_CASE("a conditional write of an invalid key is refused at once", "[turns]")
     CHECK(mesh.now().boot_time - began < 100ms);
 }
 
-TEST_CASE("a local write asks no other node, and is refused for a strict key", "[turns]") {
+TEST_CASE("a local write asks no other node, and is refused where it cannot apply", "[turns]") {
     Shop mesh;
     const auto errors = mesh.at_once([&](std::size_t index) {
         WriteAsk write = mesh.sale(index);
@@ -183,8 +201,10 @@ TEST_CASE("a local write asks no other node, and is refused for a strict key", "
     });
     CHECK(errors.count("no error") == 5);
     CHECK(mesh.contests(0).at(0).values.size() == 5);
+    CHECK(error_of(mesh.reply(0, WriteAsk{{WriteStep::set(tea, 1)}, {.local = true}})) ==
+          "invalid");
     mesh.apply({{"records", Map{{"bank/", Map{{"strict", true}}}}}});
-    CHECK(error_of(mesh.reply(0, WriteAsk{{WriteStep::set("bank/a", 1)}, {.local = true}})) ==
+    CHECK(error_of(mesh.reply(0, WriteAsk{{over(absent("bank/a"), 1)}, {.local = true}})) ==
           "invalid");
 }
 

@@ -48,7 +48,8 @@ KeyTurns::KeyTurns(const Cores& cores)
       level_(cores.level),
       calls_(cores.calls),
       positions_(cores.store),
-      home_(cores, positions_),
+      routes_(cores.gossip),
+      home_(cores, positions_, routes_),
       last_ticket_{cores.setup.boot} {}
 
 // Rendezvous hashing among the live voters, or else among all live members.
@@ -135,18 +136,21 @@ void KeyTurns::on_call_ended(CallId call) {
     }
 }
 
-void KeyTurns::on(const NodeId& from, const TurnWanted& frame, const Turn& turn) {
-    home_.on_wanted(from, frame, turn);
+void KeyTurns::on(const NodeId& hop, const TurnWanted& frame, const Turn& turn) {
+    if (const auto from = routes_.receive(hop, frame, turn)) home_.on_wanted(*from, frame, turn);
 }
 
-void KeyTurns::on(const NodeId& from, const TurnTold& frame, const Turn& turn) {
+void KeyTurns::on(const NodeId& hop, const TurnTold& frame, const Turn& turn) {
+    const auto sender = routes_.receive(hop, frame, turn);
+    if (!sender) return;
+    const NodeId& from = *sender;
     if (frame.step == TurnStep::returned) return home_.on_returned(from, frame, turn);
     silent_.erase(from);
     const auto found = lines_.find(frame.key);
     if (found == lines_.end() || found->second.home != from ||
         found->second.ticket != frame.ticket) {
-        return turn.out.send(from,
-                             positions_.told(frame.key, frame.ticket, TurnStep::returned, turn));
+        return routes_.send(
+            from, positions_.told(frame.key, frame.ticket, TurnStep::returned, turn), turn);
     }
     Line& line = found->second;
     line.heard = turn.now.boot_time;
@@ -195,7 +199,7 @@ void KeyTurns::probe_silent(const Turn& turn) {
     for (auto& [home, probe_at] : silent_) {
         if (turn.now.boot_time >= probe_at) {
             probe_at = turn.now.boot_time + home_probed_every;
-            turn.out.send(home, TurnWanted{{}, {last_ticket_.boot, 0}});
+            routes_.search(home, TurnWanted{{}, {last_ticket_.boot, 0}}, turn);
         }
         due_ = earlier(due_, probe_at);
     }
@@ -221,15 +225,19 @@ void KeyTurns::advance(const std::string& key, Line& line, const Turn& turn) {
     if (line.ticket.number == 0 && !line.waiting.empty()) ask_for_turn(key, line, turn);
     if (line.ticket.number == 0 || now < line.asked_at + turn_repeat) return;
     line.asked_at = now;
-    turn.out.send(line.home, TurnWanted{key, line.ticket});
+    // A home answers the first repetition at the latest.
+    const bool is_unheard = now - line.heard >= 2 * turn_repeat && line.home != gossip_.id();
+    if (is_unheard) return routes_.search(line.home, {key, line.ticket}, turn);
+    routes_.send(line.home, TurnWanted{key, line.ticket}, turn);
 }
 
 void KeyTurns::await_turn(const std::string& key, Line& line, const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     // A creation depends on no other key, however far behind this node is.
     bool has_turn = line.given && ((line.given->is_absent && positions_.is_absent(key, turn)) ||
-                                   positions_.has_reached(*line.given, line.home, line.given_at,
-                                                          turn));  // I1
+                                   positions_.has_reached(
+                                       *line.given, routes_.hop_to(line.home, now), line.given_at,
+                                       turn));  // I1
     const bool is_dead = line.home != gossip_.id() && !gossip_.is_alive(line.home);
     const Duration silence = now - line.heard;
     if (!has_turn && (is_dead || (silence > turn_repeat && silence > turn_silence(gossip_)))) {
@@ -248,11 +256,11 @@ void KeyTurns::ask_for_turn(const std::string& key, Line& line, const Turn& turn
     line.home = home_of(key);
     line.asked_at = line.heard = turn.now.boot_time;
     line.given.reset();
-    turn.out.send(line.home, TurnWanted{key, line.ticket});
+    routes_.send(line.home, TurnWanted{key, line.ticket}, turn);
 }
 
 void KeyTurns::return_turn(const std::string& key, Line& line, const Turn& turn) {
-    turn.out.send(line.home, positions_.told(key, line.ticket, TurnStep::returned, turn));
+    routes_.send(line.home, positions_.told(key, line.ticket, TurnStep::returned, turn), turn);
     line = {.waiting = std::move(line.waiting)};
 }
 

@@ -42,8 +42,8 @@ public:
     void on_written(CallId call);
     void on_call_ended(CallId call);
 
-    void on(const NodeId& from, const TurnWanted& frame, const Turn& turn);
-    void on(const NodeId& from, const TurnTold& frame, const Turn& turn);
+    void on(const NodeId& hop, const TurnWanted& frame, const Turn& turn);
+    void on(const NodeId& hop, const TurnTold& frame, const Turn& turn);
     void on_tick(const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
@@ -96,6 +96,7 @@ private:
     const MeshLevel& level_;
     ServiceCalls& calls_;
     KeyPositions positions_;
+    TurnRoutes routes_;
     TurnHome home_;
     TurnTicket last_ticket_;
     std::map<CallId, Write> writes_;

@@ -60,6 +60,12 @@ std::optional<Error> option_without_effect(const WriteStep& step, const WriteAsk
                      "local does not apply to the strict key '" + step.key + "'",
                      "omit it: the voters decide every write of a strict key", Changed::no};
     }
+    const auto tests = [](const WriteStep& each) { return each.if_version || each.condition; };
+    if (options.local && std::ranges::none_of(ask.steps, tests)) {
+        return Error{ErrorCode::invalid, "invalid",
+                     "local has no effect on a write without if_version or a condition",
+                     "omit it: such a write is always local", Changed::no};
+    }
     const bool has_changes = step.action == WriteAction::begin || step.action == WriteAction::end;
     if ((step.derived && step.action != WriteAction::put && !ask.is_transaction) ||
         (step.replace && !has_changes)) {

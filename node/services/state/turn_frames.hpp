@@ -12,6 +12,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -39,12 +40,14 @@ struct TurnTicket {
 struct TurnWanted {
     static constexpr Kind kind = Kind::turn_wanted;
     static constexpr std::string_view name = "turn_wanted";
-    static constexpr std::size_t body_bytes = limits::key_bytes + 64;
+    static constexpr std::size_t body_bytes = limits::key_bytes + 128;
 
     std::string key;
     TurnTicket ticket;
+    std::optional<NodeId> to{};    // the receiver passes the frame on to this node
+    std::optional<NodeId> from{};  // the sender has passed it on for this node
 
-    STARLING_FIELDS(key, ticket)
+    STARLING_FIELDS_LATER((key, ticket), to, from)
 };
 
 // The home sends the first two, and the node that has asked sends the last.
@@ -58,15 +61,17 @@ constexpr TurnStep last_of(TurnStep) {
 struct TurnTold {
     static constexpr Kind kind = Kind::turn_told;
     static constexpr std::string_view name = "turn_told";
-    static constexpr std::size_t body_bytes = limits::key_bytes + limits::position_bytes + 64;
+    static constexpr std::size_t body_bytes = limits::key_bytes + limits::position_bytes + 128;
 
     std::string key;
     TurnTicket ticket;
     TurnStep step{};
-    Bytes position{};        // whoever has reached it has the sender's writes of the key
-    bool is_absent = false;  // the sender has no value of the key
+    Bytes position{};            // whoever has reached it has the sender's writes of the key
+    bool is_absent = false;      // the sender has no value of the key
+    std::optional<NodeId> to{};  // as in TurnWanted
+    std::optional<NodeId> from{};
 
-    STARLING_FIELDS(key, ticket, step, position, is_absent)
+    STARLING_FIELDS_LATER((key, ticket, step, position, is_absent), to, from)
 };
 
 }  // namespace starling::node

@@ -45,7 +45,8 @@ void TurnHome::on_wanted(const NodeId& from, const TurnWanted& frame, const Turn
         queue, [&](const Asker& each) { return each.node == from && each.ticket == frame.ticket; });
     if (known == queue.end()) return queue.push_back({from, frame.ticket, turn.now.boot_time});
     known->heard = turn.now.boot_time;
-    if (!known->given_at) turn.out.send(from, TurnTold{frame.key, frame.ticket, TurnStep::queued});
+    if (!known->given_at)
+        routes_.send(from, TurnTold{frame.key, frame.ticket, TurnStep::queued}, turn);
 }
 
 void TurnHome::on_returned(const NodeId& from, const TurnTold& frame, const Turn& turn) {
@@ -76,13 +77,14 @@ void TurnHome::advance(const std::string& key, Queue& queue, const Turn& turn) {
         if (now - each.heard > turn_repeat && now - each.heard > turn_silence(gossip_)) return true;
         if (!each.returned) return false;
         return !each.given_at ||
-               positions_.has_reached(*each.returned, each.node, each.returned_at, turn);  // I1
+               positions_.has_reached(*each.returned, routes_.hop_to(each.node, now),
+                                      each.returned_at, turn);  // I1
     });
     if (queue.empty()) return;
     Asker& first = queue.front();
     if (!first.given_at || now >= *first.given_at + turn_repeat) {
         first.given_at = now;
-        turn.out.send(first.node, positions_.told(key, first.ticket, TurnStep::given, turn));
+        routes_.send(first.node, positions_.told(key, first.ticket, TurnStep::given, turn), turn);
     }
     due_ =
         earlier(due_, first.returned ? now + Position::asks_after : *first.given_at + turn_repeat);

@@ -12,7 +12,7 @@
 
 #include "node/kit/position.hpp"
 #include "node/kit/service.hpp"
-#include "node/services/state/turn_frames.hpp"
+#include "node/services/state/turn_routes.hpp"
 
 #include <deque>
 #include <map>
@@ -41,8 +41,8 @@ private:
 
 class TurnHome {
 public:
-    TurnHome(const Cores& cores, KeyPositions& positions)
-        : gossip_(cores.gossip), store_(cores.store), positions_(positions) {}
+    TurnHome(const Cores& cores, KeyPositions& positions, const TurnRoutes& routes)
+        : gossip_(cores.gossip), store_(cores.store), positions_(positions), routes_(routes) {}
 
     [[nodiscard]] bool is_wanted(const std::string& key) const { return queues_.contains(key); }
 
@@ -69,6 +69,7 @@ private:
     const gossip::Gossip& gossip_;
     const crdt::Store& store_;
     KeyPositions& positions_;
+    const TurnRoutes& routes_;
     std::map<std::string, Queue> queues_;
     std::optional<BootTime> due_;
 };
