@@ -139,7 +139,7 @@ def url_text(url_or_file: str) -> str:
         return text if text.path.is_file() else str(text)  # a pipe can be read only once
     except (OSError, ValueError):
         pass  # raised below, because this error quotes the name, which may be a token
-    raise _invalid("it does not begin with starling://, and is not a readable file")
+    raise _invalid("it does not begin with starling://, and is not a readable UTF-8 file")
 
 
 def host_and_port(address: str) -> tuple[str, int]:

@@ -43,9 +43,10 @@ export class ConnectionString {
     let text = source;
     if (!source.includes("://")) {
       try {
-        text = readFileSync((this.#file = source), "utf8");
+        const bytes = readFileSync((this.#file = source));
+        text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
       } catch {
-        throw invalid(`it does not begin with ${SCHEME}, and is not a readable file`);
+        throw invalid(`it does not begin with ${SCHEME}, and is not a readable UTF-8 file`);
       }
     }
     const parts = /^starling:\/\/([\w.~-]+)@([^?]*)\??(.*)$/.exec(text.trim());
