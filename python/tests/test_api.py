@@ -36,8 +36,9 @@ ROUTES = [
     ("update", "put /v1/state/{key}", "value"),
     ("patch", "patch /v1/state/{key}", "value if"),
     ("delete", "delete /v1/state/{key}", ""),
-    ("write", "post /v1/state", ""),
-    *[(name, "post /v1/state", "steps") for name in ("add", "insert", "remove")],
+    # The steps of these four have no conditions, so the node would refuse `local`.
+    ("write", "post /v1/state", "local"),
+    *[(name, "post /v1/state", "steps local") for name in ("add", "insert", "remove")],
     ("push_contract", "post /v1/contracts/{contract}", ""),
     ("publish", "post /v1/events", "within_ms"),
     ("send", "post /v1/mail", ""),
