@@ -101,6 +101,12 @@ std::string entries_text(const Value& page) {
     return table_text(rows);
 }
 
+Value::List removed_elements(const Value& change) {
+    const Value& entry = at(change, "entry");
+    const bool is_of_set = flag_at(change, "removed") && text_at(entry, "type") == "set";
+    return is_of_set ? list_at(entry, "value") : Value::List{};
+}
+
 std::string change_text(const Value& change) {
     const std::string phase = text_at(change, "phase");
     if (phase == "caught_up") return "--- changes from here on";
@@ -108,7 +114,9 @@ std::string change_text(const Value& change) {
     const Value& entry = at(change, "entry");
     const std::string key = printable(text_at(entry, "key"));
     if (flag_at(change, "removed")) {
-        return fmt::format("{}  removed  by {}", key, agent_of(entry));
+        const std::string element = list_text(removed_elements(change));
+        return fmt::format("{}  removed{}  by {}", key, element.empty() ? "" : " " + cut(element),
+                           agent_of(entry));
     }
     const auto& lost = list_at(change, "lost");
     return fmt::format("{}  {}  by {}{}{}", key, cut(value_line(at(entry, "value"))),

@@ -56,13 +56,27 @@ bool is_overwritten(const Value& rival) {
     return at(rival, "overwritten") == Value(true);
 }
 
+std::string rival_line(const Value& rival) {
+    if (flag_at(rival, "deleted")) return "(deleted)";
+    const std::string type = text_at(rival, "type");
+    return (type.empty() ? "" : "(" + type + ") ") + value_line(at(rival, "value"));
+}
+
+std::string resolution_line(const Value& escalation) {
+    for (const Value& each : list_at(escalation, "values")) {
+        const bool is_taken = text_at(each, "version") == text_at(escalation, "taken");
+        if (is_taken && flag_at(each, "deleted")) return rival_line(each);
+    }
+    return value_line(at(escalation, "value"));
+}
+
 std::string conflicts_text(const Value::List& conflicts) {
     std::vector<std::vector<std::string>> rows{{"KEY", "VALUE", "BY", "RUNG", "VERSION"}};
     for (const Value& conflict : conflicts) {
         for (const Value& each : list_at(conflict, "values")) {
             const std::string agent = printable(text_at(each, "agent"));
             rows.push_back({printable(text_at(conflict, "key")),
-                            shortened(value_line(at(each, "value")), conflict_value_width),
+                            shortened(rival_line(each), conflict_value_width),
                             agent.empty() ? brief_at(each, "node") : agent,
                             is_overwritten(each) ? "overwritten" : ladder_stage(conflict),
                             text_at(each, "version")});
@@ -75,11 +89,10 @@ std::string escalations_text(const Value& document) {
     std::vector<std::vector<std::string>> rows{{"KEY", "STATE", "RUNG", "BY", "VALUE", "OPENED"}};
     for (const Value& each : list_at(document, "items")) {
         const bool is_resolved = text_at(each, "state") == "resolved";
-        rows.push_back(
-            {printable(text_at(each, "key")), text_at(each, "state"), text_at(each, "rung"),
-             is_resolved ? printable(text_at(each, "by")) : "-",
-             is_resolved ? shortened(value_line(at(each, "value")), conflict_value_width) : "-",
-             text_at(each, "opened_at")});
+        rows.push_back({printable(text_at(each, "key")), text_at(each, "state"),
+                        text_at(each, "rung"), is_resolved ? printable(text_at(each, "by")) : "-",
+                        is_resolved ? shortened(resolution_line(each), conflict_value_width) : "-",
+                        text_at(each, "opened_at")});
     }
     return rows.size() == 1 ? "no conflict was escalated in the last 7 days\n" : table_text(rows);
 }
@@ -90,7 +103,7 @@ std::string escalation_story(const Value& escalation) {
         if (!said.empty()) text += fmt::format("  {:<11}{}\n", name, printable(said));
     };
     for (const Value& each : list_at(escalation, "values")) {
-        line("value", value_line(at(each, "value")) + "  " + text_at(each, "agent"));
+        line("value", rival_line(each) + "  " + text_at(each, "agent"));
     }
     for (const Value& each : list_at(escalation, "passed")) line("passed", value_line(each));
     line("question", text_at(escalation, "question"));
@@ -98,7 +111,7 @@ std::string escalation_story(const Value& escalation) {
     const std::string rung = text_at(escalation, "rung");
     if (state == "open") line("waits at", rung);
     if (state == "resolved") {
-        line(state, fmt::format("{}  by {} ({})", value_line(at(escalation, "value")),
+        line(state, fmt::format("{}  by {} ({})", resolution_line(escalation),
                                 text_at(escalation, "by"), rung));
     }
     line(state == "resolved" ? "reason" : state, text_at(escalation, "reason"));
@@ -109,7 +122,7 @@ std::string conflict_story(const Value& document) {
     std::string text;
     for (const Value& conflict : list_at(document, "conflicts")) {
         for (const Value& each : list_at(conflict, "values")) {
-            text += fmt::format("{}\n  by {} at {}, version {}{}\n", value_line(at(each, "value")),
+            text += fmt::format("{}\n  by {} at {}, version {}{}\n", rival_line(each),
                                 text_at(each, "agent").empty() ? brief_at(each, "node")
                                                                : printable(text_at(each, "agent")),
                                 text_at(each, "written_at"), text_at(each, "version"),
@@ -172,19 +185,20 @@ Result<Exit> conflict_resolve(const Invocation& call, Terminal& terminal) {
     }
     Value::Map fields{
         {"take", call.text("take")}, {"agent", call.text("as")}, {"reason", call.text("reason")}};
-    Value chosen;
+    std::string chosen;
     if (call.has("value")) {
         const auto value = value_of_word(call, call.text("value"), {});
         if (!value) return tl::unexpected(value.error());
-        fields["value"] = chosen = *value;
+        fields["value"] = *value;
+        chosen = value_line(*value);
     }
     for (const Value& conflict : conflicts_of_key(*client, key).value_or(Value::List{})) {
         for (const Value& each : list_at(conflict, "values")) {
-            if (text_at(each, "version") == call.text("take")) chosen = at(each, "value");
+            if (text_at(each, "version") == call.text("take")) chosen = rival_line(each);
         }
     }
     return print(client->post("/v1/resolutions/" + percent_encoded(key), fields), terminal,
-                 [&](const Value&) { return printable(key) + "  " + value_line(chosen); });
+                 [&](const Value&) { return printable(key) + "  " + chosen; });
 }
 
 const std::vector<Command> conflict_table{
@@ -195,11 +209,12 @@ const std::vector<Command> conflict_table{
      .options = {{"escalated", "", "list the escalations of the last 7 days and how they ended"}},
      .examples = {"starling conflict ls draft/", "starling conflict ls --escalated"},
      .notes =
-         "Reads return the first value listed for a key. The next write to the key resolves "
-         "a conflict of plain sets. If a conditional write or a patch took part, the values that "
-         "lost stay listed as overwritten for 7 days, or until conflict resolve. RUNG shows where "
-         "an escalated conflict waits: negotiation, arbiter or "
-         "human. Conflicts that a merge rule resolves are not listed; see starling help apply.",
+         "Reads return the first value listed for a key. A concurrent delete is shown as "
+         "(deleted), and values of different types begin with their type. The next write to the "
+         "key resolves a conflict of plain sets. If a conditional write, a patch or a delete took "
+         "part, the values that lost stay listed as overwritten for 7 days, or until conflict "
+         "resolve. RUNG shows where an escalated conflict waits: negotiation, arbiter or human. "
+         "Conflicts that a merge rule resolves are not listed; see starling help apply.",
      .run = conflict_ls},
     {.name = "conflict show",
      .group = "state",
@@ -213,7 +228,8 @@ const std::vector<Command> conflict_table{
      .group = "state",
      .summary = "resolve a conflict with one of its values or a new one",
      .usage = "KEY",
-     .options = {{"take", "VERSION", "the version of the value to keep, as shown by conflict ls"},
+     .options = {{"take", "VERSION",
+                  "the version of the value or delete to keep, as shown by conflict ls"},
                  {.name = "value",
                   .value = "VALUE",
                   .help = "a new value, as for starling set",
@@ -221,9 +237,10 @@ const std::vector<Command> conflict_table{
                  {"reason", "TEXT", "a human-readable reason"},
                  {"as", "AGENT", "the agent name to act as (default this program)"}},
      .examples = {"starling conflict resolve draft/plan --take 3f2a1b00.1.7 --as eva"},
-     .notes = "An escalated conflict ends once and needs a quorum: exit code 5 means that it has "
-              "ended already. The agent that it was escalated to may resolve it under an owned "
-              "prefix too.",
+     .notes = "Taking a delete deletes the key. Of several types, --take keeps one and deletes the "
+              "others, and --value deletes all. An escalated conflict ends once and needs a "
+              "quorum: exit code 5 means that it has ended already. The agent that it was "
+              "escalated to may resolve it under an owned prefix too.",
      .run = conflict_resolve},
 };
 

@@ -1,7 +1,6 @@
 // `starling del --prefix P`: every key that begins with P.
 //
 //   keys under P ──asked, or --yes──> shared ones in batches, strict ones one by one ──> removed
-//                                     counters stay: increments on their way would bring them back
 #include "cli/client/asking.hpp"
 #include "cli/commands.hpp"
 #include "server/common/json.hpp"
@@ -11,7 +10,7 @@
 #include <unistd.h>
 
 #include <iostream>
-#include <set>
+#include <map>
 #include <string>
 
 namespace starling::cli {
@@ -101,16 +100,12 @@ Result<Exit> remove_all(const Invocation& call, Terminal& terminal) {
     const std::string prefix = call.text("prefix");
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
-    const auto entries = entries_under(*client, prefix);
+    const auto entries = entries_under(*client, prefix, UINT64_MAX, {.keys_only = true});
     if (!entries) return tl::unexpected(entries.error());
-    std::set<std::string> counters;
     std::map<std::string, bool> keys;  // and whether they are strict
     for (const Value& entry : entries->items) {
-        const std::string type = text_at(entry, "type");
-        if (type == "counter") counters.insert(text_at(entry, "key"));
-        keys[text_at(entry, "key")] |= type == "strict";
+        keys[text_at(entry, "key")] |= text_at(entry, "type") == "strict";
     }
-    for (const std::string& key : counters) keys.erase(key);
     const auto wanted = keys.empty() || call.has("yes")
                             ? Result<bool>(true)
                             : is_wanted(prefix, keys.size(), call.quiet, terminal);
@@ -125,15 +120,9 @@ Result<Exit> remove_all(const Invocation& call, Terminal& terminal) {
     }
     const auto rest = removal.flush();
     if (!rest) return tl::unexpected(rest.error());
-    terminal.result(
-        {{"items", std::move(items)}, {"counters", static_cast<std::int64_t>(counters.size())}},
-        [&] { return keys_text(keys.size()) + " removed"; });
-    if (counters.empty()) return Exit::ok;
-    const std::size_t others = counters.size() - 1;
-    terminal.note(fmt::format("counters cannot be deleted, and remain: {}{}",
-                              printable(*counters.begin()),
-                              others == 0 ? "" : fmt::format(" and {} more", others)));
-    return Exit::failed;
+    terminal.result({{"items", std::move(items)}},
+                    [&] { return keys_text(keys.size()) + " removed"; });
+    return Exit::ok;
 }
 
 }  // namespace starling::cli

@@ -41,6 +41,9 @@ const Option local_option{
 
 const Option key_ttl_option{"ttl", "TIME", "expire the value after TIME, such as 30s or 7d"};
 
+const Option whole_key_ttl_option{
+    "ttl", "TIME", "expire the whole key after TIME, such as 30s or 7d (default keep its expiry)"};
+
 std::vector<Option> write_options_and(std::initializer_list<Option> more) {
     std::vector<Option> all = write_options;
     all.insert(all.end(), more);
@@ -370,8 +373,8 @@ const std::vector<Command> state_table{
      }),
      .examples = {"starling del stock/sku-42 --reason 'sold out'",
                   "starling del --prefix test/ --yes"},
-     .notes = "With --prefix, counters are not deleted, and keys that are written concurrently may "
-              "remain.",
+     .notes = "A concurrent write survives the delete, and conflict ls lists both. Concurrent "
+              "additions to a counter or set survive without a conflict.",
      .run = del},
     {.name = "transact",
      .group = "state",
@@ -388,14 +391,15 @@ const std::vector<Command> state_table{
      .group = "state",
      .summary = "add to a counter",
      .usage = "KEY NUMBER",
-     .options = write_options,
-     .examples = {"starling add sold/sku-42 1", "starling add sold/sku-42 -1"},
+     .options = write_options_and({whole_key_ttl_option}),
+     .examples = {"starling add sold/sku-42 1", "starling add sold/sku-42 -1",
+                  "starling add visits/today 1 --ttl 1d"},
      .run = add},
     {.name = "insert",
      .group = "state",
      .summary = "add an element to a set",
      .usage = "KEY ELEMENT",
-     .options = options_and(write_options),
+     .options = options_and(write_options_and({whole_key_ttl_option})),
      .examples = {"starling insert tags/sku-42 fragile"},
      .notes = value_notes,
      .run = insert},

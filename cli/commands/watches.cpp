@@ -22,9 +22,9 @@ std::string entry_name(const Value& event) {
     return text_at(entry, "key") + "/" + text_at(entry, "type");
 }
 
-// The age of an entry changes by itself: it does not count.
+// The age of an entry changes by itself: it does not count. A set that lost an element may remain.
 std::string entry_content(const Value& event) {
-    if (flag_at(event, "removed")) return {};
+    if (flag_at(event, "removed")) return removed_elements(event).empty() ? "" : "shrunk";
     const Value& entry = at(event, "entry");
     std::string text = text_at(entry, "version");
     for (const char* field : {"value", "siblings"}) text += json_text(at(entry, field));

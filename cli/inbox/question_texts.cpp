@@ -78,7 +78,9 @@ std::vector<std::string> evidence_lines(const Value& evidence, EvidenceDetail de
     }
     for (const Value& each : list_at(evidence, "values")) {
         const std::string agent = printable(text_at(each, "agent"));
-        lines.push_back(fmt::format("value    {}{}{}{}{}", mark, printable(each["value"].json()),
+        const std::string value =
+            each["deleted"] == Value(true) ? "(deleted)" : printable(each["value"].json());
+        lines.push_back(fmt::format("value    {}{}{}{}{}", mark, value,
                                     agent.empty() ? "" : " by " + agent, reason_suffix(each),
                                     cited_version(each, detail)));
     }

@@ -64,7 +64,10 @@ void PagedStream::change(const Piece& piece, bool is_partial) {
     const bool fetched = has_last_page_ || (!fetched_.empty() && piece.key <= fetched_);
     if (!fetched) return;  // I1: its page will show it
     const auto old = std::ranges::find(waiting_, piece.name, &Piece::name);
-    if (old != waiting_.end()) waiting_.erase(old);
+    if (old != waiting_.end()) {
+        if (piece.is_delta) exchange_.push(event_, old->text);
+        waiting_.erase(old);
+    }
     exchange_.push(event_, piece.text);
     if (awaits_transaction_) pump();
 }

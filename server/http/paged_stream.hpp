@@ -4,8 +4,8 @@
 //
 // Invariants:
 //   I1  No change is missed, and none is followed by what was before it: a change of what was
-//       passed goes out at once, one of a piece that waits takes its place, later ones come with
-//       their page.
+//       passed goes out at once, one of a piece that waits takes its place (a delta follows it),
+//       later ones come with their page.
 //   I2  At most one page waits here, and what the server allows in front of the reader.
 //   I3  `caught_up` never falls between two changes of one transaction.
 //
@@ -30,6 +30,7 @@ public:
         std::string key;   // the order of pages
         std::string name;  // which of those under the key
         std::string text;
+        bool is_delta = false;  // a change that says only what differs from the piece before it
     };
 
     struct Page {

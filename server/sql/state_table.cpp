@@ -238,20 +238,21 @@ private:
 }  // namespace
 
 SqlTable sql_state_table() {
-    return {"state",
-            "The keys of this node's replica, except those under starling/.",
-            "key, type",
-            {{"key", SqlType::text, "the key", SqlUse::ordered},
-             {"value", SqlType::json, "the value; the sum of a counter, the elements of a set"},
-             {"type", SqlType::text, "lww, mv, counter, set or strict"},
-             {"agent", SqlType::text, "the agent that wrote it"},
-             {"reason", SqlType::text, "the reason of the write"},
-             {"trace", SqlType::text, "the trace of the write"},
-             {"time", SqlType::time, "when it was written"},
-             {"expires", SqlType::time, "when it expires, or NULL"},
-             {"node", SqlType::text, "the id of the node that wrote it"},
-             {"version", SqlType::text, "the version"},
-             {"conflicted", SqlType::integer, "1 if it has concurrent values"}}};
+    return {
+        "state",
+        "The keys of this node's replica, except those under starling/.",
+        "key, type",
+        {{"key", SqlType::text, "the key", SqlUse::ordered},
+         {"value", SqlType::json, "the value; the sum of a counter, the elements of a set"},
+         {"type", SqlType::text, "lww, mv, counter, set or strict"},
+         {"agent", SqlType::text, "the agent that wrote it"},
+         {"reason", SqlType::text, "the reason of the write"},
+         {"trace", SqlType::text, "the trace of the write"},
+         {"time", SqlType::time, "when it was written"},
+         {"expires", SqlType::time, "when it expires, or NULL"},
+         {"node", SqlType::text, "the id of the node that wrote it"},
+         {"version", SqlType::text, "the version"},
+         {"conflicted", SqlType::integer, "1 if a concurrent write or delete conflicts with it"}}};
 }
 
 std::unique_ptr<SqlCursor> open_state_cursor(SqlSession& session, const SqlScan& scan) {

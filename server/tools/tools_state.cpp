@@ -209,14 +209,16 @@ void add_value(ToolCall& call) {
     const bool counts = in.has("amount");
     if (counts == in.has("element")) in.fault("give either amount or element");
     const std::int64_t amount = counts ? in.amount("amount") : 0;
-    const Value element = in.value("element");
+    WriteStep step =
+        counts ? WriteStep::add(key, amount) : WriteStep::insert(key, in.value("element"));
+    if (in.has("ttl_seconds")) step.ttl = call.seconds("ttl_seconds");
     const WriteOptions options = signed_by(call);
     if (const auto error = in.error()) return call.answer.refuse(*error);
-    const KeyType type = counts ? KeyType::counter : KeyType::set;
-    auto written =
-        counts ? call.node.add(key, amount, options) : call.node.insert(key, element, options);
+    // A set is not read back, so that an insert costs the same in any set.
+    if (!counts) return store_value(call.node, call.answer, step, options);
+    auto written = call.node.write({step}, options);
     // Read directly after the write, so that the result does not include later calls.
-    const auto read = std::make_shared<Pending<EntryPage>>(call.node.get(key, type));
+    const auto read = std::make_shared<Pending<EntryPage>>(call.node.get(key, KeyType::counter));
     written.then([answer = call.answer, key, read](const Result<Written>& done) {
         if (!done) return answer.refuse(done.error());
         read->then([answer, key, version = done->version](const Result<EntryPage>& page) {
@@ -358,7 +360,7 @@ const std::vector<Tool> state_tool_table{
      "key",
      "changes"},
     {"state_add",
-     "Increments a shared counter or adds an element to a shared set, and returns the new value. "
+     "Increments a shared counter and returns its sum, or adds an element to a shared set. "
      "Concurrent additions are never lost.",
      Tool::changes,
      add_value,
@@ -366,10 +368,11 @@ const std::vector<Tool> state_tool_table{
      {{"key", "the name of the counter or set", Field::text, Field::required},
       {"amount", "for a counter: a whole number, negative to subtract", Field::number},
       {"element", "for a set: any JSON", Field::value},
+      ttl_argument,
       reason_field},
      "key"},
     {"state_delete",
-     "Deletes a shared value, or one element of a shared set.",
+     "Deletes a shared value, counter or set, or one element of a set.",
      Tool::changes,
      delete_value,
      "key version",

@@ -45,7 +45,11 @@ def state(place):
     assert place.refused(1, "key_missing", "get", "stock/name")["changed"] == "no"
     hint = place.refused(2, "version_needs_register", "set", "k", "1", "--if-version", "1")["hint"]
     assert "register cas" in hint
-    place.refused(2, "counter_not_deletable", "del", "sold")
+    place.json("add", "sold", "1", "--ttl", "1h")
+    place.json("insert", "tags", "green", "--ttl", "1h")
+    assert all(each["expires_at"] for each in place.json("get", "sold", "tags")["items"])
+    place.json("del", "sold")
+    place.refused(1, "key_missing", "get", "sold")
     place.refused(2, "invalid", "add", "sold", "much")
     place.refused(2, "bad_option", "set", "k", "1", "--type", "heap")
     place.refused(4, "copies_missing", "set", "k", "1", "--copies", "2", "--timeout", "200ms")

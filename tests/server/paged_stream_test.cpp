@@ -107,6 +107,15 @@ TEST_CASE("a change of what waits replaces it, one of a later page comes with th
     CHECK(reader.times("changed d") == 1);
 }
 
+TEST_CASE("a delta follows the piece that waits, and does not replace it", "[cli][stream]") {
+    Reader reader(page_size);
+    reader.stream->change({"107", "107", "one more element", true});
+    reader.read();
+    CHECK(reader.times("data: 107") == 1);
+    CHECK(reader.times("one more element") == 1);
+    CHECK(reader.text.find("data: 107") < reader.text.find("one more element"));
+}
+
 TEST_CASE("a new key behind the last page is sent while that page waits", "[cli][stream]") {
     Reader reader(page_size);
     reader.stream->change({"999", "999", "new key"});

@@ -205,6 +205,15 @@ TEST_CASE("a model adds to counters and sets", "[cli][tools]") {
               "either amount or element"));
 }
 
+TEST_CASE("a model lets counters and sets expire, and deletes them", "[cli][tools]") {
+    const ServedAlone served;
+    const std::string change = GENERATE("amount", "element");
+    done(served, "state_add", Value::Map{{"key", "seen"}, {change, 3}, {"ttl_seconds", 60}});
+    CHECK(!at(done(served, "state_get", Value::Map{{"key", "seen"}}), "expires_at").is_null());
+    done(served, "state_delete", Value::Map{{"key", "seen"}});
+    CHECK(has(refused(served, "state_get", Value::Map{{"key", "seen"}}), "message", "no value"));
+}
+
 TEST_CASE("a long value is cut in a list, and a text of JSON is pointed out", "[cli][tools]") {
     const ServedAlone served;
     done(served, "state_set", Value::Map{{"key", "long"}, {"value", std::string(5000, 'x')}});

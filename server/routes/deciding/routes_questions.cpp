@@ -1,7 +1,7 @@
 // The human inbox (starling/question.hpp).
 #include "node/calls/questions.hpp"
 #include "server/common/json.hpp"
-#include "server/documents/fields.hpp"
+#include "server/documents/documents.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/requests/fields.hpp"
 #include "server/routes/requests/read_into.hpp"
@@ -34,14 +34,7 @@ Value::Map evidence_document(const QuestionEvidence& evidence) {
                                      {"source", std::string(name_of(key.source))}});
     }
     Value::List values;
-    for (const Rival& rival : evidence.rivals) {
-        values.emplace_back(Value::Map{{"value", rival.value},
-                                       {"version", rival.version},
-                                       {"node", text_or_null(rival.node)},
-                                       {"agent", rival.agent},
-                                       {"reason", rival.reason},
-                                       {"written_at", time_value(rival.written_ms)}});
-    }
+    for (const Rival& rival : evidence.rivals) values.emplace_back(document_of(rival));
     return {{"votes", std::move(votes)},
             {"keys", std::move(keys)},
             {"values", std::move(values)},

@@ -39,7 +39,7 @@ const std::vector<Route> conflict_route_table{
      "Written",
      "replaces the concurrent values of a key, and ends their escalation",
      post_resolution,
-     {{"take", "the version of the concurrent value to keep"},
+     {{"take", "the version of the concurrent value, delete or type to keep"},
       {"value", "a new value, instead of `take`", Field::value},
       {"agent", "the agent name to act as"},
       {"reason", "a human-readable reason"}},

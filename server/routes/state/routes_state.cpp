@@ -290,7 +290,7 @@ void list_changes(Node& node, const HttpRequest& request, const Exchange& exchan
 
 PagedStream::Piece entry_piece(const StateChange& change) {
     return {change.entry.key, change.entry.key + "/" + std::string(name_of(change.entry.type)),
-            json_text(document_of(change))};
+            json_text(document_of(change)), change.entry.type == KeyType::set};
 }
 
 std::string entry_mark(Phase phase) {
@@ -467,7 +467,7 @@ const std::vector<Route> state_route_table{
      "/v1/conflicts",
      needs(scope::read | scope::write),
      "ConflictPage",
-     "lists shared keys that have concurrent values, with all values",
+     "lists shared keys that have concurrent values, deletes or types, with all values",
      list_contests,
      {{"prefix", "only keys with this prefix"}, {"after", "only keys after this one"}}},
     {"GET",
