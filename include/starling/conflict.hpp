@@ -4,7 +4,8 @@
 //
 // The policy says which rungs a prefix has. Writers and arbiters are asked through
 // calls::consultations with the topic "conflict". A request is {key, role, values, passed}, and the
-// answer is the value that the key should have; null passes.
+// answer is the value that the key should have; null passes. The value of a concurrent delete,
+// {"deleted": true}, chooses that delete.
 //
 // Invariants:
 //   I1  An escalation ends once, and every node shows the same end. That needs a quorum.

@@ -74,10 +74,10 @@ struct STARLING_EXPORT WriteStep {
 
     bool replace = false;  // begin, end: each change replaces its field instead of merging into it
 
-    // put, patch: the value expires this long after the write, from 1 ms to key_ttl_max. Without
-    // it, the `ttl` of the prefix in the policy applies. Without both, a patch and a derived put
-    // keep the deadline of the stored value, and any other put never expires. Counters and sets
-    // cannot expire: error type_mismatch.
+    // put, patch, add, insert: the key expires this long after the write, from 1 ms to key_ttl_max.
+    // Without it, the `ttl` of the prefix in the policy applies, except to an existing counter or
+    // set that has no deadline. Without both, a plain put never expires, and the other steps keep
+    // the deadline of the key.
     std::optional<std::chrono::nanoseconds> ttl{};
 
     bool only_checks = false;  // see check()
@@ -194,7 +194,10 @@ struct STARLING_EXPORT Entry {
     std::string traceparent{};  // the step that wrote it: the cause of a reaction (trace.hpp)
     std::string cause{};        // the id of the step that caused the write; empty: none
     std::uint64_t expires_ms = 0;  // when the value expires, in milliseconds since 1970; 0: never
-    bool unavailable = false;  // in a listing: no reachable node has a large value, which is null
+
+    // In a listing or a watch: no reachable node has a large value, which is null, or a set is too
+    // large for a response, and has no elements here.
+    bool unavailable = false;
 
     // The sum of a counter, the list of elements of a set, otherwise the first value.
     [[nodiscard]] Value value() const;
@@ -225,11 +228,16 @@ struct Rival {
     std::string reason;
     std::uint64_t written_ms = 0;  // by the writer's clock: milliseconds since 1970
     bool overwritten = false;      // it lost, and a later write has replaced it
+    bool deleted = false;          // it is a delete, and its value is {"deleted": true}
+
+    // Only if the key has several types. The value of a set is then its first 100 elements.
+    std::optional<KeyType> type{};
 };
 
 // A shared key that was written at the same time on several nodes.  It ends, on all nodes alike,
-// with the next write that saw the values.  If a conditional write or a patch took part, the values
-// that lost stay in it for seven days, or until it is resolved.
+// with the next write that saw the values.  If a conditional write, a patch or a delete took part,
+// the values that lost stay in it for seven days, or until it is resolved.  A conflict of several
+// types lasts until it is resolved, or the key is deleted.
 struct Contest {
     std::string key;
     KeyType type{};
@@ -289,7 +297,9 @@ enum class WatchFrom : std::uint8_t {
 
 // An item of a watch: current entries, one `caught_up`, then every change in the order it came.
 // `caught_up` waits until the node has the state of its mesh: then nothing that was there is
-// missing. A change of a set has only the element that was inserted or removed.
+// missing. A change of a set has only the element that was inserted or removed. If a delete removes
+// more than 4,096 elements, one removal without an element stands for the whole set, and the
+// elements that survive follow it.
 struct StateChange {
     Phase phase{};
     Entry entry;

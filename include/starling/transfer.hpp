@@ -31,7 +31,7 @@ struct KeyRecord {
     std::uint64_t written_ms = 0;  // milliseconds since 1970; with 0, the time of the import
 
     // It was written concurrently with the key's first record. An import skips it, because one node
-    // cannot write concurrent values.
+    // cannot write concurrent values, unless it is of another type than that record.
     bool concurrent = false;
 
     std::uint64_t expires_ms = 0;  // as in Entry; an import keeps this deadline

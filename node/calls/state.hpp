@@ -39,7 +39,8 @@ inline void read_struct(Reader& in, Entry& entry) {
 }
 
 STARLING_DESCRIBE(EntryPage, entries, more, as_of, last)
-STARLING_DESCRIBE_LATER(Rival, (value, version, node, agent, reason, written_ms), overwritten)
+STARLING_DESCRIBE_LATER(Rival, (value, version, node, agent, reason, written_ms), overwritten,
+                        deleted, type)
 STARLING_DESCRIBE(Contest, key, type, values, rung, state)
 STARLING_DESCRIBE(ContestPage, contests, more, last)
 STARLING_DESCRIBE_LATER(StateChange, (phase, entry, removed, remote, lost, staleness, expired),
@@ -80,14 +81,15 @@ struct WriteAsk {
     WriteOptions options{};
     bool is_transaction = false;             // starling/transaction.hpp
     std::vector<std::uint64_t> act_marks{};  // of the act that it begins (node/kit/act_marks.hpp)
-    bool resolves = false;  // it ends the conflict of its one key, with the overwritten values
+    bool resolves = false;   // it ends the conflict of its one key, with the overwritten values
+    bool adds_type = false;  // an import: the key may also have a value of another type
 
     Footprint footprint() const {
         return {Target::keys(steps), growth_of(steps), Actor::agent(options.agent)};
     }
 
     std::string& trace_field() { return options.trace; }
-    STARLING_FIELDS_LATER((steps, options), is_transaction, act_marks, resolves)
+    STARLING_FIELDS_LATER((steps, options), is_transaction, act_marks, resolves, adds_type)
 };
 
 // Answered with an EntryPage: empty when there is no such key, by type otherwise.
