@@ -110,6 +110,7 @@ target_sources(starling_sim PRIVATE
   plan/swarm_regions.cpp
   plan/swarm_strobe.cpp
   checks/task_check.cpp
+  checks/change_account.cpp
   clients/task_load.cpp
   clients/task_survey.cpp
   clients/token_load.cpp

@@ -545,9 +545,11 @@ inline constexpr auto mutants = std::to_array<Mutant>({
     {537, "node/core/core_tick.cpp", "a call between services wakes no service",
      "node_state_is_consistent"},
     {538, "node/services/state/key_turns.cpp", "a conditional write is decided locally",
-     "node_test"},
+     "updates_are_atomic"},
     {539, "node/services/state/overwritten_values.cpp",
      "a write replaces the losers of a conflict without keeping them", "updates_are_kept"},
+    {545, "node/services/state/state_writes.cpp", "a patch stamps only top-level fields",
+     "patches_take_effect"},
 });
 
 }  // namespace starling::sim

@@ -165,7 +165,7 @@ struct Programs {
           questions(load_setup(plan, plan.load.questions, tasks_settle), findings),
           votes(load_setup(plan, plan.load.votes, tasks_settle), findings),
           conflicts(slow_writer_setup(plan, plan.load.conflicts, lost), findings),
-          updates(slow_writer_setup(plan, plan.load.conflicts, lost), plan, findings),
+          updates(writer_setup(plan, plan.load.updates, lost), plan, findings),
           groups(publisher_setup(plan, plan.load.records + plan.load.events, lost, retention),
                  findings),
           retries(publisher_setup(plan, retry_rate(plan), lost, retention), findings),

@@ -1,22 +1,31 @@
-// Agents at several hosts update one shared key at once. Each appends a number of its own to the
-// key's list, with `if_version`, and tries again after a conflict. Each key gets a few updates.
+// Agents at several hosts that update, patch and delete one shared key at once. Each operation of
+// the load takes a new key, and changes it for a few seconds. sim/checks/change_account.hpp has the
+// shapes of the keys, and the invariants, which are checked at every node.
 //
-// Invariants:
-//   updates_are_kept    every acknowledged number is in the final value, or in a listed conflict
-//   updates_are_atomic  in a run without faults or loss, it is in the final value
+//      list     three rounds of three updates, which are retried after a conflict
+//      map      set ──> three rounds of three patches
+//      record   set ──> a delete, and a write that requires the set's version ──> perhaps an update
+//      counter  three rounds of additions, two of them around a delete
+//
+// Each change first reads its key at its host. Only counters change at a node below level 16. A
+// host that will be removed or retired takes no part, because it may have the only copy of a write.
 //
 // Not thread safe.
 #pragma once
 
 #include "node/calls/state.hpp"
+#include "sim/checks/change_account.hpp"
 #include "sim/clients/paced_load.hpp"
 #include "sim/plan/plan.hpp"
 
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
+#include <utility>
+#include <vector>
 
 namespace starling::sim {
 
@@ -26,39 +35,75 @@ public:
 
     void on_answer(std::uint32_t host, CallId call, ByteView body, bool last,
                    Duration now) override;
-
-    void on_crash(std::uint32_t host) override { drop_calls(calls_, host); }
-
+    void on_crash(std::uint32_t host) override;
     void conclude(Duration now) override;
 
 private:
-    struct Update {
-        std::uint32_t host = 0;
-        std::string key;
-        std::int64_t number = 0;
-        Duration began{};
+    struct Sent {
+        SentChange change;
+        std::string version{};  // empty unless it was acknowledged
     };
 
     struct Key {
-        std::map<std::int64_t, std::string> versions;  // of the acknowledged numbers
-        std::set<Bytes> in_value;                      // at the survey
-        std::set<Bytes> listed;
-        int looks = 0;
+        std::string name;
+        KeyShape shape{};
+        KeyType type{};
+        std::string base{};                    // the version of the first set
+        std::map<std::uint32_t, Sent> sent{};  // by number
     };
+
+    // One change of a key.
+    struct Job {
+        Key* key = nullptr;
+        std::uint32_t number = 0;
+        std::uint32_t host = 0;
+        Duration began{};
+    };
+
+    struct Replica {
+        std::map<std::string, ShownKey> keys;
+        int whole_listings = 0;
+    };
+
+    using Step = void (UpdateLoad::*)(const Job& job, const Entry& entry, Duration now);
 
     void work(Duration now, Clients& clients) override;
     void survey(Duration now, Clients& clients) override;
 
+    [[nodiscard]] std::optional<Duration> next_timer() const override { return first_of(timers_); }
+
     template <class Ask, class Then>
-    void ask(std::uint32_t host, const Ask& request, Then then);
-    void read(const Update& update);
-    void write(const Update& update, const EntryPage& page, Duration now);
+    bool ask(std::uint32_t host, const Ask& request, Then then);
+    [[nodiscard]] std::uint32_t any_host();
+    void begin(std::uint64_t number, Duration now);
+    void set_base(Key& key, Value value);
+    void plan_rounds(Key& key, Step step, Duration now);
+    void plan_race(Key& key, Duration now);
+    void plan_step(Key& key, std::uint32_t number, Step step, Duration at);
+    void read(const Job& job, Step step);
+
+    void update(const Job& job, const Entry& entry, Duration now);
+    void patch(const Job& job, const Entry& entry, Duration now);
+    void delete_record(const Job& job, const Entry& entry, Duration now);
+    void write_record(const Job& job, const Entry& entry, Duration now);
+    void rewrite_record(const Job& job, const Entry& entry, Duration now);
+    void count(const Job& job, const Entry& entry, Duration now);
+    void send(const Job& job, const node::WriteAsk& request, SentChange change, Duration now);
+
+    void list_keys(std::uint32_t host, const std::string& after);
+    void list_conflicts(std::uint32_t host, const std::string& after);
+    [[nodiscard]] ChangedKey account_of(const Key& key) const;
 
     Rng rng_;
-    bool is_calm_;
-    std::int64_t last_number_ = 0;
+    bool has_upgrade_;
+    std::vector<std::uint32_t> hosts_;      // that take part
+    std::set<std::uint32_t> upgraded_;      // their processes are at level 16
+    std::map<Duration, Duration> unquiet_;  // from, and until the mesh has recovered
+    Duration recovery_;
+    std::multimap<Duration, std::function<void(Duration now)>> timers_;
     std::map<CallKey, std::function<void(ByteView body, Duration now)>> calls_;
     std::map<std::string, Key> keys_;
+    std::map<std::uint32_t, Replica> replicas_;
 };
 
 }  // namespace starling::sim

@@ -162,6 +162,7 @@ constexpr auto fields = std::to_array<PlanField>({
     rate<load, &Load::facts>({"load", "facts"}),
     rate<load, &Load::records>({"load", "records"}),
     rate<load, &Load::conflicts>({"load", "conflicts"}),
+    rate<load, &Load::updates>({"load", "updates"}),
     rate<load, &Load::events>({"load", "events"}),
     rate<load, &Load::mail>({"load", "mail"}),
     number<load, &Load::subjects>({"load", "subjects"}, 0, plan_subjects_max),

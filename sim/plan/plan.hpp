@@ -52,6 +52,7 @@ struct Load {
     std::uint32_t questions = 0;     // for humans, each with its answers
     std::uint32_t votes = 0;         // whose electors are asked
     std::uint32_t conflicts = 0;     // keys that several agents write at once
+    std::uint32_t updates = 0;       // keys that several agents update, patch or delete at once
     std::uint32_t reservations = 0;  // of limits, most with a settlement
     std::uint32_t features = 0;      // pairs of requests for the value of a feature
     std::uint32_t tokens = 0;        // access tokens, each with its uses and perhaps a revocation

@@ -28,7 +28,8 @@ void remove_a_host(Plan& plan, Rng& rng) {
                  .tasks = 0,
                  .leases = before.leases,
                  .decisions = before.decisions,
-                 .edits = 0};
+                 .edits = 0,
+                 .updates = before.updates};
 }
 
 // Most voters crash, or go on working behind a partition. They return in the end.

@@ -25,6 +25,8 @@ void add_services(Plan& plan, Focus focus, Rng rng) {
     const bool may_set_policy =
         load.conflicts + load.expiries + load.limited == 0 && focus == Focus::none;
     load.joint = focus == Focus::joint || (load.bids > 0 && may_set_policy && rng.chance(1, 2));
+    if (focus == Focus::none && load.edits > 0 && rng.chance(1, 2))
+        load.updates = static_cast<std::uint32_t>(scaled(rng, 500, 2000));
 }
 
 }  // namespace starling::sim

@@ -1,5 +1,6 @@
-// Large values, schedules and limited skills in the plans of the swarm. Their clients are
-// sim/clients/large_load.hpp, sim/clients/schedule_load.hpp and sim/clients/gate_load.hpp.
+// Large values, schedules, limited skills and updates in the plans of the swarm. Their clients are
+// sim/clients/large_load.hpp, sim/clients/schedule_load.hpp, sim/clients/gate_load.hpp and
+// sim/clients/update_load.hpp.
 //
 // Pure functions: thread safe.
 #pragma once
@@ -9,8 +10,9 @@
 
 namespace starling::sim {
 
-// Adds each of them to some plans without a focus, and to all with Focus::services, unless a fault
-// or another load rules it out. Changes nothing else. REQUIRES: the plan has its faults.
+// Adds each of them to some plans without a focus, and all but updates to those with
+// Focus::services, unless a fault or another load rules it out. Changes nothing else.
+// REQUIRES: the plan has its faults.
 void add_services(Plan& plan, Focus focus, Rng rng);
 
 }  // namespace starling::sim

@@ -1,6 +1,7 @@
 starling_test(sim_parts PROGRAM sim_test SOURCES
   act_clients_test.cpp
   agreement_clients_test.cpp
+  change_account_test.cpp
   checks_test.cpp
   clients_test.cpp
   cuts_test.cpp

@@ -112,11 +112,11 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
                                   rouse, frame, drain, ephemeral, stall_guard, audit] = process;
     [[maybe_unused]] const auto& [puts, swaps, tasks, leases, decisions, edits, workers, facts,
                                   records, events, mail, subjects, bids, joint, asks, questions,
-                                  votes, conflicts, reservations, features, tokens, steps, marks,
-                                  expiries, walls, fleet, transactions, outputs, large, schedules,
-                                  limited, progress, progress_within] = load;
+                                  votes, conflicts, updates, reservations, features, tokens, steps,
+                                  marks, expiries, walls, fleet, transactions, outputs, large,
+                                  schedules, limited, progress, progress_within] = load;
     [[maybe_unused]] const auto& [fail, silent, late, twice, poison] = workers;
-    CHECK(plan_fields().size() == 6 + 11 + 9 + 15 + 32 + 5);
+    CHECK(plan_fields().size() == 6 + 11 + 9 + 15 + 33 + 5);
 
     Plan before = drawn_plan(100);
     before.faults.clear();
@@ -147,8 +147,8 @@ TEST_CASE("a plan is laid out to be read", "[sim][plan_text]") {
         "[process]  turn=30us input=8us verify=0s link=0s exit_min=0s exit_mean=0s cores=0 wake=0s "
         "doze=0s rouse=0s frame=0s drain=0s ephemeral=0s stall_guard=1 audit=0\n"
         "[load]     puts=2/s cas=1/s tasks=0.5/s leases=2/s decisions=0.2/s edits=1/s "
-        "facts=0/s records=0/s conflicts=0/s events=0/s mail=0/s subjects=0 bids=0/s joint=0 "
-        "asks=0/s questions=0/s votes=0/s reservations=0/s "
+        "facts=0/s records=0/s conflicts=0/s updates=0/s events=0/s mail=0/s subjects=0 bids=0/s "
+        "joint=0 asks=0/s questions=0/s votes=0/s reservations=0/s "
         "features=0/s tokens=0/s steps=0/s marks=0/s expiries=0/s walls=0/s fleet=0/s "
         "transactions=0/s outputs=0/s large=0/s schedules=0/s limited=0/s "
         "progress=0/s progress_within=15s\n"

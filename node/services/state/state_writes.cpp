@@ -65,7 +65,8 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
 
 Result<std::vector<crdt::Operation>> StateService::operations_of(const WriteAsk& ask,
                                                                  const Turn& turn) {
-    const auto depth = mesh_level_.current() >= level_16 ? crdt::Depth::nested : crdt::Depth::top;
+    const bool is_nested = STARLING_MUTANT(545, mesh_level_.current() >= level_16, false);
+    const auto depth = is_nested ? crdt::Depth::nested : crdt::Depth::top;
     std::vector<crdt::Operation> operations;
     for (const WriteStep& step : ask.steps) {
         auto views = reads_its_key(step) ? read(step.key, turn) : std::vector<crdt::View>();
