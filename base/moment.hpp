@@ -2,7 +2,8 @@
 //
 //   boot_time  since the machine booted, suspends included (CLOCK_BOOTTIME): for every timer,
 //              lease and verdict
-//   wall       since 1970 (UTC): only for the hybrid clock and for the boot number
+//   wall       since 1970 (UTC), by this machine's clock
+//   mesh_time  the same, corrected by the voters' clocks: for the times of events and for expiry
 //
 // Values: thread safe to read.
 #pragma once
@@ -38,6 +39,9 @@ using WallTime = WallClock::time_point;
 struct Moment {
     BootTime boot_time{};
     WallTime wall{};
+    Duration correction{};  // set in the turns of services (node/kit/voter_clock.hpp)
+
+    [[nodiscard]] constexpr WallTime mesh_time() const { return wall + correction; }
 };
 
 [[nodiscard]] constexpr std::int64_t count_ms(Duration duration) {

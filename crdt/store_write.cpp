@@ -68,6 +68,14 @@ Result<Dot> Store::write(std::vector<Operation> operations, const WriteInfo& inf
     if (auto fine = checked(operations, info); !fine) return tl::unexpected(fine.error());
     if (auto first = given(operations, info, now)) return std::move(*first);
     if (auto may = writable(info); !may) return tl::unexpected(may.error());
+    if (now.correction != Duration{}) {
+        // Events and expiring values get the mesh time, and a batch has only one time.
+        const bool is_dated = std::ranges::any_of(operations, [](const Operation& each) {
+            return each.type == Type::event || each.expires_ms != 0;
+        });
+        if (is_dated) seal(out);
+        if (!is_dated) now.correction = {};
+    }
     const Step step{links, now, out};
     if (!open_) open_batch(step);
     Draft draft(values_, {own_, next_counter()});
@@ -176,7 +184,7 @@ Batch Store::next_batch(Moment now) {
     } else if (batch.lineage = origins_.lineage(); batch.lineage) {
         batch.previous = origins_.find(batch.lineage->origin)->chain;
     }
-    batch.time = clock_.tick(now.wall);
+    batch.time = clock_.tick(now.mesh_time());
     if (const HybridTime seen = origins_.rank(); orders_batches_ && seen >= batch.time) {
         batch.order.packed = std::max(seen.packed, seen.packed + 1);  // a false time must not wrap
     }

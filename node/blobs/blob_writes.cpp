@@ -125,8 +125,9 @@ bool BlobWrites::prepare(Held& write, const Turn& turn) {
 
 // I3
 bool BlobWrites::advance(Held& write, const Turn& turn) {
-    if (!write.prepare) return is_ready(write);
     const BootTime now = turn.now.boot_time;
+    if (write.is_early && write.is_early(now)) return false;
+    if (!write.prepare) return is_ready(write);
     while (is_ready(write)) {
         if (!write.prepared) write.prepared = now;
         if (now >= *write.prepared + limits::blob_patience) return true;

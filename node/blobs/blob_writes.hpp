@@ -41,7 +41,8 @@ public:
         // Gets the number of nodes that have each of the blobs, at least.
         std::function<void(std::size_t copies, const Turn& turn)> run;
         Prepare prepare{};  // I3; it is called once no earlier write of the keys waits
-        bool needs_lasting_peers = false;  // ephemeral and departing ones do not count
+        bool needs_lasting_peers = false;              // ephemeral and departing ones do not count
+        std::function<bool(BootTime now)> is_early{};  // it waits while this returns true
     };
 
     // All three outlive this object.

@@ -101,6 +101,7 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
                records, now),
       members(std::make_unique<MemberService>(gossip, setup.genesis, quorum.registers())),
       blobs(records, gossip, setup.boot, now.boot_time),
+      clock(gossip, quorum, level, records, now),
       services(Cores{setup,    gossip,    links,  store,    quorum,  auctions, rules, hooks,
                      calls,    decisions, causes, step_ids, blobs,   permits,  clock, level,
                      departed, marks,     health, verifier, records, now},
@@ -388,6 +389,7 @@ void NodeCore::on_link(const LinkEvent& event, Moment now, Effects& out) {
 void NodeCore::on_call(CallId call, ByteView request, Moment now, Effects& out) {
     parts_->touch(WakeOn::cores);
     parts_->look_who_answers();
+    parts_->clock.follow(parts_->turn(now, out));
     serve(*parts_, call, request, parts_->turn(now, out));
     parts_->settle(now, out);
 }

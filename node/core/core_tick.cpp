@@ -96,6 +96,7 @@ void NodeCore::Parts::tick_services(Moment now, Effects& out) {
     services_touched = false;
     services_looked = now.boot_time;
     look_who_answers();
+    clock.follow(turn(now, out));
     // A call between services is an input, so every service gets another tick after it.
     for (int round = 1;; ++round) {
         ticks.tick(turn(now, out));
@@ -151,7 +152,7 @@ void NodeCore::on_tick(Moment now, Backlog backlog, Effects& out) {
     const auto input = backlog == Backlog::left ? gossip::Input::left : gossip::Input::drained;
     Parts& parts = *parts_;
     parts.calls.collect(out);
-    if (parts.calls.has_work()) parts.touch();
+    if (parts.calls.has_work() || parts.clock.has_stepped(now)) parts.touch();
     const bool quiet = parts.is_quiet(now.boot_time, out) && parts.gossip.on_beat(now, input, out);
     if (quiet) parts.want_receivers(now, out);
     if (!quiet || !out.links().empty()) parts.tick_all(now, input, out);

@@ -234,6 +234,27 @@ WriteOutline outline_of(const ImportAsk& ask) {
     return outline;
 }
 
+WriteOutline outline_of(const MarkAddAsk& ask) {
+    return {{ask.key}};
+}
+
+// A volatile key lasts for a duration on each node.
+bool may_expire(NodeCore::Parts& parts, const WriteAsk& ask, const Turn& turn) {
+    parts.rules.refresh(parts.store, turn.out);
+    const Policy& policy = parts.rules.policy();
+    return std::ranges::any_of(ask.steps, [&](const WriteStep& step) {
+        return step.action != WriteAction::publish && is_persistent(policy.storage_of(step.key)) &&
+               (step.ttl || policy.ttl_of(step.key));
+    });
+}
+
+bool may_expire(NodeCore::Parts& parts, const ImportAsk& ask, const Turn& turn) {
+    parts.rules.refresh(parts.store, turn.out);
+    return std::ranges::any_of(ask.records, [&](const KeyRecord& record) {
+        return record.expires_ms != 0 || parts.rules.policy().ttl_of(record.key);
+    });
+}
+
 bool must_wait(const NodeCore::Parts& parts, const WriteOutline& outline) {
     return std::ranges::any_of(
         outline.keys, [&](const std::string& key) { return parts.blobs.writes.holds(key); });
@@ -258,9 +279,12 @@ void hold_write(NodeCore::Parts& parts, CallId call, WriteOutline outline, const
         run(copies >= promised,
             {later.links, later.neighbours, later.now, later.out, &context, rights});
     };
-    parts.blobs.writes.add({std::move(outline.keys), std::move(outline.blobs),
+    BlobWrites::Write write{std::move(outline.keys), std::move(outline.blobs),
                             std::max<std::size_t>(promised, 2), std::move(then),
-                            std::move(outline.prepare)});
+                            std::move(outline.prepare)};
+    if (outline.awaits_time)
+        write.is_early = [&parts](BootTime now) { return parts.clock.is_unsure(now); };
+    parts.blobs.writes.add(std::move(write));
 }
 
 }  // namespace starling::node

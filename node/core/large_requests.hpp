@@ -10,6 +10,7 @@
 
 #include "node/calls/asking.hpp"
 #include "node/calls/mail.hpp"
+#include "node/calls/marks.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/steps.hpp"
 #include "node/calls/transfer.hpp"
@@ -100,11 +101,24 @@ struct WriteOutline {
     bool has_event = false;
     std::vector<BlobRef> blobs{};
     BlobWrites::Prepare prepare{};
+    bool awaits_time = false;
 };
 
 [[nodiscard]] WriteOutline outline_of(const WriteAsk& ask);
 [[nodiscard]] WriteOutline outline_of(const MailSendAsk& ask);
 [[nodiscard]] WriteOutline outline_of(const ImportAsk& ask);
+[[nodiscard]] WriteOutline outline_of(const MarkAddAsk& ask);
+
+// Whether the write gets a deadline, and so needs the mesh time.
+[[nodiscard]] bool may_expire(NodeCore::Parts& parts, const WriteAsk& ask, const Turn& turn);
+[[nodiscard]] bool may_expire(NodeCore::Parts& parts, const ImportAsk& ask, const Turn& turn);
+
+template <class Ask>
+[[nodiscard]] bool awaits_mesh_time(NodeCore::Parts& parts, const Ask& ask, const Turn& turn) {
+    if (!parts.clock.is_unsure(turn.now.boot_time)) return false;
+    if constexpr (requires { may_expire(parts, ask, turn); }) return may_expire(parts, ask, turn);
+    return true;  // a message or a mark
+}
 
 // Whether a write of one of these keys waits.
 [[nodiscard]] bool must_wait(const NodeCore::Parts& parts, const WriteOutline& outline);
@@ -112,7 +126,8 @@ struct WriteOutline {
 // A write whose blobs lack copies fails with copies_missing, so another wait would only delay that.
 template <class Ask>
 void skip_wait_for_replicas([[maybe_unused]] Ask& ask) {
-    if constexpr (!std::same_as<Ask, ImportAsk>) ask.options.within = std::chrono::milliseconds{1};
+    if constexpr (requires { ask.options.within; })
+        ask.options.within = std::chrono::milliseconds{1};
 }
 
 // Calls `run` when the blobs are copied, in a turn with the context and rights of this one.

@@ -52,7 +52,7 @@ struct NodeCore::Parts final : AddressBook {
     [[nodiscard]] std::optional<Route> route_to(const NodeId& peer) const override;
 
     [[nodiscard, gnu::always_inline]] Turn turn(Moment now, Effects& out) const {
-        return {links.linked(), flooded, now, out};
+        return {links.linked(), flooded, clock.corrected(now), out};
     }
 
     [[nodiscard]] const NodeId& self() const { return gossip.id(); }
@@ -178,7 +178,7 @@ struct NodeCore::Parts final : AddressBook {
     StepIds step_ids;
     Blobs blobs;
     Permits permits;
-    VoterClock clock{gossip, quorum};
+    VoterClock clock;
     DepartedFloors departed{store, gossip, calls, hooks};
     DriverHealth health;
     bool is_memory_low = false;

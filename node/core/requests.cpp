@@ -68,6 +68,7 @@ template <class Ask>
 void hold(const Serving& request, Ask ask, const std::vector<BlobRef>& blobs) {
     WriteOutline outline = outline_of(ask);
     outline.blobs = blobs;
+    outline.awaits_time = awaits_mesh_time(request.parts, ask, request.turn);
     const auto held = std::make_shared<Ask>(std::move(ask));
     if constexpr (std::same_as<Ask, WriteAsk>)
         outline.prepare = preparation_of(request.parts, held);
@@ -79,13 +80,14 @@ void hold(const Serving& request, Ask ask, const std::vector<BlobRef>& blobs) {
     hold_write(request.parts, request.call, std::move(outline), request.turn, std::move(run));
 }
 
-// A write waits until its large values are copied, and behind earlier writes of its keys that wait.
+// A write waits until its large values are copied, until the node knows the time for its deadline,
+// and behind earlier writes of its keys that wait.
 template <class Ask>
 void serve_in_order(const Serving& request, Ask& ask, const std::vector<BlobRef>& blobs) {
     if constexpr (OneOfAsks<Ask, TaskFinishAsk, TaskFailAsk>) {
         serve_report(request, std::move(ask));
     } else if constexpr (requires { outline_of(ask); }) {
-        bool waits = !blobs.empty();
+        bool waits = !blobs.empty() || awaits_mesh_time(request.parts, ask, request.turn);
         if constexpr (std::same_as<Ask, WriteAsk>) waits = waits || uses_disk(request, ask);
         waits = waits || (request.parts.blobs.writes.count() > 0 &&
                           must_wait(request.parts, outline_of(ask)));

@@ -57,7 +57,7 @@ OnceCall::Keep keeping_values(const WriteAsk& ask, std::vector<Value> values) {
 Value current_strict_value(const Serving& request, const std::string& key) {
     const auto views = request.parts.store.read(key, request.turn.out);
     const auto copy = std::ranges::find(views, crdt::Type::agreed, &crdt::View::type);
-    return copy == views.end() ? Value() : entry_of(*copy, request.turn.now.wall).value();
+    return copy == views.end() ? Value() : entry_of(*copy, request.turn.now.mesh_time()).value();
 }
 
 // A key of a transaction that the receipt lacks gets its current value.

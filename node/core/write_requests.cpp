@@ -64,7 +64,7 @@ std::vector<Value> values_after(const Serving& request, const WriteAsk& ask) {
         const auto views = request.parts.store.read(step.key, request.turn.out);
         const auto copy = std::ranges::find(views, crdt::Type::agreed, &crdt::View::type);
         if (copy == views.end()) return {};
-        const Entry entry = entry_of(*copy, request.turn.now.wall);
+        const Entry entry = entry_of(*copy, request.turn.now.mesh_time());
         if (entry.version != step.if_version) return {};
         values.back() = entry.value();
     }

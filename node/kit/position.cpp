@@ -129,7 +129,7 @@ Sight Position::look(ByteView position, const NodeId& sender, BootTime since, co
     const auto parts = read(position);
     if (!parts) return Sight::behind;
     const BootTime now = turn.now.boot_time;
-    bool is_clear = wall_ms(turn.now.wall) >= parts->volatile_until_ms ||
+    bool is_clear = wall_ms(turn.now.mesh_time()) >= parts->volatile_until_ms ||
                     store_.volatile_order().has(parts->volatile_write);
     for (const crdt::Dot& dot : parts->dots) {
         if (STARLING_MUTANT(80, store_.has_seen(dot), true)) continue;

@@ -200,7 +200,7 @@ void EventService::take(Reader& reader, std::span<const FetchedRecord> records, 
         reader.next = number + 1;
         const auto event = fetched_event(decoder, record, turn.out);
         if (!event) continue;
-        auto shown = event_for(reader.query, *event, number, rules_, turn.now.wall);
+        auto shown = event_for(reader.query, *event, number, rules_, turn.now.mesh_time());
         if (!shown) continue;
         reader.page.events.push_back(std::move(*shown));
         reader.bytes += whole_size(record.value);

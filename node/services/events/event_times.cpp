@@ -98,7 +98,8 @@ bool EventTimes::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> re
         const auto event = fetched_event(decoder, records.front(), turn.out);
         const std::uint64_t place =
             load_u64(ByteView(records.front().key).first(crdt::number_bytes));
-        if (event) reading.events[slot - event_slots] = event_of(*event, place, turn.now.wall);
+        if (event)
+            reading.events[slot - event_slots] = event_of(*event, place, turn.now.mesh_time());
     }
     if (reading.awaited > 0) return true;
     std::size_t large_bytes = 0;

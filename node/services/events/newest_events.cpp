@@ -109,7 +109,7 @@ void NewestEvents::take(Reading& reading, std::span<const FetchedRecord> records
         window.next = number + 1;
         const auto stored = fetched_event(decoder, record, turn.out);
         if (!stored) continue;
-        auto event = event_for(reading.query, *stored, number, rules_, turn.now.wall);
+        auto event = event_for(reading.query, *stored, number, rules_, turn.now.mesh_time());
         if (!event) continue;
         window.matches.push_back({number, whole_size(record.value), std::move(*event)});
         reading.bytes += window.matches.back().bytes;

@@ -220,7 +220,7 @@ void GroupService::on_call_ended(CallId call) {
 
 void GroupService::on(CallId call, const GroupResetAsk& ask, const Turn& turn) {
     constexpr std::uint64_t slack_ms = 1000;  // the caller read the clock separately
-    if (ask.since_ms > wall_ms(turn.now.wall) + slack_ms) {
+    if (ask.since_ms > wall_ms(turn.now.mesh_time()) + slack_ms) {
         return turn.out.answer(
             call, Failed{Error{ErrorCode::invalid, "group_malformed",
                                "cannot reset the group " + ask.group +
@@ -393,7 +393,8 @@ void GroupService::take_work(std::uint64_t tag, std::span<const FetchedRecord> r
         Decoder decoder;
         auto stored = fetched_event(decoder, records.front(), turn.out);
         if (auto twin = stored ? crdt::twin_in(*stored) : std::nullopt) stored = twin->event;
-        if (stored) event = event_of(*stored, event_number_of(records.front()), turn.now.wall);
+        if (stored)
+            event = event_of(*stored, event_number_of(records.front()), turn.now.mesh_time());
     }
     const auto found = shares_.with_work(work);
     if (found == shares_.awake().end()) return;

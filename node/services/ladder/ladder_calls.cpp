@@ -111,7 +111,7 @@ void LadderService::on(CallId call, const ConflictResolveAsk& asked, const Turn&
         ask.choice.value = taken->value;
     }
     const auto views =
-        shown_views(store_.read(ask.key, turn.out, wall_ms(turn.now.wall)), rules_.policy());
+        shown_views(store_.read(ask.key, turn.out, wall_ms(turn.now.mesh_time())), rules_.policy());
     if (overwritten.empty() || std::ranges::any_of(views, &crdt::View::conflicted)) {
         return resolve_concurrent(call, ask, turn);
     }
@@ -148,7 +148,7 @@ void LadderService::resolve_concurrent(CallId call, const ConflictResolveAsk& as
         WriteStep step = WriteStep::set(ask.key, value, contest.type);
         // As in write_resolution(), the value expires with the last of those that it replaces.
         const auto deadline = store_.values().last_deadline({ask.key, type_of(contest.type), {}});
-        if (const std::uint64_t now_ms = wall_ms(turn.now.wall); deadline > now_ms) {
+        if (const std::uint64_t now_ms = wall_ms(turn.now.mesh_time()); deadline > now_ms) {
             step.ttl = std::chrono::milliseconds(static_cast<std::int64_t>(deadline - now_ms));
         }
         return resolve_by_write(call, ask, std::move(step), found, turn);

@@ -191,7 +191,7 @@ void FindService::on(CallId call, const FindAsk& ask, const Turn& turn) {
         finds_[call] = {{ask.text, ask.max}, turn.now.boot_time + answer_within, turn.rights};
     rules_.refresh(store_, turn.out);
     find.found.list.partial = store_.is_joining();
-    find_keys(find.found, store_.values(), rules_.policy(), turn.now.wall);
+    find_keys(find.found, store_.values(), rules_.policy(), turn.now.mesh_time());
     find_limits(find.found, store_.values(), rules_.policy());
     take_found_groups(find.found, groups_without_lags(store_, gossip_, turn.out));
     consult(call, MembersAsk{}, take_found_nodes);

@@ -99,7 +99,7 @@ void MarkService::on(CallId call, const MarkAddAsk& ask, const Turn& turn) {
     if (!added) return turn.out.answer(call, Failed{added.error()});
     Sums sums;
     gather(ask.key + deposit_separator, sums, turn);
-    const std::int64_t units = sums[ask.key].strength_at(wall_ms(turn.now.wall));
+    const std::int64_t units = sums[ask.key].strength_at(wall_ms(turn.now.mesh_time()));
     turn.out.answer(call, Ok{MarkStrength{ask.key, mark_number(units)}});
 }
 
@@ -129,7 +129,7 @@ Result<void> MarkService::add_once(const MarkAddAsk& ask, const Turn& turn) {
 }
 
 Result<void> MarkService::add(const MarkAddAsk& ask, const Turn& turn) {
-    const std::uint64_t now_ms = wall_ms(turn.now.wall);
+    const std::uint64_t now_ms = wall_ms(turn.now.mesh_time());
     const std::string key = deposit_key(ask, store_.origin());
     crdt::Deposit before{0, now_ms, mark_half_life_ms(ask)};
     for (const crdt::View& view : store_.read(key, turn.out)) {
@@ -164,7 +164,7 @@ void MarkService::on(CallId call, const MarkListAsk& ask, const Turn& turn) {
     }
     MarkList list;
     for (const auto& [key, sum] : sums) {
-        const std::int64_t units = sum.strength_at(wall_ms(turn.now.wall));
+        const std::int64_t units = sum.strength_at(wall_ms(turn.now.mesh_time()));
         if (units == 0 || !key.starts_with(ask.prefix)) continue;
         list.items.push_back({key, mark_number(units)});
     }

@@ -86,8 +86,9 @@ std::optional<Finding> ValueAudit::missing_values(const Turn& turn) const {
         if (blobs_.store.is_missing(blob) && blobs_.downloads.is_failing(blob)) absent.insert(blob);
     }
     if (absent.empty()) return std::nullopt;
-    const std::string values = audited_amount(
-        absent.size(), "value", key_with_blob(store_.values(), absent, wall_ms(turn.now.wall)));
+    const std::string values =
+        audited_amount(absent.size(), "value",
+                       key_with_blob(store_.values(), absent, wall_ms(turn.now.mesh_time())));
     const std::string repair =
         "set or delete the keys that starling ls shows as unavailable, or import them from a "
         "backup";
@@ -116,7 +117,7 @@ std::optional<Finding> ValueAudit::hidden_keys(const Turn& turn) const {
             if (is_shared && !is_persistent(policy.storage_of(key))) hidden.insert(key);
             return ++looks < audited_keys_max;
         };
-        store_.values().each_name_from(prefix, visit, wall_ms(turn.now.wall));
+        store_.values().each_name_from(prefix, visit, wall_ms(turn.now.mesh_time()));
     }
     if (hidden.empty()) return std::nullopt;
     return Finding{

@@ -209,7 +209,7 @@ void ScanService::on(CallId call, const ScanAsk& asked, const Turn& turn) {
     if (ask.moment == 0) ask.moment = past_.begin_moment(turn.now.boot_time);
     if (!past_.has(ask.moment)) return turn.out.answer(call, Failed{moment_gone()});
     ScanPage page =
-        ScanPageBuilder(ask, store_.values(), past_, rules_.policy(), turn.now.wall).build();
+        ScanPageBuilder(ask, store_.values(), past_, rules_.policy(), turn.now.mesh_time()).build();
     page.moment = ask.moment;
     page.partial = store_.is_joining();
     const auto level = gossip_.as_of(turn.now.boot_time);

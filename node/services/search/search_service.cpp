@@ -162,7 +162,8 @@ void SearchService::on_call_ended(CallId call) {
 }
 
 std::optional<crdt::View> SearchService::view_at(const std::string& key, const Turn& turn) {
-    auto views = shown_views(store_.read(key, turn.out, wall_ms(turn.now.wall)), rules_.policy());
+    auto views =
+        shown_views(store_.read(key, turn.out, wall_ms(turn.now.mesh_time())), rules_.policy());
     const auto shown = std::ranges::find_if(views, can_hold_vector);
     if (shown == views.end()) return std::nullopt;
     return std::move(*shown);
@@ -179,7 +180,7 @@ Result<SearchHits> SearchService::hits_of(const Search& search,
     for (const NearestKeys::Scored& each : found) {
         const auto view = view_at(each.key, turn);
         if (!view) continue;
-        Entry entry = entry_of(*view, turn.now.wall);
+        Entry entry = entry_of(*view, turn.now.mesh_time());
         bytes += listed_size_of(*view) - view->value.size();
         for (Value& value : entry.values) {
             if (!search.ask.options.with_vectors) value = without_field(value, field);

@@ -1,6 +1,7 @@
 #include "node/services/state/expiry.hpp"
 
 #include "node/kit/reserved.hpp"
+#include "node/kit/voter_clock.hpp"
 #include "node/services/state/strict_keys.hpp"
 
 #include <algorithm>
@@ -13,6 +14,7 @@ namespace {
 constexpr std::size_t reclaimed_per_round = limits::operations_per_batch;
 // The pause bounds the share of the event loop and of the disk that a mass expiry takes.
 constexpr Duration reclaim_pause = std::chrono::milliseconds{5};
+constexpr Duration reclaim_unsure_pause = std::chrono::milliseconds{100};
 // The wall clock can jump, and a writer can vanish, without any input for this service.
 constexpr Duration reclaim_look = std::chrono::seconds{2};
 constexpr std::chrono::milliseconds stand_in_grace = std::chrono::seconds{30};
@@ -81,7 +83,7 @@ std::uint64_t deadline_of(const WriteStep& step, const Policy& policy, WallTime 
 
 void Reclaimer::make_way(const std::string& key, const Turn& turn) {
     if (store_.values().deadlines().empty() && !store_.is_joining()) return;
-    const std::uint64_t now_ms = wall_ms(turn.now.wall);
+    const std::uint64_t now_ms = wall_ms(turn.now.mesh_time());
     std::vector<crdt::Operation> operations;
     const crdt::Values& values = store_.values(key, turn.out);
     for (const crdt::Type type : {crdt::Type::lww, crdt::Type::mv}) {
@@ -109,6 +111,7 @@ void Reclaimer::on_tick(const Turn& turn) {
         due_ = {};
         return;
     }
+    if (clock_.is_unsure(now)) next_round_ = now + reclaim_unsure_pause;
     due_ = next_round_;
     if (now < next_round_) return;
     std::vector<std::pair<crdt::DeadlineQueue, std::uint64_t>> queues;
@@ -132,7 +135,7 @@ std::optional<BootTime> Reclaimer::next_deadline() const {
 
 Duration Reclaimer::serve(const crdt::DeadlineQueue& queue, std::uint64_t first_ms,
                           const Turn& turn) {
-    const std::uint64_t now_ms = wall_ms(turn.now.wall);
+    const std::uint64_t now_ms = wall_ms(turn.now.mesh_time());
     if (queue.writer == store_.origin().node) {
         if (first_ms > now_ms) return time_from_to(now_ms, first_ms, reclaim_look);
         return remove_due(queue, now_ms, Duration::max(), turn);

@@ -1,6 +1,6 @@
 // The expiry of keys: which deadline a write gets, and which node removes an expired value.
 //
-//   deadline ──> readers hide the value, each by its own clock
+//   deadline ──> readers hide the value, each by its mesh time
 //       ├─ the writer's node ──at once──> removes it
 //       └─ the writer is absent ──grace──> the live node with the lowest id removes it
 //
@@ -28,6 +28,7 @@
 namespace starling::node {
 
 class StrictKeys;
+class VoterClock;
 
 // The reason of the write that removes an expired value, which history and `why` show.
 inline constexpr std::string_view ttl_ended_reason = "its ttl ended";
@@ -43,8 +44,9 @@ inline constexpr std::string_view ttl_ended_reason = "its ttl ended";
 class Reclaimer {
 public:
     // All outlive it.
-    Reclaimer(crdt::Store& store, const gossip::Gossip& gossip, StrictKeys& strict)
-        : store_(store), gossip_(gossip), strict_(strict) {}
+    Reclaimer(crdt::Store& store, const gossip::Gossip& gossip, StrictKeys& strict,
+              const VoterClock& clock)
+        : store_(store), gossip_(gossip), strict_(strict), clock_(clock) {}
 
     // Removes the expired values of a shared key that is about to be written, so that the write
     // finds the key absent, and watchers hear of the expiry first.
@@ -65,6 +67,7 @@ private:
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
     StrictKeys& strict_;
+    const VoterClock& clock_;
     std::map<NodeId, BootTime> absent_since_;  // writers of rows with deadlines
     BootTime due_{};  // at once for the first deadline, which another service may write
     BootTime next_round_{};

@@ -320,13 +320,13 @@ void HistoryService::Reading::take_batch(Slot& slot, std::uint64_t tag,
     if (records.empty()) return;
     const auto batch = crdt::stored_batch(records.front().value);
     if (!batch) return;
-    batch->each_operation(
-        [&](const crdt::Section& section, const crdt::Operation& operation, const crdt::Dot& dot) {
-            if (dot == slot.place.dot) {
-                slot.change = change_of(*batch, section, operation, slot.place, turn.now.wall);
-                slot.has_piece = operation.piece || has_blob_marker(operation.value);
-            }
-        });
+    batch->each_operation([&](const crdt::Section& section, const crdt::Operation& operation,
+                              const crdt::Dot& dot) {
+        if (dot == slot.place.dot) {
+            slot.change = change_of(*batch, section, operation, slot.place, turn.now.mesh_time());
+            slot.has_piece = operation.piece || has_blob_marker(operation.value);
+        }
+    });
     slot.bytes = records.front().value.size();
     if (!slot.has_piece) return;
     ++batches;

@@ -35,7 +35,7 @@ std::string overwritten_name(const std::string& key, const crdt::Sibling& loser)
 std::vector<crdt::View> overwritten_rows(crdt::Store& store, const std::string& key,
                                          const Turn& turn) {
     auto rows = store.list(overwritten_stem(key), {}, overwritten_listed_max, turn.out,
-                           wall_ms(turn.now.wall));
+                           wall_ms(turn.now.mesh_time()));
     std::size_t bytes = 0;
     const auto is_beyond = [&](const crdt::View& row) {
         return std::exchange(bytes, bytes + whole_size(row.value)) > limits::page_bytes / 2;
@@ -81,7 +81,7 @@ OverwrittenValues::OverwrittenValues(crdt::Store& store) : store_(store) {
 
 Result<void> OverwrittenValues::keep(std::span<const crdt::Operation> operations,
                                      bool is_conditional, const Policy& policy, const Turn& turn) {
-    const std::uint64_t now_ms = wall_ms(turn.now.wall);
+    const std::uint64_t now_ms = wall_ms(turn.now.mesh_time());
     const auto last_ms = now_ms + static_cast<std::uint64_t>(count_ms(kept_for));
     for (const crdt::Operation& operation : operations) {
         if (operation.verb != crdt::Verb::assign && operation.verb != crdt::Verb::clear) continue;

@@ -70,7 +70,7 @@ Failed bad_listing_text(const std::string& name, const std::string& text) {
 }  // namespace
 
 std::vector<crdt::View> StateService::list(const ListAsk& range, const Turn& turn) {
-    const std::uint64_t now_ms = wall_ms(turn.now.wall);
+    const std::uint64_t now_ms = wall_ms(turn.now.mesh_time());
     auto stored = range.reverse
                       ? store_.list_back(range.prefix, range.after, range.max, turn.out, now_ms)
                       : store_.list(range.prefix, range.after, range.max, turn.out, now_ms);
@@ -154,7 +154,7 @@ void StateService::on(CallId call, const PrefixesAsk& ask, const Turn& turn) {
         for (const crdt::View& view : views) page.entries.push_back(entry(view, turn));
     }
     const Policy& rules = policy(turn);
-    const KeyWalk walk{store_.values(), rules, query.prefix, 0, wall_ms(turn.now.wall)};
+    const KeyWalk walk{store_.values(), rules, query.prefix, 0, wall_ms(turn.now.mesh_time())};
     for (KeyPrefix& each : page.prefixes) each.keys = volatile_.count(each.prefix);
     count_prefixes(page.prefixes, walk, !store_.is_joining());
     answer_listing(blobs_, call, std::move(page), turn);

@@ -63,7 +63,7 @@ std::vector<crdt::View> StateService::read(const std::string& key, const Turn& t
     const Policy& rules = policy(turn);
     const KeyStorage storage = rules.storage_of(key);
     if (!is_persistent(storage)) return volatile_.read(key, turn.now.boot_time);
-    const std::uint64_t now_ms = wall_ms(turn.now.wall);
+    const std::uint64_t now_ms = wall_ms(turn.now.mesh_time());
     auto views = settled(store_.read(key, turn.out, needs_voters(storage) ? 0 : now_ms), rules);
     std::erase_if(views, [&](const crdt::View& view) { return !is_shown(rules, view); });
     const bool is_over = !views.empty() && crdt::has_expired(views.front().expires_ms, now_ms);
@@ -72,7 +72,7 @@ std::vector<crdt::View> StateService::read(const std::string& key, const Turn& t
 }
 
 Entry StateService::entry(const crdt::View& view, const Turn& turn) {
-    Entry entry = entry_of(view, turn.now.wall);
+    Entry entry = entry_of(view, turn.now.mesh_time());
     entry.behind = view.type == crdt::Type::agreed && strict_.is_behind(view.value);
     return entry;
 }
@@ -179,7 +179,7 @@ void StateService::tell_changes(const Turn& turn) {
             if (change.key.starts_with(hook.prefix)) hook.on_change(change, turn);
         }
         if (change.cause == crdt::Cause::remote) {
-            count_latency(staleness_, age_of(change.time, turn.now.wall));
+            count_latency(staleness_, age_of(change.time, turn.now.mesh_time()));
         }
         steps_.on_change(change, turn);
         tell_change(change, count_change(change, turn), turn, later);
@@ -213,7 +213,7 @@ void StateService::tell_change(const crdt::Change& change, const std::optional<c
         if (is_hidden(change.key, watcher.prefix)) continue;
         if (STARLING_MUTANT(61, false, change.ends_batch && !change.after)) continue;
         if (!record) {
-            record = state_change_of(change, view, turn.now.wall);
+            record = state_change_of(change, view, turn.now.mesh_time());
             const bool is_copy = change.type == crdt::Type::agreed && change.after;
             record->entry.behind = is_copy && strict_.is_behind(*change.after);
         }

@@ -70,7 +70,7 @@ public:
           disk_(cores),
           strict_(cores, steps_),
           transactions_(cores, strict_, steps_),
-          reclaimer_(cores.store, cores.gossip, strict_),
+          reclaimer_(cores.store, cores.gossip, strict_, cores.clock),
           volatile_(cores),
           turns_(cores),
           overwritten_(cores.store) {}

@@ -73,12 +73,12 @@ Result<std::vector<crdt::Operation>> StateService::operations_of(const WriteAsk&
         auto fault =
             publishes(step) ? hooks_.no_room_for_event(step.key) : disk_.insert_values(step, views);
         if (fault) return tl::unexpected(std::move(*fault));
-        const StepSetting setting{store_.next_dot(), turn.now.wall, depth};
+        const StepSetting setting{store_.next_dot(), turn.now.mesh_time(), depth};
         auto operation = reads_its_key(step) ? operation_on(step, views, operations, setting)
                                              : operation_of(step);
         if (!operation) return tl::unexpected(operation.error());
         const std::uint64_t deadline =
-            deadline_of(step, rules_.policy(), turn.now.wall, operation->expires_ms);
+            deadline_of(step, rules_.policy(), turn.now.mesh_time(), operation->expires_ms);
         if (deadline != 0) operation->expires_ms = deadline;
         operations.push_back(std::move(*operation));
     }
@@ -225,7 +225,8 @@ void StateService::write_agreed(AgreedCopy copy, const Turn& turn) {
     }
     for (crdt::Operation& each : *operations) {  // the values that a handler has committed
         if (each.verb != crdt::Verb::assign || !crdt::is_register(each.type)) continue;
-        each.expires_ms = deadline_of(WriteStep::set(each.key, {}), rules_.policy(), turn.now.wall);
+        each.expires_ms =
+            deadline_of(WriteStep::set(each.key, {}), rules_.policy(), turn.now.mesh_time());
     }
     static_cast<void>(keep_losers(*operations, false, turn));  // the write below reports an error
     const auto record =
@@ -247,7 +248,7 @@ std::optional<Error> StateService::changed_meanwhile(const std::vector<WriteStep
         const bool is_number =
             step.if_version->find_first_not_of("0123456789") == std::string::npos;
         if (is_number && !step.if_version->empty()) return version_needs_strict(step);
-        return conflict_about(step.key, views, turn.now.wall);
+        return conflict_about(step.key, views, turn.now.mesh_time());
     }
     return std::nullopt;
 }

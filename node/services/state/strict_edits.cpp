@@ -29,10 +29,10 @@ Error refused_edit(std::string name, std::string message, std::string hint) {
 // The voters keep the deadline for a patch or an act, but they cannot tell that a put is derived.
 std::uint64_t strict_deadline(const WriteStep& step, crdt::Store& store, const StandingRules& rules,
                               const Turn& turn) {
-    const std::uint64_t deadline = deadline_of(step, rules.policy(), turn.now.wall);
+    const std::uint64_t deadline = deadline_of(step, rules.policy(), turn.now.mesh_time());
     const bool replaces = step.action == WriteAction::put && !step.derived;
     if (step.ttl || replaces || (deadline == 0 && !step.derived)) return deadline;
-    const auto views = store.read(step.key, turn.out, wall_ms(turn.now.wall));
+    const auto views = store.read(step.key, turn.out, wall_ms(turn.now.mesh_time()));
     return std::max(deadline, views.empty() ? 0 : views.back().expires_ms);
 }
 
@@ -90,7 +90,7 @@ quorum::Edit strict_edit_of(const WriteStep& step, const WriteOptions& options, 
                       .merges = merges && !step.replace,
                       .step = act,
                       .act = step.act,
-                      .began_ms = wall_ms(turn.now.wall),
+                      .began_ms = wall_ms(turn.now.mesh_time()),
                       .key = step.key,
                       .agent = options.agent,
                       .waited = std::max<Duration>(options.waited, Duration{}),

@@ -131,9 +131,10 @@ Error StrictKeys::error_of(const Told& told, const Turn& turn) {
     if (told.edit) {
         if (auto error = act_conflict(told.ended.snapshot, *told.edit)) return *error;
     }
-    const auto views = store_.read(told.key, turn.out, wall_ms(turn.now.wall));
-    return reason == Reason::condition_false ? condition_false(told.key, views, turn.now.wall)
-                                             : conflict_about(told.key, views, turn.now.wall);
+    const auto views = store_.read(told.key, turn.out, wall_ms(turn.now.mesh_time()));
+    return reason == Reason::condition_false
+               ? condition_false(told.key, views, turn.now.mesh_time())
+               : conflict_about(told.key, views, turn.now.mesh_time());
 }
 
 }  // namespace starling::node

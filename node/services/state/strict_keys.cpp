@@ -135,7 +135,7 @@ bool StrictKeys::reclaim(const std::string& key, std::uint64_t version, const Tu
     if (!can_reclaim(now) || reclaims_.has(key)) return false;
     reclaims_.set(key, now + look_within + look_again);
     quorum::Edit edit{.expected = version,
-                      .began_ms = wall_ms(turn.now.wall),
+                      .began_ms = wall_ms(turn.now.mesh_time()),
                       .key = key,
                       .node = store_.origin().node,
                       .rules = &rules_,

@@ -109,7 +109,7 @@ void Transactions::write(CallId call, const WriteAsk& ask, const Turn& turn) {
     const Duration waited = std::clamp<Duration>(std::exchange(options.waited, {}), {}, 1h);
     const auto run = std::make_shared<Run>(Run{call, std::move(*commit),
                                                transaction_deadline(options.within, turn),
-                                               wall_ms(turn.now.wall - waited)});
+                                               wall_ms(turn.now.mesh_time() - waited)});
     run->id = std::exchange(options.id, {});
     const Bytes position = Position(store_).stored_here(turn);
     for (const WriteStep& step : ask.steps) {
@@ -141,7 +141,7 @@ void Transactions::read(CallId call, const GetManyAsk& ask, Read local, const Tu
         return turn.out.answer(call, Failed{*fault});
     }
     const auto run = std::make_shared<Run>(
-        Run{call, {}, transaction_deadline(ask.within, turn), wall_ms(turn.now.wall)});
+        Run{call, {}, transaction_deadline(ask.within, turn), wall_ms(turn.now.mesh_time())});
     run->local = std::move(local);
     IntentCalls::Changes reads;
     std::vector<std::pair<std::uint64_t, bool>> copies;  // the version, and whether it has a record
@@ -237,11 +237,11 @@ bool Transactions::ends_locally(const Run& run, const Turn& turn) {
         const std::uint64_t expected = edit.expected.value_or(0);
         const std::uint64_t here = store_.agreed_version(edit.key, turn.out);
         if (expected == 0 || here <= expected || quorum::is_removal(expected)) continue;
-        const auto views = store_.read(edit.key, turn.out, wall_ms(turn.now.wall));
+        const auto views = store_.read(edit.key, turn.out, wall_ms(turn.now.mesh_time()));
         if (!views.empty() && quorum::is_unchanged_since(views.back().value, here, expected))
             continue;
         if (!is_repeated(run, turn))
-            fail(run, conflict_about(edit.key, views, turn.now.wall), turn);
+            fail(run, conflict_about(edit.key, views, turn.now.mesh_time()), turn);
         return true;
     }
     return false;

@@ -86,7 +86,7 @@ void TransferService::on(CallId call, const ExportAsk& ask, const Turn& turn) {
         return turn.out.answer(call, transfer_not_ready());
     }
     rules_.refresh(store_, turn.out);
-    auto page = keys().page(ask.prefix, ask.after, turn.now.wall);
+    auto page = keys().page(ask.prefix, ask.after, turn.now.mesh_time());
     if (!page) return turn.out.answer(call, Failed{page.error()});
     turn.out.answer(call, Ok{std::move(*page)});
 }
@@ -110,11 +110,11 @@ void TransferService::advance(CallId call, Import& import, const Turn& turn) {
         KeyRecord& record = import.ask.records[progress.handled()];
         import.progress.refusal = round_vector(rules_.policy(), record.key, record.value);
         if (progress.refusal) break;
-        std::vector<WriteStep> steps = steps_for(record, import, turn.now.wall);
+        std::vector<WriteStep> steps = steps_for(record, import, turn.now.mesh_time());
         if (steps.empty()) continue;
         if (record.expires_ms != 0) {
             steps.back().ttl =
-                std::chrono::milliseconds(record.expires_ms - wall_ms(turn.now.wall));
+                std::chrono::milliseconds(record.expires_ms - wall_ms(turn.now.mesh_time()));
         }
         calls_.ask(WriteAsk{std::move(steps), {record.agent, record.reason, stamped_trace(record)}},
                    [this, call](const Result<Written>& written, const Turn& later) {

@@ -130,7 +130,7 @@ void VolatileKeys::write(CallId call, const WriteAsk& ask, const Turn& turn) {
     const bool spreads = !reaches_all(turn);
     if (spreads) spread_own_rows(turn);
     for (const WriteStep& step : ask.steps) {
-        std::uint64_t time = clock_.tick(turn.now.wall).packed;
+        std::uint64_t time = clock_.tick(turn.now.mesh_time()).packed;
         const auto known = table_.find(step.key);
         if (known != table_.end()) time = std::max(time, known->second.row.time + 1);
         const Duration ttl = *rules_.policy().ttl_of(step.key);
@@ -141,7 +141,7 @@ void VolatileKeys::write(CallId call, const WriteAsk& ask, const Turn& turn) {
     }
     if (!spreads) unspread_until_ = writes_until_;
     const crdt::Origin own{gossip_.id(), boot_};
-    const WallTime expires = turn.now.wall + (writes_until_ - turn.now.boot_time);
+    const WallTime expires = turn.now.mesh_time() + (writes_until_ - turn.now.boot_time);
     order_.on_write(own, {written_, writes_until_, wall_ms(expires)}, spreads);  // I4
     for (auto& [node, peer] : peers_) peer.owed_marks.insert(own);
     answer(call, written_, turn);
@@ -187,7 +187,7 @@ crdt::Change VolatileKeys::change_of(const Held& held) const {
 void VolatileKeys::store(VolatileRow row, const NodeId& from, const Turn& turn) {
     Held& held = table_[row.key];
     held.until = turn.now.boot_time + row.left;
-    held.expires_ms = wall_ms(turn.now.wall + row.left);
+    held.expires_ms = wall_ms(turn.now.mesh_time() + row.left);
     held.row = std::move(row);
     expiries_.set(held.row.key, held.until);
     changes_.push_back(change_of(held));

@@ -116,7 +116,7 @@ bool GroupDeliveries::take_kept(Work& work, const Turn& turn) {
         const auto kept = partition.queue.take_kept(key);
         const QueuedEvent& queued = *partition.queue.find(key);
         if (!kept || !is_ordinary || queued.number < context_.store.events().first()) continue;
-        CloudEvent event = event_of(kept->event(), queued.number, turn.now.wall);
+        CloudEvent event = event_of(kept->event(), queued.number, turn.now.mesh_time());
         event.late = queued.late;
         work.events.emplace_back(std::move(event));
     }
@@ -240,7 +240,7 @@ void GroupDeliveries::give_up_message(Works::iterator found, bool has_expired, c
         report.end = WorkEnd::reject;
         report.reason = has_expired ? expiry_reason(queued->failure) : queued->failure;
         if (report.reason.empty()) report.reason = "it has used all of its attempts";
-        partition.settle(settled_by(work, report, turn.now.wall), turn.now.boot_time);
+        partition.settle(settled_by(work, report, turn.now.mesh_time()), turn.now.boot_time);
         // Until the commit, another owner could retry it, so the sender's next message must wait.
         if (work.failures > 0) {
             partition.queue.hold_subject(work.keys.front());
@@ -278,7 +278,7 @@ void GroupDeliveries::deliver(Works::iterator found, const Turn& turn) {
     if (is_mail(options.type)) {
         const CloudEvent& message = given.events.front();
         const bool has_expired =
-            is_undeliverable(message.attributes, message.published_ms, turn.now.wall);
+            is_undeliverable(message.attributes, message.published_ms, turn.now.mesh_time());
         if (has_expired || (options.max_attempts > 0 && work.failures >= options.max_attempts)) {
             take_events_back();
             return give_up_message(found, has_expired, turn);
@@ -395,7 +395,7 @@ void GroupDeliveries::report(std::uint64_t id, const GroupReportAsk& ask, CallId
     } else {
         const std::size_t settled = partition.done.size();
         fail(work, report.reason, report.end == WorkEnd::reject, turn);
-        if (partition.done.size() > settled) count_acks(work, turn.now.wall);
+        if (partition.done.size() > settled) count_acks(work, turn.now.mesh_time());
         if (report.agreed && partition.done.size() > settled) {
             partition.await_last(call);
             erase(found);
@@ -427,7 +427,7 @@ bool GroupDeliveries::acknowledge(Work& work, const WorkReport& report, CallId c
         turn.out.answer(call, Failed{*fault});
         return true;
     }
-    Settled settled = settled_by(work, report, turn.now.wall);
+    Settled settled = settled_by(work, report, turn.now.mesh_time());
     if (settled.bytes() > group_output_bytes) {
         const std::string message = "the output and the keys of the report take " +
                                     std::to_string(settled.bytes()) + " bytes, at most 32 KiB fit";
@@ -436,7 +436,7 @@ bool GroupDeliveries::acknowledge(Work& work, const WorkReport& report, CallId c
                                            Changed::no}});
         return false;
     }
-    count_acks(work, turn.now.wall);
+    count_acks(work, turn.now.mesh_time());
     if (report.end == WorkEnd::reject) record_failure(work, report.reason, turn);
     record_results(work, settled, turn);
     if (report.output && options.out.empty() && !is_mail(options.type)) {

@@ -51,7 +51,7 @@ Checkpoint GroupFeed::beginning(const GroupOptions& options, const Turn& turn) c
     }
     // A longer list would not decode, so the clocks have to tell which events are new.
     const bool fits = received.floors.size() <= limits::page_items;
-    return fits ? received : Checkpoint{wall_ms(turn.now.wall)};
+    return fits ? received : Checkpoint{wall_ms(turn.now.mesh_time())};
 }
 
 void GroupFeed::begin_again() {
@@ -236,7 +236,7 @@ std::optional<std::uint64_t> GroupFeed::on_given(const NodeId& from, const Group
             source_.pause(turn.now.boot_time);
             return std::nullopt;
         }
-        look(lent.number, *event, turn.now.wall);
+        look(lent.number, *event, turn.now.mesh_time());
     }
     looked_up_to(given.next);
     return std::nullopt;

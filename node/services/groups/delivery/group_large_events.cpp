@@ -55,7 +55,8 @@ void GroupDeliveries::reject_without_data(Work& work, const Turn& turn) {
     if (!is_mail(consumers_.at(work.consumer).options.type)) {
         return dead_letter(work.slot, work.keys, report.reason, turn);
     }
-    partitions_[work.slot].settle(settled_by(work, report, turn.now.wall), turn.now.boot_time);
+    partitions_[work.slot].settle(settled_by(work, report, turn.now.mesh_time()),
+                                  turn.now.boot_time);
 }
 
 }  // namespace starling::node

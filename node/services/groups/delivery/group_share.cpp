@@ -408,9 +408,10 @@ std::optional<GroupWrite> GroupShare::tend_owned(std::uint32_t number, GroupCons
     const bool reports = stays && slot.has_losses && feed_.source().may_report();
     if (reports || !slot.done.empty() || (slot.has_news && (stays || slot.queue.in_hand() > 0))) {
         deliveries_.on_commit(number);
-        SlotRecord next = slot.commit(feed_.may_pass(slot), turn.now.wall);
+        SlotRecord next = slot.commit(feed_.may_pass(slot), turn.now.mesh_time());
         feed_.pass_departed(slot, next.checkpoint);
-        if (reports) report_losses(next, {name_, number}, feed_.source().losses(), turn.now.wall);
+        if (reports)
+            report_losses(next, {name_, number}, feed_.source().losses(), turn.now.mesh_time());
         // The last commit also releases the slot. The next owner's write replicates its outputs.
         if (!stays && slot.done.empty() && slot.queue.in_hand() == 0) next.owner = {};
         GroupWrite write = write_of(number, next);

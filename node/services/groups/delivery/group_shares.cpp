@@ -117,7 +117,7 @@ bool GroupShares::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> r
         if (feed.wanted() < reading.from) continue;  // it began again meanwhile, or reads elsewhere
         bool has_events = false;
         for (const auto& [number, event] : events)
-            has_events = feed.look(number, event, turn.now.wall) || has_events;
+            has_events = feed.look(number, event, turn.now.mesh_time()) || has_events;
         feed.looked_up_to(end);
         if (has_events) awake_[name] = &share;
     }

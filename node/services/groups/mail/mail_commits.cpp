@@ -210,9 +210,9 @@ void MailCommits::commit(const std::string& key, SlotRecord record, const std::s
     const StoredMail& message = first.message;
     const GroupOptions box = mailbox(message.mail.to);
     const std::vector<std::optional<CloudEvent>> events{
-        event_of(message.event, message.number, turn.now.wall)};
+        event_of(message.event, message.number, turn.now.mesh_time())};
     const auto outputs =
-        mail_outputs(first.report, {box.group, record.reset, events}, box, turn.now.wall);
+        mail_outputs(first.report, {box.group, record.reset, events}, box, turn.now.mesh_time());
     if (bytes_of_outputs(outputs) > mail_outputs_bytes) {
         return finish(key,
                       failure(ErrorCode::invalid, "value_too_long", "a reply has at most 32 KiB",
@@ -314,7 +314,7 @@ void MailCommits::fold_rows(const std::shared_ptr<Fold>& state, const MailRows& 
             state->look(place, STARLING_MUTANT(259, is_over, true));
         }
         if (more) return fold(state, later);
-        state->look_at_twins(partition.twins, later.now.wall);
+        state->look_at_twins(partition.twins, later.now.mesh_time());
         const crdt::EventLog& log = store_.events();
         const bool saw_all = store_.has_caught_up() && store_.event_gaps().empty() &&
                              state->log == std::pair(log.first(), log.mixed_end());

@@ -298,7 +298,7 @@ void MailIndex::load(std::span<const std::uint64_t> numbers, const Turn& turn,
             if (!event) continue;
             if (auto twin = crdt::twin_in(*event)) event = std::move(twin->event);
             const std::uint64_t number = last_number_in(found.front().key);
-            Mail mail = mail_of(event_of(*event, number, later.now.wall));
+            Mail mail = mail_of(event_of(*event, number, later.now.mesh_time()));
             messages.push_back({number, std::move(*event), std::move(mail)});
         }
         then(std::move(messages), later);

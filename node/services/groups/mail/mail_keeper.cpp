@@ -85,7 +85,7 @@ void MailKeeper::read_on(const Turn& turn) {
 bool MailKeeper::goes(const crdt::StoredEvent& event, const Turn& turn) {
     if (!is_mail(event.type)) return crdt::takes_mail_room(event.type);
     EventFacts facts = EventFacts::of(event);
-    if (is_undeliverable(detail::unpacked(event.contents), facts.time_ms, turn.now.wall) ||
+    if (is_undeliverable(detail::unpacked(event.contents), facts.time_ms, turn.now.mesh_time()) ||
         is_read(facts, turn.out)) {
         return true;
     }
@@ -93,7 +93,7 @@ bool MailKeeper::goes(const crdt::StoredEvent& event, const Turn& turn) {
         ++lost_;
         return true;
     }
-    const Mail mail = mail_of(event_of(event, 0, turn.now.wall));
+    const Mail mail = mail_of(event_of(event, 0, turn.now.mesh_time()));
     const Duration left = std::clamp(mail.keep - mail.age, Duration{}, unread_volume_rest);
     pass_->unread.until =
         std::min(pass_->unread.until, turn.now.boot_time + left + mail_round_rest);

@@ -254,7 +254,7 @@ void MailService::deliver_held(CallId call, const Turn& turn) {
                     const bool is_acknowledged =
                         !found.empty() && commits_.is_committed(found.front().event, later.out);
                     WorkReport report = report_of_work(delivery.work);
-                    if (wall_ms(later.now.wall) > still->second.expires_ms) {
+                    if (wall_ms(later.now.mesh_time()) > still->second.expires_ms) {
                         report.end = WorkEnd::reject;
                         report.reason = expiry_reason({});
                     } else if (STARLING_MUTANT(257, !is_acknowledged, true)) {
@@ -307,7 +307,7 @@ void MailService::on(CallId call, const MailReportAsk& ask, const Turn& turn) {
         return turn.out.answer(call, Failed{*fault});
     }
     reports_.insert(call);
-    const MailReportAsk own{ask.work, reader->second.decided(ask.report, turn.now.wall)};
+    const MailReportAsk own{ask.work, reader->second.decided(ask.report, turn.now.mesh_time())};
     WorkReport report = report_of_work(own.work);
     report.end = own.report.end;
     report.output = own.report.reply;

@@ -104,7 +104,7 @@ void SurveyService::go_on(const Turn& turn) {
     } else {
         imprint_ = reading_->survey.imprint();
         first_open_ = reading_->first_open;
-        GroupList list = reading_->survey.list(turn.now.wall);
+        GroupList list = reading_->survey.list(turn.now.mesh_time());
         for (GroupInfo& group : list.groups) hooks_.add_losses(group);
         turn.out.answer(asked.call, Ok{std::move(list)});
     }
@@ -133,8 +133,8 @@ GroupSurvey::Wait SurveyService::wait_of(const std::string& type, std::uint64_t 
                                          std::uint64_t published_ms, Moment now) const {
     const auto arrival = arrivals_.upper_bound(number);
     const Duration stay = arrival == arrivals_.end() ? Duration{} : now.boot_time - arrival->second;
-    const std::uint64_t since_ms = std::min(published_ms, wall_ms(now.wall - stay));
-    const Duration age = now.wall.time_since_epoch() - std::chrono::milliseconds(since_ms);
+    const std::uint64_t since_ms = std::min(published_ms, wall_ms(now.mesh_time() - stay));
+    const Duration age = now.mesh_time().time_since_epoch() - std::chrono::milliseconds(since_ms);
     const Duration* most = rules_.policy().max_lag_of(type);
     return {since_ms, most != nullptr && age > *most};
 }
@@ -166,7 +166,7 @@ void SurveyService::look(std::uint64_t number, const crdt::StoredEvent& event, M
         const auto twin = crdt::twin_in(event);
         const crdt::StoredEvent& published = twin ? twin->event : event;
         for (const auto& [group, why] : reading.survey.rejections(published)) {
-            CloudEvent shown = event_of(published, number, now.wall);
+            CloudEvent shown = event_of(published, number, now.mesh_time());
             // The list must not fail for data that is missing, or that many groups have rejected.
             const auto blob = BlobRef::from_value(shown.data);
             const bool is_full = reading.bytes > limits::response_bytes / 2;

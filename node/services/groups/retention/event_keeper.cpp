@@ -167,7 +167,8 @@ bool EventKeeper::thin(std::span<const crdt::NumberedEvent> events, const Turn& 
     std::vector<EventFacts> facts;
     for (const crdt::NumberedEvent& each : events) {
         facts.push_back(EventFacts::of(each.event));
-        if (!look_->is_forced && has_live(survey.claims(facts.back(), turn.now.wall))) return false;
+        if (!look_->is_forced && has_live(survey.claims(facts.back(), turn.now.mesh_time())))
+            return false;
     }
     record_losses(facts, survey, turn);
     store_.drop_events(events, turn.out);
@@ -187,12 +188,12 @@ bool EventKeeper::gather(std::span<const crdt::NumberedEvent> events, const Turn
             const Value contents = detail::unpacked(event.contents);
             const bool is_over =
                 look_->survey->is_done(mail_group(type), twin ? twin->event : event) ||
-                is_undeliverable(contents, event.time.ms(), turn.now.wall);
+                is_undeliverable(contents, event.time.ms(), turn.now.mesh_time());
             if (!is_over) look_->mail.push_back(event);
             continue;
         }
         EventFacts facts = EventFacts::of(event);
-        const auto claims = look_->survey->claims(facts, turn.now.wall);
+        const auto claims = look_->survey->claims(facts, turn.now.mesh_time());
         if (!look_->is_forced && has_live(claims)) return false;
         if (!claims.empty()) look_->claimed.push_back(std::move(facts));
     }
@@ -219,7 +220,7 @@ void EventKeeper::record_losses(std::span<const EventFacts> events, const GroupS
     EventLosses::Groups lost;
     const bool publishes = store_.has_caught_up() && is_first_present(gossip_);
     for (const EventFacts& event : events) {
-        for (const EventClaim& claim : survey.claims(event, turn.now.wall)) {
+        for (const EventClaim& claim : survey.claims(event, turn.now.mesh_time())) {
             if (!claim.is_dead_letter) {
                 EventLosses::collect(lost, *claim.group, claim.reset, Loss::of(event, claim.slot));
             } else if (claim.is_live && publishes) {
@@ -233,7 +234,7 @@ void EventKeeper::record_losses(std::span<const EventFacts> events, const GroupS
 void EventKeeper::record_unfound(std::span<const crdt::EventGap> gaps, const Turn& turn) {
     const GroupSurvey survey = groups(turn.out);
     EventLosses::Groups lost;
-    for (const crdt::EventGap& gap : gaps) survey.add_unfound(gap, turn.now.wall, lost);
+    for (const crdt::EventGap& gap : gaps) survey.add_unfound(gap, turn.now.mesh_time(), lost);
     losses_.record(lost, turn.out);
 }
 

@@ -35,7 +35,7 @@ void EventSweeper::on_tick(const Turn& turn) {
     const crdt::EventLog& log = store_.events();
     due_.erase(due_.begin(), due_.lower_bound(log.first()));
     const auto due = std::ranges::find_if(
-        due_, [&](const auto& each) { return each.second <= wall_ms(turn.now.wall); });
+        due_, [&](const auto& each) { return each.second <= wall_ms(turn.now.mesh_time()); });
     if (due != due_.end()) {
         const auto volume = log.volume_of(due_.extract(due).key());
         return begin(volume.first, volume.end, turn);
@@ -89,11 +89,11 @@ bool EventSweeper::look(std::uint64_t number, const crdt::StoredEvent& stored, c
     const Duration keep = own == nullptr ? store_.events().age() : *own;
     if (keep == Duration{}) return false;
     const auto volume = store_.events().volume_of(number);
-    const std::uint64_t now = wall_ms(turn.now.wall);
+    const std::uint64_t now = wall_ms(turn.now.mesh_time());
     const std::uint64_t came = std::max(event.time.ms(), volume.began_ms);
     const std::uint64_t over = came + whole_ms(keep);
     if (over <= now) {
-        const auto claims = pass_->groups.claims(EventFacts::of(event), turn.now.wall);
+        const auto claims = pass_->groups.claims(EventFacts::of(event), turn.now.mesh_time());
         if (STARLING_MUTANT(225, std::ranges::none_of(claims, &EventClaim::is_live), true))
             return true;
     }
