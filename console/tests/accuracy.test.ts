@@ -278,6 +278,28 @@ async function checkConflict({ mesh, check }: Group, tab: Tab): Promise<void> {
     await tab.reads(/at the same time.*Expires.*, in /s);
     await inspect(tab, "conflict-expiry", SMALL_LOOKS);
   });
+  await check("a delete and a type of a conflict can be taken", async () => {
+    await mesh.ask("PUT /v1/state/door", { value: "open", copies: 5 }, 1);
+    await mesh.run("dev", "cut", "5", "--timeout", "60s");
+    await mesh.ask("DELETE /v1/state/door", {}, 1);
+    await mesh.ask("PUT /v1/state/door", { value: "locked" }, 5);
+    await mesh.ask("PUT /v1/state/visits", { value: "many" }, 1);
+    await mesh.ask("POST /v1/state", { steps: [{ key: "visits", action: "add", amount: 3 }] }, 5);
+    await mesh.run("dev", "heal", "--timeout", "60s");
+    await tab.go("records", { key: "door" });
+    await tab.reads(/written and deleted at the same time.*The key was deleted/s);
+    await inspect(tab, "conflict-delete", SMALL_LOOKS);
+    await tab.page.getByRole("button", { name: "Take the delete…" }).click();
+    await tab.confirm();
+    await tab.reads("This key has no value.");
+    await tab.go("records", { key: "visits" });
+    await tab.reads("values of different types");
+    await inspect(tab, "conflict-types", SMALL_LOOKS);
+    await tab.page.getByRole("button", { name: "Take the type counter…" }).click();
+    await tab.confirm();
+    await tab.page.getByText("different types").waitFor({ state: "hidden" });
+    assert.equal(await mesh.run("get", "visits"), "3\n");
+  });
 }
 
 group("the screens agree with the mesh", async (context) => {

@@ -82,6 +82,11 @@ def _value_of(choice: Any) -> Any:
     return choice.value if isinstance(choice, Record) else choice
 
 
+def _is_more_than_its_value(record: Record[Any]) -> bool:
+    """Whether a record of a conflict stands for a delete, or for one of several types."""
+    return "deleted" in record.document and (record.deleted or bool(record.document.get("type")))
+
+
 class Conflicts(Consulted):
     """Takes part in the conflict ladder."""
 
@@ -98,9 +103,10 @@ class Conflicts(Consulted):
 
         It is asked if the agent wrote one of the concurrent values and the prefix has "negotiate",
         and if the agent is the prefix's "arbiter". It receives a ConflictRequest and returns the
-        value that the key should have, or one of the request's `values`. Returning None or raising
-        passes the conflict to the next rung. It may be asked twice about one conflict. A function
-        that is not a coroutine runs in a thread. A second handler replaces the first.
+        value that the key should have, or one of the request's `values`. Returning one that is
+        `deleted` deletes the key. Returning None or raising passes the conflict to the next rung.
+        It may be asked twice about one conflict. A function that is not a coroutine runs in a
+        thread. A second handler replaces the first.
 
         Args:
             handler: The function, if the decorator is used without options.
@@ -141,8 +147,8 @@ class Conflicts(Consulted):
 
         Args:
             key: The key.
-            value: Its new value.
-            take: The version of the concurrent value to keep, instead of `value`.
+            value: Its new value, or one of the key's records from conflicts().
+            take: The version of the concurrent value, delete or type to keep, instead of `value`.
             reason: Why. It is stored with the change.
 
         Returns:
@@ -153,6 +159,8 @@ class Conflicts(Consulted):
             ConflictEnded: The escalation has ended already.
             NoQuorum: The conflict is escalated, and no quorum is reachable.
         """
+        if isinstance(value, Record) and not take and _is_more_than_its_value(value):
+            value, take = None, value.version
         fields = self._signed(reason, {"value": _value_of(value), "take": take})
         fields.pop("trace", None)
         path = path_of("resolutions", key)

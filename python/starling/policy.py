@@ -67,7 +67,9 @@ class Policy(State):
     async def conflicts(self, prefix: str = "") -> dict[str, list[Record]]:
         """Returns the shared keys that have concurrent values, each with all of them.
 
-        Readers get the first value of a key. To resolve a conflict, set the key.
+        Readers get the first value of a key. To resolve a conflict, set the key or call
+        resolve_conflict(). A concurrent delete is a record with `deleted`. If a key holds several
+        types, each has a record with `document["type"]`, and a set shows its first 100 elements.
 
         Args:
             prefix: The beginning of the keys.

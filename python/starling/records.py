@@ -81,6 +81,16 @@ class Record(Generic[T]):
         return bool(self.document.get("expired"))
 
     @property
+    def deleted(self) -> bool:
+        """In a conflict: whether this is a delete of the key, whose value is {"deleted": True}."""
+        return bool(self.document.get("deleted"))
+
+    @property
+    def removed_elements(self) -> list[Any]:
+        """In a watch: the elements that left a set. Empty if the whole key was removed."""
+        return list(self.document.get("removed_elements") or ())
+
+    @property
     def partial(self) -> bool:
         """In a watch: whether the next record belongs to the same transaction."""
         return bool(self.document.get("partial"))

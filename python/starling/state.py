@@ -296,7 +296,8 @@ class State(StateReads):
         """Deletes a key, or all keys that this node has under a prefix.
 
         Deleting a prefix takes several writes, so it is not atomic and takes no `if_version` or
-        `id`. Keys that are written meanwhile may remain.
+        `id`. A concurrent write survives a delete, and `conflicts()` lists both. Concurrent
+        additions to a counter or set survive without a conflict.
 
         Args:
             key: The key.
@@ -308,7 +309,6 @@ class State(StateReads):
 
         Raises:
             KeyMissing: The key does not exist. See set() for other errors.
-            Invalid: The prefix holds a counter, which cannot be deleted. Nothing was deleted.
         """
         fields = write_options(id, copies, agent, trace, timeout, waited, local)
         if key is None and prefix and (if_version, id) == (None, None):
@@ -324,11 +324,6 @@ class State(StateReads):
 
     async def _delete_under(self, prefix: str, reason: str | None, fields: Document) -> str:
         types = [(r.key, r.document["type"]) for r in await self.ls(prefix, values=False)]
-        if counters := [key for key, type in types if type == "counter"]:
-            raise Invalid(
-                f"cannot delete the prefix {prefix!r}, because {counters[0]!r} is a counter",
-                "delete the other keys one by one, or by a longer prefix",
-            )
         shared = sorted({key for key, type in types if type != "strict"})
         batches = [[key] for key, type in types if type == "strict"]
         batches += [shared[i : i + DELETED_AT_ONCE] for i in range(0, len(shared), DELETED_AT_ONCE)]
@@ -347,6 +342,7 @@ class State(StateReads):
         key: str,
         amount: int = 1,
         *,
+        ttl: Duration | None = None,
         reason: str | None = None,
         id: str | None = None,
         copies: int | None = None,
@@ -361,6 +357,7 @@ class State(StateReads):
         Args:
             key: The key of the counter.
             amount: A whole number, which may be negative.
+            ttl: The seconds after which the whole counter expires. By default it keeps its expiry.
             reason, id, copies, agent, trace, timeout, waited: As for set().
             root_signature: As for write().
 
@@ -368,7 +365,8 @@ class State(StateReads):
             The version of the write.
         """
         fields = write_options(id, copies, agent, trace, timeout, waited)
-        return await self._apply([("add", key, amount)], reason, fields, root_signature)
+        step = ("add", key, amount, {"ttl": ttl})
+        return await self._apply([step], reason, fields, root_signature)
 
     async def insert(
         self,
@@ -376,6 +374,7 @@ class State(StateReads):
         key: str,
         element: Any,
         *,
+        ttl: Duration | None = None,
         reason: str | None = None,
         id: str | None = None,
         copies: int | None = None,
@@ -390,6 +389,7 @@ class State(StateReads):
         Args:
             key: The key of the set.
             element: Any value.
+            ttl: The seconds after which the whole set expires. By default it keeps its expiry.
             reason, id, copies, agent, trace, timeout, waited: As for set().
             root_signature: As for write().
 
@@ -397,7 +397,8 @@ class State(StateReads):
             The version of the write.
         """
         fields = write_options(id, copies, agent, trace, timeout, waited)
-        return await self._apply([("insert", key, element)], reason, fields, root_signature)
+        step = ("insert", key, element, {"ttl": ttl})
+        return await self._apply([step], reason, fields, root_signature)
 
     async def remove(
         self,
@@ -450,8 +451,9 @@ class State(StateReads):
 
         Args:
             steps: Each is ("set", key, value), ("delete", key), ("add", key, 5), ("insert", key,
-                element) or ("remove", key, element).
-            ttl: The seconds after which the values of all "set" steps expire.
+                element) or ("remove", key, element). A "set", "add" or "insert" step may end with
+                {"ttl": seconds}.
+            ttl: The seconds after which the values of the other "set" steps expire.
             reason, id, copies, agent, trace, timeout, waited: As for set().
             root_signature: The signature of a policy, if the write changes the policy.
 

@@ -29,6 +29,7 @@ RULES: dict[str, dict[str, Any]] = {
     "moved/": {"conflicts": {"arbiter": "twin"}},
     "record/": {"conflicts": {"arbiter": "picker"}},
     "same/": {"conflicts": {"negotiate": "30s"}},
+    "door/": {"conflicts": {"escalate": "human"}},
     "many/": {"conflicts": {"arbiter": "judge"}},
 }
 MANY = [f"many/{number}" for number in range(60)]
@@ -110,6 +111,7 @@ def ladder() -> Iterator[Ladder]:
         for each in namesakes:
             each.ready()
         writers = {"owned/a": [ann, owner], "same/a": namesakes}
+        ann.set("door/a", "open", copies=3)
         mesh.cut(2)
         for key in KEYS:
             first, second = writers.get(key, [ann, bob])
@@ -117,8 +119,15 @@ def ladder() -> Iterator[Ladder]:
             second.set(key, 2)
         ann.add("types/a", 5)
         bob.set("types/a", 7)
+        ann.set("door/a", "locked")
+        bob.delete("door/a")
         mesh.heal()
         yield made
+
+
+def command(ladder: Ladder, *words: str) -> str:
+    line = [ladder.mesh.program, *words, "--node", ladder.mesh.address(1)]
+    return subprocess.run(line, stdout=subprocess.PIPE, text=True, check=True).stdout
 
 
 def ended(ladder: Ladder, key: str, value: Any) -> starling.Escalation:
@@ -234,13 +243,25 @@ def test_an_agent_that_wrote_at_two_nodes_proposes_at_both(ladder: Ladder) -> No
     assert end.passed == ["negotiation: two programs named cid proposed different values"]
 
 
-def test_errors_name_a_key_with_two_types(ladder: Ladder) -> None:
+def test_the_command_shows_two_types_and_keeps_the_one_that_is_taken(ladder: Ladder) -> None:
     ann = ladder.nodes[0]
-    await_true(lambda: ann.get("types/a").value == 7)
-    with pytest.raises(starling.NotFound, match="different types"):
-        ann.resolve_conflict("types/a", 1)
-    with pytest.raises(starling.CounterNotDeletable, match="new key"):
-        ann.delete("types/a")
+    rivals = await_true(lambda: ann.conflicts("types/"))["types/a"]
+    assert "(counter) 5" in command(ladder, "conflict", "ls", "types/")
+    assert "(lww) 7" in command(ladder, "conflict", "show", "types/a")
+    (counter,) = (each for each in rivals if each.document["type"] == "counter")
+    taken = command(ladder, "conflict", "resolve", "types/a", "--take", counter.version)
+    assert taken == "types/a  (counter) 5\n"
+    assert ann.get("types/a").value == 5
+
+
+def test_a_person_sees_a_delete_in_the_inbox_and_chooses_it(ladder: Ladder) -> None:
+    ann = ladder.nodes[0]
+    (escalation,) = await_true(lambda: [x for x in ann.escalations("door/") if x.question])
+    assert "(deleted)" in command(ladder, "conflict", "ls", "door/")
+    assert "(deleted) by bob" in command(ladder, "inbox", "show", escalation.question)
+    ann.answer_question(escalation.question, "bob")
+    ended(ladder, "door/a", None)
+    assert "resolved   (deleted)  by ann" in command(ladder, "conflict", "show", "door/a")
 
 
 def test_another_session_is_asked_when_the_first_one_ends(ladder: Ladder) -> None:

@@ -58,8 +58,8 @@ def test_a_ttl_that_cannot_apply_is_refused(dev: PrivateMesh) -> None:
                 mesh.set("refused/a", 1, ttl=ttl)
         with pytest.raises(starling.Invalid, match="no effect"):
             mesh.write([("add", "refused/a", 1)], ttl=1)
-        step = {"key": "refused/a", "action": "add", "amount": 1, "ttl_ms": 1000}
-        with pytest.raises(starling.TypeMismatch):
+        step = {"key": "refused/a", "action": "remove", "value": 1, "ttl_ms": 1000}
+        with pytest.raises(starling.Invalid):
             mesh.request("POST", "/v1/state", {"steps": [step]})
         assert mesh.ls("refused/") == []
 

@@ -56,6 +56,22 @@ def test_a_listing_that_is_interrupted_continues_its_transaction() -> None:
     assert shown == [("a", 2, True), ("b", 2, False)]
 
 
+def test_a_set_that_shrank_and_was_then_deleted_in_a_gap_is_removed() -> None:
+    def change(phase: str, elements: list[str], removed: bool = False) -> Event:
+        fields = {"key": "tags", "type": "set", "value": elements, "version": "1"}
+        return "state", {"phase": phase, "entry": fields, "removed": removed}
+
+    def removals(*events: Event) -> list[list[str]]:
+        keys = WatchedKeys()
+        events = (OPENED, change("current", ["a", "b"]), CAUGHT_UP, *events, OPENED, CAUGHT_UP)
+        return [x.removed_elements for event in events for x in keys.take(*event) if not x]
+
+    first, second = change("change", ["a"], True), change("change", ["b"], True)
+    assert removals(first) == [["a"], []]
+    assert removals(first, second) == [["a"], ["b"]]
+    assert removals(change("change", [], True)) == [[]]
+
+
 def test_the_blocking_client_and_the_command_resume_with_one_transaction() -> None:
     with PrivateMesh(1) as nodes, nodes.connect_sync() as mesh:
         mesh.apply_policy({"records": {"account/": {"strict": True}}})

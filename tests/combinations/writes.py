@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 
 PREFIX = "keys/"
 BALLAST = "ballast/"  # values on disk that keep a node's peers busy
+LONG_TTL = 3000 * 86_400  # longer than any context
 
 
 class Kind(NamedTuple):
@@ -144,6 +145,41 @@ class Insert(Write):
         return self.versions() if result == [abridged(self.body)] else -1
 
 
+class AddExpiring(Add):
+    verb = "add-expiring"
+
+    async def do(self, site: Site) -> None:
+        await site.mesh.add(self.key, ttl=LONG_TTL, id=site.id)
+
+
+class InsertExpiring(Insert):
+    verb = "insert-expiring"
+
+    async def do(self, site: Site) -> None:
+        version = await site.mesh.insert(self.key, self.body, ttl=LONG_TTL, id=site.id)
+        self.effects.append(("", version))
+
+
+class DeleteCounter(Delete):
+    verb = "delete-counter"
+
+    async def prepare(self, column: Column) -> None:
+        await column.office.add(self.key, 5)
+
+    def count(self, result: Any) -> int:
+        return {None: 1, 5: 0}.get(result, -1)
+
+
+class DeleteSet(Delete):
+    verb = "delete-set"
+
+    async def prepare(self, column: Column) -> None:
+        await column.office.write([("insert", self.key, each) for each in range(3)])
+
+    def count(self, result: Any) -> int:
+        return 1 if result is None else 0 if sorted(result) == [0, 1, 2] else -1
+
+
 class Update(Write):
     verb = "update"
 
@@ -181,3 +217,4 @@ WRITES: list[Operation] = [
     for write in (Set, Delete, Patch, Add, Insert, Update, Transact, Act)
     for kind in KINDS
 ]
+WRITES += [write(KINDS[0]) for write in (AddExpiring, InsertExpiring, DeleteCounter, DeleteSet)]

@@ -124,6 +124,32 @@ test("a watch and a reader of events go on after a restart, without repetitions"
   await ticks.return(undefined);
 });
 
+test("a counter expires and is deleted", async () => {
+  await mesh.add("visits", 2, { ttl: 3_600_000 });
+  await mesh.add("visits");
+  const entry = await mesh.entry("visits");
+  assert.ok(entry?.expires_at);
+  assert.equal(entry.value, 3);
+  await mesh.delete("visits");
+  assert.equal(await mesh.get("visits"), undefined);
+});
+
+test("a watch tells a removed element from a set that was deleted in its absence", async () => {
+  const change = (action: string, value: string) =>
+    mesh.call("POST /v1/state", { body: { steps: [{ key: "tags/a", action, value }] } });
+  await change("insert", "red");
+  await change("insert", "blue");
+  const changes = mesh.watch("tags/");
+  const deletion = { key: "tags/a", deleted: true, value: undefined, version: undefined };
+  await changes.next();
+  await change("remove", "red");
+  assert.deepEqual((await changes.next()).value, { ...deletion, elements: ["red"] });
+  await nodes.kill();
+  await Promise.all([mesh.delete("tags/a", { id: "a" }), nodes.restart()]);
+  assert.deepEqual((await changes.next()).value, deletion);
+  await changes.return(undefined);
+});
+
 test("a group retries, dead-letters and publishes", async (t) => {
   const agent = agentAt(t, nodes.address());
   agent.on("order.paid", {

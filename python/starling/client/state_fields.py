@@ -19,12 +19,16 @@ def _step(step: Any) -> dict[str, Any]:
     action, key, *values = step if isinstance(step, tuple | list) and len(step) > 1 else ("", "")
     if action == "delete" and not values:
         return {"action": "del", "key": key}
+    expiry: dict[str, Any] = {}
+    has_options = action != "remove" and len(values) == 2 and isinstance(values[1], dict)
+    if has_options and values[1].keys() == {"ttl"}:
+        expiry = ttl_field(values.pop()["ttl"])
     if action not in _STEPS or len(values) != 1:
         raise Invalid(
             f"{step!r:.100} is not a valid step of a write",
             'pass a list of steps such as ("set", key, value), ("delete", key) or ("add", key, 5)',
         )
-    return {"action": action, "key": key, _STEPS[action]: values[0]}
+    return {"action": action, "key": key, _STEPS[action]: values[0], **expiry}
 
 
 def steps_of(steps: Iterable[Any], ttl: Duration | None) -> list[dict[str, Any]]:
@@ -34,8 +38,12 @@ def steps_of(steps: Iterable[Any], ttl: Duration | None) -> list[dict[str, Any]]
     if ttl is None:
         return fields
     if all(step["action"] != "set" for step in fields):
-        raise Invalid('ttl has no effect on a write without a "set" step', "remove ttl")
-    return [step | ttl_field(ttl) if step["action"] == "set" else step for step in fields]
+        raise Invalid(
+            'ttl has no effect on a write without a "set" step',
+            'to expire a counter or set, give its step the ttl: ("add", key, 5, {"ttl": 60})',
+        )
+    expiry = ttl_field(ttl)
+    return [expiry | step if step["action"] == "set" else step for step in fields]
 
 
 def check_type(method: str, type: object) -> None:

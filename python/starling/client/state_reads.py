@@ -164,7 +164,8 @@ class StateReads(Session):
 
         A deleted key is yielded as a record without a value, and so is an expired one, with
         `expired` set. After the node restarts, the watch resumes with what changed in the meantime.
-        Intermediate changes to a key may be skipped, but never the latest.
+        Intermediate changes to a key may be skipped, but never the latest. A change of a set has
+        only the inserted element as its value, or no value and `removed_elements`.
 
         What the watch has missed arrives as one transaction: each record but the last is `partial`.
 

@@ -19,12 +19,13 @@ def _contents(entry: dict[str, Any]) -> Any:
     """Equal for equal contents. A version alone says that only of an entry with a single value."""
     version = entry["version"]
     alone = entry.get("type") in ("lww", "strict")
-    return version if alone else to_json([version, entry["value"], entry.get("siblings")])
+    return version if alone else hash(to_json([version, entry["value"], entry.get("siblings")]))
 
 
 class WatchedKeys:
     def __init__(self) -> None:
         self._shown: dict[tuple[str, str], Any] = {}  # the contents, by key and type
+        self._sizes: dict[tuple[str, str], int] = {}  # at least the number of a set's elements
         self._listed: set[tuple[str, str]] = set()  # since the listing began
         self._has_begun = False
         self._is_relisting = False
@@ -39,13 +40,17 @@ class WatchedKeys:
         if phase == "caught_up":
             self._is_relisting = False
             for slot in sorted(self._shown.keys() - self._listed):
-                del self._shown[slot]
+                self._forget(slot)
                 yield from self._hold(Record(slot[0]))
         elif phase in ("current", "change") and (record := self._change_in(document)) is not None:
             yield from self._hold(record)
         if self._held is not None and not (self._is_relisting or document.get("partial")):
             last, self._held = self._held, None
             yield last
+
+    def _forget(self, slot: tuple[str, str]) -> None:
+        self._shown.pop(slot, None)
+        self._sizes.pop(slot, None)
 
     def _hold(self, record: Record[Any]) -> Iterator[Record[Any]]:
         earlier, self._held = self._held, record
@@ -56,10 +61,18 @@ class WatchedKeys:
     def _change_in(self, document: Document) -> Record[Any] | None:
         entry = document["entry"]
         slot = (entry["key"], entry.get("type", ""))
+        elements = (entry["value"] or []) if slot[1] == "set" else []
         if document.get("removed"):
-            self._shown.pop(slot, None)
+            if 0 < len(elements) < self._sizes.get(slot, 0):  # the rest of the set remains
+                self._sizes[slot] -= len(elements)
+                self._shown[slot] = None
+            else:
+                self._forget(slot)
             gone = {"value": None, "version": None, "expired": document.get("expired")}
-            return Record.of(entry | gone)
+            return Record.of(entry | gone | {"removed_elements": elements})
+        if elements:
+            before = self._sizes.get(slot, 0) if document["phase"] == "change" else 0
+            self._sizes[slot] = before + len(elements)
         self._listed.add(slot)
         contents = _contents(entry)
         if self._shown.get(slot) == contents:

@@ -19,10 +19,13 @@ const SET_OPTIONS = [...WRITE_OPTIONS, "ttl", "ifVersion", "local"];
 /** A key with its value, version and author. */
 export type Entry<T = unknown> = Omit<api.Entry, "value"> & { value: T };
 
-/** The present value of a key, or its deletion. */
+/**
+ * The present value of a key, or its deletion. A change of a set has only the inserted element, or
+ * is a deletion of just the `elements`.
+ */
 export type Change<T = unknown> =
   | { key: string; deleted: false; value: T; version: string }
-  | { key: string; deleted: true; value: undefined; version: undefined };
+  | { key: string; deleted: true; value: undefined; version: undefined; elements?: unknown[] };
 
 export interface ReadOptions<T> extends Returns<T>, Abortable {
   /** For a strict key, includes every write that was committed before this call. */
@@ -95,7 +98,8 @@ export class Keys {
     prefix: string, options: Returns<T> & Abortable = {},
   ): AsyncGenerator<Change<T>> {
     checkOptions("mesh.watch", options, ["returns", "signal"]);
-    const shown = new Map<string, { key: string; contents: string }>(); // by type and key
+    // By type and key. A set has at most `size` elements.
+    const shown = new Map<string, { key: string; contents: string; size: number }>();
     const deletion =
       (key: string) => ({ key, deleted: true, value: undefined, version: undefined }) as const;
     let listed = new Set<string>();
@@ -114,11 +118,15 @@ export class Keys {
       const isSingle = type === "lww" || type === "strict";
       const contents = isSingle ? version : encode([version, entry.value, entry.siblings]);
       listed.add(slot);
+      const elements = type === "set" ? (entry.value as unknown[]) : [];
+      const before = phase === "change" ? (shown.get(slot)?.size ?? 0) : 0;
       if (removed) {
-        shown.delete(slot);
-        yield deletion(key);
+        const size = elements.length && before - elements.length;
+        if (size > 0) shown.set(slot, { key, contents: "", size });
+        else shown.delete(slot);
+        yield elements.length ? { ...deletion(key), elements } : deletion(key);
       } else if (shown.get(slot)?.contents !== contents) {
-        shown.set(slot, { key, contents });
+        shown.set(slot, { key, contents, size: before + elements.length });
         yield { key, deleted: false, value: (await typedEntry(entry, options)).value, version };
       }
     }
@@ -136,12 +144,15 @@ export class Keys {
     return this.session.write("DELETE", pathOf("state", key), fields, options);
   }
 
-  /** Adds to a counter, whose sum includes the concurrent additions of all nodes. */
+  /**
+   * Adds to a counter, whose sum includes the concurrent additions of all nodes. With `ttl` the
+   * whole counter expires, and without it the counter keeps its expiry.
+   */
   async add(
-    key: string, amount: number | bigint = 1, options: WriteOptions = {},
+    key: string, amount: number | bigint = 1, options: WriteOptions & Pick<SetOptions, "ttl"> = {},
   ): Promise<api.Written> {
-    const fields = fieldsOf("mesh.add", options, WRITE_OPTIONS);
-    const steps = [{ key, action: "add", amount }];
+    const { ttl_ms, ...fields } = fieldsOf("mesh.add", options, [...WRITE_OPTIONS, "ttl"]);
+    const steps = [{ key, action: "add", amount, ttl_ms }];
     return this.session.write("POST", "/v1/state", { ...fields, steps }, options);
   }
 

@@ -4,7 +4,7 @@ import type { ReactNode } from "react";
 import { isMap, member } from "../../api/json";
 import type * as Api from "../../openapi";
 import { quoted, words } from "../../text/format";
-import { brief, differingFields } from "../../text/values";
+import { brief } from "../../text/values";
 import { Card } from "../../ui/Card";
 import { Strip } from "../../ui/Facts";
 import { KeyLink } from "../../ui/Links";
@@ -12,7 +12,7 @@ import { Meter } from "../../ui/Meter";
 import { num, Table } from "../../ui/Table";
 import { Tag } from "../../ui/Tag";
 import { Value } from "../../ui/Value";
-import { ValueCard } from "../records/ValueCard";
+import { contestedFields, ValueCard } from "../records/ValueCard";
 import { CitedRows } from "./CitedRows";
 import { detailOf } from "./questions";
 import { Source } from "./Source";
@@ -71,7 +71,7 @@ export function Evidence({ question }: { question: Api.HumanQuestion }) {
     : contested
       ? (member(details, "note") ?? member(details, "passed"))
       : details;
-  const marked = differingFields(values.map((each) => each.value));
+  const marked = contestedFields(values);
   return (
     <>
       {votes.length > 0 && (

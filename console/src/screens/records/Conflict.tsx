@@ -4,11 +4,11 @@ import { request, route } from "../../api/client";
 import { member } from "../../api/json";
 import type * as Api from "../../openapi";
 import { count, quoted } from "../../text/format";
-import { brief, differingFields } from "../../text/values";
+import { brief } from "../../text/values";
 import { ActionButton, TextField } from "../../ui/ActionDialog";
 import { Banner } from "../../ui/Banner";
 import { Tag } from "../../ui/Tag";
-import { ValueCard } from "./ValueCard";
+import { contestedFields, ValueCard } from "./ValueCard";
 
 const RUNGS: Record<string, string> = {
   negotiation: "The writers are negotiating.",
@@ -16,51 +16,64 @@ const RUNGS: Record<string, string> = {
   human: "A question waits in the inbox.",
 };
 
+function Summary({ conflict, fields }: { conflict: Api.Conflict; fields: string[] }) {
+  const { values } = conflict;
+  if (values.some((each) => each.type)) return <b>The key holds values of different types.</b>;
+  if (values.some((each) => each.overwritten)) {
+    return <b>A write lost a conflict, and was overwritten later.</b>;
+  }
+  if (values.some((each) => each.deleted)) {
+    return <b>The key was written and deleted at the same time.</b>;
+  }
+  return (
+    <b>
+      {values.length === 2 ? "Two" : count(values.length)} writes changed{" "}
+      {fields.length > 0 ? <code>{fields.slice(0, 4).join(", ")}</code> : "the value"}
+      {fields.length > 4 && ` and ${count(fields.length - 4)} more`} at the same time.
+    </b>
+  );
+}
+
+function tagOf(conflict: Api.Conflict, write: Api.ConcurrentValue) {
+  if (write.type) return <Tag>{write.type}</Tag>;
+  if (write.overwritten) return <Tag tone="warn">Overwritten</Tag>;
+  const isRead = write === conflict.values[0] && conflict.type !== "mv" && !write.deleted;
+  return isRead && <Tag>Readers get this</Tag>;
+}
+
+function effectOf(write: Api.ConcurrentValue): string {
+  if (write.type) return "The values of the other types will be deleted.";
+  const result = write.deleted
+    ? "The key will be deleted."
+    : `All readers will get ${brief(write.value, 200)}.`;
+  return `${result} The other values remain only in the history.`;
+}
+
 export function Conflict({ conflict, refusal }: { conflict: Api.Conflict; refusal?: string }) {
   const { key, values } = conflict;
-  const fields = differingFields(values.map((each) => each.value));
-  function label(value: unknown): string {
+  const fields = contestedFields(values);
+  function label({ value, deleted, type }: Api.ConcurrentValue): string {
+    if (deleted) return "the delete";
+    if (type) return `the type ${type}`;
     const telling = fields.length === 1 ? member(value, fields[0] ?? "") : value;
     return telling === undefined || fields.length > 1 ? "this value" : quoted(brief(telling, 24));
   }
   return (
     <>
       <Banner tone="warn" icon="fork">
-        {values.some((each) => each.overwritten) ? (
-          <b>A write lost a conflict, and was overwritten later.</b>
-        ) : (
-          <b>
-            {values.length === 2 ? "Two" : count(values.length)} writes changed{" "}
-            {fields.length > 0 ? <code>{fields.slice(0, 4).join(", ")}</code> : "the value"}
-            {fields.length > 4 && ` and ${count(fields.length - 4)} more`} at the same time.
-          </b>
-        )}{" "}
+        <Summary conflict={conflict} fields={fields} />{" "}
         {conflict.type === "mv" ? "Readers get all values." : "Readers get only one value."}{" "}
         {conflict.state === "open" && RUNGS[conflict.rung]}
       </Banner>
       <div className="two">
-        {values.map((write, index) => (
-          <ValueCard
-            key={write.version}
-            write={write}
-            marked={fields}
-            tag={
-              write.overwritten ? (
-                <Tag tone="warn">Overwritten</Tag>
-              ) : (
-                index === 0 && conflict.type !== "mv" && <Tag>Readers get this</Tag>
-              )
-            }
-          >
+        {values.map((write) => (
+          <ValueCard key={write.version} write={write} marked={fields} tag={tagOf(conflict, write)}>
             <ActionButton
-              label={`Take ${label(write.value)}`}
+              label={`Take ${label(write)}`}
               refusal={refusal}
               title={`Resolve the conflict on ${key}?`}
-              effect={
-                `All readers will get ${brief(write.value, 200)}. ` +
-                "The other values remain only in the history."
-              }
-              confirm={`Take ${label(write.value)}`}
+              effect={effectOf(write)}
+              confirm={`Take ${label(write)}`}
               fields={<TextField name="reason" label="Reason" />}
               send={async (field) => {
                 await request("POST", route`/v1/resolutions/${key}`, {

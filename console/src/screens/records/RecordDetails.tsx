@@ -52,6 +52,7 @@ export function RecordDetails({ name }: { name: string }) {
     { name },
   );
   const conflict = conflicts.data?.items.find((each) => each.key === name);
+  const contested = conflict?.values.map((each) => each.type ?? conflict.type) ?? [];
   const writable = entries.find((entry) => entry.type !== "counter" && entry.type !== "set");
   const rule = useResource<Api.KeyRule>(route`/v1/rules/${name}`, "policy");
   const absent = state.failure?.name === "key_missing";
@@ -85,7 +86,7 @@ export function RecordDetails({ name }: { name: string }) {
           <Loaded from={state}>
             {({ items }) =>
               items
-                .filter((entry) => entry.type !== conflict?.type)
+                .filter((entry) => !contested.includes(entry.type))
                 .map((entry) => <Current key={entry.type} entry={entry} />)
             }
           </Loaded>
