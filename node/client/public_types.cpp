@@ -58,7 +58,7 @@ WriteStep WriteStep::remove(std::string key, Value element) {
 
 Value Entry::value() const {
     if (type == KeyType::counter) return sum;
-    if (type == KeyType::set) return Value::List(values.begin(), values.end());
+    if (type == KeyType::set && !unavailable) return Value::List(values.begin(), values.end());
     return values.empty() ? Value() : values.front();
 }
 

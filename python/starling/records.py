@@ -102,7 +102,10 @@ class Record(Generic[T]):
 
     @property
     def unavailable(self) -> bool:
-        """In a listing: whether `value` is None because no reachable node has the large value."""
+        """In a listing: whether `value` is None because no reachable node has the large value.
+
+        The same holds for a set that is too large to read.
+        """
         return bool(self.document.get("unavailable"))
 
     def __bool__(self) -> bool:

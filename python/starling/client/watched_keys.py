@@ -8,6 +8,7 @@ Invariants:
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 from typing import Any
 
@@ -25,7 +26,7 @@ def _contents(entry: dict[str, Any]) -> Any:
 class WatchedKeys:
     def __init__(self) -> None:
         self._shown: dict[tuple[str, str], Any] = {}  # the contents, by key and type
-        self._sizes: dict[tuple[str, str], int] = {}  # at least the number of a set's elements
+        self._sizes: dict[tuple[str, str], float] = {}  # at least the number of a set's elements
         self._listed: set[tuple[str, str]] = set()  # since the listing began
         self._has_begun = False
         self._is_relisting = False
@@ -70,9 +71,9 @@ class WatchedKeys:
                 self._forget(slot)
             gone = {"value": None, "version": None, "expired": document.get("expired")}
             return Record.of(entry | gone | {"removed_elements": elements})
-        if elements:
+        if slot[1] == "set":
             before = self._sizes.get(slot, 0) if document["phase"] == "change" else 0
-            self._sizes[slot] = before + len(elements)
+            self._sizes[slot] = math.inf if entry.get("unavailable") else before + len(elements)
         self._listed.add(slot)
         contents = _contents(entry)
         if self._shown.get(slot) == contents:

@@ -118,7 +118,7 @@ export class Keys {
       const isSingle = type === "lww" || type === "strict";
       const contents = isSingle ? version : encode([version, entry.value, entry.siblings]);
       listed.add(slot);
-      const elements = type === "set" ? (entry.value as unknown[]) : [];
+      const elements = type === "set" ? ((entry.value ?? []) as unknown[]) : [];
       const before = phase === "change" ? (shown.get(slot)?.size ?? 0) : 0;
       if (removed) {
         const size = elements.length && before - elements.length;
@@ -126,7 +126,8 @@ export class Keys {
         else shown.delete(slot);
         yield elements.length ? { ...deletion(key), elements } : deletion(key);
       } else if (shown.get(slot)?.contents !== contents) {
-        shown.set(slot, { key, contents, size: before + elements.length });
+        const size = entry.unavailable ? Infinity : before + elements.length;
+        shown.set(slot, { key, contents, size });
         yield { key, deleted: false, value: (await typedEntry(entry, options)).value, version };
       }
     }
