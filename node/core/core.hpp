@@ -131,6 +131,9 @@ public:
     // deadline. No call returns this; the simulator checks watches with it.
     [[nodiscard]] ValueDeadlines sibling_deadlines(const std::string& key) const;
 
+    // The time by which this node dates events and decides what has expired.
+    [[nodiscard]] WallTime mesh_time(Moment now) const;
+
     // For the simulator and tests. From now on, the node also ticks the cores and services that no
     // input concerns, and check() reports the first one that had work.
     void audit_ticks();

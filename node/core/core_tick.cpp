@@ -216,6 +216,10 @@ void NodeCore::on_unresolved_names(const std::set<std::string>& names) {
     parts_->services.the<DoctorService>().on_unresolved_names(names);
 }
 
+WallTime NodeCore::mesh_time(Moment now) const {
+    return parts_->clock.corrected(now).mesh_time();
+}
+
 void NodeCore::audit_ticks() {
     parts_->ticks.audit();
 }

@@ -48,7 +48,7 @@ public:
     // What a program on that host reads from its boot-time clock.
     [[nodiscard]] virtual BootTime clock_of(std::uint32_t host) const = 0;
 
-    // The same of its wall clock.
+    // The mesh time of its node: the wall clock, unless the voters have corrected that.
     [[nodiscard]] virtual WallTime wall_of(std::uint32_t /*host*/) const { return {}; }
 
     // When the electorate changed last; zero if it never did.

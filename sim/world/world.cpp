@@ -182,7 +182,9 @@ BootTime World::clock_of(std::uint32_t host) const {
 }
 
 WallTime World::wall_of(std::uint32_t host) const {
-    return hosts_.at(host)->moment(now_).wall;
+    const Moment now = hosts_.at(host)->moment(now_);
+    const node::NodeCore* core = hosts_.at(host)->core();
+    return core != nullptr ? core->mesh_time(now) : now.wall;
 }
 
 void World::make_hosts(BootClocks clocks) {

@@ -89,6 +89,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   wakeups_test.cpp
   large_mesh_test.cpp
   group_prefetch_test.cpp
+  mesh_time_test.cpp
   wrong_clocks_test.cpp)
 
 starling_test(node_transactions PROGRAM node_test

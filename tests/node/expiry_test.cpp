@@ -97,7 +97,7 @@ TEST_CASE("a watch does not list a concurrent value that has expired on its node
           "[node][expiry]") {
     Mesh mesh;
     const bool has_expired = GENERATE(true, false);
-    mesh.clock_leads[1] = 5min;
+    mesh.mislead(1, 5min);
     mesh.starved = {0, 1, 2};
     mesh.put(0, "k", 1, has_expired ? 1min : 1h);
     REQUIRE(mesh.write(1, "ann", WriteStep::set("k", 2)));
@@ -142,7 +142,7 @@ TEST_CASE("a value that has expired but is still stored is absent for every call
     const std::string prefix = key.substr(0, key.size() - 1);
     mesh.put(0, key, Map{{"old", 1}}, 20s);
     const std::string version = mesh.entry(1, key).version;
-    mesh.clock_leads[1] = 30s;
+    mesh.mislead(1, 30s);
     CHECK(mesh.entry(1, key).key.empty());
     CHECK(mesh.keys(1, {prefix, ""}).empty());
     CHECK(mesh.keys(1, {prefix, "", 9, true}).empty());

@@ -89,7 +89,7 @@ TEST_CASE("a mark with an id counts once across nodes and restarts", "[node][fad
 
 TEST_CASE("a writer whose clock is ahead does not amplify its mark", "[node][fading]") {
     Marked mesh;
-    mesh.clock_leads[0] = 1h;
+    mesh.mislead(0, 1h);
     mesh.value(0, MarkAddAsk{"a", 1, {1min}});
     mesh.run(1s);
     CHECK(mesh.strength(1) == 1);

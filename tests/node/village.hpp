@@ -106,6 +106,13 @@ public:
     // The wall clocks of these nodes are ahead by so much.
     std::map<std::size_t, Duration> clock_leads{};
 
+    // Sets a clock ahead that its node cannot compare with those of the voters.
+    void mislead(std::size_t index, Duration lead) {
+        lost.insert(Kind::voter_time);
+        clock_leads[index] = lead;
+        run(std::chrono::milliseconds{2100});
+    }
+
     // Frames of these kinds are lost.
     std::set<Kind> lost{};
 
