@@ -126,7 +126,6 @@ inline constexpr std::size_t pulls = 16;
 inline constexpr std::size_t serves_per_peer = 2 * pulls_per_peer;
 inline constexpr std::size_t serves = 64;
 inline constexpr std::size_t copies_waiting = 1024;  // local batches that wait for k copies
-inline constexpr std::size_t write_ids = 262'144;    // of writes that have one, remembered
 inline constexpr Duration pull_timeout = 2s;
 inline constexpr Duration reconcile_period = 1s;  // between two exchanges with one peer
 inline constexpr Duration copies_period = 1s;     // between two questions for copies

@@ -17,7 +17,7 @@ enum class Table : std::uint8_t {
     dead_letters = 9,
     fences = 10,          // decisions and leases held by this node
     history = 11,         // key, newest first -> the batch that changed it
-    write_ids = 12,       // since when, id with its keys -> the write under it
+    write_ids = 12,       // since when, id with its keys -> the write under it; holds of ids
     volumes = 13,         // number, origin -> how far this volume of the log goes
     staged = 14,          // snapshot, key -> its rows at whoever gave the snapshot
     pieces = 16,          // dot -> a large value, as long as somebody may lack its batch

@@ -17,6 +17,8 @@ target_sources(starling_crdt PRIVATE
   given_ids.cpp
   given_snapshots.cpp
   history.cpp
+  id_holds.cpp
+  id_table.cpp
   interned.cpp
   messages.cpp
   operation.cpp

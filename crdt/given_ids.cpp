@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::size_t record_bytes = 16;
 constexpr std::uint64_t lasting_mark = UINT64_MAX;  // in `agreed`, which an event does not use
-constexpr std::uint64_t outlasted = 0;  // the time of a lasting id after its hour, so it goes first
+constexpr auto id_kept_ms = static_cast<std::uint64_t>(GivenIds::kept_for.count());
 
 Bytes record_key(std::uint64_t since_ms, std::uint64_t name) {
     std::array<std::uint8_t, record_bytes> bytes{};
@@ -27,27 +27,63 @@ Bytes record_key(std::uint64_t since_ms, std::uint64_t name) {
     return {bytes.begin(), bytes.end()};
 }
 
+// Its name and time are in the key.
 struct GivenRecord {
-    std::uint64_t imprint = 0;
-    Dot version;
-    std::uint64_t agreed = 0;
-    std::uint64_t sent_ms = 0;
+    GivenId id;
 
     void encode(Writer& out) const {
-        out.list(sent_ms != 0 ? 6 : agreed != 0 ? 5 : 4);
-        out.uint(imprint);
-        write_origin(out, version.origin);
-        out.uint(version.counter);
-        if (agreed != 0 || sent_ms != 0) out.uint(agreed);
-        if (sent_ms != 0) out.uint(sent_ms);
+        const unsigned later = id.is_copied ? 3 : id.sent_ms != 0 ? 2 : id.agreed != 0 ? 1 : 0;
+        out.list(4 + later);
+        out.uint(id.imprint);
+        write_origin(out, id.version.origin);
+        out.uint(id.version.counter);
+        if (later > 0) out.uint(id.agreed);
+        if (later > 1) out.uint(id.sent_ms);
+        if (later > 2) out.boolean(true);
     }
 
     static bool decode(Reader& in, GivenRecord& out) {
-        out.imprint = in.uint();
-        out.version.origin = read_origin(in);
-        out.version.counter = in.uint(counter_max);
-        if (in.remaining() > 0) out.agreed = in.uint();
-        if (in.remaining() > 0) out.sent_ms = in.uint();
+        out.id.imprint = in.uint();
+        out.id.version.origin = read_origin(in);
+        out.id.version.counter = in.uint(counter_max);
+        if (in.remaining() > 0) out.id.agreed = in.uint();
+        if (in.remaining() > 0) out.id.sent_ms = in.uint();
+        if (in.remaining() > 0) out.id.is_copied = in.boolean();
+        return in.ok();
+    }
+};
+
+// In a part of a snapshot. Each `since_ms` is an age, because the two clocks may differ.
+struct GivenPart {
+    static constexpr std::size_t ids_max = 1024;  // of less than 128 bytes each
+
+    std::vector<GivenId> ids;
+    std::vector<Bytes> holds;
+
+    void encode(Writer& out) const {
+        out.list(2);
+        out.list(ids.size());
+        for (const GivenId& id : ids) {
+            out.list(3);
+            out.uint(id.name);
+            out.uint(id.since_ms);
+            GivenRecord{id}.encode(out);
+        }
+        out.list(holds.size());
+        for (const Bytes& hold : holds) out.bytes(hold);
+    }
+
+    static bool decode(Reader& in, GivenPart& out) {
+        for (Reader ids = in.list(ids_max); ids.remaining() > 0 && in.ok();) {
+            Reader fields = ids.list();
+            GivenRecord record;
+            record.id.name = fields.uint();
+            record.id.since_ms = fields.uint();
+            Reader rest = fields.list();
+            if (GivenRecord::decode(rest, record)) out.ids.push_back(record.id);
+        }
+        for (Reader holds = in.list(ids_max); holds.remaining() > 0 && in.ok();)
+            out.holds.push_back(copy_of(holds.bytes(limits::encoded_value_bytes)));
         return in.ok();
     }
 };
@@ -98,83 +134,172 @@ IdentifiedWrite IdentifiedWrite::of(std::string_view id, const std::vector<Opera
     return {name.finish64(), imprint.finish64()};
 }
 
-GivenIds::GivenIds(const RecordSource& records) {
+GivenIds::GivenIds(const RecordSource& records, const Origins& origins) : origins_(origins) {
     Decoder decoder;
     records.scan(Table::write_ids, [&](ByteView key, ByteView value) {
-        const auto record = loaded_record<GivenRecord>(decoder, Table::write_ids, key, value);
+        if (holds_.load(key, value)) return;
+        GivenId id = loaded_record<GivenRecord>(decoder, Table::write_ids, key, value).id;
         if (key.size() != record_bytes) throw UndecodableRecord(Table::write_ids, key);
-        const std::uint64_t since = load_u64(key.first(8));
-        const std::uint64_t name = load_u64(key.last(8));
-        given_[name] = {record.imprint, record.version, since, record.agreed, record.sent_ms};
-        times_.emplace(since, name);
+        id.since_ms = load_u64(key.first(8));
+        id.name = load_u64(key.last(8));
+        recent_.erase(id.name);
+        recent_.add(id);
     });
 }
 
-const GivenIds::Given* GivenIds::find(const IdentifiedWrite& write) const {
-    const auto found = given_.find(write.name);
-    return found == given_.end() || found->second.is_past ? nullptr : &found->second;
+std::optional<GivenId> GivenIds::current(std::uint64_t name) const {
+    if (auto id = recent_.find(name)) return id;
+    const auto held = overdue_.find(name);
+    return held != overdue_.end() ? held->second : past_commits_.find(name);
 }
 
-const GivenIds::Given* GivenIds::first_twin(const IdentifiedWrite& write,
+std::optional<GivenId> GivenIds::find(const IdentifiedWrite& write) const {
+    const auto id = current(write.name);
+    return id && id->is_copied && !origins_.covers(id->version) ? std::nullopt : id;  // I3
+}
+
+std::optional<GivenId> GivenIds::first_twin(const IdentifiedWrite& write,
                                             std::uint64_t written_ms) const {
-    const auto found = given_.find(write.name);
-    if (found == given_.end() || found->second.imprint != write.imprint) return nullptr;
-    const std::uint64_t sent_ms = found->second.sent_ms;
-    const std::uint64_t apart = std::max(sent_ms, written_ms) - std::min(sent_ms, written_ms);
-    const bool is_new = sent_ms != 0 && apart >= static_cast<std::uint64_t>(kept_for.count());
-    return is_new ? nullptr : &found->second;
+    auto id = current(write.name);
+    if (!id) id = past_messages_.find(write.name);
+    if (!id || id->is_copied || id->imprint != write.imprint) return std::nullopt;
+    const std::uint64_t apart =
+        std::max(id->sent_ms, written_ms) - std::min(id->sent_ms, written_ms);
+    return id->sent_ms != 0 && apart >= id_kept_ms ? std::nullopt : id;
 }
 
 void GivenIds::note(const Section& section, const Dot& version, WallTime now, Effects& out,
                     std::uint64_t written_ms) {
+    if (section.operations.size() == 1 && IdHolds::is_hold(section.operations.front()))
+        return holds_.add(section.operations.front().value, out);
     if (section.idempotency_key.empty()) return;
     const auto write = IdentifiedWrite::of(section.idempotency_key, section.operations);
     const std::uint64_t since = wall_ms(now);
     expire(since, out);
+    // The first that this node heard of stays.
+    if (const auto first = current(write.name)) {
+        if (!first->is_copied) return;
+        forget(write.name, out);
+    } else if (past_messages_.find(write.name)) {
+        if (first_twin(write, written_ms)) return;
+        forget(write.name, out);
+    }
     const bool is_strict =
         !section.operations.empty() && section.operations.back().type == Type::agreed;
     const auto agreed =
         is_strict ? static_cast<std::uint64_t>(section.operations.back().amount) : 0;
     const bool lasts = !is_strict && section.idempotency_key.starts_with(lasting_id_prefix);
-    const Given given{write.imprint, version, since, lasts ? lasting_mark : agreed,
-                      is_dated_message(section) ? written_ms : 0};
-    if (!past_.empty() && first_twin(write, written_ms) == nullptr) forget_if_past(write.name, out);
-    // The first that this node heard of stays.
-    if (!given_.try_emplace(write.name, given).second) return;
-    times_.emplace(since, write.name);
-    out.persist(Table::write_ids, record_key(since, write.name),
-                GivenRecord{write.imprint, version, given.agreed, given.sent_ms});
+    add({write.name, write.imprint, version, since, lasts ? lasting_mark : agreed,
+         is_dated_message(section) ? written_ms : 0},
+        out);
 }
 
-void GivenIds::forget_if_past(std::uint64_t name, Effects& out) {
-    const auto found = given_.find(name);
-    if (found == given_.end() || !found->second.is_past) return;
-    out.erase(Table::write_ids, record_key(found->second.since_ms, name));
-    given_.erase(found);
+void GivenIds::add(const GivenId& id, Effects& out) {
+    recent_.add(id);
+    out.persist(Table::write_ids, record_key(id.since_ms, id.name), GivenRecord{id});
 }
 
-void GivenIds::expire(std::uint64_t now_ms, Effects& out) {
-    const auto kept = static_cast<std::uint64_t>(kept_for.count());
-    while (!times_.empty()) {
-        const bool is_full = times_.size() >= limits::write_ids;
-        const auto oldest = is_full ? times_.begin() : times_.upper_bound(outlasted);
-        if (oldest == times_.end() || (!is_full && oldest->first + kept > now_ms)) return;
-        const auto [since, name] = *oldest;
-        times_.erase(oldest);
-        Given& given = given_[name];
-        if (given.sent_ms != 0) {
-            given.is_past = true;
-            past_.push_back(name);
-            for (; past_.size() > past_messages_max; past_.pop_front())
-                forget_if_past(past_.front(), out);
-            continue;
+void GivenIds::forget(std::uint64_t name, Effects& out) {
+    std::optional<GivenId> id;
+    if (const auto held = overdue_.extract(name)) id = held.mapped();
+    for (IdTable* table : {&recent_, &past_commits_, &past_messages_}) {
+        if (!id) id = table->erase(name);
+    }
+    if (id) out.erase(Table::write_ids, record_key(id->since_ms, name));
+}
+
+bool GivenIds::expire(std::uint64_t now_ms, Effects& out) {
+    for (std::size_t count = 0; count < expired_at_once; ++count) {
+        const auto id = recent_.oldest();
+        if (!id) return false;
+        // An id from a time when the clock was far ahead would keep all later ones.
+        const bool is_ahead = id->since_ms > now_ms + id_kept_ms;
+        if (!is_ahead && id->since_ms + id_kept_ms > now_ms) return false;
+        recent_.erase(id->name);
+        if (is_ahead) {
+            recent_.add(*id);
+            if (count > 0) return false;  // all may be, so two at a time
+        } else if (holds_.holds(id->name)) {
+            overdue_.emplace(id->name, *id);
+        } else {
+            retire(*id, out);
         }
-        if (!is_full && given.agreed == lasting_mark) {
-            times_.emplace(outlasted, name);
-            continue;
-        }
-        out.erase(Table::write_ids, record_key(since == outlasted ? given.since_ms : since, name));
-        given_.erase(name);
+    }
+    return true;
+}
+
+// Its hour has ended, nothing holds it, and it is in no table.
+void GivenIds::retire(const GivenId& id, Effects& out) {
+    const bool is_message = id.sent_ms != 0;
+    if (!is_message && id.agreed != lasting_mark)
+        return out.erase(Table::write_ids, record_key(id.since_ms, id.name));
+    IdTable& past = is_message ? past_messages_ : past_commits_;
+    past.add(id);
+    if (past.size() > (is_message ? past_messages_max : past_commits_max))
+        forget(past.oldest().value().name, out);
+}
+
+void GivenIds::release(std::uint64_t holder, Effects& out) {
+    for (const std::uint64_t name : holds_.release(holder, out)) {
+        if (const auto held = overdue_.extract(name)) retire(held.mapped(), out);
+    }
+}
+
+void GivenIds::on_tick(Moment now, Effects& out) {
+    const auto due = next_deadline();
+    if (!due || now.boot_time < *due) return;
+    const bool has_more = expire(wall_ms(now.wall), out);
+    expiry_due_ = now.boot_time + (has_more ? limits::disk_look : std::chrono::seconds{10});
+}
+
+std::optional<BootTime> GivenIds::next_deadline() const {
+    return recent_.size() > expired_at_once ? std::optional(expiry_due_) : std::nullopt;
+}
+
+// Holds come first, so that the taker keeps overdue ids. Those come last, so that an id which
+// becomes overdue meanwhile is not missed.
+Bytes GivenIds::give(Cursor& cursor, WallTime now) const {
+    if (!joins_snapshots_) return {};
+    GivenPart part;
+    for (std::size_t bytes = 0; !cursor.has_holds;) {
+        if (part.holds.size() == GivenPart::ids_max || bytes >= limits::joined_bytes)
+            return encoded(part);
+        auto hold = holds_.value_after(cursor.last_hold);
+        cursor.has_holds = !hold;
+        if (hold) bytes += part.holds.emplace_back(std::move(*hold)).size();
+    }
+    const std::uint64_t now_ms = wall_ms(now);
+    const auto include = [&](GivenId id) {
+        id.since_ms = now_ms - std::min(now_ms, id.since_ms);
+        const bool counts = id.since_ms < id_kept_ms || holds_.holds(id.name);
+        if (counts && id.agreed != lasting_mark) part.ids.push_back(id);
+    };
+    const auto has_room = [&] { return part.ids.size() < GivenPart::ids_max; };
+    if (!cursor.end) cursor.end = recent_.end();
+    cursor.next = std::max(cursor.next, recent_.begin());
+    for (; cursor.next < *cursor.end && has_room(); ++cursor.next) {
+        if (const auto id = recent_.at(cursor.next)) include(*id);
+    }
+    auto held = cursor.last_overdue ? overdue_.upper_bound(*cursor.last_overdue) : overdue_.begin();
+    for (; held != overdue_.end() && has_room(); ++held) {
+        include(held->second);
+        cursor.last_overdue = held->first;
+    }
+    return part.ids.empty() && part.holds.empty() ? Bytes() : encoded(part);
+}
+
+void GivenIds::take(ByteView given, WallTime now, Effects& out) {
+    Decoder decoder;
+    const auto part = given.empty() ? std::nullopt : decoded<GivenPart>(decoder, given);
+    if (!part) return;
+    const std::uint64_t now_ms = wall_ms(now);
+    for (const Bytes& hold : part->holds) holds_.add(hold, out);
+    for (GivenId id : part->ids) {
+        if (current(id.name)) continue;
+        forget(id.name, out);  // a past message
+        id.since_ms = now_ms - std::min(now_ms, id.since_ms);
+        id.is_copied = true;
+        add(id, out);
     }
 }
 

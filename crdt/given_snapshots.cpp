@@ -72,12 +72,22 @@ void GivenSnapshots::send_part(const NodeId& taker, Moment now, Effects& out) {
 
     Snapshot part{given.number, given.part++, false, {}, {}};
     std::vector<Bytes> slots;
+    Bytes ids;
     if (!given.heads_told) {
         given.add_heads(part);
     } else {
         given.read_on(values_);
         slots = given.take_slots();
-        part.is_last = !given.next && given.ready.empty();
+        if (!given.next && given.ready.empty()) {
+            // Ids need a part of their own, so with slots it only looks whether any follow.
+            GivenIds::Cursor cursor = given.ids;
+            ids = ids_.give(cursor, now.wall);
+            part.is_last = ids.empty();
+            if (slots.empty()) {
+                given.ids = cursor;
+                part.ids = ids;
+            }
+        }
     }
     part.slots.assign(slots.begin(), slots.end());
     out.send(taker, part);

@@ -19,6 +19,7 @@
 
 #include "base/effects.hpp"
 #include "base/moment.hpp"
+#include "crdt/given_ids.hpp"
 #include "crdt/snapshot.hpp"
 
 #include <cstddef>
@@ -32,9 +33,9 @@ namespace starling::crdt {
 
 class GivenSnapshots final : public Departures {
 public:
-    // Both outlive this.
-    GivenSnapshots(const Origins& origins, const Values& values)
-        : origins_(origins), values_(values) {}
+    // All outlive this.
+    GivenSnapshots(const Origins& origins, const Values& values, const GivenIds& ids)
+        : origins_(origins), values_(values), ids_(ids) {}
 
     // Answers with the next part; not at all when the question fits to no snapshot.  A request
     // for the first part waits for start_waiting().
@@ -71,6 +72,7 @@ private:
         std::map<SlotKey, Slot> gone;  // kept aside
         std::deque<Bytes> ready;       // read, not yet sent
         std::size_t ready_bytes = 0;
+        GivenIds::Cursor ids;
         BootTime expires{};
 
         [[nodiscard]] bool covers(const Dot& dot) const;
@@ -92,6 +94,7 @@ private:
 
     const Origins& origins_;
     const Values& values_;
+    const GivenIds& ids_;
     std::map<NodeId, Given> given_;
     std::map<NodeId, Request> requests_;  // the latest of each taker
 };

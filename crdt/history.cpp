@@ -1,6 +1,7 @@
 #include "crdt/history.hpp"
 
 #include "base/limits.hpp"
+#include "crdt/id_holds.hpp"
 
 #include <algorithm>
 
@@ -54,7 +55,7 @@ Bytes record_key(std::uint64_t volume, std::string_view key, const Place& place)
 
 void add_to_history(const Batch& batch, std::uint64_t volume, Effects& out) {
     batch.each_operation([&](const Section&, const Operation& operation, const Dot& dot) {
-        if (operation.type == Type::event) return;
+        if (operation.type == Type::event || IdHolds::is_hold(operation)) return;
         out.persist(Table::history, record_key(volume, operation.key, {dot, batch.rank()}),
                     BatchBegin{batch.first});
     });

@@ -1,5 +1,5 @@
-// Ids of events that nodes generate and never reuse. GivenIds remembers them beyond its hour for as
-// long as it has room, because a node that was offline for longer may still bring a twin.
+// Ids of events that nodes generate and never reuse. GivenIds remembers them beyond its hour, up to
+// past_commits_max, because a node that was offline for longer may still bring a twin.
 #pragma once
 
 #include <string_view>

@@ -51,6 +51,7 @@ std::uint64_t sum_of(const Snapshot& part) {
         if (each.head.order != HybridTime{}) hasher.add(each.head.order.packed);
     }
     for (const ByteView slot : part.slots) hasher.add(slot);
+    if (!part.ids.empty()) hasher.add(part.ids);
     return hasher.finish64();
 }
 
@@ -103,7 +104,7 @@ bool SnapshotSlot::decode(Reader& in, SnapshotSlot& out) {
 }
 
 void Snapshot::encode(Writer& out) const {
-    out.list(6);
+    out.list(ids.empty() ? 6 : 7);
     out.uint(number);
     out.uint(part);
     out.boolean(is_last);
@@ -123,6 +124,7 @@ void Snapshot::encode(Writer& out) const {
     out.list(slots.size());
     for (const ByteView slot : slots) out.bytes(slot);
     out.uint(sum_of(*this));
+    if (!ids.empty()) out.bytes(ids);
 }
 
 bool Snapshot::decode(Reader& in, Snapshot& out) {
@@ -147,6 +149,7 @@ bool Snapshot::decode(Reader& in, Snapshot& out) {
     Reader slots = in.list(limits::codec_array);
     while (slots.remaining() > 0) out.slots.push_back(slots.bytes(limits::body_bytes));
     const std::uint64_t sum = in.uint();
+    if (in.remaining() > 0) out.ids = in.bytes(limits::body_bytes);
     return in.ok() && STARLING_MUTANT(117, sum == sum_of(out), true);
 }
 

@@ -5,7 +5,7 @@
 //   taker ── snapshot_wanted(0) ──> giver
 //   taker <── snapshot(0): how far the giver has every origin
 //   taker ── snapshot_wanted(1) ──> giver ...
-//   taker <── snapshot(n): slots in order ... the last one ends it
+//   taker <── snapshot(n): slots in order, then the ids of writes ... the last one ends it
 //
 // All parts show one moment, that of the first (given_snapshots.hpp); what the taker makes of them
 // stands in taken_snapshot.hpp.
@@ -67,6 +67,7 @@ struct Snapshot {
     bool is_last = false;
     std::vector<SnapshotHead> heads;  // in the first parts
     std::vector<ByteView> slots;      // each a SnapshotSlot; in the others
+    ByteView ids{};                   // level 16: of GivenIds::give, in parts after the slots
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Snapshot& out);

@@ -18,12 +18,12 @@ Store::Store(const Setup& setup, const Verifier& verifier, const RecordSource& r
       origins_(own_, records),
       volumes_(records, origins_),
       pieces_(records),
-      given_ids_(records),
+      given_ids_(records, origins_),
       events_(records, setup.events),
       event_gaps_(records),
       event_streams_(records),
       values_(records, setup.random_seed),
-      given_(origins_, values_),
+      given_(origins_, values_, given_ids_),
       taken_(setup.boot, records),
       retirement_(own_.node) {
     values_.tell(&given_);
@@ -227,6 +227,7 @@ void Store::on_tick(std::span<const NodeId> links, Moment now, Effects& out) {
     if (can_start_snapshot()) given_.start_waiting(now, out);
     ticked_ = now.boot_time;
     pieces_.on_tick(now.boot_time, log_limit_ / 4, out);
+    given_ids_.on_tick(now, out);
     keep_to_budget(now, out);
     events_.keep_to_budget(now.wall, out);
 }
@@ -236,7 +237,8 @@ std::optional<BootTime> Store::next_deadline() const {
     const auto goes_on = pace_.has_room() ? taken_.next_deadline() : ticked_ + limits::disk_look;
     const auto next =
         earlier(earlier(given_.next_deadline(), goes_on), volatile_order_.next_deadline());
-    return earlier(next, earlier(pulls_.next_deadline(), copies_due_));
+    return earlier(earlier(next, given_ids_.next_deadline()),
+                   earlier(pulls_.next_deadline(), copies_due_));
 }
 
 void Store::check(Invariants& found) const {

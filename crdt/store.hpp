@@ -120,15 +120,17 @@ public:
     [[nodiscard]] std::optional<Dot> first_write(std::string_view id,
                                                  const std::vector<Operation>& operations) const {
         if (id.empty()) return std::nullopt;
-        const GivenIds::Given* first = given_ids_.find(IdentifiedWrite::of(id, operations));
-        return first == nullptr ? std::nullopt : std::optional(first->version);
+        const auto first = given_ids_.find(IdentifiedWrite::of(id, operations));
+        return first ? std::optional(first->version) : std::nullopt;
     }
 
     // The version of a strict key that this first write made; 0: unknown.
     [[nodiscard]] std::uint64_t first_agreed(std::string_view id, const Operation& copy) const {
-        const GivenIds::Given* first = given_ids_.find(IdentifiedWrite::of(id, {copy}));
-        return first == nullptr ? 0 : first->agreed;
+        const auto first = given_ids_.find(IdentifiedWrite::of(id, {copy}));
+        return first ? first->agreed : 0;
     }
+
+    [[nodiscard]] GivenIds& ids() { return given_ids_; }
 
     // Checks a write without making it.  Gives the first write under its id, nothing if it is new.
     [[nodiscard]] Result<std::optional<Dot>> known_write(const std::vector<Operation>& operations,
@@ -327,6 +329,8 @@ public:
     }
 
     void before_agreed_change(Values::KeyHook hook) { values_.before_agreed(std::move(hook)); }
+
+    [[nodiscard]] bool is_copying() const { return taken_.is_copying(); }
 
     [[nodiscard]] bool is_joining() const { return taken_.is_joining(); }
 

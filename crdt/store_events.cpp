@@ -61,8 +61,8 @@ std::optional<Dot> Store::first_publication(const Section& section, HybridTime t
     const auto is_event = [](const Operation& operation) { return operation.type == Type::event; };
     if (std::ranges::none_of(section.operations, is_event)) return std::nullopt;
     const auto write = IdentifiedWrite::of(section.idempotency_key, section.operations);
-    const GivenIds::Given* first = given_ids_.first_twin(write, time.ms());
-    if (first == nullptr) return std::nullopt;
+    const auto first = given_ids_.first_twin(write, time.ms());
+    if (!first) return std::nullopt;
     STARLING_PROBE(event_of_two_nodes);
     return STARLING_MUTANT(171, true, false) ? std::optional(first->version) : std::nullopt;
 }

@@ -72,6 +72,7 @@ bool Store::on_snapshot(const NodeId& from, const Snapshot& message, std::span<c
     seal(out);
     const std::size_t records = out.stored().size();
     const auto verdict = taken_.on_part(from, message, values_, now, out);
+    if (verdict != TakenSnapshot::Part::refused) given_ids_.take(message.ids, now.wall, out);
     if (verdict == TakenSnapshot::Part::last) take_over({links, now, out});
     pace_.add(out, records);
     if (pace_.has_room()) taken_.ask_on(out);

@@ -138,8 +138,8 @@ std::optional<Result<Dot>> Store::given(const std::vector<Operation>& operations
                                         const WriteInfo& info, Moment now) {
     if (info.idempotency_key.empty()) return std::nullopt;
     const auto write = IdentifiedWrite::of(info.idempotency_key, operations);
-    const GivenIds::Given* first = given_ids_.find(write);
-    if (first == nullptr) return std::nullopt;
+    const auto first = given_ids_.find(write);
+    if (!first) return std::nullopt;
     if (first->imprint != write.imprint) {
         return tl::unexpected(id_differs(info.idempotency_key, operations.front().key));
     }

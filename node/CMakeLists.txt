@@ -184,6 +184,7 @@ target_sources(starling_node PRIVATE
   services/groups/records/group_outputs.cpp
   services/groups/records/group_records.cpp
   services/groups/records/group_sets.cpp
+  services/groups/records/held_ids.cpp
   services/groups/retention/event_keeper.cpp
   services/groups/retention/event_losses.cpp
   services/groups/retention/event_summaries.cpp

@@ -36,7 +36,7 @@ struct MailSendAsk {
     WriteOptions options{};
 
     Footprint footprint() const {
-        return {Target::none(), Growth::steady, Actor::agent(options.agent)};
+        return {Target::none(), Growth::memory, Actor::agent(options.agent)};  // for its id
     }
 
     std::string& trace_field() { return options.trace; }

@@ -27,7 +27,11 @@ struct MarkAddAsk {
     double amount = 1;
     MarkOptions options{};
 
-    Footprint footprint() const { return {Target::record(key), Growth::steady, Actor::none()}; }
+    Footprint footprint() const {
+        return {Target::record(key), options.id.empty() ? Growth::steady : Growth::memory,
+                Actor::none()};
+    }
+
     STARLING_FIELDS(key, amount, options)
 };
 

@@ -85,7 +85,11 @@ struct WriteAsk {
     bool adds_type = false;  // an import: the key may also have a value of another type
 
     Footprint footprint() const {
-        return {Target::keys(steps), growth_of(steps), Actor::agent(options.agent)};
+        // An id stays in memory for an hour. A deletion frees more than that takes.
+        const Growth growth = growth_of(steps);
+        const bool keeps_id = growth == Growth::steady && !options.id.empty();
+        return {Target::keys(steps), keeps_id ? Growth::memory : growth,
+                Actor::agent(options.agent)};
     }
 
     std::string& trace_field() { return options.trace; }

@@ -101,6 +101,9 @@ struct WriteHooks {
     std::function<bool(const Turn& turn)> hand_over;
     // The mark of what the local run of a task has emitted, for its result (position.hpp).
     std::function<Bytes(const TaskId& task)> output_of;
+    // If the call of this turn comes from the handler of a delivery, keeps the id of this write
+    // until the group has committed the delivered events. It must precede the write.
+    std::function<void(const crdt::IdentifiedWrite& write, const Turn& turn)> hold_id;
     OrderHook orders;
 
     // The handlers of this node that set keys in the latest commits of their groups.

@@ -3,6 +3,7 @@
 #include "base/fetch_tags.hpp"
 #include "base/limits.hpp"
 #include "crdt/twin_events.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/kit/latency.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
@@ -117,6 +118,7 @@ GroupService::GroupService(const Cores& cores)
       liveness_(cores.gossip, cores.quorum, cores.setup.boot),
       outputs_(cores.store),
       sets_(cores.store, cores.quorum),
+      held_ids_(cores),
       changes_(context_, liveness_),
       keeper_(cores, losses_),
       mail_keeper_(cores),
@@ -134,6 +136,7 @@ GroupService::GroupService(const Cores& cores)
     cores.hooks.give_up_events = [this](std::span<const crdt::EventGap> gaps, const Turn& turn) {
         keeper_.record_unfound(gaps, turn);
     };
+    cores.hooks.hold_id = [this](const auto& write, const Turn& turn) { hold_id(write, turn); };
     cores.hooks.events.push_back({reserved_prefix, check_own_type});
     cores.hooks.copies.push_back({group_prefix, [this](AgreedCopy& copy, const Turn& turn) {
                                       return sets_.operations_for(copy, turn);
@@ -143,6 +146,19 @@ GroupService::GroupService(const Cores& cores)
          [this](const crdt::Change& copy, const Turn& turn) { on_copy(copy, turn); }});
     cores.decisions.activity().list_presence_with([this](auto& all) { list_presence(all); });
     cores.decisions.activity().group_progress = [this] { return progress(); };
+}
+
+// A handler that opens a span of its own names another step as the cause, but stays in its trace.
+void GroupService::hold_id(const crdt::IdentifiedWrite& write, const Turn& turn) {
+    const Cause cause = cause_of_call(turn);
+    if (cause.step == 0) return;
+    std::vector<IdHolder> found;
+    for (const Cause& handling : {cause, Cause{cause.trace, 0}}) {
+        if (!found.empty()) break;
+        for (const auto& [name, share] : shares_.awake())
+            share->deliveries().find_handled(handling, found);
+    }
+    for (IdHolder& holder : found) held_ids_.hold(write, std::move(holder), turn);
 }
 
 std::vector<GroupProgress> GroupService::progress() const {
@@ -319,6 +335,7 @@ bool GroupService::look(Seeing& seeing, const Turn& turn) {
 void GroupService::on_copy(const crdt::Change& copy, const Turn& turn) {
     const auto place = group_place(copy.key);
     if (!place) return;
+    held_ids_.on_copy();
     if (place->slot && copy.type == crdt::Type::agreed && copy.after) {
         // The store may have a later one by now, with other outputs.
         const auto record = record_in<SlotRecord>(detail::unpacked(*copy.after));
@@ -351,6 +368,7 @@ void GroupService::on_tick(const Turn& turn) {
     context_.departed.refresh(turn.out);
     context_.departed.list_removed_nodes(turn);
     outputs_.on_tick(turn);
+    held_ids_.on_tick(turn);
     std::erase_if(seeing_, [&](Seeing& seeing) { return !look(seeing, turn); });
     const auto peers = [this] {
         std::set<NodeId> all;
@@ -432,6 +450,7 @@ void GroupService::measure(Metrics& metrics) const {
 std::optional<BootTime> GroupService::next_deadline() const {
     std::optional<BootTime> next = earlier(outputs_.next_deadline(), changes_.next_deadline());
     next = earlier(earlier(next, liveness_.next_deadline()), mail_keeper_.next_deadline());
+    next = earlier(next, held_ids_.next_deadline());
     for (const Seeing& seeing : seeing_) next = earlier(next, seeing.until);
     return earlier(earlier(next, inheritance_.next_deadline()), shares_.next_deadline());
 }

@@ -20,6 +20,7 @@
 #include "node/services/groups/management/group_changes.hpp"
 #include "node/services/groups/records/group_outputs.hpp"
 #include "node/services/groups/records/group_sets.hpp"
+#include "node/services/groups/records/held_ids.hpp"
 #include "node/services/groups/retention/event_keeper.hpp"
 #include "node/services/groups/retention/event_sweeper.hpp"
 
@@ -105,6 +106,7 @@ private:
     };
 
     void on_copy(const crdt::Change& copy, const Turn& turn);
+    void hold_id(const crdt::IdentifiedWrite& write, const Turn& turn);
     void list_presence(std::vector<AgentPresence>& all) const;
     [[nodiscard]] std::vector<GroupProgress> progress() const;
     // False: it was answered.
@@ -122,6 +124,7 @@ private:
     ConsumerLiveness liveness_;
     GroupOutputs outputs_;
     GroupSets sets_;
+    HeldIds held_ids_;
     GroupChanges changes_;
     EventKeeper keeper_;
     MailKeeper mail_keeper_;

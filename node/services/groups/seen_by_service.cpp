@@ -4,6 +4,7 @@
 #include "crdt/twin_events.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/services/events/event_identity.hpp"
+#include "node/services/state/state_operations.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -29,6 +30,7 @@ void SeenByService::write(CallId call, const WriteAsk& ask, const Turn& turn) {
         const std::size_t last = ask.steps.size() - 1;  // the id of a write with keys is stamped
         seen.spread = crdt::spread_of(last == 0 ? write_id : crdt::stamped(write_id, {}), last);
     }
+    if (!ask.is_transaction) hold_id_of(write_id, ask.steps, hooks_, turn);
     inner_[call] = calls_.ask(
         std::move(plain), [this, call, seen](const Result<Written>& written, const Turn& later) {
             if (inner_.erase(call) == 0) return;

@@ -16,7 +16,8 @@ namespace starling::node {
 
 class SeenByService final : public Service {
 public:
-    explicit SeenByService(const Cores& cores) : calls_(cores.calls), store_(cores.store) {}
+    explicit SeenByService(const Cores& cores)
+        : calls_(cores.calls), store_(cores.store), hooks_(cores.hooks) {}
 
     void write(CallId call, const WriteAsk& ask, const Turn& turn);
     void on_call_ended(CallId call) override;
@@ -28,6 +29,7 @@ private:
 
     ServiceCalls& calls_;
     crdt::Store& store_;
+    const WriteHooks& hooks_;
     std::map<CallId, CallId> inner_;  // the write or the wait, by the client's call
 };
 

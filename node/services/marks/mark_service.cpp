@@ -6,6 +6,7 @@
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/kit/service_type.hpp"
+#include "node/kit/write_hook.hpp"
 #include "node/services/marks/mark_numbers.hpp"
 
 #include <algorithm>
@@ -119,6 +120,7 @@ Result<void> MarkService::add_once(const MarkAddAsk& ask, const Turn& turn) {
         const bool differs = first.error().name == "id_differs";
         return tl::unexpected(differs ? crdt::id_differs(ask.options.id, ask.key) : first.error());
     }
+    hooks_.hold_id(crdt::IdentifiedWrite::of(info.idempotency_key, receipt), turn);
     if (first->has_value()) return {};
     if (auto added = add(ask, turn); !added) return added;
     const auto written = store_.write(receipt, info, turn.neighbours, turn.now, turn.out);

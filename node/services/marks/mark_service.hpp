@@ -27,7 +27,7 @@ class MarkService final : public Service {
 public:
     using Asks = std::tuple<MarkAddAsk, MarkListAsk>;
 
-    explicit MarkService(const Cores& cores) : store_(cores.store) {}
+    explicit MarkService(const Cores& cores) : store_(cores.store), hooks_(cores.hooks) {}
 
     void on(CallId call, const MarkAddAsk& ask, const Turn& turn);
     void on(CallId call, const MarkListAsk& ask, const Turn& turn);
@@ -44,6 +44,7 @@ private:
     bool gather(const std::string& prefix, Sums& sums, const Turn& turn);
 
     crdt::Store& store_;
+    const WriteHooks& hooks_;
 };
 
 }  // namespace starling::node

@@ -59,6 +59,20 @@ std::string stamped_id(const std::string& id, std::span<const WriteStep> steps) 
     return crdt::stamped(id, request.finish());
 }
 
+void hold_id_of(const std::string& id, std::span<const WriteStep> steps, const WriteHooks& hooks,
+                const Turn& turn) {
+    if (id.empty() || turn.context == nullptr || turn.context->traceparent.empty()) return;
+    // The name of a write depends neither on its values nor on its stamp, and only the id of a
+    // write of keys has a stamp.
+    std::vector<crdt::Operation> keys;
+    bool has_stamp = false;
+    for (const WriteStep& step : steps) {
+        keys.push_back(crdt::Operation::publish(step.key, {}));
+        has_stamp = has_stamp || step.action != WriteAction::publish;
+    }
+    hooks.hold_id(crdt::IdentifiedWrite::of(has_stamp ? crdt::stamped(id, {}) : id, keys), turn);
+}
+
 bool reads_its_key(const WriteStep& step) {
     return step.condition || step.derived || changes_fields(step);
 }

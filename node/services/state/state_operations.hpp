@@ -11,6 +11,7 @@
 #include "base/moment.hpp"
 #include "crdt/field_stamps.hpp"
 #include "crdt/values.hpp"
+#include "node/kit/write_hook.hpp"
 #include <starling/state.hpp>
 
 #include <span>
@@ -28,6 +29,10 @@ inline constexpr std::string_view impossible_condition = ". and . == null";
 
 // The id with a digest of the steps (crdt/stamped_id.hpp). Preconditions are not part of it.
 [[nodiscard]] std::string stamped_id(const std::string& id, std::span<const WriteStep> steps);
+
+// Calls WriteHooks::hold_id for a write that is no transaction, if it has an id.
+void hold_id_of(const std::string& id, std::span<const WriteStep> steps, const WriteHooks& hooks,
+                const Turn& turn);
 
 // Whether the step needs operation_on().
 [[nodiscard]] bool reads_its_key(const WriteStep& step);

@@ -41,6 +41,7 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
                            ask.resolves},
                   turn);
     if (ask.is_transaction) return transactions_.write(call, ask, turn);
+    hold_id_of(ask.options.id, ask.steps, hooks_, turn);
     const auto is_strict = [&](const WriteStep& step) {
         return !publishes(step) && needs_voters(rules.storage_of(step.key));
     };

@@ -102,10 +102,11 @@ void Transactions::write(CallId call, const WriteAsk& ask, const Turn& turn) {
     if (!commit) return turn.out.answer(call, Failed{commit.error()});
     add_committed_spreads(*commit, store_.origin(), call);
     WriteOptions options = ask.options;
-    const auto fits =
-        store_.known_write({crdt::Operation::clear(std::string(quorum::slot_prefix) + "ids")},
-                           {options.agent, options.reason, options.trace, options.id}, turn.now);
+    const std::vector marker{crdt::Operation::clear(std::string(quorum::slot_prefix) + "ids")};
+    const auto fits = store_.known_write(
+        marker, {options.agent, options.reason, options.trace, options.id}, turn.now);
     if (!fits) return turn.out.answer(call, Failed{fits.error()});
+    if (!commit->id.empty()) hooks_.hold_id(crdt::IdentifiedWrite::of(commit->id, marker), turn);
     const Duration waited = std::clamp<Duration>(std::exchange(options.waited, {}), {}, 1h);
     const auto run = std::make_shared<Run>(Run{call, std::move(*commit),
                                                transaction_deadline(options.within, turn),

@@ -14,7 +14,6 @@
 namespace starling::node {
 namespace {
 
-constexpr std::size_t volatile_ids_kept = 65'536;
 // Nodes that could not hear each other may together have written more than each one may.
 constexpr std::size_t volatile_rows_max = 4 * volatile_keys_max;
 
@@ -106,21 +105,30 @@ bool VolatileKeys::answers_repeat(CallId call, const WriteAsk& ask, const Turn& 
         values.add(ByteView(value_bytes(step.value)));
     }
     const std::uint64_t contents = values.finish().prefix();
-    const auto [first, is_new] = named_.try_emplace(
-        name.finish().prefix(), NamedWrite{contents, written_ + ask.steps.size()});
-    if (is_new) {
-        named_order_.push_back(first->first);
-        if (named_order_.size() <= volatile_ids_kept) return false;
-        named_.erase(named_order_.front());
-        named_order_.pop_front();
-    } else if (first->second.contents == contents) {
-        answer(call, first->second.number, turn);
+    const std::uint64_t key = name.finish().prefix();
+    const auto first = ids_.find(key);
+    if (!first) {
+        const auto since =
+            std::chrono::ceil<std::chrono::milliseconds>(turn.now.boot_time - BootTime{});
+        ids_.add({key,
+                  contents,
+                  {{}, written_ + ask.steps.size()},
+                  static_cast<std::uint64_t>(since.count())});
+    } else if (first->imprint == contents) {
+        answer(call, first->version.counter, turn);
     } else {
         turn.out.answer(call, Failed{{ErrorCode::conflict, "id_differs",
                                       "this id was used for a write with other contents",
                                       "give each write its own id", Changed::no}});
     }
-    return !is_new;
+    return first.has_value();
+}
+
+std::optional<BootTime> VolatileKeys::next_id_expiry() const {
+    const auto oldest = ids_.oldest();
+    if (!oldest) return std::nullopt;
+    const std::chrono::milliseconds since{static_cast<std::int64_t>(oldest->since_ms)};
+    return BootTime{} + since + crdt::GivenIds::kept_for;
 }
 
 void VolatileKeys::write(CallId call, const WriteAsk& ask, const Turn& turn) {
@@ -405,6 +413,10 @@ std::vector<crdt::Change> VolatileKeys::on_tick(const Turn& turn) {
             peer.round.erase(*key);
         }
     }
+    for (std::size_t count = 0; count < crdt::GivenIds::expired_at_once; ++count) {
+        if (next_id_expiry().value_or(BootTime::max()) > turn.now.boot_time) break;
+        ids_.erase(ids_.oldest().value().name);
+    }
     update_peers(turn);
     for (auto& [node, peer] : peers_) send_owed(node, peer, turn);
     return std::exchange(changes_, {});
@@ -412,7 +424,7 @@ std::vector<crdt::Change> VolatileKeys::on_tick(const Turn& turn) {
 
 std::optional<BootTime> VolatileKeys::next_deadline() const {
     if (!changes_.empty()) return BootTime{};
-    std::optional<BootTime> next = expiries_.next();
+    std::optional<BootTime> next = earlier(expiries_.next(), next_id_expiry());
     for (const auto& [node, peer] : peers_) next = earlier(next, peer.probe_at());
     return next;
 }

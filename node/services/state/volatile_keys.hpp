@@ -20,7 +20,6 @@
 #include "node/services/state/volatile_rows.hpp"
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -68,13 +67,9 @@ private:
         bool has_missed = false;
     };
 
-    struct NamedWrite {
-        std::uint64_t contents = 0;
-        std::uint64_t number = 0;
-    };
-
     [[nodiscard]] bool answers_repeat(CallId call, const WriteAsk& ask, const Turn& turn);
     void answer(CallId call, std::uint64_t number, const Turn& turn) const;
+    [[nodiscard]] std::optional<BootTime> next_id_expiry() const;
     void follow_policy(BootTime now);
     [[nodiscard]] std::optional<Error> refusal_of(const WriteAsk& ask) const;
     [[nodiscard]] static crdt::View shown(const Held& held);
@@ -100,8 +95,7 @@ private:
     BootTime writes_until_{};    // this node's last write lives until then
     BootTime unspread_until_{};  // the same for the last one that others do not pass on
     std::map<std::string, Held> table_;
-    std::map<std::uint64_t, NamedWrite> named_;  // by the hash of the id and the keys
-    std::deque<std::uint64_t> named_order_;
+    crdt::IdTable ids_;  // with the time since the boot, and the number of the write as its counter
     std::uint64_t policy_version_ = 0;
     BootTime warn_at_{};
     Timers<std::string> expiries_;

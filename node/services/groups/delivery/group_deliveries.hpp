@@ -31,6 +31,7 @@
 #include "node/services/groups/delivery/group_partition.hpp"
 #include "node/services/groups/delivery/group_prefetch.hpp"
 #include "node/services/groups/delivery/group_source.hpp"
+#include "node/services/groups/records/held_ids.hpp"
 
 #include <cstdint>
 #include <map>
@@ -108,6 +109,9 @@ public:
 
     // REQUIRES: has(id).
     [[nodiscard]] CallId consumer_of(std::uint64_t id) const { return works_.at(id).consumer; }
+
+    // Adds the deliveries that are handled in this step, or in this trace if its step is 0.
+    void find_handled(const Cause& cause, std::vector<IdHolder>& found) const;
 
     [[nodiscard]] bool empty() const { return works_.empty(); }
 

@@ -56,6 +56,23 @@ void GroupDeliveries::record_handling(Work& work, GroupWork& given, const Turn& 
                   turn.now);
 }
 
+void GroupDeliveries::find_handled(const Cause& cause, std::vector<IdHolder>& found) const {
+    for (const auto& [id, work] : works_) {
+        if (cause.step != 0 && work.step.step != cause.step) continue;
+        if (work.step.step == 0 || work.step.trace != cause.trace) continue;
+        IdHolder holder{group_, 0, work.slot};
+        for (std::size_t place = 0; place < work.keys.size(); ++place) {
+            const QueueKey& key = work.keys[place];
+            if (const QueuedEvent* queued = partitions_[work.slot].queue.find(key)) {
+                holder.events.push_back({key.place, queued->subject, queued->dated_ms});
+            } else if (place < work.subjects.size()) {  // it has gone back, and left the queue
+                holder.events.push_back({key.place, work.subjects[place], key.time.ms()});
+            }
+        }
+        found.push_back(std::move(holder));
+    }
+}
+
 void GroupDeliveries::record_failure(const Work& work, std::string_view reason, const Turn& turn) {
     const auto first =
         std::ranges::find_if(work.events, [](const auto& each) { return each.has_value(); });

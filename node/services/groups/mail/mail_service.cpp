@@ -6,6 +6,7 @@
 #include "node/kit/service_type.hpp"
 #include "node/kit/step_context.hpp"
 #include "node/services/groups/mail/mail.hpp"
+#include "node/services/state/state_operations.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -131,6 +132,8 @@ void MailService::on(CallId call, const MailSendAsk& ask, const Turn& turn) {
     const bool is_of_step = is_derived_id(letter.id) && step_of_call(turn);
     const std::string sender = is_of_step ? std::string() : ask.options.agent;
     write.options.id = Hasher("starling/v1/mail-id").add(sender).add(letter.id).finish().hex();
+    if (!ask.letter.id.empty() || !ask.options.id.empty())
+        hold_id_of(write.options.id, write.steps, hooks_, turn);
     sends_[call] = calls_.ask(std::move(write), [this, call, is_of_step, id = letter.id](
                                                     const auto& written, const Turn& later) {
         sends_.erase(call);

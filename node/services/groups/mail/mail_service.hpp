@@ -41,6 +41,7 @@ public:
     explicit MailService(const Cores& cores)
         : calls_(cores.calls),
           rules_(cores.rules),
+          hooks_(cores.hooks),
           self_(cores.gossip.id()),
           boot_(cores.setup.boot),
           index_(cores.store),
@@ -109,6 +110,7 @@ private:
 
     ServiceCalls& calls_;
     const StandingRules& rules_;
+    const WriteHooks& hooks_;
     NodeId self_;
     Boot boot_;
     MailIndex index_;
