@@ -270,7 +270,7 @@ Findings check_clocks(const Examination& exam) {
             "the clock of " + peer_label(peer) + " is " + std::to_string((skew + 500) / 1000) +
                 (peer.ahead_ms > 0 ? " s ahead of" : " s behind") + " this node's",
             "synchronize both clocks with NTP; the time of day decides between concurrent writes "
-            "and when events and tokens expire"));
+            "and when tokens expire"));
     }
     // Every record seems to be in the future to a node whose own clock is behind.
     const auto later = std::ranges::count_if(
