@@ -28,6 +28,7 @@ target_sources(starling_crdt PRIVATE
   packed_row.cpp
   pieces.cpp
   pulls.cpp
+  purge.cpp
   retirement.cpp
   row_record.cpp
   serves.cpp
@@ -42,7 +43,9 @@ target_sources(starling_crdt PRIVATE
   twin_events.cpp
   stored_event.cpp
   taken_snapshot.cpp
+  tombstones.cpp
   values.cpp
+  values_clear.cpp
   values_read.cpp
   volatile_order.cpp
   volumes.cpp

@@ -36,7 +36,7 @@ void BatchFilters::add(const Dot& first, ByteView record, std::uint64_t volume) 
     const auto batch = stored_batch(record);
     if (!batch) return;
     batch->each_operation([&](const Section&, const Operation& operation, const Dot&) {
-        if (operation.type == Type::event) return;
+        if (!has_history(operation)) return;
         run.filter.resize(filter_bytes);
         add_to_filter(run.filter, short_hash(view_of(operation.key), 0));
         run.oldest = std::min(run.oldest, batch->rank());

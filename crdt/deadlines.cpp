@@ -17,7 +17,7 @@ void each_deadline(ByteView slot, const PackedSlot& stored, Visit visit) {
     if (std::ranges::none_of(stored, &PackedRow::expires_ms)) return;
     const bool is_agreed = type_in(slot) == Type::agreed;
     PackedSlot rows = stored;
-    if (!is_agreed) share_deadlines(rows);
+    if (!is_agreed) share_deadlines(type_in(slot), rows);
     for (const PackedRow& row : rows) {
         if (row.expires_ms == 0) continue;
         if (is_agreed && &row != &winner_of(rows)) continue;
@@ -31,7 +31,7 @@ void each_deadline(ByteView slot, const PackedSlot& stored, Visit visit) {
 
 }  // namespace
 
-void share_deadlines(PackedSlot& rows) {
+void share_deadlines(Type type, PackedSlot& rows) {
     if (std::ranges::adjacent_find(rows, std::not_equal_to(), &PackedRow::expires_ms) ==
         rows.end()) {
         return;
@@ -39,7 +39,8 @@ void share_deadlines(PackedSlot& rows) {
     std::map<std::uint64_t, std::vector<std::uint64_t*>> deadlines_by_base;
     for (PackedRow& row : rows) {
         const Ancestry ancestry = Ancestry::in(row.value);
-        if (!ancestry.clock.empty()) deadlines_by_base[ancestry.base].push_back(&row.expires_ms);
+        if (ancestry.clock.empty() && type != Type::deadline) continue;
+        deadlines_by_base[ancestry.base].push_back(&row.expires_ms);
     }
     for (const auto& [base, deadlines] : deadlines_by_base) {
         const auto end_of = [](const std::uint64_t* each) {

@@ -4,7 +4,7 @@
 //   entry   deadline, boot of the origin, packed key of the slot
 //
 // Invariants:
-//   I1  Each row of a register that has a deadline, after share_deadlines(), has an entry. Of the
+//   I1  Each row that has a deadline, after share_deadlines(), has an entry. Of the
 //       copies of an agreed value, only the newest has one.
 //   I2  No queue is empty, so a store without deadlines spends no memory on them.
 //
@@ -36,9 +36,10 @@ struct DueRow {
 };
 
 // Readers join the concurrent patches of one value (ancestry.hpp), so these rows must expire
-// together. This gives each of them the latest of their deadlines, or none if one has none.
+// together. This gives each of them the latest of their deadlines, or none if one has none. The
+// concurrent deadlines of a counter or set are shared in the same way.
 // `rows` is a copy, because the stored rows keep their own deadlines.
-void share_deadlines(PackedSlot& rows);
+void share_deadlines(Type type, PackedSlot& rows);
 
 class Deadlines {
 public:

@@ -5,6 +5,7 @@
 #include "base/probes.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace starling::crdt {
@@ -36,7 +37,11 @@ Result<void> Draft::add(Operation asked) {
         case Verb::erase:
             return erase(std::move(asked));
         case Verb::clear:
-            return asked.is_expiry || !asked.seen.empty() ? expire(std::move(asked)) : clear(asked);
+            if ((asked.seen.empty() && !asked.is_expiry) || asked.type == Type::deadline)
+                return clear(asked);
+            return end_named(std::move(asked));
+        case Verb::forget:
+            return end_named(std::move(asked));
         case Verb::tell:
         case Verb::publish:
             return add_ending(std::move(asked), {});
@@ -44,57 +49,69 @@ Result<void> Draft::add(Operation asked) {
     return {};
 }
 
-std::vector<Dot>& Draft::live(const SlotKey& key) {
-    const auto [place, added] = live_.try_emplace(key);
-    if (added) place->second = values_.dots_of(key);
+Draft::Touched& Draft::touch(const SlotKey& key) {
+    const auto [place, added] = touched_.try_emplace(key);
+    if (!added || (key.type == Type::set && cleared_sets_.contains(key.key))) return place->second;
+    for (const PackedRow& row : values_.find(key)) {
+        place->second.dots.push_back(row.dot);
+        if (!row.is_tombstone) place->second.is_live = true;
+    }
     return place->second;
 }
 
-void Draft::load(std::string_view key, Type type) {
-    for (const SlotKey& slot : values_.slots_of(key, type)) live(slot);
+Draft::Counter& Draft::touch_counter(const std::string& key) {
+    const auto [place, added] = counters_.try_emplace(key);
+    if (!added) return place->second;
+    const PackedSlot rows = values_.find({key, Type::counter, {}});
+    place->second.sum = sum_of(rows);
+    for (const PackedRow& row : rows) {
+        if (row.is_tombstone) continue;
+        place->second.totals[row.dot.origin] = {row.dot.counter, row.added - row.taken};
+    }
+    return place->second;
 }
 
-// A key's slots stand together; the first that the draft does not empty decides.
-bool Draft::is_live(std::string_view key, Type type) const {
-    const SlotKey start{std::string(key), type, {}};
-    const auto in_range = [&](const SlotKey& slot) { return slot.key == key && slot.type == type; };
+// A set's slots stand together; the first that the draft does not empty decides.
+bool Draft::has_element(const std::string& key) const {
+    const SlotKey start{key, Type::set, {}};
+    const auto in_range = [&](const SlotKey& slot) {
+        return slot.key == key && slot.type == Type::set;
+    };
     bool found = false;
     values_.each_key_from(start, [&](const SlotKey& slot) {
-        if (!in_range(slot)) return false;
-        const auto touched = live_.find(slot);
-        found = touched == live_.end() || !touched->second.empty();
+        if (!in_range(slot) || cleared_sets_.contains(key)) return false;
+        const auto touched = touched_.find(slot);
+        found = touched == touched_.end() || touched->second.is_live;
         return !found;
     });
-    if (found) return true;
-    for (auto slot = live_.lower_bound(start); slot != live_.end(); ++slot) {
-        if (!in_range(slot->first)) break;
-        if (!slot->second.empty()) return true;
+    auto slot = touched_.lower_bound(start);
+    for (; !found && slot != touched_.end() && in_range(slot->first); ++slot) {
+        found = slot->second.is_live;
     }
-    return false;
+    return found;
 }
 
-std::set<Type> Draft::types_of(std::string_view key) const {
-    std::set<Type> types;
-    bool is_known = false;
-    auto touched = live_.lower_bound({std::string(key), Type::any, {}});
-    for (; !is_known && touched != live_.end() && touched->first.key == key; ++touched) {
-        is_known = !touched->second.empty();
+std::set<Type> Draft::types_of(const std::string& key) const {
+    std::set<Type> types = values_.types_of(key);
+    auto slot = touched_.lower_bound({key, Type::any, {}});
+    for (; slot != touched_.end() && slot->first.key == key; ++slot) {
+        const Type type = slot->first.type;
+        if (type == Type::set) types.insert(type);
+        if (type >= Type::set) break;
+        if (slot->second.is_live) {
+            types.insert(type);
+        } else {
+            types.erase(type);
+        }
     }
-    values_.each_name_from(key, [&](std::string_view first, Type /*type*/, ByteView /*record*/) {
-        is_known = is_known || first == key;
-        return false;
-    });
-    if (!is_known) return types;
-    for (const Type type : {Type::lww, Type::mv, Type::counter, Type::set}) {
-        if (is_live(key, type)) types.insert(type);
-    }
+    if (types.contains(Type::set) && !has_element(key)) types.erase(Type::set);
     return types;
 }
 
 // A name gets a second type only by concurrent creation; then both can be written.
 Result<void> Draft::check_type(const Operation& asked) const {
     // The callers have found no live row in the slot, and only a set has several slots.
-    if (asked.type == Type::set && is_live(asked.key, asked.type)) return {};
+    if (rules_.adds_type || (asked.type == Type::set && has_element(asked.key))) return {};
     const std::set<Type> types = types_of(asked.key);
     if (types.empty()) return {};
     return failure(ErrorCode::invalid, "type_mismatch",
@@ -103,13 +120,22 @@ Result<void> Draft::check_type(const Operation& asked) const {
                    "use another key, or delete it first");
 }
 
+// An increment or an insert replaces the deadlines of its key with its own, or with none.
+void Draft::replace_deadline(const Operation& asked, std::vector<Dot>& seen) {
+    has_set_deadline_ = has_set_deadline_ || asked.expires_ms != 0;
+    if (!has_set_deadline_ && values_.deadlines().empty()) return;
+    std::vector<Dot>& dots = touch({asked.key, Type::deadline, {}}).dots;
+    seen.insert(seen.end(), dots.begin(), dots.end());
+    dots.assign(asked.expires_ms == 0 ? 0 : 1, next_dot());
+}
+
 Result<void> Draft::add_ending(Operation operation, std::vector<Dot> seen) {
     if (seen.size() > limits::dots_per_operation) {
         return failure(ErrorCode::invalid, "too_many_elements",
                        "'" + operation.key + "' holds " + std::to_string(seen.size()) +
                            " values, but one operation can remove at most " +
                            std::to_string(limits::dots_per_operation),
-                       "remove elements in several steps first");
+                       "run starling upgrade finish, or remove elements in several steps first");
     }
     operation.seen = std::move(seen);
     operations_.push_back(std::move(operation));
@@ -119,8 +145,8 @@ Result<void> Draft::add_ending(Operation operation, std::vector<Dot> seen) {
 Result<void> Draft::write(Operation asked) {
     // Whether a key is strict is not for the values under it to say.
     const bool is_agreed = asked.type == Type::agreed;
-    std::vector<Dot>& dots = live(slot_key_of(asked));
-    if (!is_agreed && dots.empty()) {
+    Touched& slot = touch(slot_key_of(asked));
+    if (!is_agreed && !slot.is_live) {
         if (auto fits = check_type(asked); !fits) return fits;
     }
     if (is_agreed && is_overtaken(asked)) {  // an origin has one row, which would go back
@@ -128,10 +154,11 @@ Result<void> Draft::write(Operation asked) {
         asked.verb = Verb::tell;
         return add_ending(std::move(asked), {});
     }
-    std::vector<Dot> seen = std::move(dots);
+    std::vector<Dot> seen = std::move(slot.dots);
     // The own origin's row gives way by itself.
     std::erase_if(seen, [&](const Dot& dot) { return dot.origin == first_.origin; });
-    dots = {{first_.origin, first_.counter + operations_.size()}};
+    slot = {{next_dot()}, true};
+    if (asked.type == Type::set) replace_deadline(asked, seen);
     return add_ending(std::move(asked), std::move(seen));
 }
 
@@ -142,21 +169,27 @@ bool Draft::is_overtaken(const Operation& asked) const {
 }
 
 Result<void> Draft::count(Operation asked) {
-    std::vector<Dot>& dots = live(slot_key_of(asked));
-    if (dots.empty()) {
+    Touched& slot = touch(slot_key_of(asked));
+    if (!slot.is_live) {
         if (auto fits = check_type(asked); !fits) return fits;
     }
-    const auto place = sums_.try_emplace(asked.key, values_.sum_of(asked.key)).first;
-    if (__builtin_add_overflow(place->second, asked.amount, &place->second)) {
+    Counter& counter = touch_counter(asked.key);
+    if (__builtin_add_overflow(counter.sum, asked.amount, &counter.sum)) {
         return failure(ErrorCode::invalid, "counter_overflow",
                        "'" + asked.key + "' would overflow a 64-bit integer");
     }
-    dots.push_back({first_.origin, first_.counter + operations_.size()});
-    return add_ending(std::move(asked), {});
+    // A new row does not depend on the old one, so the purge may free that at any time.
+    asked.begins_row = rules_.has_level_16 && !counter.totals.contains(first_.origin);
+    Total& own = counter.totals[first_.origin];
+    own = {next_dot().counter, own.total + static_cast<std::uint64_t>(asked.amount)};
+    slot.is_live = true;
+    std::vector<Dot> seen;
+    replace_deadline(asked, seen);
+    return add_ending(std::move(asked), std::move(seen));
 }
 
 Result<void> Draft::erase(Operation asked) {
-    std::vector<Dot> seen = std::exchange(live(slot_key_of(asked)), {});
+    std::vector<Dot> seen = std::exchange(touch(slot_key_of(asked)), {}).dots;
     if (seen.empty()) {
         return failure(ErrorCode::not_found, "element_missing",
                        "the set '" + asked.key + "' does not contain this element on this node");
@@ -165,47 +198,81 @@ Result<void> Draft::erase(Operation asked) {
 }
 
 Result<void> Draft::clear(const Operation& asked) {
-    if (asked.type != Type::any) return clear_type(asked.key, asked.type);
-    const std::set<Type> types = types_of(asked.key);
-    if (types.contains(Type::counter) && types.size() > 1) {
-        return failure(
-            ErrorCode::invalid, "counter_not_deletable",
-            "'" + asked.key +
-                "' holds a counter and a value of another type, and a counter cannot be deleted",
-            "write the value that you want to a new key, and stop using this one");
+    const bool is_deadline = asked.type == Type::deadline;
+    std::set<Type> types = types_of(asked.key);
+    if (asked.type == Type::agreed && touch(slot_key_of(asked)).is_live) types.insert(asked.type);
+    std::erase_if(types, [&](Type type) {
+        return is_deadline ? !is_collection(type) : asked.type != Type::any && asked.type != type;
+    });
+    if (types.empty() && !is_deadline) {
+        return failure(ErrorCode::not_found, "key_missing",
+                       "there is no value under '" + asked.key + "' here");
     }
-    if (types.contains(Type::counter)) {
-        return checked(Operation::clear(asked.key, Type::counter));
-    }
-    if (types.empty()) return clear_type(asked.key, Type::lww);
     for (const Type type : types) {
-        if (auto cleared = clear_type(asked.key, type); !cleared) return cleared;
+        Operation each = Operation::clear(asked.key, type);
+        each.is_expiry = asked.is_expiry;
+        if (is_register(type)) each.value = asked.value;
+        auto cleared = type == Type::counter ? clear_counter(std::move(each))
+                       : type == Type::set   ? clear_set(std::move(each))
+                                             : clear_register(std::move(each));
+        if (!cleared) return cleared;
     }
-    return {};
+    return is_deadline ? end_named(Operation::forget(asked.key, asked.type, asked.seen))
+                       : Result<void>();
 }
 
-// It names its rows itself, so it ends no other write of the key.
-Result<void> Draft::expire(Operation asked) {
-    std::vector<Dot> seen = std::move(asked.seen);
-    std::erase_if(live(slot_key_of(asked)),
-                  [&](const Dot& dot) { return std::ranges::find(seen, dot) != seen.end(); });
+Result<void> Draft::clear_register(Operation asked) {
+    Touched& slot = touch(slot_key_of(asked));
+    std::vector<Dot> seen = std::exchange(slot, {}).dots;
+    if (!asked.value.empty()) slot.dots = {next_dot()};
     return add_ending(std::move(asked), std::move(seen));
 }
 
-Result<void> Draft::clear_type(const std::string& key, Type type) {
-    load(key, type);
+Result<void> Draft::clear_counter(Operation asked) {
+    if (!rules_.has_level_16 && !asked.is_expiry) {
+        return failure(ErrorCode::invalid, "counter_not_deletable",
+                       "'" + asked.key +
+                           "' is a counter, which cannot be deleted until the upgrade of the mesh "
+                           "is finished",
+                       "run starling upgrade finish, or subtract its current value");
+    }
+    touch(slot_key_of(asked)).is_live = false;
     std::vector<Dot> seen;
-    auto place = live_.lower_bound(SlotKey{key, type, {}});
-    for (; place != live_.end() && place->first.key == key; ++place) {
-        if (place->first.type != type) break;
-        seen.insert(seen.end(), place->second.begin(), place->second.end());
-        place->second.clear();
+    for (const auto& [origin, row] : std::exchange(touch_counter(asked.key), {}).totals) {
+        seen.push_back({origin, row.counter});
+        append(asked.value, key_of(row.total));
     }
-    if (seen.empty()) {
-        return failure(ErrorCode::not_found, "key_missing",
-                       "there is no value under '" + key + "' here");
+    return add_ending(std::move(asked), std::move(seen));
+}
+
+Result<void> Draft::clear_set(Operation asked) {
+    const bool names_last = rules_.has_level_16 || asked.is_expiry;
+    if (!names_last) {
+        for (const SlotKey& slot : values_.slots_of(asked.key, Type::set)) touch(slot);
     }
-    return add_ending(Operation::clear(key, type), std::move(seen));
+    std::vector<Dot> seen = std::exchange(touch({asked.key, Type::deadline, {}}), {}).dots;
+    auto slot = touched_.lower_bound({asked.key, Type::set, {}});
+    for (; slot->first.type == Type::set; ++slot) {  // the key's deadline ends the range
+        std::ranges::copy(std::exchange(slot->second, {}).dots, std::back_inserter(seen));
+    }
+    cleared_sets_.insert(asked.key);
+    if (!names_last) return add_ending(std::move(asked), std::move(seen));
+    std::map<Origin, std::uint64_t> last = values_.last_inserts(asked.key);
+    for (const Dot& dot : seen) last[dot.origin] = std::max(last[dot.origin], dot.counter);
+    seen.clear();
+    for (const auto& [origin, counter] : last) seen.push_back({origin, counter});
+    asked.value = {1};
+    return add_ending(std::move(asked), std::move(seen));
+}
+
+// It names its rows itself, so it ends no other write of the key.
+Result<void> Draft::end_named(Operation asked) {
+    std::vector<Dot> seen = std::move(asked.seen);
+    Touched& slot = touch(slot_key_of(asked));
+    std::erase_if(slot.dots,
+                  [&](const Dot& dot) { return std::ranges::find(seen, dot) != seen.end(); });
+    if (slot.dots.empty()) slot.is_live = false;
+    return add_ending(std::move(asked), std::move(seen));
 }
 
 }  // namespace starling::crdt

@@ -55,7 +55,7 @@ Bytes record_key(std::uint64_t volume, std::string_view key, const Place& place)
 
 void add_to_history(const Batch& batch, std::uint64_t volume, Effects& out) {
     batch.each_operation([&](const Section&, const Operation& operation, const Dot& dot) {
-        if (operation.type == Type::event || IdHolds::is_hold(operation)) return;
+        if (!has_history(operation) || IdHolds::is_hold(operation)) return;
         out.persist(Table::history, record_key(volume, operation.key, {dot, batch.rank()}),
                     BatchBegin{batch.first});
     });
@@ -100,7 +100,7 @@ std::vector<Place> places_in_batch(ByteView record, std::string_view key) {
     const auto batch = stored_batch(record);
     if (!batch) return places;
     batch->each_operation([&](const Section&, const Operation& operation, const Dot& dot) {
-        if (operation.type == Type::event || operation.key != key) return;
+        if (!has_history(operation) || operation.key != key) return;
         places.push_back({dot, batch->rank(), batch->first});
     });
     return places;

@@ -74,7 +74,7 @@ void Heads::encode(Writer& out) const {
 }
 
 bool Heads::decode(Reader& in, Heads& out) {
-    out.purpose = static_cast<Purpose>(in.uint(static_cast<std::uint64_t>(Purpose::same)));
+    out.purpose = static_cast<Purpose>(in.uint(static_cast<std::uint64_t>(Purpose::purged)));
     out.after = decode_bound(in);
     out.through = decode_bound(in);
     Reader items = in.list(limits::list_entries * 4);

@@ -72,6 +72,8 @@ enum class Purpose : std::uint8_t {
     answer_of_caught_up = 3,  // an answer of who has caught up with its mesh (catch_up.hpp)
     compare = 4,  // and of the origins after `after` up to `through` no others: have you the same?
     same = 5,     // yes, exactly these (retirement.hpp)
+    purge = 6,    // level 16: do you have this batch of mine? (purge.hpp)
+    purged = 7,   // level 16: this is how far I have your origin and my own
 };
 
 [[nodiscard]] constexpr bool is_answer(Purpose purpose) {

@@ -14,13 +14,44 @@ bool has_one_value(Verb verb) {
     return verb == Verb::assign || verb == Verb::tell || verb == Verb::publish;
 }
 
-bool may_expire(Type type) {
-    return type == Type::lww || type == Type::mv || type == Type::agreed;
+// A list of three, whereas that of a value has at most two: {"deleted": true}, nil and the rest.
+constexpr std::string_view tombstone_head =
+    "\x93\x81\xa7"
+    "deleted\xc3\xc0";
+
+bool has_valid_clear(const Operation& clear) {
+    if (clear.type == Type::counter) return clear.value.size() == number_bytes * clear.seen.size();
+    return clear.value.empty() || clear.type == Type::set ||
+           (is_register(clear.type) && is_tombstone(clear.value));
 }
 
-// Every origin counts for itself, and what happened stays so.
-bool ends_nothing(Verb verb) {
-    return verb == Verb::increment || verb == Verb::publish;
+void decode_argument(Reader& fields, Operation& operation) {
+    switch (operation.verb) {
+        case Verb::assign:
+        case Verb::insert:
+        case Verb::erase:
+        case Verb::tell:
+        case Verb::publish:
+            if (has_one_value(operation.verb) && fields.shape() == Shape::list) {
+                Reader piece = fields.list(1);
+                operation.piece = piece.id<Hash256>();
+            } else {
+                operation.value = copy_of(fields.bytes(limits::encoded_value_bytes));
+            }
+            break;
+        case Verb::increment:
+            operation.begins_row = fields.shape() == Shape::list;
+            operation.amount = operation.begins_row ? fields.list(1).sint() : fields.sint();
+            break;
+        case Verb::clear:
+        case Verb::forget:
+            if (operation.verb == Verb::clear && fields.shape() == Shape::bytes) {
+                operation.value = copy_of(fields.bytes(limits::encoded_value_bytes));
+            } else {
+                fields.nil();
+            }
+            break;
+    }
 }
 
 }  // namespace
@@ -47,6 +78,10 @@ Operation Operation::clear(std::string key, Type type) {
 
 Operation Operation::expire(std::string key, Type type, std::vector<Dot> rows) {
     return {Verb::clear, type, std::move(key), {}, 0, std::move(rows), {}, 0, true};
+}
+
+Operation Operation::forget(std::string key, Type type, std::vector<Dot> rows) {
+    return {Verb::forget, type, std::move(key), {}, 0, std::move(rows)};
 }
 
 Operation Operation::agree(std::string key, std::uint64_t version, Bytes value) {
@@ -78,8 +113,24 @@ std::string_view name_of(Type type) {
             return "strict value";
         case Type::event:
             return "event";
+        case Type::deadline:
+            return "deadline";
     }
     return "unknown";
+}
+
+Bytes tombstone_with(ByteView emptied) {
+    Bytes bytes = bytes_of(tombstone_head);
+    append(bytes, emptied);
+    return bytes;
+}
+
+bool is_tombstone(ByteView value) {
+    return text_of(value).starts_with(tombstone_head);
+}
+
+ByteView emptied_in(ByteView tombstone) {
+    return tombstone.subspan(tombstone_head.size());
 }
 
 bool goes_with(Verb verb, Type type) {
@@ -92,8 +143,9 @@ bool goes_with(Verb verb, Type type) {
         case Verb::erase:
             return type == Type::set;
         case Verb::clear:
-            return type == Type::lww || type == Type::mv || type == Type::set ||
-                   type == Type::agreed;
+            return is_register(type) || is_collection(type) || type == Type::agreed;
+        case Verb::forget:
+            return is_register(type) || type == Type::counter || type == Type::deadline;
         case Verb::tell:
             return type == Type::agreed;
         case Verb::publish:
@@ -124,17 +176,11 @@ Result<void> checked(const Operation& operation) {
                        "'" + operation.key + "' is not a valid key",
                        "use non-empty segments between '/', without control characters");
     }
-    if (operation.verb == Verb::clear && operation.type == Type::counter) {
-        return failure(ErrorCode::invalid, "counter_not_deletable",
-                       "'" + operation.key +
-                           "' is a counter and cannot be deleted: increments in flight would "
-                           "recreate it with a wrong sum",
-                       "subtract its current value instead");
-    }
-    const bool known = goes_with(operation.verb, operation.type) ||
-                       (operation.verb == Verb::clear && operation.type == Type::any);
+    const bool clears_several = operation.verb == Verb::clear &&
+                                (operation.type == Type::any || operation.type == Type::deadline);
     const bool is_timed = operation.expires_ms != 0 || operation.is_expiry;
-    if (!known || (is_timed && !may_expire(operation.type))) {
+    if (!(goes_with(operation.verb, operation.type) || clears_several) ||
+        (is_timed && (operation.type == Type::event || operation.verb == Verb::erase))) {
         return failure(ErrorCode::invalid, "type_mismatch",
                        "'" + operation.key + "': a " + std::string(name_of(operation.type)) +
                            " does not support this operation");
@@ -209,10 +255,12 @@ void encode_operation(Writer& out, const Operation& operation, OriginTable& orig
             }
             break;
         case Verb::increment:
+            if (operation.begins_row) out.list(1);
             out.sint(operation.amount);
             break;
         case Verb::clear:
-            out.nil();
+        case Verb::forget:
+            operation.value.empty() ? out.nil() : out.bytes(operation.value);
             break;
     }
     origins.encode_dots(out, operation.seen);
@@ -223,36 +271,18 @@ void encode_operation(Writer& out, const Operation& operation, OriginTable& orig
 Operation decode_operation(Reader& in, const OriginTable& origins) {
     Reader fields = in.list();
     Operation operation;
-    operation.verb = static_cast<Verb>(fields.uint(static_cast<std::uint64_t>(Verb::publish)));
-    operation.type = static_cast<Type>(fields.uint(static_cast<std::uint64_t>(Type::event)));
+    operation.verb = static_cast<Verb>(fields.uint(static_cast<std::uint64_t>(Verb::forget)));
+    operation.type = static_cast<Type>(fields.uint(static_cast<std::uint64_t>(Type::deadline)));
     operation.key = fields.text(limits::key_bytes);
     if (!goes_with(operation.verb, operation.type) || !is_key(operation.key)) fields.fail();
-    switch (operation.verb) {
-        case Verb::assign:
-        case Verb::insert:
-        case Verb::erase:
-        case Verb::tell:
-        case Verb::publish:
-            if (has_one_value(operation.verb) && fields.shape() == Shape::list) {
-                Reader piece = fields.list(1);
-                operation.piece = piece.id<Hash256>();
-            } else {
-                operation.value = copy_of(fields.bytes(limits::encoded_value_bytes));
-            }
-            break;
-        case Verb::increment:
-            operation.amount = fields.sint();
-            break;
-        case Verb::clear:
-            fields.nil();
-            break;
-    }
-    const bool ends = !ends_nothing(operation.verb);
-    operation.seen = origins.decode_dots(fields, ends ? limits::dots_per_operation : 0);
+    decode_argument(fields, operation);
+    const bool is_event = operation.type == Type::event;
+    operation.seen = origins.decode_dots(fields, is_event ? 0 : limits::dots_per_operation);
+    if (operation.verb == Verb::clear && !has_valid_clear(operation)) fields.fail();
     if (operation.type == Type::agreed) {
         operation.amount = static_cast<std::int64_t>(fields.uint(limits::round_max));
     }
-    if (fields.remaining() == 0 || !may_expire(operation.type)) return operation;
+    if (fields.remaining() == 0 || is_event) return operation;
     if (fields.shape() == Shape::boolean) {
         operation.is_expiry = fields.boolean();
     } else {

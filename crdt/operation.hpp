@@ -1,7 +1,11 @@
 // One change of one key, as a program asks for it and as a batch carries it.
 //
-//   type      lww, mv        counter      set                  agreed              event
-//   verbs     assign clear   increment    insert erase clear   assign tell clear   publish
+//   type    lww, mv               counter                  set                  agreed
+//   verbs   assign clear forget   increment clear forget   insert erase clear   assign tell clear
+//
+// From level 16, a clear can have a value. For a register, that is the tombstone which it leaves
+// (tombstones.hpp). For a counter, it holds the total of each row in `seen`. For a set, it says that
+// `seen` has only the last dot of each origin.
 //
 // Of an agreed value the nodes hold copies: of two copies that with the higher version counts.  An
 // empty one says that there is no value from that version on.  A version that a newer one overtook
@@ -38,6 +42,8 @@ enum class Type : std::uint8_t {
     set = 4,     // add wins
     agreed = 5,  // the highest version wins
     event = 6,   // something that happened
+    // Level 16. The expiry of the counter or set of the same name, which its writes maintain.
+    deadline = 7,
 };
 
 enum class Verb : std::uint8_t {
@@ -48,6 +54,7 @@ enum class Verb : std::uint8_t {
     clear = 5,  // everything its writer saw under the key
     tell = 6,   // changes nothing
     publish = 7,
+    forget = 8,  // level 16: frees rows that no reader sees
 };
 
 struct Operation {
@@ -59,16 +66,19 @@ struct Operation {
     std::vector<Dot> seen;    // live dots that it ends; if empty, the store fills it in
     // Of a long value, which travels beside its batch and may be gone.
     std::optional<Hash256> piece{};
-    std::uint64_t expires_ms = 0;  // assign: the deadline of the value (row.hpp)
+    std::uint64_t expires_ms = 0;  // assign, increment, insert: the key's deadline (row.hpp)
     bool is_expiry = false;        // it removes a value because that value has expired
+    bool begins_row = false;       // level 16: an increment that no earlier delete applies to
 
     [[nodiscard]] static Operation assign(std::string key, Bytes value, Type type = Type::lww);
     [[nodiscard]] static Operation increment(std::string key, std::int64_t amount);
     [[nodiscard]] static Operation insert(std::string key, Bytes element);
     [[nodiscard]] static Operation erase(std::string key, Bytes element);
     [[nodiscard]] static Operation clear(std::string key, Type type = Type::any);
-    // A clear of exactly these rows of a register, so every other write of the key survives it.
+    // A clear of exactly these rows of a register, so every other write of the key survives it. With
+    // Type::deadline, it clears the counter or set that has these deadlines.
     [[nodiscard]] static Operation expire(std::string key, Type type, std::vector<Dot> rows);
+    [[nodiscard]] static Operation forget(std::string key, Type type, std::vector<Dot> rows);
     [[nodiscard]] static Operation agree(std::string key, std::uint64_t version, Bytes value);
     [[nodiscard]] static Operation publish(std::string type, Bytes contents);
 
@@ -76,6 +86,26 @@ struct Operation {
 };
 
 [[nodiscard]] std::string_view name_of(Type type);
+
+[[nodiscard]] constexpr bool is_register(Type type) {
+    return type == Type::lww || type == Type::mv;
+}
+
+// Its writes accumulate, and it expires as a whole.
+[[nodiscard]] constexpr bool is_collection(Type type) {
+    return type == Type::counter || type == Type::set;
+}
+
+// Whether it belongs to the history of its key.
+[[nodiscard]] inline bool has_history(const Operation& operation) {
+    return operation.type != Type::event && operation.verb != Verb::forget;
+}
+
+// The tombstone of a register reads as the value {"deleted": true}. `emptied` is the value that was
+// deleted, as a map without fields and with its ancestry (ancestry.hpp).
+[[nodiscard]] Bytes tombstone_with(ByteView emptied);
+[[nodiscard]] bool is_tombstone(ByteView value);
+[[nodiscard]] ByteView emptied_in(ByteView tombstone);
 
 // Whether the verb is one of the type's.
 [[nodiscard]] bool goes_with(Verb verb, Type type);

@@ -113,6 +113,18 @@ void PackedMap::erase(const Place& place) {
     }
 }
 
+void PackedMap::erase(const Place& first, std::size_t count) {
+    size_ -= count;
+    for (std::size_t leaf = first.leaf_, entry = first.entry_; count > 0; ++leaf, entry = 0) {
+        Leaf& blocks = leaves_.at(leaf);
+        const std::size_t here = std::min(count, blocks.size() - entry);
+        const auto begin = blocks.begin() + static_cast<std::ptrdiff_t>(entry);
+        blocks.erase(begin, begin + static_cast<std::ptrdiff_t>(here));
+        count -= here;
+    }
+    std::erase_if(leaves_, [](const Leaf& leaf) { return leaf.empty(); });  // I2
+}
+
 // Makes one leaf of this one and the next if together they leave room.
 void PackedMap::join(std::size_t leaf) {
     if (leaf + 1 >= leaves_.size()) return;

@@ -99,6 +99,9 @@ public:
 
     void erase(const Place& place);
 
+    // REQUIRES: so many entries are there from `first` on.
+    void erase(const Place& first, std::size_t count);
+
 private:
     [[nodiscard]] Place search(ByteView key) const;
     [[nodiscard]] bool has_room(std::size_t leaf) const;

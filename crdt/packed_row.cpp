@@ -8,6 +8,7 @@ namespace {
 
 constexpr std::uint64_t tick_max = 0xFFFF;
 constexpr std::uint64_t deadline_bit = tick_max + 1;
+constexpr std::uint64_t deducted_bit = 2 * deadline_bit;
 
 std::string text_from(Unpacker& in) {
     return std::string(text_of(in.text()));
@@ -84,8 +85,13 @@ SlotKey unpacked_key(ByteView packed) {
 void pack_facts(Bytes& out, const PackedRow& row, Type type) {
     pack_number(out, row.dot.counter);
     pack_number(out, row.time.ms());
-    pack_number(out, (row.time.packed & tick_max) | (row.expires_ms == 0 ? 0 : deadline_bit));
+    pack_number(out, (row.time.packed & tick_max) | (row.expires_ms == 0 ? 0 : deadline_bit) |
+                         (row.deducted.through == 0 ? 0 : deducted_bit));
     if (row.expires_ms != 0) pack_number(out, row.expires_ms);
+    if (row.deducted.through != 0) {
+        pack_number(out, row.deducted.through);
+        pack_number(out, row.deducted.total);
+    }
     if (type == Type::lww || type == Type::mv || type == Type::agreed) pack_text(out, row.value);
     if (type != Type::counter && type != Type::agreed) return;
     pack_number(out, row.added);
@@ -98,7 +104,9 @@ void unpack_facts(Unpacker& in, Type type, PackedRow& row) {
     const std::uint64_t tick = in.number();
     row.time = HybridTime::of(ms, tick & tick_max);
     row.expires_ms = (tick & deadline_bit) == 0 ? 0 : in.number();
+    if ((tick & deducted_bit) != 0) row.deducted = {in.number(), in.number()};
     if (type == Type::lww || type == Type::mv || type == Type::agreed) row.value = in.text();
+    mark_tombstone(row, type);
     if (type != Type::counter && type != Type::agreed) return;
     row.added = in.number();
     row.taken = in.number();

@@ -5,6 +5,7 @@
 //   row     number of the origin, number of the author, facts
 //   facts   counter, ms, tick, and   lww, mv: value   counter: added, taken   set: nothing
 //           A row with a deadline sets a bit above its tick, and the deadline follows the tick.
+//           The next bit says that what was deducted from a counter follows.
 //
 // Names gives the numbers: few origins and authors write many rows.
 //
@@ -32,9 +33,16 @@ struct PackedRow {
     std::uint64_t added = 0;
     std::uint64_t taken = 0;
     std::uint64_t expires_ms = 0;
+    Deducted deducted{};
     std::uint32_t origin = 0;  // numbers of Names
     std::uint32_t author = 0;
+    bool is_tombstone = false;  // derived by mark_tombstone()
 };
+
+inline void mark_tombstone(PackedRow& row, Type type) {
+    row.is_tombstone = type == Type::counter ? row.deducted.through == row.dot.counter
+                                             : is_register(type) && is_tombstone(row.value);
+}
 
 using PackedSlot = std::vector<PackedRow>;
 

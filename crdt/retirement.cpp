@@ -33,17 +33,20 @@ std::vector<HeadEntry> Retirement::look(const Origins& origins, const Membership
     return {};
 }
 
-// In turns, so that one who does not answer holds up nobody.
+std::vector<NodeId> next_to_ask(std::vector<NodeId> members, NodeId& last) {
+    std::rotate(members.begin(), std::ranges::upper_bound(members, last), members.end());
+    members.resize(std::min(members.size(), limits::members_asked_to_retire));
+    last = members.back();
+    return members;
+}
+
 void Retirement::ask(const std::vector<NodeId>& present, Effects& out) {
     std::vector<NodeId> rest;
     std::ranges::copy_if(present, std::back_inserter(rest), [&](const NodeId& member) {
         return member != self_ && !agreed_.contains(member);
     });
     if (rest.empty()) return;
-    std::rotate(rest.begin(), std::ranges::upper_bound(rest, asked_), rest.end());
-    rest.resize(std::min(rest.size(), limits::members_asked_to_retire));
-    asked_ = rest.back();
-    out.send_all(rest, comparison_of(ends_));
+    out.send_all(next_to_ask(std::move(rest), asked_), comparison_of(ends_));
 }
 
 void Retirement::on_same(const NodeId& from, const Heads& answer) {

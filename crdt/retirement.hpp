@@ -59,6 +59,10 @@ private:
     std::optional<BootTime> looked_;
 };
 
+// Some of these members, which ascend. They take turns, so a silent one holds up no other. `last`
+// is the last that was asked. REQUIRES: there are members.
+[[nodiscard]] std::vector<NodeId> next_to_ask(std::vector<NodeId> members, NodeId& last);
+
 // The question about these origins, which are of one node.
 [[nodiscard]] Heads comparison_of(std::vector<HeadEntry> ends);
 

@@ -8,6 +8,7 @@
 #include "crdt/dot.hpp"
 #include "crdt/operation.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -42,6 +43,14 @@ struct SlotKey {
     return expires_ms != 0 && expires_ms <= now_ms;
 }
 
+// What deletes have taken from a counter's row: its total at the dot `through` of its origin.
+struct Deducted {
+    std::uint64_t through = 0;
+    std::uint64_t total = 0;
+
+    friend bool operator==(const Deducted&, const Deducted&) = default;
+};
+
 struct Row {
     Dot dot;
     HybridTime time;          // agreed: its version
@@ -50,12 +59,20 @@ struct Row {
                               // agreed: when it was written, in milliseconds
     std::uint64_t taken = 0;
     Author author;
-    std::uint64_t expires_ms = 0;  // lww, mv, agreed
+    std::uint64_t expires_ms = 0;  // lww, mv, agreed, deadline
+    Deducted deducted{};           // counter
 
     friend bool operator==(const Row&, const Row&) = default;
 };
 
 // Ordered by origin.
 using Slot = std::vector<Row>;
+
+// A dot names a row's contents, except for what was deducted.
+[[nodiscard]] inline bool has_same_rows(const Slot& one, const Slot& other) {
+    return std::ranges::equal(one, other, [](const Row& a, const Row& b) {
+        return a.dot == b.dot && a.deducted == b.deducted;
+    });
+}
 
 }  // namespace starling::crdt

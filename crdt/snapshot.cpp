@@ -10,7 +10,8 @@ namespace starling::crdt {
 namespace {
 
 void encode_row(Writer& out, const Row& row) {
-    out.list(row.expires_ms == 0 ? 10 : 11);
+    const bool is_deducted = row.deducted.through != 0;
+    out.list(is_deducted ? 13 : row.expires_ms == 0 ? 10 : 11);
     write_origin(out, row.dot.origin);
     out.uint(row.dot.counter);
     out.uint(row.time.packed);
@@ -20,7 +21,10 @@ void encode_row(Writer& out, const Row& row) {
     out.text(row.author.agent);
     out.text(row.author.reason);
     out.text(row.author.trace);
-    if (row.expires_ms != 0) out.uint(row.expires_ms);
+    if (row.expires_ms != 0 || is_deducted) out.uint(row.expires_ms);
+    if (!is_deducted) return;
+    out.uint(row.deducted.through);
+    out.uint(row.deducted.total);
 }
 
 Row decode_row(Reader& in) {
@@ -36,6 +40,7 @@ Row decode_row(Reader& in) {
     row.author.reason = fields.text(limits::name_bytes);
     row.author.trace = fields.text(limits::name_bytes);
     if (fields.remaining() > 0) row.expires_ms = fields.uint();
+    if (fields.remaining() > 0) row.deducted = {fields.uint(row.dot.counter), fields.uint()};
     return row;
 }
 
@@ -91,7 +96,7 @@ void SnapshotSlot::encode(Writer& out) const {
 
 bool SnapshotSlot::decode(Reader& in, SnapshotSlot& out) {
     out.key.key = in.text(limits::key_bytes);
-    out.key.type = static_cast<Type>(in.uint(static_cast<std::uint64_t>(Type::agreed)));
+    out.key.type = static_cast<Type>(in.uint(static_cast<std::uint64_t>(Type::deadline)));
     out.key.element = copy_of(in.bytes(limits::encoded_value_bytes));
     out.goes_on = in.boolean();
     Reader items = in.list(limits::codec_array);
@@ -100,7 +105,8 @@ bool SnapshotSlot::decode(Reader& in, SnapshotSlot& out) {
     const bool ascends =  // so that there is one row an origin
         std::ranges::adjacent_find(out.rows, std::ranges::greater_equal{}, by_origin) ==
         out.rows.end();
-    return in.ok() && is_key(out.key.key) && out.key.type != Type::any && ascends;
+    const bool has_rows = out.key.type != Type::any && out.key.type != Type::event;
+    return in.ok() && is_key(out.key.key) && has_rows && ascends;
 }
 
 void Snapshot::encode(Writer& out) const {

@@ -25,7 +25,8 @@ Store::Store(const Setup& setup, const Verifier& verifier, const RecordSource& r
       values_(records, setup.random_seed),
       given_(origins_, values_, given_ids_),
       taken_(setup.boot, records),
-      retirement_(own_.node) {
+      retirement_(own_.node),
+      purge_(own_, origins_, values_.tombstones()) {
     values_.tell(&given_);
     for (const auto& [origin, head] : origins_.all()) clock_.observe(head.time, now.wall);
     origin_reused_ = origins_.counter_of(own_) > 0;  // a new boot has written nothing yet
@@ -117,6 +118,8 @@ HeadsVerdict Store::on_heads(const NodeId& from, const Heads& message, Moment no
     if (message.purpose == Purpose::compare && has_exactly(message)) {
         out.send(from, Heads{Purpose::same, message.after, message.through, message.entries});
     }
+    if (message.purpose == Purpose::purge) out.send(from, purge_.response_to(message));
+    if (message.purpose == Purpose::purged) purge_.on_response(from, message);
     if (is_answer(message.purpose)) catch_up_.on_answer(from, message, origins_);
     if (message.purpose == Purpose::confirm && !message.entries.empty()) {
         const Origin& origin = message.entries.back().origin;
@@ -224,6 +227,7 @@ void Store::on_tick(std::span<const NodeId> links, Moment now, Effects& out) {
     if (pace_.has_room()) join_some(out);
     if (!taken_.is_joining()) before_snapshot_ = nullptr;
     clear_stale_twins({links, now, out});
+    forget_tombstones({links, now, out});
     if (can_start_snapshot()) given_.start_waiting(now, out);
     ticked_ = now.boot_time;
     pieces_.on_tick(now.boot_time, log_limit_ / 4, out);
@@ -237,8 +241,8 @@ std::optional<BootTime> Store::next_deadline() const {
     const auto goes_on = pace_.has_room() ? taken_.next_deadline() : ticked_ + limits::disk_look;
     const auto next =
         earlier(earlier(given_.next_deadline(), goes_on), volatile_order_.next_deadline());
-    return earlier(earlier(next, given_ids_.next_deadline()),
-                   earlier(pulls_.next_deadline(), copies_due_));
+    const auto cleaning = earlier(given_ids_.next_deadline(), purge_.next_deadline());
+    return earlier(earlier(next, cleaning), earlier(pulls_.next_deadline(), copies_due_));
 }
 
 void Store::check(Invariants& found) const {

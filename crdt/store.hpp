@@ -41,6 +41,7 @@
 #include "crdt/pace.hpp"
 #include "crdt/pieces.hpp"
 #include "crdt/pulls.hpp"
+#include "crdt/purge.hpp"
 #include "crdt/retirement.hpp"
 #include "crdt/serves.hpp"
 #include "crdt/stale_twins.hpp"
@@ -77,6 +78,7 @@ struct WriteInfo {
     std::string idempotency_key;
     std::uint64_t copies = 1;  // above 1: take_copies() tells when so many nodes hold the batch
     std::size_t bytes_max = limits::batch_bytes;  // of its batch with the pieces
+    bool adds_type = false;                       // as in DraftRules
 };
 
 // Ordered: a frame with several batches answers with the worst.
@@ -192,14 +194,14 @@ public:
     // All members, absent ones too, had at that moment what this node had.
     void on_even(BootTime moment, Effects& out) { pieces_.on_even(moment, out); }
 
-    // Whether retire_origins() has something to do.
-    [[nodiscard]] bool may_retire(BootTime now) const {
-        return has_caught_up() && retirement_.is_due(origins_, now);
+    // Whether collect_garbage() has something to do.
+    [[nodiscard]] bool has_garbage(BootTime now) const {
+        return has_caught_up() && (retirement_.is_due(origins_, now) || purge_.is_due(now));
     }
 
-    // Origins of this node's past boots leave the vectors of all, once everybody has them.
-    void retire_origins(const Membership& all, std::span<const NodeId> links, Moment now,
-                        Effects& out);
+    // Retires this node's past origins and frees tombstones, once every member has them.
+    void collect_garbage(const Membership& all, std::span<const NodeId> links, Moment now,
+                         Effects& out);
 
     // Of the links that later calls name, and `others`, who get own batches too; at first some.
     void on_reach(Reach reach, std::vector<NodeId> others = {}) {
@@ -339,8 +341,8 @@ public:
 
     [[nodiscard]] const Volumes& volumes() const { return volumes_; }
 
-    // Later batches of this node may have a Batch::order.
-    void order_batches() { orders_batches_ = true; }
+    // Later batches of this node may have a Batch::order, and the operations of that level.
+    void use_level_16() { has_level_16_ = true; }
 
     // Later batches do not enter the index of history.hpp.
     void stop_indexing_history() { indexes_history_ = false; }
@@ -404,6 +406,7 @@ private:
     void ask_on(Moment now, Effects& out);
 
     // store_retire.cpp
+    void forget_tombstones(const Step& step);
     [[nodiscard]] bool has_exactly(const Heads& message) const;
     void end_origins(const Batch& batch, Effects& out);
     void retire(const Origin& by, const Retired& last, Effects& out);
@@ -453,6 +456,7 @@ private:
     CatchUp catch_up_;
     Serves serves_;
     Retirement retirement_;
+    Purge purge_;
     bool has_released_ = false;  // origins that batches may wait for came to their end
     CopyWaits copy_waits_;
     std::optional<BootTime> copies_due_;
@@ -466,7 +470,7 @@ private:
     std::vector<CopiesReached> reached_;
     bool origin_reused_ = false;
     bool indexes_history_ = true;
-    bool orders_batches_ = false;
+    bool has_level_16_ = false;
     std::uint32_t open_operations_ = 0;  // of open_; 0 without it
     BootTime ticked_{};
 };

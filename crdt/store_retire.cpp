@@ -1,4 +1,4 @@
-// Store: origins of past boots leave the version vector (retirement.hpp).
+// Store: past origins (retirement.hpp) and tombstones (purge.hpp) go once every member has them.
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
 #include "crdt/store.hpp"
@@ -8,15 +8,34 @@
 
 namespace starling::crdt {
 
-void Store::retire_origins(const Membership& all, std::span<const NodeId> links, Moment now,
-                           Effects& out) {
+void Store::collect_garbage(const Membership& all, std::span<const NodeId> links, Moment now,
+                            Effects& out) {
     seal(out);
     if (origin_reused()) return;
+    if (purge_.is_due(now.boot_time) && purge_.look(all, now.boot_time, out)) {
+        open_batch({links, now, out});
+        seal_open(out);  // without operations
+        purge_.begin(now.boot_time);
+    }
+    if (!retirement_.is_due(origins_, now.boot_time)) return;
     auto ends = retirement_.look(origins_, all, now.boot_time, out);
     if (ends.empty()) return;
     open_batch({links, now, out});
     open_->retired = std::move(ends);
     seal_open(out);
+}
+
+// Such a write fails only if the origin is reused, and the node stops then.
+void Store::forget_tombstones(const Step& step) {
+    for (const SlotKey& slot : purge_.take_ripe(step.now.boot_time)) {
+        const std::uint64_t serial = values_.tombstones().serial();
+        join_key(slot.key, step.out);  // a snapshot may hold a concurrent write, or another delete
+        std::vector<Dot> dots = purgeable_dots(slot.type, values_.find(slot));
+        if (dots.empty() || serial != values_.tombstones().serial()) continue;
+        static_cast<void>(write({Operation::forget(slot.key, slot.type, std::move(dots))}, {},
+                                step.links, step.now, step.out));
+    }
+    seal(step.out);
 }
 
 // Whether this node has exactly these origins of a range, and nothing under way that would add to

@@ -49,8 +49,15 @@ bool has(const Slot& slot, const Dot& dot) {
     return std::ranges::find(slot, dot, &Row::dot) != slot.end();
 }
 
-bool is_same(const Slot& a, const Slot& b) {
-    return std::ranges::equal(a, b, {}, &Row::dot, &Row::dot);
+// Either side may have applied a delete of a counter that the other has not.
+void take_deductions(Slot& joined, const Slot& side) {
+    const auto origin = [](const Row& row) { return row.dot.origin; };
+    for (const Row& each : side) {
+        if (each.deducted.through == 0) continue;
+        const auto row = std::ranges::find(joined, each.dot.origin, origin);
+        if (row == joined.end() || row->dot.counter < each.dot.counter) continue;
+        if (row->deducted.through < each.deducted.through) row->deducted = each.deducted;
+    }
 }
 
 // A giver forgets a snapshot when it loses its link or restarts. A repeated request then starts one
@@ -168,7 +175,7 @@ void TakenSnapshot::take(SnapshotSlot slot, const Values& values, Effects& out) 
     const SnapshotSlot whole = *std::exchange(begun_, std::nullopt);
     pass_to(&whole.key, values, out);
     next_ = behind(whole.key);
-    if (is_same(values.slot(whole.key), whole.rows)) {
+    if (has_same_rows(values.slot(whole.key), whole.rows)) {
         STARLING_PROBE(snapshot_slot_same);
         return;
     }
@@ -275,6 +282,8 @@ Slot TakenSnapshot::join(const SlotKey& key, const Slot& here, Effects& out) {
         return !has(here, row.dot) && reach_of_row(row).here < row.dot.counter;
     });
     std::ranges::sort(joined, {}, [](const Row& row) { return row.dot.origin; });
+    take_deductions(joined, here);
+    take_deductions(joined, there);
     if (staged_.size() == 0) end(out);
     return joined;
 }

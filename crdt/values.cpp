@@ -1,11 +1,10 @@
 #include "crdt/values.hpp"
 
 #include "base/assert.hpp"
-#include "base/hash.hpp"
 #include "base/mutant.hpp"
-#include "base/probes.hpp"
 #include "base/stored.hpp"
 #include "crdt/row_record.hpp"
+#include "crdt/values_edit.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -13,13 +12,25 @@
 namespace starling::crdt {
 namespace {
 
-bool leaves_row(Verb verb) {
-    return verb != Verb::erase && verb != Verb::clear && verb != Verb::tell;
+bool leaves_row(const Operation& operation) {
+    if (operation.verb == Verb::clear) return !operation.value.empty();  // a tombstone
+    return operation.verb != Verb::erase && operation.verb != Verb::forget;
 }
 
-// What a reader of the slot sees of it.
+// Wraps: the sum is modulo 2^64, whatever the order.
+void count(PackedRow& row, std::int64_t amount) {
+    const auto bits = static_cast<std::uint64_t>(amount);
+    if (amount >= 0) {
+        row.added += bits;
+    } else {
+        row.taken += ~bits + 1;
+    }
+}
+
+}  // namespace
+
 std::optional<Bytes> shown(const SlotKey& key, const PackedSlot& slot) {
-    if (slot.empty()) return std::nullopt;
+    if (slot.empty() || winner_of(slot).is_tombstone) return std::nullopt;
     switch (key.type) {
         case Type::lww:
         case Type::mv:
@@ -34,246 +45,57 @@ std::optional<Bytes> shown(const SlotKey& key, const PackedSlot& slot) {
             return key.element;
         case Type::any:
         case Type::event:
+        case Type::deadline:
             break;
     }
     return std::nullopt;
 }
 
-// None when nobody won.
-Dot version_of(const PackedSlot& slot) {
-    return slot.empty() ? Dot{} : winner_of(slot).dot;
-}
-
-// Of an agreed value its version.
-HybridTime time_of(const PackedSlot& slot) {
-    return slot.empty() ? HybridTime{} : winner_of(slot).time;
-}
-
-// Wraps: the sum is modulo 2^64, whatever the order.
-void count(PackedRow& row, std::int64_t amount) {
-    const auto bits = static_cast<std::uint64_t>(amount);
-    if (amount >= 0) {
-        row.added += bits;
-    } else {
-        row.taken += ~bits + 1;
-    }
-}
-
-std::uint64_t hash_of(const SlotKey& key) {
-    return Hasher("starling/v1/key").add(key.key).finish64();
-}
-
-const Origin& origin_of(const PackedRow& row) {
-    return row.dot.origin;
-}
-
-}  // namespace
-
-struct Values::Deed {
-    const Operation& operation;
-    const Dot& dot;
-    const Stamp& stamp;
-    std::vector<Dot> seen;  // ascending
-    Effects& out;
-    std::vector<Change>& changes;
-};
-
-// The rows of one slot, being changed.
-class Values::Edit {
-public:
-    Edit(Values& values, const SlotKey& key, Effects& out)
-        : values_(values),
-          key_(key),
-          packed_(packed(key)),
-          place_(values.slots_.at_least(packed_)),
-          is_there_(place_ && equal(place_.key(), packed_)),
-          out_(out) {
-        if (key.type == Type::agreed && values.before_agreed_) values.before_agreed_(key.key);
-        if (is_there_) unpack(place_.value(), key.type, values.names_, rows_);
-        rows_before_ = rows_.size();
-        before_ = shown(key, rows_);
-        version_before_ = version_of(rows_);
-        time_before_ = time_of(rows_);
-        if (!rows_.empty()) expires_before_ = winner_of(rows_).expires_ms;
-    }
-
-    [[nodiscard]] const PackedSlot& rows() const { return rows_; }
-
-    [[nodiscard]] bool is_changed() const { return !gone_.empty() || !came_.empty(); }
-
-    // Whether a reader sees something else.
-    [[nodiscard]] bool is_visible() const {
-        if (is_register(key_.type)) return is_changed();
-        if (key_.type == Type::agreed) {
-            return time_of(rows_) != time_before_ && (before_ || shown(key_, rows_));
-        }
-        return version_of(rows_) != version_before_ || shown(key_, rows_) != before_;
-    }
-
-    // Ends the rows for which `over` holds.
-    template <class Over>
-    void end(Over over) {
-        std::erase_if(rows_, [&](const PackedRow& row) {
-            if (!over(row)) return false;
-            if (STARLING_MUTANT(30, true, false)) {
-                out_.erase(Table::values, row_key(packed_, row.dot.origin));
-            }
-            gone_.push_back(row);
-            return true;
-        });
-    }
-
-    // The row of an origin, or an empty one.
-    [[nodiscard]] PackedRow row_of(const Origin& origin) const {
-        const auto place = std::ranges::lower_bound(rows_, origin, {}, origin_of);
-        return place == rows_.end() || place->dot.origin != origin ? PackedRow{} : *place;
-    }
-
-    // Leaves a row in place of its origin's older one.
-    void put(PackedRow row, const Author& author) {
-        values_.names_.retain(row, author);
-        auto place = std::ranges::lower_bound(rows_, row.dot.origin, {}, origin_of);
-        if (place == rows_.end() ||
-            STARLING_MUTANT(36, place->dot.origin != row.dot.origin, false)) {
-            place = rows_.insert(place, row);
-        } else {
-            gone_.push_back(std::exchange(*place, row));
-        }
-        came_.push_back(row.dot);
-        if (STARLING_MUTANT(31, true, false)) {
-            out_.persist(Table::values, row_key(packed_, row.dot.origin),
-                         row_record(packed_, row, values_.names_.packed_author(row.author)));
-        }
-    }
-
-    // Tells what became of the slot.
-    void report(const Dot& version, const Stamp& stamp, std::vector<Change>& changes) {
-        Change change;
-        change.key = key_.key;
-        change.type = key_.type;
-        change.element = key_.element;
-        change.before = std::move(before_);
-        change.after = shown(key_, rows_);
-        change.version = version;
-        change.time = stamp.time;
-        change.author = *stamp.author;
-        change.cause = stamp.cause;
-        if (key_.type == Type::agreed && !rows_.empty()) {
-            change.agreed = winner_of(rows_).time.packed;
-            change.time = HybridTime::of(winner_of(rows_).added, 0);
-        }
-        change.expires_ms = change.after ? winner_of(rows_).expires_ms : expires_before_;
-        change.conflicted = is_register(key_.type) && rows_.size() > 1;
-        if (change.conflicted && key_.type == Type::lww) add_lost(change);
-        if (change.conflicted) change.contest = contest();
-        if (change.contest) change.expires_ms = change.contest->expires_ms;
-        changes.push_back(std::move(change));
-    }
-
-    // Makes the rows those of the slot.
-    void close() {
-        if (!is_changed()) return;
-        if (values_.departures_ != nullptr) {
-            for (const PackedRow& row : gone_) {
-                values_.departures_->on_row_gone(key_, values_.row_of(row));
-            }
-        }
-        if (is_register(key_.type) && rows_.size() > 1)
-            values_.contested_.emplace(key_.key, key_.type);
-        if (rows_before_ > 1 && rows_.size() <= 1) values_.contested_.erase({key_.key, key_.type});
-        values_.rows_ += rows_.size() - rows_before_;
-        if (is_there_ && !values_.deadlines_.empty()) {
-            PackedSlot stored;
-            unpack(place_.value(), key_.type, values_.names_, stored);
-            values_.deadlines_.remove(packed_, stored);
-        }
-        values_.deadlines_.add(packed_, rows_);
-        if (key_.key == values_.asked_key_) values_.asked_version_.reset();
-        constexpr std::size_t usual_row_bytes = 256;
-        Bytes rows;
-        rows.reserve(usual_row_bytes);
-        for (const PackedRow& row : rows_) pack(rows, row, key_.type);
-        if (rows_.empty()) {
-            values_.slots_.erase(place_);  // I3
-        } else if (is_there_) {
-            values_.slots_.assign(place_, rows);
-        } else {
-            values_.slots_.insert(place_, packed_, rows);
-        }
-        for (const PackedRow& row : gone_) values_.names_.release(row);
-    }
-
-private:
-    [[nodiscard]] View contest() const {
-        View view;
-        view.key = key_.key;
-        view.type = key_.type;
-        PackedSlot rows = rows_;
-        share_deadlines(rows);
-        values_.show_register(view, rows);
-        view.version = view.siblings.front().version;
-        view.time = view.siblings.front().time;
-        view.author = view.siblings.front().author;
-        return view;
-    }
-
-    // The values that just lost: those that came, and the one that was shown, behind the winner.
-    void add_lost(Change& change) {
-        const PackedRow& winner = winner_of(rows_);
-        for (const PackedRow& row : rows_) {
-            const bool came = std::ranges::find(came_, row.dot) != came_.end();
-            if (&row == &winner || !(came || row.dot == version_before_)) continue;
-            STARLING_PROBE(write_lost);
-            change.lost.push_back(copy_of(row.value));
-            out_.trace(Event::values_conflicted, hash_of(key_), winner.dot.origin.node.prefix(),
-                       row.dot.origin.node.prefix());
-            ++values_.losses_;
-        }
-    }
-
-    Values& values_;
-    const SlotKey& key_;
-    Bytes packed_;
-    PackedMap::Place place_;
-    bool is_there_;
-    Effects& out_;
-    PackedSlot rows_;
-    PackedSlot gone_;
-    std::vector<Dot> came_;
-    std::size_t rows_before_ = 0;
-    std::optional<Bytes> before_;
-    Dot version_before_;
-    HybridTime time_before_;
-    std::uint64_t expires_before_ = 0;
-};
-
 Values::Values(const RecordSource& records, std::uint64_t scramble) : names_(scramble) {
     RowReader reader;
     Bytes rows;
-    bool has_deadlines = false;
+    Bytes last_start;  // the name and type of the record before
+    bool needs_indexes = false;
+    std::set<std::string> mixed;
     records.scan(Table::values, [&](ByteView key, ByteView record) {
         if (!reader.read(key, record)) throw UndecodableRecord(Table::values, key);
         PackedRow row = reader.row();
         names_.retain(row, reader.author());
         ++rows_;
-        has_deadlines = has_deadlines || row.expires_ms != 0;
         const auto place = slots_.at_least(reader.slot());
         const bool is_there = place && equal(place.key(), reader.slot());
+        const std::string_view name = name_in(reader.slot());
+        const Type type = type_in(reader.slot());
+        needs_indexes = needs_indexes || row.expires_ms != 0 || row.is_tombstone ||
+                        (is_there && is_register(type));
+        if (name == name_in(last_start) && type != type_in(last_start)) mixed.emplace(name);
+        last_start.assign(reader.slot().begin(),
+                          reader.slot().begin() + static_cast<std::ptrdiff_t>(name.size() + 2));
         rows.clear();
         if (STARLING_MUTANT(90, is_there, false)) append(rows, place.value());
-        pack(rows, row, type_in(reader.slot()));  // keys ascend, so origins do
+        pack(rows, row, type);  // keys ascend, so origins do
         if (is_there) {
             slots_.assign(place, rows);
-            const Type type = type_in(reader.slot());
-            if (is_register(type)) contested_.emplace(name_in(reader.slot()), type);
         } else {
             slots_.insert(place, reader.slot(), rows);
         }
     });
     PackedSlot slot;
-    for (auto place = slots_.at_least({}); has_deadlines && place; place.next()) {
-        unpack(place.value(), type_in(place.key()), names_, slot);
+    for (auto place = slots_.at_least({}); needs_indexes && place; place.next()) {
+        const Type type = type_in(place.key());
+        unpack(place.value(), type, names_, slot);
         deadlines_.add(place.key(), slot);
+        tombstones_.update(place.key(), {}, slot);
+        if (is_contested(type, slot)) contested_.emplace(name_in(place.key()), type);
+    }
+    for (const std::string& name : mixed) note_types(name);
+}
+
+void Values::note_types(const std::string& name) {
+    if (types_of(name).size() > 1) {
+        contested_.emplace(name, Type::any);
+    } else if (!contested_.empty()) {
+        contested_.erase({name, Type::any});
     }
 }
 
@@ -282,32 +104,48 @@ void Values::apply(const Operation& operation, const Dot& dot, const Stamp& stam
     if (operation.verb == Verb::tell) return;
     Deed deed{operation, dot, stamp, operation.seen, out, changes};
     std::ranges::sort(deed.seen);
-    if (operation.verb == Verb::clear) {
+    if (operation.verb == Verb::clear && is_collection(operation.type)) {
+        if (!operation.value.empty()) return clear_whole(deed);
         for (const SlotKey& key : slots_of(operation.key, operation.type)) {
             apply_to_slot(key, deed);
         }
         return;
     }
+    if (operation.verb == Verb::increment || operation.verb == Verb::insert) renew_deadline(deed);
     SlotKey key{operation.key, operation.type, {}};
     if (operation.type == Type::set) key.element = operation.value;
     apply_to_slot(key, deed);
+}
+
+void Values::renew_deadline(const Deed& deed) {
+    const std::uint64_t expires_ms = deed.operation.expires_ms;
+    if (expires_ms == 0 && deed.seen.empty()) return;
+    const SlotKey key{deed.operation.key, Type::deadline, {}};
+    Edit edit(*this, key, deed.out);
+    edit.end([&](const PackedRow& row) { return std::ranges::binary_search(deed.seen, row.dot); });
+    if (expires_ms != 0)
+        edit.put({deed.dot, deed.stamp.time, {}, 0, 0, expires_ms}, *deed.stamp.author);
+    edit.close();
 }
 
 void Values::apply_to_slot(const SlotKey& key, const Deed& deed) {
     const Operation& operation = deed.operation;
     Edit edit(*this, key, deed.out);
     edit.end([&](const PackedRow& row) {
+        if (operation.verb == Verb::increment) return false;  // it has seen only deadlines
         return STARLING_MUTANT(29, std::ranges::binary_search(deed.seen, row.dot),
-                               !leaves_row(operation.verb));
+                               !leaves_row(operation));
     });
-    if (leaves_row(operation.verb)) {
-        PackedRow row = edit.row_of(deed.dot.origin);
+    if (leaves_row(operation)) {
+        PackedRow row = operation.begins_row ? PackedRow{} : edit.row_of(deed.dot.origin);
+        if (operation.begins_row) row.deducted.through = deed.dot.counter - 1;
         row.dot = deed.dot;
         row.time = deed.stamp.time;
-        row.expires_ms = operation.expires_ms;
-        if (is_register(key.type)) row.value = operation.value;
-        if (key.type == Type::agreed) {
+        if (!is_collection(key.type)) {
             row.value = operation.value;
+            row.expires_ms = operation.expires_ms;
+        }
+        if (key.type == Type::agreed) {
             row.time.packed = static_cast<std::uint64_t>(operation.amount);
             row.added = deed.stamp.time.ms();
         }
@@ -318,12 +156,7 @@ void Values::apply_to_slot(const SlotKey& key, const Deed& deed) {
         }
         edit.put(row, *deed.stamp.author);
     }
-    const bool is_told = key.type == Type::agreed ? edit.is_visible() : edit.is_changed();
-    if (is_told) {
-        edit.report(deed.dot, deed.stamp, deed.changes);
-        deed.changes.back().expired = operation.is_expiry;
-    }
-    edit.close();
+    edit.finish(deed);
 }
 
 void Values::replace(const SlotKey& key, Slot next, const Stamp& stamp, Effects& out,
@@ -337,7 +170,8 @@ void Values::replace(const SlotKey& key, Slot next, const Stamp& stamp, Effects&
     for (const Row& row : next) {
         const PackedRow here = edit.row_of(row.dot.origin);
         if (here.dot == row.dot && row_of(here) == row) continue;
-        edit.put({row.dot, row.time, row.value, row.added, row.taken, row.expires_ms}, row.author);
+        edit.put({row.dot, row.time, row.value, row.added, row.taken, row.expires_ms, row.deducted},
+                 row.author);
     }
     if (edit.is_visible()) edit.report(version_of(edit.rows()), stamp, changes);
     edit.close();
@@ -347,6 +181,8 @@ void Values::check(Invariants& found, const std::function<bool(const Dot&)>& is_
     std::size_t rows = 0;
     std::size_t contested = 0;
     Deadlines deadlines;
+    Tombstones tombstones;
+    std::string_view name;
     PackedSlot slot;
     for (auto place = slots_.at_least({}); place; place.next()) {
         const Type type = type_in(place.key());
@@ -360,7 +196,14 @@ void Values::check(Invariants& found, const std::function<bool(const Dot&)>& is_
         }
         rows += slot.size();
         deadlines.add(place.key(), slot);
-        if (!is_register(type) || slot.size() == 1) continue;
+        tombstones.update(place.key(), {}, slot);
+        const bool is_new_name = std::exchange(name, name_in(place.key())) != name_in(place.key());
+        if (is_new_name && types_of(name).size() > 1) {
+            ++contested;
+            found.require(contested_.contains({std::string(name), Type::any}),
+                          "Store: a key with several types is listed as contested");
+        }
+        if (!is_contested(type, slot)) continue;
         ++contested;
         found.require(contested_.contains({std::string(name_in(place.key())), type}),
                       "Store: a register with concurrent values is listed as contested");
@@ -368,6 +211,9 @@ void Values::check(Invariants& found, const std::function<bool(const Dot&)>& is_
     found.require(rows_ == rows, "Store: it counts its rows");
     found.require(contested_.size() == contested, "Store: no other key is listed as contested");
     found.require(deadlines_.size() == deadlines.size(), "Store: it indexes each deadline once");
+    found.require(tombstones_.size() == tombstones.size() &&
+                      tombstones_.registers() == tombstones.registers(),
+                  "Store: it indexes each slot with tombstones once");
     if (!asked_version_) return;
     const PackedSlot copies = find({asked_key_, Type::agreed, {}});
     found.require(*asked_version_ == time_of(copies).packed,

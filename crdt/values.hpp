@@ -6,8 +6,8 @@
 //        "tags"   set  "red"     [bob:5]                          present
 //
 //   An operation ends the rows it saw and, unless it deletes, leaves one row of its own.  Rows it
-//   did not see stay: that makes writes concurrent, adds win over removes, and deletes need no
-//   tombstones.
+//   did not see stay: that makes writes concurrent, and adds win over removes.  The delete of a
+//   register or a counter leaves tombstones for a while (tombstones.hpp).
 //
 // Invariants:
 //   I1  The same operations give the same rows, whatever their order, if each origin's come in
@@ -31,9 +31,11 @@
 #include "crdt/packed_map.hpp"
 #include "crdt/packed_row.hpp"
 #include "crdt/row.hpp"
+#include "crdt/tombstones.hpp"
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -66,10 +68,11 @@ struct View {
     std::uint64_t agreed = 0;       // agreed: its version
     bool conflicted = false;        // lww, mv: concurrent writes
     bool undecided = false;         // lww: their clocks are too far apart to say which came last
-    std::vector<Sibling> siblings;  // lww, mv: all of them when conflicted, the winner first
+    std::vector<Sibling> siblings;  // if conflicted: all, with tombstones; the winner first
     std::vector<Bytes> elements;    // set: ascending
     std::uint64_t blend = 0;        // names the concurrent writes, once a reader made this of them
     std::uint64_t expires_ms = 0;   // lww, mv, agreed: of the winner
+    bool is_deleted = false;        // a reader's rule has decided a conflict for the delete
 
     friend bool operator==(const View&, const View&) = default;
 };
@@ -80,7 +83,7 @@ enum class Cause : std::uint8_t { write, remote };
 struct Change {
     std::string key;
     Type type{};
-    Bytes element;                // set: which element
+    Bytes element;                // set: which element; empty: all were removed
     std::optional<Bytes> before;  // set: the element itself when it was there
     std::optional<Bytes> after;
     Dot version;  // of the operation
@@ -195,6 +198,18 @@ public:
     void each_name_from(std::string_view first, const NameVisit& visit,
                         std::uint64_t now_ms = 0) const;
 
+    // The shared types that readers see under the key. It reads one element of a set.
+    [[nodiscard]] std::set<Type> types_of(std::string_view key, std::uint64_t now_ms = 0) const;
+
+    // Of the counter or set under the key; 0 if it never expires.
+    [[nodiscard]] std::uint64_t deadline_of(std::string_view key) const;
+
+    // The rows of a slot, with tombstones. They are valid until the values change.
+    [[nodiscard]] PackedSlot find(const SlotKey& key) const;
+
+    // The last dot of each origin among the elements of a set.
+    [[nodiscard]] std::map<Origin, std::uint64_t> last_inserts(std::string_view key) const;
+
     // Of the rows of a slot.
     [[nodiscard]] std::vector<Dot> dots_of(const SlotKey& key) const;
     // Those whose deadline, as readers see it, is from `first_ms` to `last_ms`.
@@ -212,12 +227,14 @@ public:
 
     [[nodiscard]] std::size_t rows() const { return rows_; }
 
-    // Registers with concurrent values.
+    // Registers with concurrent values, and with Type::any the keys that have several types.
     [[nodiscard]] const std::set<std::pair<std::string, Type>>& contested() const {
         return contested_;
     }
 
     [[nodiscard]] const Deadlines& deadlines() const { return deadlines_; }
+
+    [[nodiscard]] const Tombstones& tombstones() const { return tombstones_; }
 
     // Different authors of live rows.
     [[nodiscard]] std::size_t authors() const { return names_.authors(); }
@@ -235,7 +252,18 @@ private:
     struct Deed;  // an operation with all that applying it takes
 
     void apply_to_slot(const SlotKey& key, const Deed& deed);
-    [[nodiscard]] PackedSlot find(const SlotKey& key) const;
+    void renew_deadline(const Deed& deed);
+    void note_types(const std::string& name);
+
+    // values_clear.cpp
+    void clear_whole(const Deed& deed);
+    void clear_counter(const Deed& deed);
+    void clear_set(const Deed& deed);
+    void clear_large_set(const Deed& deed);
+
+    [[nodiscard]] static bool is_under(const PackedMap::Place& place, ByteView start);
+    [[nodiscard]] bool is_shown(const PackedMap::Place& place, std::uint64_t now_ms,
+                                PackedSlot& rows) const;
     [[nodiscard]] Row row_of(const PackedRow& row) const;
     [[nodiscard]] Slot slot_at(const PackedMap::Place& place) const;
     void show_register(View& view, const PackedSlot& slot) const;
@@ -247,6 +275,7 @@ private:
     PackedMap slots_;
     Names names_;
     Deadlines deadlines_;
+    Tombstones tombstones_;
     Departures* departures_ = nullptr;
     KeyHook before_agreed_;
     std::size_t rows_ = 0;
@@ -260,8 +289,7 @@ private:
 // The packed key below which a descending listing starts.
 [[nodiscard]] Bytes listing_end(std::string_view prefix, std::string_view before);
 
-[[nodiscard]] bool is_register(Type type);
-// Concurrent writes: the later clock wins, then the greater dot.
+// Concurrent writes: the later clock wins, then the greater dot. Any write wins over a tombstone.
 [[nodiscard]] const PackedRow& winner_of(const PackedSlot& slot);
 // lww: the clocks of concurrent writes are too far apart to say which came last.  One that is ahead
 // would win over every write that its node did not see.

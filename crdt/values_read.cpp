@@ -3,6 +3,7 @@
 #include "crdt/values.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 namespace starling::crdt {
@@ -17,10 +18,14 @@ bool starts_with(ByteView bytes, ByteView head) {
 
 }  // namespace
 
+bool Values::is_under(const PackedMap::Place& place, ByteView start) {
+    return place && starts_with(place.key(), start);
+}
+
 Row Values::row_of(const PackedRow& row) const {
-    return {row.dot,       row.time,  copy_of(row.value),
-            row.added,     row.taken, names_.author(row.author),
-            row.expires_ms};
+    return {row.dot,        row.time,    copy_of(row.value),
+            row.added,      row.taken,   names_.author(row.author),
+            row.expires_ms, row.deducted};
 }
 
 PackedSlot Values::find(const SlotKey& key) const {
@@ -55,7 +60,7 @@ std::vector<Dot> Values::dots_of(const SlotKey& key) const {
 std::vector<Dot> Values::dots_expiring(const SlotKey& key, std::uint64_t first_ms,
                                        std::uint64_t last_ms) const {
     PackedSlot rows = find(key);
-    share_deadlines(rows);
+    share_deadlines(key.type, rows);
     std::vector<Dot> dots;
     for (const PackedRow& row : rows) {
         if (row.expires_ms >= first_ms && has_expired(row.expires_ms, last_ms))
@@ -67,8 +72,38 @@ std::vector<Dot> Values::dots_expiring(const SlotKey& key, std::uint64_t first_m
 std::uint64_t Values::last_deadline(const SlotKey& key) const {
     std::uint64_t last = 0;
     for (const PackedRow& row : find(key)) {
-        if (row.expires_ms == 0) return 0;
+        if (row.expires_ms == 0 && !row.is_tombstone) return 0;
         last = std::max(last, row.expires_ms);
+    }
+    return last;
+}
+
+std::uint64_t Values::deadline_of(std::string_view key) const {
+    return deadlines_.empty() ? 0 : last_deadline({std::string(key), Type::deadline, {}});
+}
+
+std::set<Type> Values::types_of(std::string_view key, std::uint64_t now_ms) const {
+    std::set<Type> types;
+    PackedSlot rows;
+    Bytes start = bytes_of(key);
+    start.push_back(0);
+    for (auto place = slots_.at_least(start); is_under(place, start); skip_type(place)) {
+        const Type type = type_in(place.key());
+        if (type != Type::agreed && is_shown(place, now_ms, rows)) types.insert(type);
+    }
+    return types;
+}
+
+std::map<Origin, std::uint64_t> Values::last_inserts(std::string_view key) const {
+    std::map<Origin, std::uint64_t> last;
+    PackedSlot rows;
+    const Bytes start = packed_start(key, Type::set);
+    for (auto place = slots_.at_least(start); is_under(place, start); place.next()) {
+        unpack(place.value(), Type::set, names_, rows);
+        for (const PackedRow& row : rows) {
+            std::uint64_t& counter = last[row.dot.origin];
+            counter = std::max(counter, row.dot.counter);
+        }
     }
     return last;
 }
@@ -104,14 +139,21 @@ void Values::unpack_live(const PackedMap::Place& place, std::uint64_t now_ms,
                          PackedSlot& rows) const {
     const Type type = type_in(place.key());
     unpack(place.value(), type, names_, rows);
-    if (type != Type::agreed && rows.size() > 1) share_deadlines(rows);
-    if (deadlines_.empty()) return;
-    const auto is_over = [&](const PackedRow& row) { return has_expired(row.expires_ms, now_ms); };
-    if (type != Type::agreed) {
-        std::erase_if(rows, is_over);
-    } else if (is_over(winner_of(rows))) {
-        rows.clear();
+    if (is_register(type) && rows.size() > 1) share_deadlines(type, rows);
+    if (type == Type::agreed) {
+        if (has_expired(winner_of(rows).expires_ms, now_ms)) rows.clear();
+        return;
     }
+    std::erase_if(rows, [&](const PackedRow& row) { return has_expired(row.expires_ms, now_ms); });
+    if (type == Type::deadline || std::ranges::all_of(rows, &PackedRow::is_tombstone)) rows.clear();
+}
+
+// Whether readers see the type of the key that begins at `place`. If so, `rows` are of that slot.
+bool Values::is_shown(const PackedMap::Place& place, std::uint64_t now_ms, PackedSlot& rows) const {
+    unpack_live(place, now_ms, rows);
+    const bool may_be_over = now_ms != 0 && is_collection(type_in(place.key()));
+    return !rows.empty() &&
+           !(may_be_over && has_expired(deadline_of(name_in(place.key())), now_ms));
 }
 
 // Moves `place` behind the slots of its key and type.
@@ -125,18 +167,15 @@ void Values::skip_type(PackedMap::Place& place) const {
 // Adds the view of one key and type from its slots; moves `place` behind them.
 void Values::add_view(std::vector<View>& views, PackedMap::Place& place, std::uint64_t now_ms,
                       PackedSlot& scratch) const {
+    if (!is_shown(place, now_ms, scratch)) return skip_type(place);
     const std::string_view name = name_in(place.key());
     const ByteView start = place.key().first(name.size() + 2);  // of all its slots
     View& view = views.emplace_back();
     view.key = name;
     view.type = type_in(start);
     std::uint32_t author = 0;
-    do {
-        unpack_live(place, now_ms, scratch);
-        if (scratch.empty()) {  // only types with one slot expire
-            views.pop_back();
-            return place.next();
-        }
+    if (is_collection(view.type)) view.expires_ms = deadline_of(name);
+    while (true) {
         const PackedRow& winner = winner_of(scratch);
         if (std::pair(view.time, view.version) < std::pair(winner.time, winner.dot)) {
             view.version = winner.dot;
@@ -155,7 +194,9 @@ void Values::add_view(std::vector<View>& views, PackedMap::Place& place, std::ui
             view.time = HybridTime::of(winner.added, 0);
         }
         place.next();
-    } while (place && starts_with(place.key(), start));
+        if (!is_under(place, start)) break;
+        unpack(place.value(), view.type, names_, scratch);
+    }
     view.author = names_.author(author);
     if (view.type == Type::agreed && view.value.empty()) views.pop_back();
 }
@@ -229,13 +270,11 @@ void Values::scan(std::string_view first, std::uint64_t now_ms,
     for (auto place = slots_.at_least(view_of(first)); place; skip_type(place)) {
         Glance glance{name_in(place.key()), type_in(place.key())};
         const bool is_agreed = glance.type == Type::agreed;
-        if (is_agreed || is_register(glance.type)) {
-            unpack_live(place, now_ms, rows);
-            if (rows.empty() || (is_agreed && winner_of(rows).value.empty())) continue;
-            if (is_agreed || rows.size() == 1) {
-                glance.row = &winner_of(rows);
-                glance.author = names_.packed_author(glance.row->author);
-            }
+        if (!is_shown(place, now_ms, rows)) continue;
+        if (is_agreed && winner_of(rows).value.empty()) continue;
+        if (is_agreed || (is_register(glance.type) && rows.size() == 1)) {
+            glance.row = &winner_of(rows);
+            glance.author = names_.packed_author(glance.row->author);
         }
         if (!visit(glance)) return;
     }
@@ -246,34 +285,33 @@ void Values::each_name_from(std::string_view first, const NameVisit& visit,
     PackedSlot rows;
     for (auto place = slots_.at_least(view_of(first)); place; skip_type(place)) {
         const Type type = type_in(place.key());
-        if (type == Type::agreed || !deadlines_.empty()) {
-            unpack_live(place, now_ms, rows);
-            if (rows.empty()) continue;
-        }
+        const bool may_hide = type == Type::agreed || !deadlines_.empty() || tombstones_.size() > 0;
+        if (may_hide && !is_shown(place, now_ms, rows)) continue;
         const ByteView record = type == Type::agreed ? winner_of(rows).value : ByteView();
         if (!visit(name_in(place.key()), type, record)) return;
     }
 }
 
-bool is_register(Type type) {
-    return type == Type::lww || type == Type::mv;
-}
-
 const PackedRow& winner_of(const PackedSlot& slot) {
     STARLING_ASSERT(!slot.empty());
-    return *std::ranges::max_element(
-        slot, {}, [](const PackedRow& row) { return std::pair(row.time, row.dot); });
+    return *std::ranges::max_element(slot, {}, [](const PackedRow& row) {
+        return std::tuple(!row.is_tombstone, row.time, row.dot);
+    });
 }
 
 bool is_undecided(Type type, const PackedSlot& slot) {
     if (type != Type::lww || slot.size() < 2) return false;
-    const auto [first, last] = std::ranges::minmax_element(slot, {}, &PackedRow::time);
-    return std::chrono::milliseconds(last->time.ms() - first->time.ms()) > apart_max;
+    const std::uint64_t last_ms = winner_of(slot).time.ms();
+    return std::ranges::any_of(slot, [&](const PackedRow& row) {
+        return !row.is_tombstone && std::chrono::milliseconds(last_ms - row.time.ms()) > apart_max;
+    });
 }
 
 std::int64_t sum_of(const PackedSlot& slot) {
     std::uint64_t sum = 0;
-    for (const PackedRow& row : slot) sum += row.added - row.taken;
+    for (const PackedRow& row : slot) {
+        if (!row.is_tombstone) sum += row.added - row.taken - row.deducted.total;
+    }
     return static_cast<std::int64_t>(sum);
 }
 

@@ -548,6 +548,11 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "updates_are_atomic"},
     {539, "node/services/state/overwritten_values.cpp",
      "a write replaces the losers of a conflict without keeping them", "updates_are_kept"},
+    {540, "node/services/state/state_writes.cpp", "a delete leaves no tombstone",
+     "updates_are_kept"},
+    {541, "crdt/purge.cpp", "a tombstone is freed before every member has it", "updates_are_kept"},
+    {542, "crdt/values_clear.cpp", "the delete of a counter removes unseen additions",
+     "updates_are_kept"},
     {545, "node/services/state/state_writes.cpp", "a patch stamps only top-level fields",
      "patches_take_effect"},
 });

@@ -51,7 +51,7 @@ class RepeatedKeys {
 public:
     Result<void> add(const KeyRecord& record, std::uint64_t line) {
         const bool has_expired = record.expires_ms != 0 && record.expires_ms <= now_ms_;
-        if (record.concurrent || has_expired) return {};  // the node skips it
+        if (record.concurrent || has_expired) return {};  // it replaces no earlier line
         // Under a strict prefix, a last-writer line is strict too.
         First own{line, record.type == KeyType::strict ? KeyType::last_writer : record.type};
         if (record.type != KeyType::set) {  // its lines are merged

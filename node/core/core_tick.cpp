@@ -133,12 +133,12 @@ void NodeCore::Parts::tell_even(BootTime now, Effects& out) {
     if (const auto moment = gossip.replicated_until(now)) store.on_even(*moment, out);
 }
 
-void NodeCore::Parts::retire_origins(Moment now, Effects& out) {
-    if (!ready || !store.may_retire(now.boot_time)) return;
+void NodeCore::Parts::collect_garbage(Moment now, Effects& out) {
+    if (!ready || !store.has_garbage(now.boot_time)) return;
     crdt::Membership all{gossip.ids_after(std::nullopt, limits::members), {}};
     std::ranges::copy_if(all.members, std::back_inserter(all.present),
                          [&](const NodeId& id) { return gossip.is_alive(id); });
-    store.retire_origins(all, flooded, now, out);
+    store.collect_garbage(all, flooded, now, out);
 }
 
 std::optional<BootTime> NodeCore::Parts::next_deadline() const {
@@ -190,7 +190,7 @@ void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
     look_for_vouchers(now, out);
     const bool due = are_services_due(now.boot_time);
     if (due) tick_services(now, out);
-    if (due) retire_origins(now, out);
+    if (due) collect_garbage(now, out);
     store.seal(out);
     if (due) direct_writes.on_tick(now, out);
     if (due) tell_even(now.boot_time, out);

@@ -141,7 +141,7 @@ struct NodeCore::Parts final : AddressBook {
     [[nodiscard]] bool is_stopping() const;
     void settle_refusals();
     void tell_even(BootTime now, Effects& out);
-    void retire_origins(Moment now, Effects& out);
+    void collect_garbage(Moment now, Effects& out);
     [[nodiscard]] bool are_services_due(BootTime now) const;
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
     void trace_health(const DriverHealth& now, Effects& out) const;  // what changed

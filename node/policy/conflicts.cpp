@@ -8,6 +8,7 @@
 #include "node/policy/field_join.hpp"
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <optional>
 #include <set>
@@ -21,6 +22,8 @@ struct Contender {
     crdt::Sibling written;
     Value value;
     crdt::Ancestry ancestry;
+
+    [[nodiscard]] bool is_delete() const { return crdt::is_tombstone(written.value); }
 };
 
 using Contenders = std::vector<Contender>;  // the latest first
@@ -137,6 +140,32 @@ void join_values(Contenders& all, Merge merge) {
     all = {std::move(left)};
 }
 
+// A delete is joined as the change that removes every field.
+void drop_deleted_fields(Contender& write, const Contender& deletion) {
+    const Value nothing{Value::Map{}};
+    const auto ancestry = crdt::Ancestry::in(crdt::emptied_in(deletion.written.value));
+    const std::array versions{MapVersion{&write.value, &write.ancestry},
+                              MapVersion{&nothing, &ancestry}};
+    auto joined = join_fields(versions, [](const auto& /*live*/) { return std::nullopt; });
+    if (!joined) return;
+    write.written.value = std::move(joined->values.front());
+    write.value = detail::unpacked(write.written.value);
+    write.ancestry = crdt::Ancestry::in(write.written.value);
+}
+
+// Takes the deletes out of `all`, and lets them act on the writes that are left.
+Contenders take_deletes(Contenders& all, Merge merge) {
+    const bool delete_is_latest = all.front().is_delete();
+    Contenders deletes;
+    std::ranges::copy_if(all, std::back_inserter(deletes), &Contender::is_delete);
+    std::erase_if(all, [](const Contender& each) { return each.is_delete(); });
+    for (const Contender& deletion : deletes) {
+        for (Contender& write : all) drop_deleted_fields(write, deletion);
+    }
+    if (merge == Merge::latest) (delete_is_latest ? all : deletes).clear();
+    return deletes;
+}
+
 }  // namespace
 
 bool settle_conflict(crdt::View& view, const ConflictRule& rule) {
@@ -144,17 +173,21 @@ bool settle_conflict(crdt::View& view, const ConflictRule& rule) {
     Contenders all = contenders_in(view);
     keep_last_commits(all);
     prefer_agent(all, rule.owner);
+    Contenders deletes = take_deletes(all, rule.merge);
     const Joining joining = all.size() > 1 ? join_changes(all, rule.merge) : Joining::impossible;
     const bool joins = joining != Joining::impossible;
     if (!joins && all.size() > 1) join_values(all, rule.merge);
+    const bool has_deletes = !deletes.empty();
+    std::ranges::move(deletes, std::back_inserter(all));  // I4
     prefer_agent(all, rule.winner);
     for (const std::string& agent : rule.priority) prefer_agent(all, agent);
     const bool is_same =
         all.size() == view.siblings.size() && all.front().written.version == view.version;
-    if (is_same && !joins) return false;
+    if (is_same && !joins && !has_deletes) return false;
     std::vector<crdt::Sibling> left;
     for (Contender& each : all) {
         if (each.written.value.size() > limits::encoded_value_bytes) return false;
+        if (each.is_delete() && !left.empty() && crdt::is_tombstone(left.back().value)) continue;
         const auto equal = std::ranges::find(left, each.written.value, &crdt::Sibling::value);
         if (equal == left.end() || joining == Joining::tied)
             left.push_back(std::move(each.written));
@@ -164,6 +197,7 @@ bool settle_conflict(crdt::View& view, const ConflictRule& rule) {
     view.version = left.front().version;
     view.time = left.front().time;
     view.author = left.front().author;
+    view.is_deleted = crdt::is_tombstone(view.value);
     view.conflicted = left.size() > 1;
     view.undecided = view.undecided && view.conflicted;
     if (!view.conflicted) left.clear();
@@ -198,6 +232,15 @@ Bytes changed_fields(const crdt::View* view, const Value& next, const crdt::Dot&
     if (is_tested) ancestry.tested = own;
     stamps->store_in(ancestry, *fields, depth);
     return ancestry.behind(next);
+}
+
+// A value on disk is a reference here, but a concurrent patch of it has the same base.
+Bytes tombstone_of(const crdt::View* view, const crdt::Dot& dot) {
+    const Value nothing{Value::Map{}};
+    if (view == nullptr) return crdt::tombstone_with(value_bytes(nothing));
+    crdt::View deleted = *view;
+    if (crdt::Ancestry::in(view->value).clock.empty()) deleted.value = value_bytes(nothing);
+    return crdt::tombstone_with(changed_fields(&deleted, nothing, dot, crdt::Depth::nested));
 }
 
 }  // namespace starling::node

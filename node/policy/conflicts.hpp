@@ -1,6 +1,7 @@
 // Concurrent values of a shared key, as a reader sees them.  Nothing is written or sent for that.
 //
 //   values ──> earlier commits of a group's slot go, and so do writes of former owners
+//          ──> a patch loses the fields that a concurrent delete had seen
 //          ──> changes of different fields of one record are joined (field_join.hpp)
 //          ──> the rule of the prefix: max, min, union, owner, priority
 //          ──> one is left: settled              several are left: a conflict
@@ -9,6 +10,7 @@
 //   I1  The same rows and the same rule give the same view, on every node.
 //   I2  A view that shows another value has another version.
 //   I3  A rule that does not fit the values leaves them a conflict.
+//   I4  Readers see a write rather than a concurrent delete, unless the rule prefers the delete.
 //
 // Pure functions, thread safe.
 #pragma once
@@ -65,5 +67,8 @@ bool settle_conflict(crdt::View& view, const ConflictRule& rule);
 // `is_tested`: the write has a condition.
 [[nodiscard]] Bytes changed_fields(const crdt::View* view, const Value& next, const crdt::Dot& dot,
                                    crdt::Depth depth, bool is_tested = false);
+
+// The tombstone that a delete with this dot leaves of a settled view; null: of no plain value.
+[[nodiscard]] Bytes tombstone_of(const crdt::View* view, const crdt::Dot& dot);
 
 }  // namespace starling::node

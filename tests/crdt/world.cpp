@@ -111,7 +111,7 @@ void World::retire(std::size_t node) {
     all.present = links_of(node);
     std::ranges::sort(all.present);
     step(node, [&](Store& store, Effects& out) {
-        store.retire_origins(all, links_of(node), now(node), out);
+        store.collect_garbage(all, links_of(node), now(node), out);
     });
 }
 

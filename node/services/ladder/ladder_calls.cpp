@@ -46,26 +46,37 @@ Error no_such_rival(const ConflictResolveAsk& ask) {
             "starling conflict show " + ask.key, Changed::no};
 }
 
-// The concurrent values of the key that the choice is about, and the value that it chooses.
-Result<std::pair<Contest, Value>> chosen_value(const ConflictResolveAsk& ask,
-                                               std::vector<crdt::View> views,
-                                               const ConflictRule& rule) {
-    for (crdt::View& view : views) {
-        settle_conflict(view, rule);
-        if (!view.conflicted) continue;
-        const Contest contest = contest_of(view);
-        if (ask.choice.value) return std::pair(contest, *ask.choice.value);
-        const auto taken = std::ranges::find(contest.values, ask.choice.take, &Rival::version);
-        if (taken != contest.values.end()) return std::pair(contest, taken->value);
+// A new value has no version. The value of a delete stands for that delete.
+std::optional<Rival> chosen_rival(const ConflictChoice& choice, const std::vector<Rival>& rivals) {
+    for (const Rival& each : rivals) {
+        if (choice.value ? each.deleted && each.value == *choice.value
+                         : each.version == choice.take)
+            return each;
     }
-    if (views.size() > 1 && std::ranges::none_of(views, &crdt::View::conflicted)) {
-        return failure(
-            ErrorCode::not_found, "not_found",
-            "'" + ask.key +
-                "' holds values of different types, which are separate values and not a conflict",
-            "delete the key and write it again; if it holds a counter, use a new key");
+    if (!choice.value) return std::nullopt;
+    Rival fresh;
+    fresh.value = *choice.value;
+    return fresh;
+}
+
+// Deletes the types of the key that the choice rejects, and sets a chosen plain value.
+std::vector<WriteStep> resolving_steps(const std::string& key, const std::vector<crdt::View>& views,
+                                       const Rival& chosen) {
+    const bool has_one_register = views.size() == 1 && crdt::is_register(views.front().type);
+    const KeyType type = chosen.type.value_or(has_one_register ? key_type_of(views.front().type)
+                                                               : KeyType::last_writer);
+    std::vector<WriteStep> steps;
+    for (const crdt::View& view : views) {
+        if (view.type == type_of(type) && !chosen.deleted) continue;
+        steps.push_back(WriteStep::del(key));
+        steps.back().type = key_type_of(view.type);
     }
-    return tl::unexpected(no_such_rival(ask));
+    if (chosen.deleted) return steps;
+    if (crdt::is_register(type_of(type))) steps.push_back(WriteStep::set(key, chosen.value, type));
+    if (!steps.empty()) return steps;
+    // A counter or set is kept against overwritten values, which only a write can end.
+    return {type == KeyType::counter ? WriteStep::add(key, 0)
+                                     : WriteStep::insert(key, chosen.value[std::size_t{0}])};
 }
 
 }  // namespace
@@ -100,74 +111,78 @@ void LadderService::describe(Contest& contest, const Turn& turn) {
     contest.state = name_of(record->shown.state);
 }
 
-void LadderService::on(CallId call, const ConflictResolveAsk& asked, const Turn& turn) {
-    if (const auto fault = choice_fault(asked.choice)) return turn.out.answer(call, Failed{*fault});
+void LadderService::on(CallId call, const ConflictResolveAsk& ask, const Turn& turn) {
+    if (const auto fault = choice_fault(ask.choice)) return turn.out.answer(call, Failed{*fault});
     rules_.refresh(store_, turn.out);
-    ConflictResolveAsk ask = asked;
-    const std::vector<Rival> overwritten = overwritten_values(store_, ask.key, turn);
-    const auto taken = std::ranges::find(overwritten, ask.choice.take, &Rival::version);
-    if (taken != overwritten.end()) {
-        ask.choice.take.clear();
-        ask.choice.value = taken->value;
-    }
     const auto views =
         shown_views(store_.read(ask.key, turn.out, wall_ms(turn.now.mesh_time())), rules_.policy());
-    if (overwritten.empty() || std::ranges::any_of(views, &crdt::View::conflicted)) {
-        return resolve_concurrent(call, ask, turn);
+    const bool is_plain = views.size() == 1 && crdt::is_register(views.front().type);
+    const bool is_conflicted = is_plain && views.front().conflicted;
+    const std::vector<Rival> overwritten = overwritten_values(store_, ask.key, turn);
+    std::vector<Rival> rivals;
+    if (!views.empty()) rivals = (is_plain ? contest_of(views[0]) : contest_of_types(views)).values;
+    rivals.insert(rivals.end(), overwritten.begin(), overwritten.end());
+    const auto chosen = chosen_rival(ask.choice, rivals);
+    if (!chosen || (!is_conflicted && views.size() <= 1 && overwritten.empty())) {
+        return turn.out.answer(call, Failed{no_such_rival(ask)});
     }
-    // Only overwritten values are left. Keeping the present value must not undo a later update.
-    const auto present = std::ranges::find(views, crdt::Type::lww, &crdt::View::type);
-    const bool keeps = present != views.end() && version_text(*present) == ask.choice.take;
-    if (!keeps && !ask.choice.value) return turn.out.answer(call, Failed{no_such_rival(ask)});
-    WriteStep step =
-        WriteStep::set(ask.key, keeps ? detail::unpacked(present->value) : *ask.choice.value);
-    step.derived = true;  // keeps the expiry
-    if (keeps) step.if_version = ask.choice.take;
-    resolve_by_write(call, ask, std::move(step), {}, turn);
+    if (is_conflicted) return resolve_concurrent(call, ask, views.front(), *chosen, turn);
+    std::vector<WriteStep> steps = resolving_steps(ask.key, views, *chosen);
+    if (steps.empty()) return turn.out.answer(call, Failed{no_such_rival(ask)});
+    if (steps.back().action == WriteAction::put) {
+        steps.back().derived = true;  // keeps the expiry
+        // Keeping the present value must not undo a later update.
+        if (is_plain && !chosen->overwritten && !chosen->version.empty())
+            steps.back().if_version = chosen->version;
+    }
+    resolve_by_write(call, ask, std::move(steps), {}, turn);
 }
 
 void LadderService::resolve_concurrent(CallId call, const ConflictResolveAsk& ask,
+                                       const crdt::View& view, const Rival& chosen,
                                        const Turn& turn) {
     const ConflictChoice& choice = ask.choice;
     const ConflictRule rule = rules_.policy().conflict_rule(ask.key);
-    const auto chosen = chosen_value(ask, store_.read(ask.key, turn.out), rule);
-    if (!chosen) return turn.out.answer(call, Failed{chosen.error()});
-    const auto& [contest, value] = *chosen;
+    const Contest contest = contest_of(view);
     const auto conflict =
         contest.type == KeyType::last_writer ? conflict_at(ask.key, turn) : std::nullopt;
     const auto record = conflict ? current_of(*conflict, turn).record : std::nullopt;
     const bool is_decided =
         record && record->shown.state == EscalationState::resolved && !record->is_closed;
     if (is_decided) return turn.out.answer(call, conflict_ended(record->shown));
-    if (!record || !record->is_open()) {
+    // A record can take only a delete that is among its values.
+    if (!record || !record->is_open() || (chosen.deleted && chosen.overwritten)) {
         Cause found;
-        for (const crdt::View& view : store_.read(ask.key, turn.out)) {
-            if (view.type == type_of(contest.type) && !view.siblings.empty())
-                found = step_of_conflict(view);
+        for (const crdt::View& stored : store_.read(ask.key, turn.out)) {
+            if (stored.type == view.type && !stored.siblings.empty())
+                found = step_of_conflict(stored);
         }
-        WriteStep step = WriteStep::set(ask.key, value, contest.type);
+        std::vector<WriteStep> steps = resolving_steps(ask.key, {view}, chosen);
         // As in write_resolution(), the value expires with the last of those that it replaces.
-        const auto deadline = store_.values().last_deadline({ask.key, type_of(contest.type), {}});
-        if (const std::uint64_t now_ms = wall_ms(turn.now.mesh_time()); deadline > now_ms) {
-            step.ttl = std::chrono::milliseconds(static_cast<std::int64_t>(deadline - now_ms));
+        const auto deadline = store_.values().last_deadline({ask.key, view.type, {}});
+        const std::uint64_t now_ms = wall_ms(turn.now.mesh_time());
+        if (deadline > now_ms && !chosen.deleted) {
+            steps[0].ttl = std::chrono::milliseconds(static_cast<std::int64_t>(deadline - now_ms));
         }
-        return resolve_by_write(call, ask, std::move(step), found, turn);
+        return resolve_by_write(call, ask, std::move(steps), found, turn);
     }
     auto fault = rules_.foreign_agent(choice.agent, self_.node);
     if (!fault && !is_escalated_to(*record, rule, choice.agent)) {
         fault = rules_.foreign_write(ask.key, choice.agent);
     }
     if (fault) return turn.out.answer(call, Failed{*fault});
+    const std::string taken = chosen.overwritten ? "" : chosen.version;
     const auto verdict =
-        choosing_verdict({ConflictRung::manual, {}, choice.take, choice.agent, choice.reason},
-                         value, contest, rules_);
+        choosing_verdict({ConflictRung::manual, {}, taken, choice.agent, choice.reason},
+                         chosen.value, contest, rules_);
     if (!verdict) return turn.out.answer(call, Failed{verdict.error()});
     resolve_by_record(call, *record, *verdict, turn);
 }
 
 // A conflict that is not escalated ends with an ordinary write, which needs no quorum.
-void LadderService::resolve_by_write(CallId call, const ConflictResolveAsk& ask, WriteStep step,
-                                     const Cause& conflict, const Turn& turn) {
+void LadderService::resolve_by_write(CallId call, const ConflictResolveAsk& ask,
+                                     std::vector<WriteStep> steps, const Cause& conflict,
+                                     const Turn& turn) {
     WriteOptions options{ask.choice.agent, ask.choice.reason};
     if (options.reason.empty()) options.reason = "conflict resolved";
     const Cause caller = cause_of_call(turn);
@@ -192,9 +207,8 @@ void LadderService::resolve_by_write(CallId call, const ConflictResolveAsk& ask,
         if (written) return later.out.answer(call, Ok{*written});
         later.out.answer(call, Failed{written.error()});
     };
-    calls_.ask(
-        WriteAsk{.steps = {std::move(step)}, .options = std::move(options), .resolves = true},
-        then);
+    calls_.ask(WriteAsk{.steps = std::move(steps), .options = std::move(options), .resolves = true},
+               then);
 }
 
 void LadderService::resolve_by_record(CallId call, const LadderRecord& record,

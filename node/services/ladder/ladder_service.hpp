@@ -125,8 +125,9 @@ private:
 
     // ladder_calls.cpp
     void describe(Contest& contest, const Turn& turn);
-    void resolve_concurrent(CallId call, const ConflictResolveAsk& ask, const Turn& turn);
-    void resolve_by_write(CallId call, const ConflictResolveAsk& ask, WriteStep step,
+    void resolve_concurrent(CallId call, const ConflictResolveAsk& ask, const crdt::View& view,
+                            const Rival& chosen, const Turn& turn);
+    void resolve_by_write(CallId call, const ConflictResolveAsk& ask, std::vector<WriteStep> steps,
                           const Cause& conflict, const Turn& turn);
     void resolve_by_record(CallId call, const LadderRecord& record, const RungVerdict& verdict,
                            const Turn& turn);

@@ -197,8 +197,11 @@ std::optional<std::string> LadderService::write_resolution(const LadderRecord& r
     if (STARLING_MUTANT(314, !is_same, false)) return std::nullopt;  // I1
     const LocalConflict local = conflict.value_or(LocalConflict{});
     Value value = shown.value;
+    bool deletes = false;
     for (const Rival& each : local.contest.values) {
-        if (value.is_null() && each.version == shown.taken) value = each.value;
+        if (each.version != shown.taken) continue;
+        if (value.is_null()) value = each.value;
+        deletes = each.deleted;
     }
     if (value.is_null() && local.contest.values.empty()) return std::nullopt;  // a rule settles it
     crdt::WriteInfo info;
@@ -215,6 +218,11 @@ std::optional<std::string> LadderService::write_resolution(const LadderRecord& r
     info.trace = carried_trace(caller.step == 0 ? std::string() : caller.trace.hex(), resolved);
     auto resolution = crdt::Operation::assign(shown.key, resolution_row(record, local, value));
     resolution.expires_ms = store_.values().last_deadline({shown.key, crdt::Type::lww, {}});
+    if (deletes) {
+        const auto views = shown_views(store_.read(shown.key, turn.out), rules_.policy());
+        resolution = crdt::Operation::clear(shown.key, crdt::Type::lww);
+        resolution.value = tombstone_of(views.empty() ? nullptr : views.data(), store_.next_dot());
+    }
     const auto written =
         store_.write({std::move(resolution)}, info, turn.neighbours, turn.now, turn.out);
     if (!written) return std::nullopt;

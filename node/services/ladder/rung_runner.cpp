@@ -14,12 +14,11 @@ namespace {
 Value conflict_request(const Escalation& escalation, const Contest& contest) {
     Value::List values;
     for (const Rival& each : contest.values) {
-        values.emplace_back(Value::Map{{"value", each.value},
-                                       {"version", each.version},
-                                       {"node", each.node},
-                                       {"agent", each.agent},
-                                       {"reason", each.reason},
-                                       {"written_ms", each.written_ms}});
+        Value::Map fields{{"value", each.value},   {"version", each.version},
+                          {"node", each.node},     {"agent", each.agent},
+                          {"reason", each.reason}, {"written_ms", each.written_ms}};
+        if (each.deleted) fields["deleted"] = true;
+        values.emplace_back(std::move(fields));
     }
     return Value::Map{{"key", escalation.key},
                       {"role", escalation.rung == ConflictRung::arbiter ? "arbiter" : "writer"},
@@ -58,8 +57,10 @@ Result<RungVerdict> choosing_verdict(RungVerdict verdict, const Value& value,
                            " bytes, but a resolution may have at most 32 KiB",
                        "take one of the concurrent values, or set the key");
     }
-    if (auto fault = rules.fault_in(Governed::records, contest.key, value)) {
-        return tl::unexpected(std::move(*fault));
+    const auto taken = std::ranges::find(contest.values, verdict.taken, &Rival::version);
+    if (taken == contest.values.end() || !taken->deleted) {
+        if (auto fault = rules.fault_in(Governed::records, contest.key, value))
+            return tl::unexpected(std::move(*fault));
     }
     verdict.value = value;
     return verdict;

@@ -38,33 +38,25 @@ std::optional<Duration> prefix_ttl(const WriteStep& step, const Policy& policy) 
     return is_exempt ? std::nullopt : policy.ttl_of(step.key);
 }
 
-Error ttl_refusal(std::string name, std::string message, std::string hint) {
-    return {ErrorCode::invalid, std::move(name), std::move(message), std::move(hint), Changed::no};
+Error ttl_refusal(std::string message, std::string hint) {
+    return {ErrorCode::invalid, "invalid", std::move(message), std::move(hint), Changed::no};
 }
 
 }  // namespace
 
-std::optional<Error> fault_in_ttl(const WriteStep& step, const Policy& policy) {
-    const bool is_counter = step.action == WriteAction::add;
-    const bool grows = is_counter || step.action == WriteAction::insert;
-    if (!step.ttl && !(grows && prefix_ttl(step, policy))) return std::nullopt;
+std::optional<Error> fault_in_ttl(const WriteStep& step) {
+    if (!step.ttl) return std::nullopt;
     const std::string key = "'" + step.key + "'";
-    if (grows || step.action == WriteAction::remove) {
-        return ttl_refusal("type_mismatch",
-                           key + (step.ttl ? " has a ttl" : " has a ttl in the policy") +
-                               ", but a " + (is_counter ? "counter" : "set") + " cannot expire",
-                           "store a plain value, or use a key without a ttl");
-    }
-    if (step.action != WriteAction::put && step.action != WriteAction::patch) {
-        return ttl_refusal("invalid", "ttl has no effect on this step for " + key,
-                           "pass it with a set or a patch");
+    if (step.action != WriteAction::put && step.action != WriteAction::patch &&
+        !accumulates(step)) {
+        return ttl_refusal("ttl has no effect on this step for " + key,
+                           "pass it with a set, a patch, an add or an insert");
     }
     if (step.key.starts_with(reserved_prefix)) {
-        return ttl_refusal("invalid", key + " is reserved and cannot have a ttl", "omit the ttl");
+        return ttl_refusal(key + " is reserved and cannot have a ttl", "omit the ttl");
     }
     if (*step.ttl < std::chrono::milliseconds{1} || *step.ttl > key_ttl_max) {
-        return ttl_refusal("invalid",
-                           "the ttl of " + key + " is " + std::to_string(count_ms(*step.ttl)) +
+        return ttl_refusal("the ttl of " + key + " is " + std::to_string(count_ms(*step.ttl)) +
                                " ms, expected 1 ms to 3650 days",
                            "omit the ttl for a value that never expires");
     }
@@ -74,6 +66,7 @@ std::optional<Error> fault_in_ttl(const WriteStep& step, const Policy& policy) {
 std::uint64_t deadline_of(const WriteStep& step, const Policy& policy, WallTime now,
                           std::uint64_t kept) {
     const bool writes = step.action == WriteAction::put || step.action == WriteAction::patch ||
+                        accumulates(step) ||
                         (step.action == WriteAction::end && !step.value.is_null());
     const auto ttl = step.ttl ? step.ttl : prefix_ttl(step, policy);
     if (!writes || !ttl) return 0;
@@ -81,12 +74,30 @@ std::uint64_t deadline_of(const WriteStep& step, const Policy& policy, WallTime 
     return step.ttl ? deadline : std::max(deadline, kept);
 }
 
+std::uint64_t collection_deadline(const WriteStep& step, const crdt::Values& values,
+                                  std::span<const crdt::Operation> earlier, const Policy& policy,
+                                  WallTime now) {
+    const auto last = std::find_if(earlier.rbegin(), earlier.rend(), [&](const auto& each) {
+        return each.verb != crdt::Verb::erase && each.type != crdt::Type::event &&
+               each.key == step.key;
+    });
+    const bool is_stored = last == earlier.rend();
+    const std::uint64_t kept = is_stored ? values.deadline_of(step.key) : last->expires_ms;
+    const std::uint64_t fresh = deadline_of(step, policy, now);
+    if (step.ttl || (kept == 0 && fresh == 0)) return fresh;
+    const bool exists = is_stored ? !values.types_of(step.key, wall_ms(now)).empty()
+                                  : last->verb != crdt::Verb::clear;
+    if (!exists) return fresh;
+    // A counter or set may be older than the policy's ttl, or than the release that applies it.
+    return kept == 0 ? 0 : std::max(kept, fresh);
+}
+
 void Reclaimer::make_way(const std::string& key, const Turn& turn) {
     if (store_.values().deadlines().empty() && !store_.is_joining()) return;
     const std::uint64_t now_ms = wall_ms(turn.now.mesh_time());
     std::vector<crdt::Operation> operations;
     const crdt::Values& values = store_.values(key, turn.out);
-    for (const crdt::Type type : {crdt::Type::lww, crdt::Type::mv}) {
+    for (const crdt::Type type : {crdt::Type::lww, crdt::Type::mv, crdt::Type::deadline}) {
         auto rows = values.dots_expiring({key, type, {}}, 0, now_ms);
         if (rows.empty()) continue;
         operations.push_back(crdt::Operation::expire(key, type, std::move(rows)));
@@ -156,6 +167,7 @@ Duration Reclaimer::remove_due(const crdt::DeadlineQueue& queue, std::uint64_t t
     const std::size_t budget = budget_;
     const std::size_t max = queue.is_agreed ? std::min(budget, StrictKeys::reclaims_max) : budget;
     std::vector<crdt::Operation> operations;
+    std::vector<crdt::Operation> collections;  // each takes several operations, so it goes alone
     for (const crdt::DueRow& due : store_.values().deadlines().due(queue, through_ms, max)) {
         const crdt::Slot rows = store_.values().slot(due.key);
         const crdt::Row& row = *std::ranges::find(
@@ -164,14 +176,20 @@ Duration Reclaimer::remove_due(const crdt::DeadlineQueue& queue, std::uint64_t t
         if (!queue.is_agreed) {
             // Joined patches go in one step, so that no watcher sees a part of the value.
             auto dots = store_.values().dots_expiring(due.key, due.expires_ms, due.expires_ms);
-            operations.push_back(
-                crdt::Operation::expire(due.key.key, due.key.type, std::move(dots)));
+            (due.key.type == crdt::Type::deadline ? collections : operations)
+                .push_back(crdt::Operation::expire(due.key.key, due.key.type, std::move(dots)));
             --budget_;
         } else if (strict_.reclaim(due.key.key, row.time.packed, turn)) {
             --budget_;
         }
     }
-    const bool is_refused = !operations.empty() && !remove(std::move(operations), turn);
+    bool is_refused = !operations.empty() && !remove(std::move(operations), turn);
+    for (crdt::Operation& each : collections) {
+        // A snapshot may have renewed the deadline.
+        const std::uint64_t deadline = store_.values(each.key, turn.out).deadline_of(each.key);
+        if (crdt::has_expired(deadline, through_ms) && !remove({std::move(each)}, turn))
+            is_refused = true;
+    }
     return is_refused || budget_ == budget ? reclaim_look : Duration{};
 }
 

@@ -21,6 +21,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,13 +34,23 @@ class VoterClock;
 // The reason of the write that removes an expired value, which history and `why` show.
 inline constexpr std::string_view ttl_ended_reason = "its ttl ended";
 
-// Why this step cannot have its ttl, or that of its prefix. Errors: invalid, type_mismatch.
-[[nodiscard]] std::optional<Error> fault_in_ttl(const WriteStep& step, const Policy& policy);
+[[nodiscard]] inline bool accumulates(const WriteStep& step) {
+    return step.action == WriteAction::add || step.action == WriteAction::insert;
+}
+
+// Why this step cannot have its ttl. Errors: invalid.
+[[nodiscard]] std::optional<Error> fault_in_ttl(const WriteStep& step);
 
 // The deadline that the ttl of the step or of its prefix gives; 0 if neither applies. `kept` is the
 // deadline of the value that the step changes, which only the step's own ttl can shorten.
 [[nodiscard]] std::uint64_t deadline_of(const WriteStep& step, const Policy& policy, WallTime now,
                                         std::uint64_t kept = 0);
+
+// The deadline that an add or an insert leaves its key with; 0: none. `earlier` are the operations
+// before it in the same write.
+[[nodiscard]] std::uint64_t collection_deadline(const WriteStep& step, const crdt::Values& values,
+                                                std::span<const crdt::Operation> earlier,
+                                                const Policy& policy, WallTime now);
 
 class Reclaimer {
 public:

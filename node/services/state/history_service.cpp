@@ -62,6 +62,7 @@ WriteAction action_of(crdt::Verb verb) {
         case crdt::Verb::erase:
             return WriteAction::remove;
         case crdt::Verb::clear:
+        case crdt::Verb::forget:
             return WriteAction::erase;
         case crdt::Verb::publish:
             return WriteAction::publish;
@@ -74,7 +75,8 @@ PastChange change_of(const crdt::Batch& batch, const crdt::Section& section,
     PastChange change;
     change.action = action_of(operation.verb);
     change.type = key_type_of(operation.type);
-    if (!operation.value.empty()) change.value = detail::unpacked(operation.value);
+    if (!operation.value.empty() && operation.verb != crdt::Verb::clear)
+        change.value = detail::unpacked(operation.value);
     change.amount = operation.amount;
     change.expires_ms = operation.expires_ms;
     change.expired = operation.is_expiry;
@@ -126,7 +128,7 @@ void HistoryService::on_call_ended(CallId call) {
 }
 
 void HistoryService::on_tick(const Turn& turn) {
-    if (level_.current() >= level_16) store_.order_batches();
+    if (level_.current() >= level_16) store_.use_level_16();
     if (index_ == Index::abandoned) return;
     if (!has_large_log_) {
         if (index_ == Index::whole) turn.out.erase(Table::history, whole_mark);  // I3

@@ -28,7 +28,7 @@ std::string export_cursor(const crdt::SlotKey& slot) {
 std::optional<crdt::SlotKey> slot_in_cursor(const std::string& cursor) {
     const std::size_t colon = cursor.find(':');
     if (colon == std::string::npos || colon % 2 == 0) return std::nullopt;
-    if (cursor[0] < '1' || cursor[0] > '5') return std::nullopt;
+    if (cursor[0] < '1' || cursor[0] > '7') return std::nullopt;
     auto element = from_hex(std::string_view(cursor).substr(1, colon - 1));
     if (!element) return std::nullopt;
     crdt::SlotKey slot{cursor.substr(colon + 1), static_cast<crdt::Type>(cursor[0] - '0'),
@@ -100,10 +100,13 @@ std::vector<KeyRecord> KeyExport::records_in(const crdt::SlotKey& slot, WallTime
     std::vector<KeyRecord> records;
     const KeyStorage storage = policy_.storage_of(slot.key);
     if (!is_shown(storage, slot.type, false)) return records;
+    const std::set<crdt::Type> types = values_.types_of(slot.key, wall_ms(now));
+    if (!needs_voters(storage) && !types.contains(slot.type)) return records;
     if (slot.type == crdt::Type::set) {
         const crdt::Slot rows = values_.slot(slot);
         const crdt::Row& newest = *std::ranges::max_element(rows, {}, &crdt::Row::time);
         records.push_back(exported_record(slot, slot.element, newest.author, newest.time));
+        records.back().expires_ms = values_.deadline_of(slot.key);
     }
     for (const crdt::View& view :
          records.empty() ? views_of(slot.key, now) : std::vector<crdt::View>()) {
@@ -113,19 +116,15 @@ std::vector<KeyRecord> KeyExport::records_in(const crdt::SlotKey& slot, WallTime
         const bool is_settled =
             view.type == crdt::Type::lww && policy_.conflict_rule(slot.key).merge == Merge::latest;
         for (const crdt::Sibling& each : view.siblings) {
-            if (is_settled || each.version == view.version) continue;
+            if (is_settled || each.version == view.version || crdt::is_tombstone(each.value))
+                continue;
             records.push_back(exported_record(slot, each.value, each.author, each.time));
             records.back().concurrent = true;
             records.back().expires_ms = each.expires_ms;
         }
     }
     // A key has a second type only if two nodes created it concurrently.
-    const auto first = slot_from({slot.key, crdt::Type::any, {}});
-    const auto is_live = [&](const crdt::Row& row) {
-        return !crdt::has_expired(row.expires_ms, wall_ms(now));
-    };
-    if (!needs_voters(storage) && first && first->type != slot.type &&
-        std::ranges::any_of(values_.slot(*first), is_live)) {
+    if (!needs_voters(storage) && *types.begin() != slot.type) {
         for (KeyRecord& each : records) each.concurrent = true;
     }
     return records;

@@ -1,7 +1,8 @@
-// Keeps the values that lost a conflict with a conditional write or a patch, after the next write
-// has replaced the concurrent values. They stay listed until somebody resolves the conflict.
+// Keeps the values that lost a conflict with a conditional write, a patch or a delete, after the next
+// write has replaced the concurrent values. They stay listed until somebody resolves the conflict.
 //
-//   key      starling/conflict-lost/HASH OF THE KEY/WRITTEN_MS/VERSION, a row that no reader sees
+//   key      starling/conflict-lost/HASH OF THE KEY/WRITTEN_MS/VERSION, a row that no reader sees;
+//            for a delete, a `d` follows the time
 //   value    the value that lost
 //   author   its agent and reason, and its key in place of a trace
 //
@@ -50,6 +51,9 @@ public:
     [[nodiscard]] const std::set<std::string>& keys() const { return keys_; }
 
 private:
+    [[nodiscard]] Result<void> keep_loser(const crdt::View& view, const crdt::Sibling& loser,
+                                          const Turn& turn);
+    void drop_rows(const std::vector<crdt::View>& rows, const Turn& turn);
     void index(const std::string& stem);
 
     crdt::Store& store_;

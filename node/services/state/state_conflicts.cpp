@@ -22,29 +22,28 @@ Result<void> StateService::keep_losers(std::span<const crdt::Operation> operatio
     return overwritten_.keep(operations, is_conditional, rules_.policy(), turn);
 }
 
-std::vector<Contest> StateService::contests_of(const std::string& key, const Turn& turn) {
+std::optional<Contest> StateService::contest_at(const std::string& key, const Turn& turn) {
     const Policy& rules = policy(turn);
-    if (needs_voters(rules.storage_of(key)) || rules.conflict_rule(key).merge == Merge::latest)
-        return {};
+    if (needs_voters(rules.storage_of(key))) return std::nullopt;
+    const std::vector<crdt::View> views = read(key, turn);
+    const bool is_mixed = views.size() > 1;
+    if (!is_mixed && rules.conflict_rule(key).merge == Merge::latest) return std::nullopt;
     std::vector<Rival> overwritten;
     if (overwritten_.keys().contains(key)) overwritten = overwritten_values(store_, key, turn);
-    std::vector<Contest> contests;
-    for (const crdt::View& view : read(key, turn)) {
-        if (!view.conflicted && (view.type != crdt::Type::lww || overwritten.empty())) continue;
-        contests.push_back(contest_of(view));
-        if (view.conflicted && hooks_.describe_conflict)
-            hooks_.describe_conflict(contests.back(), turn);
+    const bool is_conflicted = views.size() == 1 && views.front().conflicted;
+    if (!is_mixed && !is_conflicted && overwritten.empty()) return std::nullopt;
+    Contest contest{key, KeyType::last_writer, {}};
+    if (!views.empty()) {
+        const bool is_plain = !is_mixed && crdt::is_register(views.front().type);
+        contest = is_plain ? contest_of(views.front()) : contest_of_types(views);
     }
-    if (overwritten.empty()) return contests;
-    if (contests.empty() || contests.front().type != KeyType::last_writer) {
-        contests.insert(contests.begin(), {key, KeyType::last_writer, {}});  // it was deleted
-    }
-    std::vector<Rival>& values = contests.front().values;
+    if (is_conflicted && hooks_.describe_conflict) hooks_.describe_conflict(contest, turn);
+    std::vector<Rival>& values = contest.values;
     for (Rival& each : overwritten) {
         if (std::ranges::count(values, each.version, &Rival::version) == 0)
             values.push_back(std::move(each));
     }
-    return contests;
+    return contest;
 }
 
 void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
@@ -64,15 +63,13 @@ void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
     page.last = ask.after;
     std::size_t bytes = 0;
     for (auto key = next_after(ask.after); key; key = next_after(*key)) {
-        std::vector<Contest> contests = contests_of(*key, turn);
-        if (contests.empty()) continue;
+        auto contest = contest_at(*key, turn);
+        if (!contest) continue;
         page.more = page.contests.size() >= max || bytes > limits::page_bytes;
         if (page.more) break;
         page.last = *key;
-        for (Contest& contest : contests) {
-            for (const Rival& each : contest.values) bytes += whole_size(value_bytes(each.value));
-            page.contests.push_back(std::move(contest));
-        }
+        for (const Rival& each : contest->values) bytes += whole_size(value_bytes(each.value));
+        page.contests.push_back(std::move(*contest));
     }
     answer_listing(blobs_, call, std::move(page), turn);
 }

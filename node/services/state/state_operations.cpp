@@ -80,14 +80,17 @@ bool reads_its_key(const WriteStep& step) {
 Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<crdt::View>& views,
                                      std::span<const crdt::Operation> earlier,
                                      const StepSetting& setting) {
-    const auto& [dot, now, depth] = setting;
+    auto [dot, now, depth, tombstone] = setting;
     const auto found = std::ranges::find(views, crdt::Type::lww, &crdt::View::type);
     const crdt::View* view = found == views.end() ? nullptr : &*found;
     crdt::View made;  // I1
     made.version = dot;
     for (const crdt::Operation& each : earlier) {
         if (each.key != step.key) continue;
-        if (each.verb == crdt::Verb::clear) view = nullptr;
+        if (each.verb == crdt::Verb::clear) {
+            view = nullptr;
+            tombstone = each.value;
+        }
         if (each.verb != crdt::Verb::assign) continue;
         made.value = each.value;
         made.expires_ms = each.expires_ms;
@@ -118,8 +121,12 @@ Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<cr
     const Value next = step.action == WriteAction::patch ? merged(here, step.value) : step.value;
     if (const auto fault = detail::fault_in(next)) return tl::unexpected(*fault);
     const bool is_tested = depth == crdt::Depth::nested && (step.if_version || step.condition);
+    // The new value descends from the delete, so a concurrent patch brings back no deleted field.
+    crdt::View emptied;
+    if (view == nullptr && !tombstone.empty()) emptied.value = copy_of(crdt::emptied_in(tombstone));
+    const crdt::View* before = has_trailer(emptied.value) ? &emptied : view;
     return with_deadline(
-        crdt::Operation::assign(step.key, changed_fields(view, next, dot, depth, is_tested)));
+        crdt::Operation::assign(step.key, changed_fields(before, next, dot, depth, is_tested)));
 }
 
 }  // namespace starling::node

@@ -42,6 +42,7 @@ struct StepSetting {
     crdt::Dot dot;  // the first dot of the write is this one or later
     WallTime now;
     crdt::Depth depth{};
+    ByteView tombstone{};  // of the step's key, if it was deleted lately
 };
 
 // `views`: of its key, settled.  `earlier`: of the same write.

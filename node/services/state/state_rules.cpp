@@ -123,7 +123,11 @@ std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& t
             if (auto fault = rules_.undecodable_policy()) return fault;
         }
         if (auto fault = option_without_effect(step, ask, rules)) return fault;
-        if (auto fault = fault_in_ttl(step, rules)) return fault;
+        if (auto fault = fault_in_ttl(step)) return fault;
+        if (accumulates(step) && mesh_level_.current() < level_16 &&
+            deadline_of(step, rules, turn.now.mesh_time()) != 0) {
+            return mesh_level_.refusal(level_16, gossip_);
+        }
         if (step.action == WriteAction::publish) {
             if (auto fault = fault_in_event(hooks_, step, agent)) return fault;
             continue;

@@ -47,6 +47,14 @@ bool is_continued(const crdt::Change& change, std::span<const crdt::Change> late
     return false;
 }
 
+Failed too_large_to_read(const crdt::View& view) {
+    return {Error{ErrorCode::invalid, "entry_too_large",
+                  "the values of " + view.key + " take " + std::to_string(size_of(view)) +
+                      " bytes, but a response holds at most 64 MiB and 2,000,000 elements",
+                  "read the key with starling export, or divide it among several keys",
+                  Changed::no}};
+}
+
 // The acts on a strict key outlive its value. False: the key has none.
 bool keep_only_acts(crdt::View& view) {
     auto record = quorum::Record::without_value(view.value);
@@ -80,21 +88,11 @@ Entry StateService::entry(const crdt::View& view, const Turn& turn) {
 void StateService::on(CallId call, const GetAsk& ask, const Turn& turn) {
     EntryPage answer;
     answer.as_of = as_of(turn.now.boot_time);
-    std::size_t bytes = 0;
     for (const crdt::View& view : read(ask.key, turn)) {
         if (ask.type && type_of(*ask.type) != view.type) continue;
         if (!ask.with_acts && has_only_acts(view)) continue;
+        if (!fits_response(view)) return turn.out.answer(call, too_large_to_read(view));
         answer.entries.push_back(entry(view, turn));
-        bytes += size_of(view);
-    }
-    if (bytes > limits::page_bytes) {
-        turn.out.answer(call,
-                        Failed{Error{ErrorCode::invalid, "entry_too_large",
-                                     "the values of " + ask.key + " take " + std::to_string(bytes) +
-                                         " bytes, but a page holds at most " +
-                                         std::to_string(limits::page_bytes),
-                                     "store a large set as one key per element", Changed::no}});
-        return;
     }
     turn.out.answer(call, Ok{std::move(answer)});
 }

@@ -162,7 +162,7 @@ private:
                                                       const Turn& turn);
     [[nodiscard]] Entry entry(const crdt::View& view, const Turn& turn);
 
-    [[nodiscard]] std::vector<Contest> contests_of(const std::string& key, const Turn& turn);
+    [[nodiscard]] std::optional<Contest> contest_at(const std::string& key, const Turn& turn);
 
     // What the rules refuse before a majority is asked.
     [[nodiscard]] std::optional<Error> refusal_of(const WriteAsk& ask, const Turn& turn);
@@ -181,12 +181,16 @@ private:
     // Applies the steps to the current values of their keys, if the rules allow it.
     [[nodiscard]] Result<std::vector<crdt::Operation>> operations_of(const WriteAsk& ask,
                                                                      const Turn& turn);
+    [[nodiscard]] Result<crdt::Operation> operation_for(const WriteStep& step,
+                                                        std::span<const crdt::Operation> earlier,
+                                                        const Turn& turn);
     [[nodiscard]] Result<void> keep_losers(std::span<const crdt::Operation> operations,
                                            bool is_conditional, const Turn& turn);
     void write_shared(CallId call, const WriteAsk& ask, const Turn& turn);
     // `version`: what the program is told, if not that of the write itself.
     void write(std::optional<CallId> call, std::vector<crdt::Operation> operations,
-               const WriteOptions& options, const std::string& version, const Turn& turn);
+               const WriteOptions& options, const std::string& version, const Turn& turn,
+               bool adds_type = false);
     [[nodiscard]] std::optional<GroupSeenAsk> notice_of(
         const std::vector<crdt::Operation>& operations) const;
     void tell_written(const Waiting& writer, std::uint64_t copies, const Turn& turn);

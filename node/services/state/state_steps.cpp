@@ -43,7 +43,7 @@ WriteSummary summary_of_strict(const Bytes& bytes) {
 }
 
 WriteSummary summary_of_change(const crdt::Change& change) {
-    if (change.type == crdt::Type::set) {
+    if (change.type == crdt::Type::set && !change.element.empty()) {
         return {StepKind::write,
                 (change.after ? "with " : "without ") + stored_value_in_brief(change.element)};
     }
@@ -175,8 +175,9 @@ Cause StateSteps::handler_of(const crdt::Change& change) const {
 }
 
 void StateSteps::record_write(const crdt::Change& change, const Cause& handler, const Turn& turn) {
-    if (!has_steps(change.key)) return;                                                  // I2
-    if (!change.after && (!change.before || change.type == crdt::Type::agreed)) return;  // I3
+    if (!has_steps(change.key)) return;  // I2
+    const bool was_there = change.before || change.type == crdt::Type::set;
+    if (!change.after && (!was_there || change.type == crdt::Type::agreed)) return;  // I3
     const WriteSummary summary = summary_of_change(change);
     const bool is_act = summary.kind == StepKind::act || summary.kind == StepKind::act_end;
     StepNote note{.kind = summary.kind,

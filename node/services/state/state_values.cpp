@@ -13,6 +13,21 @@
 namespace starling::node {
 namespace {
 
+constexpr std::size_t set_elements_read_max = 2'000'000;
+static_assert(set_elements_read_max < limits::codec_items);
+constexpr std::size_t set_elements_in_rival = 100;
+
+Value first_elements(const crdt::View& set) {
+    Value::List first;
+    std::size_t bytes = 0;
+    for (const Bytes& element : set.elements) {
+        bytes += element.size();
+        if (first.size() == set_elements_in_rival || bytes > limits::encoded_value_bytes) break;
+        first.push_back(detail::unpacked(element));
+    }
+    return first;
+}
+
 std::int64_t sum_in(const Bytes& value) {
     const auto decoded = value_from(value);
     const auto* sum = decoded ? decoded->as<std::int64_t>() : nullptr;
@@ -45,7 +60,9 @@ void each_value(const crdt::View& view, const Visit& visit) {
     if (view.type == crdt::Type::set) {
         std::ranges::for_each(view.elements, visit);
     } else if ((view.type == crdt::Type::mv || view.undecided) && !view.siblings.empty()) {
-        for (const crdt::Sibling& sibling : view.siblings) visit(sibling.value);
+        for (const crdt::Sibling& sibling : view.siblings) {
+            if (!crdt::is_tombstone(sibling.value)) visit(sibling.value);
+        }
     } else {
         visit(view.value);
     }
@@ -101,17 +118,18 @@ bool settle_view(crdt::View& view, const Policy& policy) {
 }
 
 std::vector<crdt::View> shown_views(std::vector<crdt::View> views, const Policy& policy) {
+    for (crdt::View& view : views) settle_view(view, policy);
     std::erase_if(views, [&](const crdt::View& view) {
         return !is_shown(policy, view) || has_only_acts(view);
     });
-    for (crdt::View& view : views) settle_view(view, policy);
     return views;
 }
 
 KeyType key_type_of(crdt::Type type) {
     switch (type) {
         case crdt::Type::any:
-        case crdt::Type::event:  // no key has it
+        case crdt::Type::event:  // no key has these
+        case crdt::Type::deadline:
         case crdt::Type::lww:
             return KeyType::last_writer;
         case crdt::Type::mv:
@@ -169,6 +187,9 @@ Entry entry_of(const crdt::View& view, WallTime now) {
         }
     }
     if (view.type == crdt::Type::counter) entry.sum = sum_in(view.value);
+    entry.unavailable = view.type == crdt::Type::set && !fits_response(view);
+    if (entry.unavailable) return entry;
+    entry.values.reserve(view.elements.size());
     each_value(view, [&](const Bytes& value) { entry.values.push_back(detail::unpacked(value)); });
     return entry;
 }
@@ -186,8 +207,25 @@ Contest contest_of(const crdt::View& view) {
                                   each.version.origin.node.hex(), each.author.agent,
                                   each.author.reason,
                                   shown_trace(each.author.trace, each.time.ms()).written_ms});
+        contest.values.back().deleted = crdt::is_tombstone(each.value);
     }
     return contest;
+}
+
+Contest contest_of_types(const std::vector<crdt::View>& views) {
+    Contest contest{views.front().key, key_type_of(views.front().type), {}};
+    for (const crdt::View& view : views) {
+        for (Rival& rival : contest_of(view).values) {
+            rival.type = key_type_of(view.type);
+            if (view.type == crdt::Type::set) rival.value = first_elements(view);
+            contest.values.push_back(std::move(rival));
+        }
+    }
+    return contest;
+}
+
+bool fits_response(const crdt::View& view) {
+    return view.elements.size() <= set_elements_read_max && size_of(view) <= limits::response_bytes;
 }
 
 std::size_t size_of(const crdt::View& view) {
@@ -211,8 +249,11 @@ StateChange state_change_of(const crdt::Change& change, const std::optional<crdt
     told.staleness = told.remote ? age_of(change.time, now) : Duration{0};
     if (settled) {
         told.entry = entry_of(*settled, now);
+        told.removed = settled->is_deleted;
+        if (told.removed) told.entry.values.clear();
         for (const crdt::Sibling& each : settled->siblings) {
-            if (each.version != settled->version) told.lost.push_back(former_value(each.value));
+            if (each.version != settled->version && !crdt::is_tombstone(each.value))
+                told.lost.push_back(former_value(each.value));
         }
         return told;
     }

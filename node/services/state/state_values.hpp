@@ -64,6 +64,9 @@ template <class Shown>
     if constexpr (requires { shown.version.counter; }) {
         is_volatile = shown.version.counter >= volatile_counters;
     }
+    if constexpr (requires { shown.is_deleted; }) {
+        if (shown.is_deleted) return false;
+    }
     return is_shown(policy.storage_of(shown.key), shown.type, is_volatile);
 }
 
@@ -76,6 +79,11 @@ bool settle_view(crdt::View& view, const Policy& policy);
 
 [[nodiscard]] Entry entry_of(const crdt::View& view, WallTime now);
 [[nodiscard]] Contest contest_of(const crdt::View& view);
+// Of the views of one key, which have different types.
+[[nodiscard]] Contest contest_of_types(const std::vector<crdt::View>& views);
+
+// Whether its entry fits into a response.
+[[nodiscard]] bool fits_response(const crdt::View& view);
 
 // About what its entry takes in an answer.
 [[nodiscard]] std::size_t size_of(const crdt::View& view);

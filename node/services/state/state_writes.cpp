@@ -31,6 +31,7 @@ bool must_reach_all(std::string_view key) {
 
 void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     const Policy& rules = policy(turn);
+    if (mesh_level_.current() >= level_16) store_.use_level_16();
     if (const auto refused = refusal_of(ask, turn)) return turn.out.answer(call, Failed{*refused});
     if (!ask.is_transaction && volatile_.concerns(ask)) return volatile_.write(call, ask, turn);
     auto rounded = with_rounded_vectors(rules, ask.steps);
@@ -38,7 +39,7 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     if (!rounded->empty())
         return on(call,
                   WriteAsk{std::move(*rounded), ask.options, ask.is_transaction, ask.act_marks,
-                           ask.resolves},
+                           ask.resolves, ask.adds_type},
                   turn);
     if (ask.is_transaction) return transactions_.write(call, ask, turn);
     hold_id_of(ask.options.id, ask.steps, hooks_, turn);
@@ -64,23 +65,54 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     if (!turns_.holds(call, ask, turn)) write_shared(call, ask, turn);
 }
 
+Result<crdt::Operation> StateService::operation_for(const WriteStep& step,
+                                                    std::span<const crdt::Operation> earlier,
+                                                    const Turn& turn) {
+    if (publishes(step)) {
+        if (auto fault = hooks_.no_room_for_event(step.key)) return tl::unexpected(*fault);
+        return operation_of(step);
+    }
+    const bool has_level_16 = mesh_level_.current() >= level_16;
+    const WallTime now = turn.now.mesh_time();
+    const crdt::Values& values = store_.values(step.key, turn.out);
+    Result<crdt::Operation> operation;
+    if (reads_its_key(step)) {
+        auto views = read(step.key, turn);
+        if (auto fault = disk_.insert_values(step, views)) return tl::unexpected(*fault);
+        const bool is_nested = STARLING_MUTANT(545, has_level_16, false);
+        StepSetting setting{store_.next_dot(), now,
+                            is_nested ? crdt::Depth::nested : crdt::Depth::top};
+        const auto rows =
+            views.empty() ? values.find({step.key, crdt::Type::lww, {}}) : crdt::PackedSlot();
+        if (!rows.empty() && crdt::winner_of(rows).is_tombstone)
+            setting.tombstone = crdt::winner_of(rows).value;
+        operation = operation_on(step, views, earlier, setting);
+        if (!operation) return operation;
+    } else {
+        operation = operation_of(step);
+    }
+    const bool leaves_tombstone =
+        step.action == WriteAction::erase && has_level_16 && !step.key.starts_with(reserved_prefix);
+    if (STARLING_MUTANT(540, leaves_tombstone, false)) {
+        const bool is_plain = values.types_of(step.key).contains(crdt::Type::lww);
+        const auto views = is_plain ? read(step.key, turn) : std::vector<crdt::View>();
+        operation->value = tombstone_of(views.empty() ? nullptr : views.data(), store_.next_dot());
+    }
+    const std::uint64_t deadline =
+        accumulates(step) ? collection_deadline(step, values, earlier, rules_.policy(), now)
+                          : deadline_of(step, rules_.policy(), now, operation->expires_ms);
+    if (deadline != 0) operation->expires_ms = deadline;
+    return operation;
+}
+
 Result<std::vector<crdt::Operation>> StateService::operations_of(const WriteAsk& ask,
                                                                  const Turn& turn) {
-    const bool is_nested = STARLING_MUTANT(545, mesh_level_.current() >= level_16, false);
-    const auto depth = is_nested ? crdt::Depth::nested : crdt::Depth::top;
     std::vector<crdt::Operation> operations;
     for (const WriteStep& step : ask.steps) {
-        auto views = reads_its_key(step) ? read(step.key, turn) : std::vector<crdt::View>();
-        auto fault =
-            publishes(step) ? hooks_.no_room_for_event(step.key) : disk_.insert_values(step, views);
-        if (fault) return tl::unexpected(std::move(*fault));
-        const StepSetting setting{store_.next_dot(), turn.now.mesh_time(), depth};
-        auto operation = reads_its_key(step) ? operation_on(step, views, operations, setting)
-                                             : operation_of(step);
+        auto operation = operation_for(step, operations, turn);
         if (!operation) return tl::unexpected(operation.error());
-        const std::uint64_t deadline =
-            deadline_of(step, rules_.policy(), turn.now.mesh_time(), operation->expires_ms);
-        if (deadline != 0) operation->expires_ms = deadline;
+        // A resolution deletes the types of its key one by one.
+        if (ask.resolves && step.action == WriteAction::erase) operation->type = type_of(step.type);
         operations.push_back(std::move(*operation));
     }
     auto fault = changed_meanwhile(ask.steps, turn);
@@ -143,7 +175,7 @@ void StateService::write_shared(CallId call, const WriteAsk& ask, const Turn& tu
         if (!kept) return turn.out.answer(call, Failed{kept.error()});
     }
     const crdt::Dot first = store_.next_dot();
-    write(call, std::move(*operations), options, {}, turn);
+    write(call, std::move(*operations), options, {}, turn, ask.adds_type);
     steps_.on_written(ask, first, turn);
     turns_.on_written(call);
     if (ask.resolves && store_.next_dot() != first) overwritten_.drop(ask.steps[0].key, turn);
@@ -155,12 +187,14 @@ std::uint32_t StateService::copies_of_events() const {
 }
 
 void StateService::write(std::optional<CallId> call, std::vector<crdt::Operation> operations,
-                         const WriteOptions& options, const std::string& agreed, const Turn& turn) {
+                         const WriteOptions& options, const std::string& agreed, const Turn& turn,
+                         bool adds_type) {
     const crdt::WriteInfo info{.agent = options.agent,
                                .reason = options.reason,
                                .trace = options.trace,
                                .idempotency_key = options.id,
-                               .copies = std::max<std::uint64_t>(1, options.copies)};
+                               .copies = std::max<std::uint64_t>(1, options.copies),
+                               .adds_type = adds_type};
     const bool awaits_all = !agreed.empty() && must_reach_all(operations.back().key);
     crdt::add_spreads(operations, options.id);
     auto seen = notice_of(operations);

@@ -116,7 +116,9 @@ void TransferService::advance(CallId call, Import& import, const Turn& turn) {
             steps.back().ttl =
                 std::chrono::milliseconds(record.expires_ms - wall_ms(turn.now.mesh_time()));
         }
-        calls_.ask(WriteAsk{std::move(steps), {record.agent, record.reason, stamped_trace(record)}},
+        calls_.ask(WriteAsk{.steps = std::move(steps),
+                            .options = {record.agent, record.reason, stamped_trace(record)},
+                            .adds_type = record.concurrent},
                    [this, call](const Result<Written>& written, const Turn& later) {
                        on_written(call, written, later);
                    });
@@ -133,7 +135,12 @@ std::vector<WriteStep> TransferService::steps_for(const KeyRecord& record, Impor
         ++count;
         return std::vector<WriteStep>();
     };
-    if (record.concurrent) return counted(progress.concurrent);
+    // A concurrent record of another type than the key's first one is written beside that.
+    const bool is_sibling = record.concurrent && record.type != KeyType::set &&
+                            record.type != KeyType::counter &&
+                            (record.type != KeyType::multi_value ||
+                             store_.values().types_of(record.key).contains(crdt::Type::mv));
+    if (is_sibling) return counted(progress.concurrent);
     if (crdt::has_expired(record.expires_ms, wall_ms(now))) return counted(progress.expired);
     const bool is_strict = needs_voters(rules_.policy().storage_of(record.key));
     if (record.type == KeyType::strict && !is_strict) {
@@ -144,14 +151,15 @@ std::vector<WriteStep> TransferService::steps_for(const KeyRecord& record, Impor
     const crdt::Type type = becomes_strict ? crdt::Type::agreed : type_of(record.type);
     const Bytes value = value_bytes(record.value);
     if (type == crdt::Type::set) {  // a set is never read whole, because it may be large
-        if (!store_.values().dots_of({record.key, type, value}).empty()) {
+        const bool is_set = store_.values().types_of(record.key, wall_ms(now)).contains(type);
+        if (is_set && !store_.values().dots_of({record.key, type, value}).empty()) {
             return counted(progress.unchanged);
         }
-        const auto first = keys().slot_from({record.key, type, {}});
-        const bool is_set = first && first->key == record.key && first->type == type;
         if (is_set) return imported_steps(record, type, nullptr);
     }
-    const std::vector<crdt::View> views = keys().views_of(record.key, now);
+    std::vector<crdt::View> views = keys().views_of(record.key, now);
+    if (record.concurrent && import.ask.existing != ExistingKeys::keep)
+        std::erase_if(views, [&](const crdt::View& view) { return view.type != type; });
     const auto found = std::ranges::find(views, type, &crdt::View::type);
     const crdt::View* stored = found == views.end() ? nullptr : &*found;
     const bool is_equal = stored != nullptr && holds_value(*stored, value);
@@ -164,6 +172,7 @@ std::vector<WriteStep> TransferService::steps_for(const KeyRecord& record, Impor
         return {};
     }
     std::vector<WriteStep> steps = imported_steps(record, type, stored);
+    if (record.concurrent && stored == nullptr) steps.front().if_version.reset();
     if (!views.empty() && stored == nullptr) {
         steps.front().if_version.reset();
         steps.insert(steps.begin(), WriteStep::del(record.key));

@@ -4,20 +4,20 @@
 
 namespace starling::node {
 
-// The key's own rows are preferred, so that a node which lags elsewhere need not catch up. A
-// deletion leaves no row, and a set may have too many.
+// The key's own rows are preferred, so that a node which lags elsewhere need not catch up. But the
+// rows of a counter or set do not name its deletes, and a purged delete leaves no row.
 TurnTold KeyPositions::told(const std::string& key, const TurnTicket& ticket, TurnStep step,
                             const Turn& turn) {
     const crdt::Values& values = store_.values(key, turn.out);
     std::vector<crdt::Dot> dots;
-    bool is_set = false;
+    bool is_register = true;
     values.each_key_from({key, crdt::Type::any, {}}, [&](const crdt::SlotKey& slot) {
         if (slot.key != key) return false;
-        is_set = slot.type == crdt::Type::set;
+        is_register = crdt::is_register(slot.type);
         std::ranges::copy(values.dots_of(slot), std::back_inserter(dots));
-        return !is_set;
+        return is_register;
     });
-    const bool has_few = !dots.empty() && !is_set && dots.size() <= limits::position_dots;
+    const bool has_few = !dots.empty() && is_register && dots.size() <= limits::position_dots;
     return {key, ticket, step, has_few ? position_of(dots) : position_.stored_here(turn),
             dots.empty()};
 }
