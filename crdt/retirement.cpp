@@ -8,6 +8,11 @@
 #include <utility>
 
 namespace starling::crdt {
+namespace {
+
+constexpr std::size_t origins_kept_in_all = 1024;  // every comparison of heads lists them
+
+}  // namespace
 
 bool Retirement::is_due(const Origins& origins, BootTime now) const {
     const bool rests = looked_ && now - *looked_ < limits::retire_period;
@@ -17,7 +22,10 @@ bool Retirement::is_due(const Origins& origins, BootTime now) const {
 std::vector<HeadEntry> Retirement::look(const Origins& origins, const Membership& all, BootTime now,
                                         Effects& out) {
     looked_ = now;
-    auto ends = origins.past(limits::origins_retired_at_once);
+    const std::size_t share = origins_kept_in_all / std::max<std::size_t>(all.members.size(), 1);
+    const std::size_t kept = std::min(all.origins_kept, share);  // I4
+    auto ends = origins.past(limits::origins_retired_at_once + kept);
+    ends.resize(ends.size() - std::min(kept, ends.size()));
     if (ends != ends_) {
         ends_ = std::move(ends);
         agreed_.clear();

@@ -14,6 +14,8 @@
 //       others may have more of a past boot than the writer.
 //   I2  A forked origin never retires, nor do those that came after it.
 //   I3  Who has nothing to retire asks nobody; who has agreed is not asked again.
+//   I4  The newest past origins of a node stay. Another copy of its disk may have writes of these
+//       boots, or of boots between them, that no member has: it is not asked, and may come back.
 //
 // Not thread safe.
 #pragma once
@@ -32,8 +34,9 @@ namespace starling::crdt {
 
 // Everybody whose word counts, ids ascending.
 struct Membership {
-    std::vector<NodeId> members;  // absent ones too, with or without this node
-    std::vector<NodeId> present;  // of these, who can answer
+    std::vector<NodeId> members;   // absent ones too, with or without this node
+    std::vector<NodeId> present;   // of these, who can answer
+    std::size_t origins_kept = 0;  // I4; fewer in a large mesh
 };
 
 class Retirement {

@@ -95,6 +95,11 @@ Standing standing_of(const Claim& claim) {
     return {claim.boot, claim.incarnation, Rank::up};
 }
 
+bool is_superseded(const ClaimTerms& claim, const ClaimTerms& other) {
+    if (claim.boot != other.boot) return claim.boot < other.boot;
+    return claim.incarnation <= other.incarnation && claim.addresses != other.addresses;
+}
+
 bool within_jump(const Standing& known, const Standing& next) {
     const std::uint32_t base = next.boot == known.boot ? known.incarnation.value : 0;
     return next.incarnation.value <= base ||

@@ -85,6 +85,10 @@ struct Standing {
 
 [[nodiscard]] Standing standing_of(const Claim& claim);
 
+// Whether the process that made `claim` has to give way to the one that made `other`, given that
+// `claim` is its newest. One process never signs two claims with the same boot and incarnation.
+[[nodiscard]] bool is_superseded(const ClaimTerms& claim, const ClaimTerms& other);
+
 // Whether the incarnation lies within reach of the one known (I3).
 [[nodiscard]] bool within_jump(const Standing& known, const Standing& next);
 

@@ -97,6 +97,7 @@ public:
     Verdict on_ping(const NodeId& from, const Ping& ping, Moment now, Effects& out);
     Verdict on_pong(const NodeId& from, const Pong& pong, Moment now, Effects& out);
     Verdict on_cells(const NodeId& from, const OpenCells& cells, Moment now, Effects& out);
+    void send_cells_of(const NodeId& member, const NodeId& to, Moment now, Effects& out);
     Verdict on_table_digest(const NodeId& from, const TableDigest& digest, Moment now,
                             Effects& out);
     Verdict on_table_entries(const NodeId& from, const OpenEntries& entries, Moment now,
@@ -291,7 +292,7 @@ public:
 
     [[nodiscard]] Departure departure(BootTime now) const;
 
-    // Another process runs with this node's key and a higher boot: this one must stop.
+    // Another process runs with this node's key and a later claim: this one must stop.
     [[nodiscard]] const std::optional<ClaimTerms>& superseded() const { return superseded_; }
 
 private:
@@ -359,7 +360,6 @@ private:
     void answer_opinions(const NodeId& peer, Effects& out);
     void send_entries(const NodeId& to, const BucketSet& buckets, Moment now, Effects& out);
     void answer_entries(const NodeId& to, const OpenEntries& entries, Moment now, Effects& out);
-    void send_cells_of(const NodeId& member, const NodeId& to, Moment now, Effects& out);
 
     // gossip_revoke.cpp
     [[nodiscard]] bool is_barred(const Certificate& certificate) const;

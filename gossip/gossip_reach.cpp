@@ -75,12 +75,17 @@ bool Gossip::misses_anybody() const {
 
 void Gossip::look_for_ways_here(BootTime now, Effects& out) {
     const auto& links = peers_.links();
+    const auto is_silent = [&](const NodeId& id) {
+        const Peer& peer = *peers_.find(id);
+        return now - std::max(peer.reached, peer.up_since) >= silence_max;
+    };
+    // Their responses may go to a newer process with this node's key, which a HELLO reveals.
+    if (!links.empty() && std::ranges::all_of(links, is_silent)) out.send_all(links, hello());
     const auto lacks_way = [&](const NodeId& id) {
         const Peer& peer = *peers_.find(id);
         if (!has_reached(peer)) return now - peer.up_since >= greeted_within;
         // A single one that spoke before may hang as well.
-        const BootTime last = std::max(peer.reached, peer.up_since);
-        return links.size() > 1 && now - last >= silence_max;
+        return links.size() > 1 && is_silent(id);
     };
     if (unreached_ || links.empty() || !std::ranges::all_of(links, lacks_way)) return;
     unreached_ = true;

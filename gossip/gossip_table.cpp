@@ -38,7 +38,7 @@ Verdict Gossip::on_hello(const NodeId& from, const Hello& hello, Moment now, Eff
     if (STARLING_MUTANT(73, hello.claim.node != from, false) || from == self_)
         return Verdict::not_the_sender;
     const auto known = members_.find(from);
-    if (known && known->claim() && hello.claim.boot < known->claim()->boot) {
+    if (known && known->claim() && is_superseded(hello.claim, *known->claim())) {
         // Two processes with one key: the signed claim of the newer one tells the older to stop.
         STARLING_PROBE(hello_superseded);
         if (peers_.is_up(from)) send_cells_of(from, from, now, out);
@@ -344,14 +344,10 @@ Verdict Gossip::apply(const Claims::Held& cell, const NodeId& from, Moment now, 
 
 // Somebody else speaks with this node's key, or repeats what this node said.
 Verdict Gossip::apply_own(const Claims::Held& cell, const NodeId& from, Moment now) {
-    const Standing mine = members_.find(self_)->standing();
-    const Standing theirs = standing_of(*cell);
-    if (theirs <= mine) {
-        if (theirs == mine) outbox_.on_shown(self_, from);
-        return Verdict::nothing_new;
-    }
-    if (check(cell, now) != Verdict::taken) return Verdict::nothing_new;
-    if (theirs.boot > (superseded_ ? superseded_->boot : mine.boot)) {
+    const ClaimTerms& own = own_claim();
+    if (!is_superseded(superseded_ ? *superseded_ : own, *cell)) {
+        if (standing_of(*cell) == members_.find(self_)->standing()) outbox_.on_shown(self_, from);
+    } else if (check(cell, now) == Verdict::taken) {
         superseded_ = static_cast<const ClaimTerms&>(*cell);
     }
     return Verdict::nothing_new;

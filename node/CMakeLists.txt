@@ -96,6 +96,7 @@ target_sources(starling_node PRIVATE
   links/envelope.cpp
   links/links.cpp
   links/removal_notices.cpp
+  links/rival_notices.cpp
   links/rollback_marks.cpp
   policy/conflict_rules.cpp
   policy/conflicts.cpp

@@ -555,6 +555,7 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "updates_are_kept"},
     {545, "node/services/state/state_writes.cpp", "a patch stamps only top-level fields",
      "patches_take_effect"},
+    {560, "node/core/core_tick.cpp", "a clone retires the origins of its original", "node_test"},
 });
 
 }  // namespace starling::sim

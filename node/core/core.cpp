@@ -335,6 +335,11 @@ FrameVerdict NodeCore::open(const NodeId& from, const FrameHeader& header, ByteV
         const bool greeted = parts_->links.check(from, header.link) == Incoming::newest;
         if (!greeted && !parts_->gossip.knows(from)) return FrameVerdict::not_admitted;
         if (!parts_->quota.take(from, now.boot_time)) return FrameVerdict::over_quota;
+        if (const auto rival = parts_->rivals.alias_of(from, header)) {
+            Reader reader = parts_->decoder.parse(body);
+            parts_->touch();
+            return row->handle(*parts_, {*rival, header, now}, reader, out);
+        }
         const FrameVerdict link = check_link(from, header, now, out);
         if (link != FrameVerdict::handled) return link;
     }
@@ -382,6 +387,7 @@ FrameVerdict NodeCore::check_link(const NodeId& from, const FrameHeader& header,
 void NodeCore::on_link(const LinkEvent& event, Moment now, Effects& out) {
     parts_->touch();
     parts_->notices.on_event(event, out);
+    parts_->rivals.on_event(event, now, out);
     parts_->links.on_event(event, now, out);
     parts_->settle(now, out);
 }

@@ -138,13 +138,14 @@ void NodeCore::Parts::collect_garbage(Moment now, Effects& out) {
     crdt::Membership all{gossip.ids_after(std::nullopt, limits::members), {}};
     std::ranges::copy_if(all.members, std::back_inserter(all.present),
                          [&](const NodeId& id) { return gossip.is_alive(id); });
+    all.origins_kept = STARLING_MUTANT(560, setup.origins_kept, 0U);
     store.collect_garbage(all, flooded, now, out);
 }
 
 std::optional<BootTime> NodeCore::Parts::next_deadline() const {
     auto next = earlier(gossip.next_deadline(), links.next_deadline());
     next = earlier(next, earlier(store.next_deadline(), members->next_deadline()));
-    next = earlier(next, notices.next_deadline());
+    next = earlier(next, earlier(notices.next_deadline(), rivals.next_deadline()));
     return earlier(earlier(next, ticks.next_deadline()), marks.next_deadline());
 }
 
@@ -195,11 +196,13 @@ void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
     if (due) direct_writes.on_tick(now, out);
     if (due) tell_even(now.boot_time, out);
     members->on_tick(turn(now, out));
+    if (level.current() >= level_16) marks.list_boots();
     marks.on_tick(setup.key, links.linked(), now, out);
     want_vouchers(now, out);
     want_receivers(now, out);
     links.on_tick(now, out);
     notices.on_tick(now.boot_time, out);
+    rivals.on_tick(now, out);
     settle(now, out);
     if (due || services_touched) {
         store_due = store.next_deadline();
@@ -208,7 +211,7 @@ void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
     calls.collect(out);
     if (calls.has_work()) services_due = now.boot_time;
     auto next = earlier(gossip.next_but_beats(), links.next_deadline());
-    next = earlier(next, notices.next_deadline());
+    next = earlier(next, earlier(notices.next_deadline(), rivals.next_deadline()));
     others_due = earlier(earlier(next, services_due), marks.next_deadline());
 }
 

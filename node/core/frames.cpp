@@ -57,6 +57,9 @@ FrameVerdict on_hello(Parts& parts, const Arrival& arrival, const gossip::Hello&
             out.trace(Event::mesh_foreign, arrival.from.prefix(), hello.mesh.prefix(),
                       parts.setup.genesis.mesh_id().prefix());
         }
+        if (verdict == gossip::Verdict::superseded) {
+            parts.rivals.notify(hello.claim, arrival.header.link, out);
+        }
         out.send(arrival.from, Reject{reject_reason(verdict)});
         return answer;
     }

@@ -26,6 +26,7 @@
 #include "node/links/links.hpp"
 #include "node/links/quota.hpp"
 #include "node/links/removal_notices.hpp"
+#include "node/links/rival_notices.hpp"
 #include "node/links/rollback_marks.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/gates/permits.hpp"
@@ -166,6 +167,7 @@ struct NodeCore::Parts final : AddressBook {
     bool is_put_back = false;         // its votes are void, and are read before they are salvaged
     crdt::Store store;
     DirectWrites direct_writes{gossip, links, store};
+    RivalNotices rivals{gossip, links, store};
     StandingRules rules;  // of the mesh
     quorum::Quorum quorum;
     auction::Auctions auctions;

@@ -57,6 +57,7 @@ struct Setup {
     Levels levels = release_levels();
     std::uint8_t level = first_level;  // of the mesh file
     Duration ephemeral{};              // see Options; the node then declines to vote
+    std::size_t origins_kept = 32;     // see crdt::Membership
 
     [[nodiscard]] bool is_ephemeral() const { return ephemeral > Duration{}; }
 

@@ -14,6 +14,8 @@ namespace starling::node {
 namespace {
 
 constexpr std::string_view mark_key = "mark";  // this node's; those of others have an id behind it
+constexpr std::string_view marking_boots_key = "marking-boots";
+constexpr std::size_t marking_boots_max = 64;
 
 Bytes key_of(const NodeId& peer) {
     Bytes key = copy_of(view_of(mark_key));
@@ -52,6 +54,13 @@ void Marks::load(ByteView key, ByteView value) {
         start_ = load_u64(value);
         return;
     }
+    if (equal(key, view_of(marking_boots_key))) {
+        if (value.size() % 8 != 0) throw UndecodableRecord(Table::meta, key);
+        for (; !value.empty(); value = value.subspan(8)) {
+            boots_.push_back(Boot{load_u64(value.first(8))});
+        }
+        return;
+    }
     if (key.size() != prefix.size() + NodeId::size || !equal(key.first(prefix.size()), prefix)) {
         return;
     }
@@ -65,8 +74,27 @@ bool Marks::on_recalled(const NodeId& peer, const Recalled& recalled, const Node
     if (!recalled.mark) return false;
     const Mark& mark = *recalled.mark;
     const std::uint64_t known = mark.boot < boot_ ? start_ : number_;  // I2
-    return mark.journal == journal_ && STARLING_MUTANT(63, mark.number > known, false) &&
+    const bool is_unknown = mark.number > known || is_of_a_copy(mark);
+    return mark.journal == journal_ && STARLING_MUTANT(63, is_unknown, false) &&
            verifier.verify(self, Mark::domain, mark.signed_bytes(), mark.signature);
+}
+
+bool Marks::is_of_a_copy(const Mark& mark) const {
+    return !boots_.empty() && boots_.front() < mark.boot && mark.boot < boot_ &&
+           !std::ranges::binary_search(boots_, mark.boot);
+}
+
+void Marks::list_boot(Effects& out) {
+    if (!lists_boots_ || (!boots_.empty() && boots_.back() >= boot_)) return;
+    if (boots_.size() >= marking_boots_max) boots_.erase(boots_.begin());
+    boots_.push_back(boot_);
+    Bytes record;
+    for (const Boot boot : boots_) {
+        std::array<std::uint8_t, 8> bytes{};
+        store_u64(bytes, boot.value);
+        append(record, ByteView(bytes));
+    }
+    out.persist(Table::meta, view_of(marking_boots_key), ByteView(record));
 }
 
 void Marks::on_mark(const NodeId& peer, const Mark& mark, Moment now, Effects& out) {
@@ -118,6 +146,7 @@ void Marks::make_mark(const SigningKey& key, std::span<const NodeId> linked, Boo
     std::array<std::uint8_t, 8> bytes{};
     store_u64(bytes, ++number_);
     out.persist(Table::meta, view_of(mark_key), ByteView(bytes));  // I1
+    list_boot(out);
     newest_ = {journal_, boot_, number_, {}};
     newest_.signature = key.sign(Mark::domain, newest_.signed_bytes());
     for (const NodeId& peer : linked) {

@@ -12,7 +12,8 @@
 //   I2  A mark proves that the disk was put back if this node signed it for its journal in an
 //       earlier boot, and it is above what the disk had at the start.  A mark of this boot or a
 //       later one proves it if it is above all that this process told: an earlier process had the
-//       same boot, or a higher one.
+//       same boot, or a higher one. So does a mark of an earlier boot that this disk never had: a
+//       copy of it has voted, and the numbers of the two say nothing about each other.
 //   I3  Until it is vouched for, nothing that a vote or a grant rests on is asked of this node.
 //   I4  A node that grants much tells a mark every limits::mark_period, one that grants nothing
 //       tells none.
@@ -89,6 +90,9 @@ public:
     // From now on the records are of another journal, which this turn writes.
     [[nodiscard]] JournalId replace_journal(Effects& out);
 
+    // From now on the disk lists the boots that make marks (I2).
+    void list_boots() { lists_boots_ = true; }
+
     // At the end of a turn: `out` has its records and frames. `linked` is in ascending order.
     void on_tick(const SigningKey& key, std::span<const NodeId> linked, Moment now, Effects& out);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
@@ -103,6 +107,8 @@ private:
     };
 
     void load(ByteView key, ByteView value);
+    [[nodiscard]] bool is_of_a_copy(const Mark& mark) const;
+    void list_boot(Effects& out);
     void make_mark(const SigningKey& key, std::span<const NodeId> linked, BootTime now,
                    Effects& out);
     void send_delayed(std::span<const NodeId> linked, BootTime now, Effects& out);
@@ -112,6 +118,8 @@ private:
     BootTime began_;
     std::uint64_t start_ = 0;
     std::uint64_t number_ = 0;
+    std::vector<Boot> boots_;  // the last ones that made marks, ascending
+    bool lists_boots_ = false;
     bool vouched_for_ = false;
     bool is_requested_ = false;
     bool due_ = false;                // there is something to mark

@@ -48,6 +48,26 @@ def supersede_by_clone(site, a, b, c):
     wait_ready(site, "clone")
 
 
+def test_an_original_that_returns_hands_over_its_writes_and_stops(site):
+    a, b, c = addresses(3)
+    start_pair(site, a, b)
+    site.kill("b")
+    shutil.copytree(site.directory / "b", site.directory / "clone")
+    site.kill("a")
+    start(site, "b", b, a)
+    wait_until("b takes a write", lambda: site.ask("b", "set", "stranded", "7"))
+    site.nodes["b"].send_signal(signal.SIGSTOP)
+    try:
+        start(site, "a", a, a)
+        start(site, "clone", c, a)
+        wait_until("a has the clone", lambda: site.ask("clone", "set", "k", "1", "--copies", "2"))
+    finally:
+        site.nodes["b"].send_signal(signal.SIGCONT)
+    assert exit_code(site, "b") == 1
+    assert "node_superseded" in site.log("b")
+    wait_until("the clone has the write", lambda: site.ask("clone", "get", "stranded"))
+
+
 def test_a_superseded_node_does_not_start_while_its_clone_runs(site):
     a, b, c = addresses(3)
     supersede_by_clone(site, a, b, c)

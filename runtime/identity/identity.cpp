@@ -191,7 +191,9 @@ Result<Boot> begin_boot(journal::Journal& journal, const JournalOwner& owner, Wa
             "use the mesh file of that mesh, or choose another data directory with --dir");
     }
     const std::uint64_t next = last && last->size() == 8 ? load_u64(*last) + 1 : 0;
-    const Boot boot{std::max(next, wall_ms(wall))};
+    // Copies of a disk that is ahead of the clock would otherwise all choose the same number.
+    constexpr std::uint32_t spread = 1U << 16U;
+    const Boot boot{next <= wall_ms(wall) ? wall_ms(wall) : next + randombytes_uniform(spread)};
     Effects effects;
     keep_owner(owner, effects);
     keep_boot(boot, effects);

@@ -41,6 +41,7 @@ void History::on_fault(const Fault& fault, Phase phase, Duration now) {
         case FaultKind::crash:  // on_started() ends the outage
         case FaultKind::lose_disk:
         case FaultKind::restore_disk:
+        case FaultKind::return_disk:
         case FaultKind::move:
         case FaultKind::retire:
         case FaultKind::upgrade:

@@ -10,11 +10,12 @@ LostWrites::LostWrites(const Plan& plan, const std::vector<NodeId>& ids)
     if (loss == plan.faults.end()) return;
     loser_ = loss->host;
     if (loss->kind == FaultKind::restore_disk) kept_at_ = kept_at(*loss);
+    returns_ = std::ranges::count(plan.faults, FaultKind::return_disk, &Fault::kind) > 0;
 }
 
 void LostWrites::on_traced(std::uint32_t host, const TraceRecord& record, Duration now) {
     const bool committed = record.event == Event::batch_committed;
-    if (!loser_ || lost_ || (!committed && record.event != Event::batch_applied)) return;
+    if (!loser_ || is_over() || (!committed && record.event != Event::batch_applied)) return;
     if (hosts_.find(record.fields[0]) != loser_) return;
     const std::uint64_t operations = std::max<std::uint64_t>(record.fields[2], 1);
     const Batch batch{record.fields[3], record.fields[1] + operations - 1};
@@ -35,15 +36,15 @@ void LostWrites::on_started(std::uint32_t host, Boot, Duration) {
 void LostWrites::on_fault(const Fault& fault, Phase phase, Duration now) {
     const bool begins = phase == Phase::begins;
     if (forgets(fault.kind)) {
-        if (begins) lost_ = now;
-    } else if (!lost_) {
+        if (begins) (fault.kind == FaultKind::return_disk ? returned_ : lost_) = now;
+    } else if (!is_over()) {
         const bool goes_on = begins && row_of(fault.kind).has_end;
         hampers_[fault.number] = goes_on ? Duration::max() : now;
     }
 }
 
 void LostWrites::on_said(const Told& frame) {
-    if (lost_ || !counts(frame.host, frame.now)) return;
+    if (is_over() || !counts(frame.host, frame.now)) return;
     std::deque<Applied>& applied = applied_.at(frame.host);
     for (Applied& each : applied) {
         if (each.records == 0 && frame.made >= each.at) each.records = frame.batch;
@@ -65,7 +66,9 @@ bool LostWrites::may_be_gone(const detail::VersionToken& version) const {
     const bool is_known = batch != batches_.end() && batch->first.first == version.boot.value;
     if (!is_known || batch->second.safe) return false;
     const Duration committed = batch->second.committed;
-    return committed + spread_within >= *lost_ || was_hampered(committed);
+    const bool is_original = committed <= *lost_;
+    if (is_original == returned_.has_value()) return false;  // that disk is the one in use
+    return committed + spread_within >= returned_.value_or(*lost_) || was_hampered(committed);
 }
 
 bool LostWrites::was_hampered(Duration from) const {

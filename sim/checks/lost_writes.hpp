@@ -9,7 +9,8 @@
 // durable, nor its own host before what is put back was kept; and if it was committed at most
 // spread_within before the loss, or another fault was in force at some time between the two, which
 // kept it from spreading.  Nothing else is excused: no write of another host, none after the loss,
-// none that reached another disk, none that is put back.
+// none that reached another disk, none that is put back.  If the original disk returns, its
+// writes are excused no longer, and the clone that ran meanwhile is the disk that is lost.
 //
 // Words are listened to in plans that lose or put back a disk, and nothing is noted in others.  Not
 // thread safe.
@@ -71,6 +72,8 @@ private:
         std::uint64_t records = 0;
     };
 
+    [[nodiscard]] bool is_over() const { return (returns_ ? returned_ : lost_).has_value(); }
+
     [[nodiscard]] bool counts(std::uint32_t host, Duration now) const;
     [[nodiscard]] bool was_hampered(Duration from) const;
 
@@ -82,6 +85,8 @@ private:
     std::vector<std::deque<Applied>> applied_;   // by host, oldest first
     std::map<std::uint32_t, Duration> hampers_;  // other faults, by line, and when they ended
     std::optional<Duration> lost_;
+    bool returns_ = false;  // the original disk, by the plan
+    std::optional<Duration> returned_;
 };
 
 }  // namespace starling::sim

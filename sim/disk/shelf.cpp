@@ -56,8 +56,7 @@ void MapShelf::keep(Rng& /*rng*/) {
 }
 
 void MapShelf::restore() {
-    release(tables_);
-    tables_ = std::exchange(kept_, {});
+    std::swap(tables_, kept_);
 }
 
 void MapShelf::release(std::map<Table, Records>& tables) {
@@ -227,8 +226,9 @@ void JournalShelf::keep(Rng& rng) {
 }
 
 void JournalShelf::restore() {
+    Platter replaced = platter_;
     platter_.take_files_of(*kept_);
-    kept_.reset();
+    kept_ = std::move(replaced);
     vfs_.on_log_emptied();  // nothing of the log that is there rots before it is written again
     vfs_.spare_commit_log();
 }

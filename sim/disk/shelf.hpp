@@ -48,7 +48,7 @@ public:
     // Another disk is in its place, with nothing on it.  REQUIRES: no process.
     virtual void wipe() = 0;
 
-    // What a crash would leave now is kept for restore(), which puts it in the place of what is
+    // What a crash would leave now is kept for restore(), which exchanges it with what is
     // there then.  REQUIRES of restore(): keep() before, and no process.
     virtual void keep(Rng& rng) = 0;
     virtual void restore() = 0;

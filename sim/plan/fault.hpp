@@ -108,6 +108,10 @@ enum class FaultKind : std::uint8_t {
     cancel_upgrade,
 
     renumber,  // as `move`, but the process keeps running, and learns its new address
+
+    // The disk that restore_disk replaced comes back, so what ran meanwhile was a clone of it:
+    // kill -9; at the end a process starts from the original.
+    return_disk,
 };
 
 // Whom a fault strikes: one host, or what goes between two sides.
@@ -182,6 +186,7 @@ inline constexpr auto fault_rows = std::to_array<FaultRow>({
     {FaultKind::finish_without, "finish-without", Target::host, Amount::none, false},
     {FaultKind::cancel_upgrade, "cancel-upgrade", Target::host, Amount::none, false},
     {FaultKind::renumber, "renumber", Target::host, Amount::none, false},
+    {FaultKind::return_disk, "return-disk", Target::host, Amount::none, true},
 });
 
 static_assert(static_cast<std::size_t>(fault_rows.back().kind) + 1 == fault_rows.size());
@@ -197,7 +202,8 @@ static_assert(static_cast<std::size_t>(fault_rows.back().kind) + 1 == fault_rows
 
 // The next process knows less than was durable.
 [[nodiscard]] constexpr bool forgets(FaultKind kind) {
-    return kind == FaultKind::lose_disk || kind == FaultKind::restore_disk;
+    return kind == FaultKind::lose_disk || kind == FaultKind::restore_disk ||
+           kind == FaultKind::return_disk;
 }
 
 [[nodiscard]] constexpr bool changes_release(FaultKind kind) {

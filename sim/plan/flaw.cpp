@@ -24,6 +24,7 @@ public:
         }
         if (fault_.kind == FaultKind::join) return newcomer();
         if (!forgets(fault_.kind)) return std::nullopt;
+        if (fault_.kind == FaultKind::return_disk) return returned_disk();
         if (auto flaw = kept_disk()) return flaw;
         return forgotten_disk();
     }
@@ -98,6 +99,17 @@ private:
         if (kept_at(fault_) >= kept_disk_min) return std::nullopt;
         return flawed(PlanPart::amount, "restores the disk as of " + time_text(kept_at(fault_)) +
                                             ", expected " + time_text(kept_disk_min) + " or later");
+    }
+
+    std::optional<PlanFlaw> returned_disk() const {
+        const Fault* last = nullptr;
+        for (std::size_t index = 0; index < index_; ++index) {
+            if (forgets(plan_.faults[index].kind)) last = &plan_.faults[index];
+        }
+        if (last != nullptr && last->kind == FaultKind::restore_disk && last->host == fault_.host) {
+            return std::nullopt;
+        }
+        return flawed(PlanPart::at, "does not follow a restore-disk of the same node");
     }
 
     std::optional<PlanFlaw> forgotten_disk() const {

@@ -1,4 +1,5 @@
-// A disk that is put back to an earlier state, in some plans of a swarm.
+// A disk that is put back to an earlier state, in some plans of a swarm. In half of them it is a
+// clone, and the original returns with writes that no peer has.
 //
 // Around it, from before the copy is made until the node has asked its peers, nothing keeps peers
 // from hearing and telling how far the disk was: what nobody present knows nobody can tell

@@ -95,16 +95,16 @@ bool World::strike(const Fault& fault) {
         case FaultKind::crash:
         case FaultKind::lose_disk:
         case FaultKind::restore_disk:
+        case FaultKind::return_disk:
         case FaultKind::move:
         case FaultKind::retire:
         case FaultKind::pause:
         case FaultKind::freeze:
         case FaultKind::leave:
         case FaultKind::renumber:
-            return strike_process(fault);
         case FaultKind::upgrade:
         case FaultKind::roll_back:
-            return releases_.install(fault.host, release_of(fault)) && strike_process(fault);
+            return strike_process(fault);
         case FaultKind::cut:
         case FaultKind::clog:
             network_.cut(fault.number, fault.left, fault.right, fault.direction);
@@ -174,11 +174,16 @@ void World::notify_operator(const Fault& fault) {
 
 bool World::strike_process(const Fault& fault) {
     Host& host = *hosts_.at(fault.host);
+    if (changes_release(fault.kind) && !releases_.install(fault.host, release_of(fault))) {
+        return false;
+    }
     if (is_crash(fault.kind)) {
         if (host.state() == ProcessState::down || host.is_frozen()) return false;
+        const bool returns = fault.kind == FaultKind::return_disk;
+        if (returns && faults_.struck(FaultKind::restore_disk) == 0) return false;
         crash(fault.host);
         if (fault.kind == FaultKind::lose_disk) host.lose_disk();
-        if (fault.kind == FaultKind::restore_disk) host.restore_disk();
+        if (fault.kind == FaultKind::restore_disk || returns) host.restore_disk();
         if (fault.kind == FaultKind::move) host.move();
         // The journal that would have refused a rollback is gone.
         if (forgets(fault.kind) && releases_.runs_new(fault.host)) releases_.keep_new(fault.host);
@@ -203,6 +208,7 @@ bool World::repair(const Fault& fault) {
         case FaultKind::crash:
         case FaultKind::lose_disk:
         case FaultKind::restore_disk:
+        case FaultKind::return_disk:
         case FaultKind::move:
         case FaultKind::retire:
         case FaultKind::pause:
@@ -236,9 +242,6 @@ bool World::repair(const Fault& fault) {
         case FaultKind::sync_error:
         case FaultKind::read_error:
         case FaultKind::rot:
-            apply(fault);
-            start_after(fault);
-            return true;
         case FaultKind::throttle:
         case FaultKind::refuse:
         case FaultKind::slow:
@@ -254,6 +257,7 @@ bool World::repair(const Fault& fault) {
         case FaultKind::slander:
         case FaultKind::equivocate:
             apply(fault);
+            if (is_disk_error(fault.kind)) start_after(fault);
             return true;
         case FaultKind::break_links:
         case FaultKind::renumber:

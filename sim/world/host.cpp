@@ -56,6 +56,7 @@ bool Host::make_core(Duration now) {
     if (journal) journal_ = *JournalId::from_bytes(*journal);  // I6: a process replaced it
     node::Setup setup = core_setup();
     setup.ephemeral = setup_.ephemeral;
+    if (!setup_.is_cloned) setup.origins_kept = 0;  // or no run would be long enough to retire one
     if (release_) setup.levels = release_(disk_);
     setup.level = release_ ? founding_level_ : setup.levels.max;
     core_ = std::make_unique<node::NodeCore>(std::move(setup), around_.verifier, disk_, moment(now),
@@ -110,7 +111,7 @@ void Host::restore_disk() {
     STARLING_ASSERT(state_ == ProcessState::down);
     disk_.restore();
     outbid_.reset();
-    journal_ = kept_journal_;
+    std::swap(journal_, kept_journal_);
 }
 
 std::string Host::move() {
@@ -462,7 +463,9 @@ Result<Boot> Host::next_boot(Duration now) {
     Boot boot{wall_ms(moment(now).wall)};
     if (outbid_) boot.value = std::max(boot.value, outbid_->value + 1);  // I7
     if (const auto last = disk_.read(Table::meta, view_of(boot_key))) {
-        boot.value = std::max(boot.value, load_u64(*last) + 1);
+        const std::uint64_t next = load_u64(*last) + 1;
+        const auto spread = setup_.is_cloned ? draw(setup_.seed, kept_stream, process_) >> 48U : 0;
+        if (next > boot.value) boot.value = next + spread;  // as in begin_boot()
     }
     std::array<std::uint8_t, 8> bytes{};
     store_u64(bytes, boot.value);

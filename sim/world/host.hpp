@@ -123,6 +123,7 @@ struct HostSetup {
     DiskModel disk;
     Voting voting = Voting::spare;
     Duration ephemeral{};
+    bool is_cloned = false;
 };
 
 struct HostCounts {
@@ -155,8 +156,8 @@ public:
     // An empty disk takes the place of the one that was there.  REQUIRES: it is down.
     void lose_disk();
 
-    // What its disk would hold now after a crash is put there again.  REQUIRES: keep_disk() before,
-    // and it is down.
+    // What its disk would hold now after a crash is put there again, and what it replaces is kept
+    // in turn.  REQUIRES: keep_disk() before, and it is down.
     void keep_disk();
     void restore_disk();
 

@@ -208,6 +208,9 @@ void World::make_hosts(BootClocks clocks) {
             plan_epoch +
             rng_of(plan_.seed, WorldDraw::wall, number).between(-wall_error, wall_error);
         setup.disk = plan_.disk;
+        setup.is_cloned = std::ranges::any_of(plan_.faults, [&](const Fault& fault) {
+            return fault.kind == FaultKind::return_disk && fault.host == number;
+        });
         // A replacement voids a voter's memory, which with a lost disk is one too many.
         if (forgets_a_disk(plan_) && !changes_voters(plan_)) setup.voting = Voting::keep;
         const Identity& identity = identities_.nodes[number];

@@ -213,6 +213,29 @@ TEST_CASE("of two processes with one key the older is told to stop", "[gossip][h
     CHECK(observer.out.outgoing()[0].kind == Kind::cells);
 }
 
+TEST_CASE("of two processes with one boot number the second is told to stop", "[gossip][hello]") {
+    const auto elsewhere = [](std::uint8_t number, std::uint64_t boot) {
+        ClaimTerms terms = claim_of(number, boot, 0);
+        terms.addresses = {"elsewhere:1"};
+        return make_claim(terms, test_certificate(number), test_key(number));
+    };
+    Lone lone(10);
+    const NodeId twin = test_key(bob).id();
+    Hello hello = hello_of(bob, 7);
+    CHECK(lone.core->on_hello(twin, hello, start, lone.out) == Verdict::taken);
+    CHECK(lone.core->on_hello(twin, hello, start, lone.out) == Verdict::nothing_new);
+    hello.claim = elsewhere(bob, 7);
+    CHECK(lone.core->on_hello(twin, hello, start, lone.out) == Verdict::superseded);
+
+    Cells cells;
+    cells.claims = {lone.core->hello().claim, elsewhere(ann, 9)};
+    hear(*lone.core, twin, cells, start, lone.out);
+    CHECK_FALSE(lone.core->superseded());
+    cells.claims = {elsewhere(ann, 10)};
+    hear(*lone.core, twin, cells, start, lone.out);
+    CHECK(lone.core->superseded());
+}
+
 TEST_CASE("a forged claim of this node's own key stops nobody", "[gossip][hello]") {
     Lone lone(10);
     Cells cells;

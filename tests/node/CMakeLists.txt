@@ -19,6 +19,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   call_history_test.cpp
   causes_test.cpp
   checks_test.cpp
+  cloned_disk_test.cpp
   conflicts_test.cpp
   ladder_test.cpp
   contract_calls_test.cpp

@@ -246,6 +246,7 @@ TEST_CASE("filters and the stored index give equal pages, also after crashes", "
 TEST_CASE("a history has the writes of a boot that retired since the last request",
           "[node][history]") {
     Pair mesh;
+    mesh.origins_kept = 0;
     mesh.write(1, WriteStep::set("price", 1), "first");
     REQUIRE(mesh.history(0, "price").size() == 1);
     mesh.restart(1);

@@ -169,6 +169,22 @@ struct One {
     std::optional<Marks> marks;
 };
 
+TEST_CASE("a mark of a boot that the disk never had is a proof, whatever its number",
+          "[node][marks]") {
+    One one;
+    for (const Boot boot : {Boot{20}, Boot{30}}) {
+        one.marks.emplace(one.journal, boot, one.shelf, one.now);
+        one.marks->list_boots();
+        Effects out;
+        out.persist(Table::tasks, view_of("key"), view_of("value"));
+        one.marks->on_tick(one.key, {}, one.now, out);
+        one.shelf.take(out);
+    }
+    one.marks.emplace(one.journal, Boot{40}, one.shelf, one.now);
+    for (const Boot own : {Boot{10}, Boot{20}, Boot{30}}) CHECK_FALSE(one.proves(one.mark(8, own)));
+    for (const Boot copy : {Boot{25}, Boot{35}}) CHECK(one.proves(one.mark(8, copy)));
+}
+
 TEST_CASE("only an own mark of its journal above the disk's is a proof", "[node][marks]") {
     One one;
     CHECK(one.proves(one.mark(8)));

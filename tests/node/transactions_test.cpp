@@ -134,6 +134,7 @@ TEST_CASE("a forced recovery keeps all of a transaction or nothing", "[transacti
 
 TEST_CASE("keys stay writable when the boot of their transaction is retired", "[transactions]") {
     Bank mesh;
+    mesh.origins_kept = 0;
     must(mesh.reply(3, transfer(1)));
     for (int restart = 0; restart < 3; ++restart) {
         mesh.run(1s);

@@ -143,6 +143,7 @@ Setup Village::setup_of(std::size_t index) const {
     setup.causes_bytes = causes_bytes;
     setup.voting = voting;
     setup.ephemeral = ephemeral;
+    setup.origins_kept = origins_kept.value_or(setup.origins_kept);
     setup.levels = levels;
     setup.level = level_of_mesh_file;
     const auto journal = houses_[index].shelf.read(Table::meta, view_of(journal_id_key));

@@ -65,6 +65,7 @@ public:
     std::uint64_t causes_bytes = limits::causes_bytes;
     Voting voting = Voting::spare;
     Duration ephemeral{};
+    std::optional<std::size_t> origins_kept{};
     Levels levels;
     std::uint8_t level_of_mesh_file;
 

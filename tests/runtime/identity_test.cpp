@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <fstream>
+#include <set>
 #include <string>
 
 namespace starling::io::identity_test {
@@ -163,7 +164,7 @@ TEST_CASE("a boot grows although the wall clock went back", "[io][identity]") {
     const Scratch scratch;
     const auto opened = open_journal(scratch.path());
     REQUIRE(begin_boot(*opened->journal, ours, at_ms(5000)));
-    CHECK(begin_boot(*opened->journal, ours, at_ms(4000))->value == 5001);
+    CHECK(begin_boot(*opened->journal, ours, at_ms(4000))->value >= 5001);
 }
 
 TEST_CASE("a boot grows beyond the one that this node is known to have had", "[io][identity]") {
@@ -174,7 +175,18 @@ TEST_CASE("a boot grows beyond the one that this node is known to have had", "[i
     keep_boot(Boot{9000}, effects);
     const Effects* turns[] = {&effects};
     REQUIRE(opened->journal->commit(turns));
-    CHECK(begin_boot(*opened->journal, ours, at_ms(6000))->value == 9001);
+    CHECK(begin_boot(*opened->journal, ours, at_ms(6000))->value >= 9001);
+}
+
+TEST_CASE("copies of a disk that is ahead of the clock choose different boots", "[io][identity]") {
+    std::set<Boot> boots;
+    for (int copy = 0; copy < 4; ++copy) {
+        const Scratch scratch;
+        const auto opened = open_journal(scratch.path());
+        REQUIRE(begin_boot(*opened->journal, ours, at_ms(5000)));
+        boots.insert(*begin_boot(*opened->journal, ours, at_ms(4000)));
+    }
+    CHECK(boots.size() >= 3);
 }
 
 TEST_CASE("a journal belongs to the mesh it began in", "[io][identity]") {

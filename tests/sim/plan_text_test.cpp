@@ -72,7 +72,7 @@ TEST_CASE("every kind of fault is read as it was printed, whatever its amount",
     Plan plan = drawn_plan(5);
     plan.faults.clear();
     for (const FaultRow& row : fault_rows) {
-        if (row.kind == FaultKind::restore_disk) continue;  // one a plan: below
+        if (forgets(row.kind) && row.kind != FaultKind::lose_disk) continue;  // one a plan: below
         std::vector<std::int64_t> amounts = {0};
         if (row.amount != Amount::none) {
             const AmountRow range = amount_of(row.kind);
@@ -93,7 +93,8 @@ TEST_CASE("every kind of fault is read as it was printed, whatever its amount",
         Fault back = fault_of(row_of(FaultKind::restore_disk));
         back.at = 5s;
         back.amount = amount.count();
-        plan.faults = {back};
+        plan.faults = {back, fault_of(row_of(FaultKind::return_disk))};
+        plan.faults.back().at = back.at;
         REQUIRE(check_plan(plan));
         check_round_trip(plan);
     }
@@ -310,6 +311,8 @@ TEST_CASE("a plan that cannot be is an error where its cause stands", "[sim][pla
          "2:26: this crash lasts 86400.000000001s, expected more than 0s and at most 86400s"},
         {"[at 5s] restore-disk node 1 4.5s for 1s",
          "2:29: this restore-disk restores the disk as of 500ms, expected 1s or later"},
+        {"[at 5s] return-disk node 1 for 1s",
+         "2:5: this return-disk does not follow a restore-disk of the same node"},
         {"[at 5s] restore-disk node 1 0s for 1s",
          "2:29: this restore-disk has the amount 0s, expected 1ns to 86400s"},
         {"[at 5s] restore-disk node 1 4s for 1s\n[at 6s] lose-disk node 1 for 1s",

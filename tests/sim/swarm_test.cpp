@@ -74,7 +74,8 @@ TEST_CASE("every kind of fault strikes in some plan of a swarm", "[sim][swarm]")
         INFO(row.word);
         // Plans in which hosts retire leave most clients out, so they are rare.
         const std::size_t usual = is_part_of_upgrade(row.kind) ? 10 : 20;
-        CHECK(plans[row.kind] >= (row.kind == FaultKind::retire ? 5U : usual));
+        const bool is_rare = row.kind == FaultKind::retire || row.kind == FaultKind::return_disk;
+        CHECK(plans[row.kind] >= (is_rare ? 5U : usual));
     }
 }
 
