@@ -111,7 +111,7 @@ std::set<Type> Draft::types_of(const std::string& key) const {
 // A name gets a second type only by concurrent creation; then both can be written.
 Result<void> Draft::check_type(const Operation& asked) const {
     // The callers have found no live row in the slot, and only a set has several slots.
-    if (rules_.adds_type || (asked.type == Type::set && has_element(asked.key))) return {};
+    if (asked.adds_type || (asked.type == Type::set && has_element(asked.key))) return {};
     const std::set<Type> types = types_of(asked.key);
     if (types.empty()) return {};
     return failure(ErrorCode::invalid, "type_mismatch",
@@ -138,6 +138,7 @@ Result<void> Draft::add_ending(Operation operation, std::vector<Dot> seen) {
                        "run starling upgrade finish, or remove elements in several steps first");
     }
     operation.seen = std::move(seen);
+    operation.adds_type = false;
     operations_.push_back(std::move(operation));
     return {};
 }
@@ -179,7 +180,7 @@ Result<void> Draft::count(Operation asked) {
                        "'" + asked.key + "' would overflow a 64-bit integer");
     }
     // A new row does not depend on the old one, so the purge may free that at any time.
-    asked.begins_row = rules_.has_level_16 && !counter.totals.contains(first_.origin);
+    asked.begins_row = has_level_16_ && !counter.totals.contains(first_.origin);
     Total& own = counter.totals[first_.origin];
     own = {next_dot().counter, own.total + static_cast<std::uint64_t>(asked.amount)};
     slot.is_live = true;
@@ -229,7 +230,7 @@ Result<void> Draft::clear_register(Operation asked) {
 }
 
 Result<void> Draft::clear_counter(Operation asked) {
-    if (!rules_.has_level_16 && !asked.is_expiry) {
+    if (!has_level_16_ && !asked.is_expiry) {
         return failure(ErrorCode::invalid, "counter_not_deletable",
                        "'" + asked.key +
                            "' is a counter, which cannot be deleted until the upgrade of the mesh "
@@ -246,7 +247,7 @@ Result<void> Draft::clear_counter(Operation asked) {
 }
 
 Result<void> Draft::clear_set(Operation asked) {
-    const bool names_last = rules_.has_level_16 || asked.is_expiry;
+    const bool names_last = has_level_16_ || asked.is_expiry;
     if (!names_last) {
         for (const SlotKey& slot : values_.slots_of(asked.key, Type::set)) touch(slot);
     }

@@ -15,16 +15,11 @@
 
 namespace starling::crdt {
 
-struct DraftRules {
-    bool has_level_16 = false;
-    bool adds_type = false;  // a key that has one type may get another
-};
-
 class Draft {
 public:
     // `values` must outlive the draft.
-    Draft(const Values& values, const Dot& first, DraftRules rules)
-        : values_(values), first_(first), rules_(rules) {}
+    Draft(const Values& values, const Dot& first, bool has_level_16)
+        : values_(values), first_(first), has_level_16_(has_level_16) {}
 
     // Adds one operation; a clear of any type becomes one operation per type.  An error names what
     // is wrong and makes the whole draft void.
@@ -73,7 +68,7 @@ private:
 
     const Values& values_;
     Dot first_;
-    DraftRules rules_;
+    bool has_level_16_;
     std::vector<Operation> operations_;
     std::map<SlotKey, Touched> touched_;
     std::map<std::string, Counter> counters_;

@@ -4,8 +4,8 @@
 //   verbs   assign clear forget   increment clear forget   insert erase clear   assign tell clear
 //
 // From level 16, a clear can have a value. For a register, that is the tombstone which it leaves
-// (tombstones.hpp). For a counter, it holds the total of each row in `seen`. For a set, it says that
-// `seen` has only the last dot of each origin.
+// (tombstones.hpp). For a counter, it holds the total of each row in `seen`. For a set, it says
+// that `seen` has only the last dot of each origin.
 //
 // Of an agreed value the nodes hold copies: of two copies that with the higher version counts.  An
 // empty one says that there is no value from that version on.  A version that a newer one overtook
@@ -69,14 +69,15 @@ struct Operation {
     std::uint64_t expires_ms = 0;  // assign, increment, insert: the key's deadline (row.hpp)
     bool is_expiry = false;        // it removes a value because that value has expired
     bool begins_row = false;       // level 16: an increment that no earlier delete applies to
+    bool adds_type = false;        // only in a request: the key may have another type too
 
     [[nodiscard]] static Operation assign(std::string key, Bytes value, Type type = Type::lww);
     [[nodiscard]] static Operation increment(std::string key, std::int64_t amount);
     [[nodiscard]] static Operation insert(std::string key, Bytes element);
     [[nodiscard]] static Operation erase(std::string key, Bytes element);
     [[nodiscard]] static Operation clear(std::string key, Type type = Type::any);
-    // A clear of exactly these rows of a register, so every other write of the key survives it. With
-    // Type::deadline, it clears the counter or set that has these deadlines.
+    // A clear of exactly these rows of a register, so every other write of the key survives it.
+    // With Type::deadline, it clears the counter or set that has these deadlines.
     [[nodiscard]] static Operation expire(std::string key, Type type, std::vector<Dot> rows);
     [[nodiscard]] static Operation forget(std::string key, Type type, std::vector<Dot> rows);
     [[nodiscard]] static Operation agree(std::string key, std::uint64_t version, Bytes value);

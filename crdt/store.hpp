@@ -78,7 +78,6 @@ struct WriteInfo {
     std::string idempotency_key;
     std::uint64_t copies = 1;  // above 1: take_copies() tells when so many nodes hold the batch
     std::size_t bytes_max = limits::batch_bytes;  // of its batch with the pieces
-    bool adds_type = false;                       // as in DraftRules
 };
 
 // Ordered: a frame with several batches answers with the worst.

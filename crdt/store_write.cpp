@@ -78,7 +78,7 @@ Result<Dot> Store::write(std::vector<Operation> operations, const WriteInfo& inf
     }
     const Step step{links, now, out};
     if (!open_) open_batch(step);
-    Draft draft(values_, {own_, next_counter()}, {has_level_16_, info.adds_type});
+    Draft draft(values_, {own_, next_counter()}, has_level_16_);
     for (Operation& operation : operations) {
         join_key(operation.key, out);
         if (auto added = draft.add(std::move(operation)); !added) {

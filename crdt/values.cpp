@@ -105,7 +105,7 @@ void Values::apply(const Operation& operation, const Dot& dot, const Stamp& stam
     Deed deed{operation, dot, stamp, operation.seen, out, changes};
     std::ranges::sort(deed.seen);
     if (operation.verb == Verb::clear && is_collection(operation.type)) {
-        if (!operation.value.empty()) return clear_whole(deed);
+        if (!operation.value.empty()) return WholeClear(*this, deed).run();
         for (const SlotKey& key : slots_of(operation.key, operation.type)) {
             apply_to_slot(key, deed);
         }

@@ -249,17 +249,12 @@ private:
     friend struct Tamper<Values>;
 
     class Edit;
+    class WholeClear;
     struct Deed;  // an operation with all that applying it takes
 
     void apply_to_slot(const SlotKey& key, const Deed& deed);
     void renew_deadline(const Deed& deed);
     void note_types(const std::string& name);
-
-    // values_clear.cpp
-    void clear_whole(const Deed& deed);
-    void clear_counter(const Deed& deed);
-    void clear_set(const Deed& deed);
-    void clear_large_set(const Deed& deed);
 
     [[nodiscard]] static bool is_under(const PackedMap::Place& place, ByteView start);
     [[nodiscard]] bool is_shown(const PackedMap::Place& place, std::uint64_t now_ms,

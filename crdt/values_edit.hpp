@@ -244,4 +244,21 @@ private:
     std::uint64_t expires_before_ = 0;
 };
 
+// The delete of a whole counter or set at level 16 (values_clear.cpp).
+class Values::WholeClear {
+public:
+    WholeClear(Values& values, const Deed& deed) : values_(values), deed_(deed) {}
+
+    void run();
+
+private:
+    [[nodiscard]] bool has_seen(const PackedRow& row) const;
+    void clear_counter();
+    void clear_set();
+    void clear_large_set();
+
+    Values& values_;
+    const Deed& deed_;
+};
+
 }  // namespace starling::crdt

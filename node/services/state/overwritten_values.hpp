@@ -1,5 +1,5 @@
-// Keeps the values that lost a conflict with a conditional write, a patch or a delete, after the next
-// write has replaced the concurrent values. They stay listed until somebody resolves the conflict.
+// Keeps the values that lost a conflict with a conditional write, a patch or a delete, after the
+// next write has replaced them. They stay listed until somebody resolves the conflict.
 //
 //   key      starling/conflict-lost/HASH OF THE KEY/WRITTEN_MS/VERSION, a row that no reader sees;
 //            for a delete, a `d` follows the time

@@ -189,8 +189,7 @@ private:
     void write_shared(CallId call, const WriteAsk& ask, const Turn& turn);
     // `version`: what the program is told, if not that of the write itself.
     void write(std::optional<CallId> call, std::vector<crdt::Operation> operations,
-               const WriteOptions& options, const std::string& version, const Turn& turn,
-               bool adds_type = false);
+               const WriteOptions& options, const std::string& version, const Turn& turn);
     [[nodiscard]] std::optional<GroupSeenAsk> notice_of(
         const std::vector<crdt::Operation>& operations) const;
     void tell_written(const Waiting& writer, std::uint64_t copies, const Turn& turn);

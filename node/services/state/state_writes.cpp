@@ -113,6 +113,7 @@ Result<std::vector<crdt::Operation>> StateService::operations_of(const WriteAsk&
         if (!operation) return tl::unexpected(operation.error());
         // A resolution deletes the types of its key one by one.
         if (ask.resolves && step.action == WriteAction::erase) operation->type = type_of(step.type);
+        operation->adds_type = ask.adds_type;
         operations.push_back(std::move(*operation));
     }
     auto fault = changed_meanwhile(ask.steps, turn);
@@ -175,7 +176,7 @@ void StateService::write_shared(CallId call, const WriteAsk& ask, const Turn& tu
         if (!kept) return turn.out.answer(call, Failed{kept.error()});
     }
     const crdt::Dot first = store_.next_dot();
-    write(call, std::move(*operations), options, {}, turn, ask.adds_type);
+    write(call, std::move(*operations), options, {}, turn);
     steps_.on_written(ask, first, turn);
     turns_.on_written(call);
     if (ask.resolves && store_.next_dot() != first) overwritten_.drop(ask.steps[0].key, turn);
@@ -187,14 +188,12 @@ std::uint32_t StateService::copies_of_events() const {
 }
 
 void StateService::write(std::optional<CallId> call, std::vector<crdt::Operation> operations,
-                         const WriteOptions& options, const std::string& agreed, const Turn& turn,
-                         bool adds_type) {
+                         const WriteOptions& options, const std::string& agreed, const Turn& turn) {
     const crdt::WriteInfo info{.agent = options.agent,
                                .reason = options.reason,
                                .trace = options.trace,
                                .idempotency_key = options.id,
-                               .copies = std::max<std::uint64_t>(1, options.copies),
-                               .adds_type = adds_type};
+                               .copies = std::max<std::uint64_t>(1, options.copies)};
     const bool awaits_all = !agreed.empty() && must_reach_all(operations.back().key);
     crdt::add_spreads(operations, options.id);
     auto seen = notice_of(operations);
