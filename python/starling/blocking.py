@@ -37,6 +37,7 @@ from .features import FeatureDecorator
 from .limits import SyncHold
 from .mesh import Mesh
 from .records import Decision, Record, Register
+from .tracing import following
 from .transport import forks
 from .transport.connection_string import selected_node
 from .transport.session import GRACE
@@ -211,7 +212,8 @@ class SyncMesh(SyncOffers):
         Requesting the next one acknowledges the previous one.
         """
         for message in _iterating(Mesh.mail)(self):
-            yield SyncMessage(message, self._loop)
+            with following(message.document):
+                yield SyncMessage(message, self._loop)
 
     question = _blocking(Mesh.question)
     questions = _blocking(Mesh.questions)

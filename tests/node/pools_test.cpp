@@ -153,6 +153,9 @@ TEST_CASE("a node near its memory limit takes only what adds no data", "[node][p
     CHECK(write(WriteStep::del("a")));
     CHECK(mesh.ask<LeaseAnswer>(0, LeaseAcquireAsk{"order-1", "ann", 5s, 5s}));
     mesh.publish(0, "a", 1);
+    WriteAsk with_id{{WriteStep::publish({"a", 1})}};
+    with_id.options.id = "kept for an hour";
+    CHECK(mesh.ask<Written>(0, with_id).error().name == "memory_low");
     mesh.apply({{"storage", Value::Map{{"memory", "101M"}}}});
     --health.memory_used;
     mesh.set_health(0, health);

@@ -182,6 +182,10 @@ TEST_CASE("a repeated volatile write has no second effect", "[node][volatile]") 
     CHECK(mesh.get(0, "pose/a") == Value(2));
     named.steps.front().value = 3;
     CHECK(mesh.error(0, named).name == "id_differs");
+    mesh.run(59min);
+    CHECK(mesh.error(0, named).name == "id_differs");
+    mesh.run(61s);
+    CHECK(mesh.value(0, named).version != first.version);
 }
 
 TEST_CASE("a key that was stored before the rule arrived shows without it", "[node][volatile]") {
