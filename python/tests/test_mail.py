@@ -81,8 +81,11 @@ def test_the_blocking_twin(dev: PrivateMesh) -> None:
         note = hal.send("hal", "remember the milk")
         for message in hal.mail():
             assert (message.id, message.text) == (note.id, "remember the milk")
+            cause = starling.current_trace()
+            assert cause and cause.traceparent == message.document["traceparent"]
             message.done()
             break
+        assert starling.current_trace() is None
 
 
 async def test_messages_are_listed_looked_up_and_acknowledged_by_id(dev: PrivateMesh) -> None:
