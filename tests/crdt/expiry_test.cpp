@@ -96,9 +96,9 @@ TEST_CASE("an older copy does not replace an agreed value that has expired", "[c
     CHECK(world.store(ann).values().deadlines().size() == 1);
 }
 
-TEST_CASE("the store refuses a deadline on a counter", "[crdt][expiry]") {
+TEST_CASE("the store refuses a deadline on an event", "[crdt][expiry]") {
     World world(1);
-    Operation operation = Operation::increment("n", 1);
+    Operation operation = Operation::publish("n", text("data"));
     operation.expires_ms = 100;
     CHECK(world.write(ann, {operation}).error().name == "type_mismatch");
 }

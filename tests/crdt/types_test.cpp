@@ -170,7 +170,7 @@ TEST_CASE("an increment past 64 bits is refused", "[crdt][types]") {
     CHECK(refused.error().name == "counter_overflow");
 }
 
-TEST_CASE("deleting a counter is refused with the reason", "[crdt][types]") {
+TEST_CASE("deleting a counter is refused before level 16", "[crdt][types]") {
     World world(1);
     world.must_write(ann, Operation::increment("hits", 1));
     const auto refused = world.write(ann, {Operation::clear("hits")});

@@ -197,11 +197,28 @@ TEST_CASE("the ttl of a prefix applies to writes that name none", "[node][expiry
     CHECK(mesh.keys(0, {prefix, ""}) == Keys{prefix + "long"});
 }
 
+TEST_CASE("counters and sets expire as wholes, and later writes keep the deadline",
+          "[node][expiry]") {
+    Mesh mesh;
+    REQUIRE(mesh.write(0, "ann", WriteStep::add("c/n", 1).with_ttl(1s)));
+    REQUIRE(mesh.write(0, "ann", WriteStep::insert("c/s", 1).with_ttl(1s)));
+    REQUIRE(mesh.write(0, "ann", WriteStep::add("cache/n", 1)));
+    mesh.run(500ms);
+    REQUIRE(mesh.write(1, "bob", WriteStep::add("c/n", 1)));
+    REQUIRE(mesh.write(1, "bob", WriteStep::insert("c/s", 2)));
+    REQUIRE(mesh.write(1, "bob", WriteStep::add("cache/n", 1)));  // the policy renews it
+    mesh.run(600ms);
+    CHECK(mesh.keys(2, {"c", ""}) == Keys{"cache/n"});
+    mesh.run(500ms);
+    CHECK(mesh.keys(2, {"c", ""}).empty());
+    REQUIRE(mesh.write(2, "eve", WriteStep::add("c/n", 5)));
+    CHECK(mesh.entry(2, "c/n").sum == 5);
+    CHECK(mesh.entry(2, "c/n").expires_ms == 0);
+}
+
 TEST_CASE("a ttl that cannot apply is refused", "[node][expiry]") {
     Mesh mesh;
-    CHECK(mesh.refusal(WriteStep::add("n", 1).with_ttl(1s)) == "type_mismatch");
-    CHECK(mesh.refusal(WriteStep::insert("s", 1).with_ttl(1s)) == "type_mismatch");
-    CHECK(mesh.refusal(WriteStep::add("cache/n", 1)) == "type_mismatch");
+    CHECK(mesh.refusal(WriteStep::remove("s", 1).with_ttl(1s)) == "invalid");
     CHECK(mesh.refusal(WriteStep::del("k").with_ttl(1s)) == "invalid");
     CHECK(mesh.refusal(WriteStep::begin("strict/k", "a").with_ttl(1s)) == "invalid");
     CHECK(mesh.refusal(WriteStep::set(std::string(policy_key), Map{}).with_ttl(1s)) == "invalid");
