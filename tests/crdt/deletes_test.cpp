@@ -148,7 +148,7 @@ TEST_CASE("one operation deletes a large set, and unseen inserts survive", "[crd
     CHECK((changes[0].element.empty() && !changes[0].after));
     CHECK(changes[1].after == number(7));
     world.restart(bob);
-    CHECK(values_at(world, bob).read("seen").at(0).elements == std::vector{number(7)});
+    CHECK(values_at(world, bob).read("seen").at(0).elements == std::vector<Bytes>{number(7)});
     CHECK(values_at(world, bob).rows() == 2);
     CHECK(world.shown(ann) == world.shown(bob));
 }
@@ -196,7 +196,7 @@ public:
         CHECK(values.sum_of("counter") == sum);
         const auto set = values.read("set");
         CHECK((set.empty() ? std::vector<Bytes>() : set[0].elements) ==
-              std::vector(elements.begin(), elements.end()));
+              std::vector<Bytes>(elements.begin(), elements.end()));
     }
 
 private:
