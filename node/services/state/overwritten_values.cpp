@@ -100,6 +100,7 @@ Result<void> OverwrittenValues::keep(std::span<const crdt::Operation> operations
             drop_rows(rows, turn);
         }
         const auto& contested = store_.values(key, turn.out).contested();
+        if (contested.empty()) continue;
         const auto first = contested.lower_bound({key, crdt::Type::lww});
         if (first == contested.end() || first->first != key) continue;
         if (STARLING_MUTANT(539, policy.conflict_rule(key).merge == Merge::latest, true)) continue;
