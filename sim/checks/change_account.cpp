@@ -57,7 +57,11 @@ struct ChangeJudge {
     }
 
     void check_record(const SentChange& change) const {
+        const auto is_late = [](const SentChange& each) {
+            return each.is_set_aside && !each.is_delete;
+        };
         if (change.is_delete) {
+            if (std::ranges::any_of(key.changes, is_late)) return;
             require(deletes_take_effect,
                     shown.values.empty() || std::ranges::any_of(shown.listed, &Rival::deleted),
                     "outlived a delete that is not listed");

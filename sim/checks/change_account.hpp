@@ -18,6 +18,9 @@
 //   unseen_writes_survive a write or an addition that no delete had seen is shown, and a counter is
 //                         never listed as a conflict
 //
+// Excuse: a write that only a disk holds while its clone runs can outlive a delete unlisted,
+// because the clone lets the mesh free the tombstone.
+//
 // Pure functions: thread safe.
 #pragma once
 
@@ -39,6 +42,7 @@ struct SentChange {
     Duration began{};
     Duration ended = Duration::max();  // its answer came
     bool must_be_kept = false;         // it was acknowledged, and no lost disk excuses it
+    bool is_set_aside = false;         // on a disk that a clone without it replaces for a while
 
     // Of a delete. The least that it saw of a counter, and whether it saw no write of a record.
     std::int64_t seen_sum = 0;

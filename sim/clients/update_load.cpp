@@ -53,14 +53,16 @@ WriteStep set_with_field(const Entry& entry, const std::string& field) {
 UpdateLoad::UpdateLoad(const LoadSetup& setup, const Plan& plan, Findings& findings)
     : PacedLoad(setup, findings, Pace(setup, update_pace_stream)),
       rng_(setup.seed, update_choice_stream),
-      has_upgrade_(has_upgrade(plan)),
-      recovery_(setup.handled_within) {
+      has_upgrade_(has_upgrade(plan)) {
     if (setup.rate == 0) return;
     expect_changes(findings);
     for (std::uint32_t host = 0; host < plan.nodes; ++host) hosts_.push_back(host);
-    unquiet_[{}] = plan.network.loss > 0 ? loss_end(plan) + recovery_ : 64 * longest_way(plan);
+    const Duration recovery = setup.handled_within;
+    unquiet_[{}] = plan.network.loss > 0 ? loss_end(plan) + recovery : 64 * longest_way(plan);
     for (const Fault& fault : plan.faults) {
-        unquiet_[fault.at] = std::max(unquiet_[fault.at], fault.at + fault.lasts + recovery_);
+        unquiet_[fault.at] = std::max(unquiet_[fault.at], fault.at + fault.lasts + recovery);
+        if (fault.kind == FaultKind::return_disk)
+            clone_ = *std::ranges::find(plan.faults, FaultKind::restore_disk, &Fault::kind);
         if (ends_membership(fault.kind) || fault.kind == FaultKind::retire)
             std::erase(hosts_, fault.host);
     }
@@ -217,6 +219,7 @@ void UpdateLoad::send(const Job& job, const node::WriteAsk& request, SentChange 
         ++(written ? counts_.answered : counts_.failed);
         Sent& sent = job.key->sent.at(job.number);
         sent.change.ended = later;
+        if (clone_ && later < kept_at(*clone_)) sent.change.is_set_aside = false;
         if (written && later <= setup_.until) sent.version = written->version;
         if (written || written.error().changed != Changed::no) return;
         job.key->sent.erase(job.number);
@@ -227,6 +230,7 @@ void UpdateLoad::send(const Job& job, const node::WriteAsk& request, SentChange 
     ++counts_.edits;
     change.number = job.number;
     change.began = now;
+    change.is_set_aside = clone_ && job.host == clone_->host && now <= clone_->at;
     job.key->sent[job.number] = {change};
 }
 

@@ -99,7 +99,7 @@ private:
     std::vector<std::uint32_t> hosts_;      // that take part
     std::set<std::uint32_t> upgraded_;      // their processes are at level 16
     std::map<Duration, Duration> unquiet_;  // from, and until the mesh has recovered
-    Duration recovery_;
+    std::optional<Fault> clone_;            // the restore_disk of a disk that returns
     std::multimap<Duration, std::function<void(Duration now)>> timers_;
     std::map<CallKey, std::function<void(ByteView body, Duration now)>> calls_;
     std::map<std::string, Key> keys_;

@@ -79,6 +79,9 @@ TEST_CASE("a write that races a delete is shown, and the delete is listed", "[si
     CHECK(broken_by(key, {}).empty());  // the delete may have seen the write
     key.changes.front().saw_only_base = true;
     CHECK(broken_by(key, {}) == "unseen_writes_survive");
+    key.changes.back().is_set_aside = true;
+    CHECK(broken_by(key, {.values = {revived}}).empty());
+    CHECK(broken_by(key, {}) == "unseen_writes_survive");
 }
 
 TEST_CASE("a counter's delete removes exactly the additions that it saw", "[sim][changes]") {
