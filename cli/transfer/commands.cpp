@@ -42,7 +42,8 @@ std::string exported_line(const Value& record) {
 struct LineExporter {
     Terminal& terminal;
     std::size_t records = 0;
-    std::size_t concurrent = 0;
+    std::size_t concurrent = 0;  // that an import skips; it keeps those of another type
+    std::pair<std::string, std::string> previous{};  // the key and the type
 
     void print_page(const Value::List& page) {
         std::string lines;
@@ -50,7 +51,8 @@ struct LineExporter {
             if (record.as<Value::Map>() == nullptr) continue;
             lines += exported_line(record);
             ++records;
-            if (!record["concurrent"].is_null()) ++concurrent;
+            const std::pair entry{text_at(record, "key"), text_at(record, "type")};
+            if (std::exchange(previous, entry) == entry && entry.second != "set") ++concurrent;
         }
         terminal.verbatim(lines);
     }

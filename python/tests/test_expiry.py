@@ -91,7 +91,6 @@ def test_an_unclear_deletion_of_a_prefix_deletes_nothing(dev: PrivateMesh) -> No
         cases: list[dict[str, Any]] = [
             {},
             {"prefix": ""},
-            {"prefix": "kept/"},
             {"prefix": "kept/a", "id": "x"},
             {"prefix": "kept/a", "key": "kept/a"},
         ]

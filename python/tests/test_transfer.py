@@ -114,16 +114,18 @@ def test_concurrent_values_are_exported_and_their_import_is_reported(
     with source.connect_sync("ann") as ann, source.connect_sync("bob", node=2) as bob:
         ann.set("rival/a", 1)
         bob.set("rival/a", 2)
+        ann.set("rival/types", "none")
+        bob.write([("insert", "rival/types", "red"), ("insert", "rival/types", "tan")])
         source.heal()
         deadline = time.monotonic() + 60
-        while not ann.get("rival/a").conflicted:
+        while len(ann.conflicts("rival/")) < 2:
             assert time.monotonic() < deadline
             time.sleep(0.02)
         winner = ann.get("rival/a").value
     done = run(source, "export", "rival/")
     assert b"concurrent values (1)" in done.stderr
-    assert imported(target, done.stdout) == {"written": 1, "concurrent": 1}
-    assert values(target, "rival/") == [winner]
+    assert imported(target, done.stdout) == {"written": 4, "concurrent": 1}
+    assert values(target, "rival/") == [winner, "none", "red", "tan"]
 
 
 @pytest.mark.parametrize(("key", "kind"), [("e/a", "lww"), ("e/c", "counter"), ("plan/e", "lww")])

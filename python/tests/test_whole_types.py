@@ -49,6 +49,10 @@ async def value_at(key: str, *meshes: starling.Mesh) -> Any:
     return first
 
 
+async def records_at(mesh: starling.Mesh) -> list[starling.Record[Any]]:
+    return [each for each in await mesh.ls() if each.key != "starling/policy"]
+
+
 async def write_against_delete(
     sim: Simulation, ann: starling.Mesh, bob: starling.Mesh, *keys: str
 ) -> None:
@@ -81,7 +85,10 @@ async def test_a_delete_that_loses_is_listed_and_can_be_taken(sim: Simulation) -
         await ann.resolve_conflict("returned", DELETED)
         await ann.set("rewritten", 3)
         await asyncio.sleep(2)
-        assert {each.key: each.value for each in await bob.ls()} == {"kept": 2, "rewritten": 3}
+        assert {each.key: each.value for each in await records_at(bob)} == {
+            "kept": 2,
+            "rewritten": 3,
+        }
         ((key, (_, lost)),) = (await bob.conflicts()).items()
         assert (key, lost.deleted, lost.document["overwritten"]) == ("rewritten", True, True)
         await bob.resolve_conflict(key, lost)
@@ -95,7 +102,7 @@ async def test_rules_that_compare_writers_decide_on_a_delete(sim: Simulation) ->
         expected = {"latest/a": None, "owner/a": None, "priority/a": 2, "max/a": 2}
         await write_against_delete(sim, ann, bob, *expected)
         assert {key: await value_at(key, ann, bob) for key in expected} == expected
-        assert {each.key for each in await ann.ls()} == {"priority/a", "max/a"}
+        assert {each.key for each in await records_at(ann)} == {"priority/a", "max/a"}
         assert list(await ann.conflicts()) == ["max/a"]
         await ann.patch("latest/a", {"again": True})
         await asyncio.sleep(2)
@@ -170,10 +177,37 @@ async def test_two_types_are_one_conflict_that_keeps_the_chosen_type(sim: Simula
         await ann.resolve_conflict("judged/lww", take=rivals["judged/lww"]["lww"].version)
         await ann.resolve_conflict("judged/new", 5)
         await asyncio.sleep(2)
-        assert [each.document["type"] for each in await bob.ls()] == ["lww", "lww", "set"]
+        assert [each.document["type"] for each in await records_at(bob)] == ["lww", "lww", "set"]
         assert len(await value_at("judged/set", ann, bob)) == 250
         assert [await value_at(key, ann, bob) for key in keys[1:]] == ["none", 5]
         assert (await bob.conflicts(), await bob.escalations()) == ({}, [])
+
+
+@simulated
+async def test_a_watch_ends_with_the_value_that_a_decision_leaves(sim: Simulation) -> None:
+    async with writers(sim) as (ann, bob):
+        views: list[dict[str, Any]] = [{}, {}]
+
+        async def follow(mesh: starling.Mesh, view: dict[str, Any]) -> None:
+            async for record in mesh.watch():
+                view[record.key] = record.value
+
+        watches = [
+            asyncio.create_task(follow(*each)) for each in zip((ann, bob), views, strict=True)
+        ]
+        await write_against_delete(sim, ann, bob, "latest/a", "owner/a", "priority/a", "taken")
+        await ann.resolve_conflict("taken", DELETED)
+        async with partition(sim):
+            await ann.write([("set", "lww", "many"), ("set", "counter", "many")])
+            await bob.write([("add", "lww", 3), ("add", "counter", 3)])
+        for key, rivals in (await ann.conflicts()).items():
+            await ann.resolve_conflict(key, next(x for x in rivals if x.document["type"] == key))
+        await asyncio.sleep(2)
+        for watch, view in zip(watches, views, strict=True):
+            watch.cancel()
+            del view["starling/policy"]
+            left = {key: value for key, value in view.items() if value is not None}
+            assert left == {"priority/a": 2, "lww": "many", "counter": 3}
 
 
 @simulated
@@ -221,7 +255,7 @@ async def test_a_prefix_of_many_sets_is_deleted(sim: Simulation) -> None:
         for number in range(40):
             await fill(ann, f"sets/{number}", 250)
         await ann.delete(prefix="sets/")
-        assert await ann.ls() == []
+        assert await records_at(ann) == []
 
 
 @simulated
@@ -239,7 +273,7 @@ async def test_a_counter_and_a_set_expire_as_a_whole(sim: Simulation) -> None:
         assert (await bob.get("sum")).expires_at == expiry
         await asyncio.sleep(35)
         for mesh in ann, bob:
-            assert [each.key for each in await mesh.ls()] == ["lasting"]
+            assert [each.key for each in await records_at(mesh)] == ["lasting"]
         await bob.add("sum", 8)
         await asyncio.sleep(2)
         assert await value_at("sum", ann, bob) == 8

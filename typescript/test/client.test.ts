@@ -150,6 +150,23 @@ test("a watch tells a removed element from a set that was deleted in its absence
   await changes.return(undefined);
 });
 
+test("a watch ends with the type that has replaced another in its absence", async () => {
+  await mesh.set("kind/a", "many");
+  const changes = mesh.watch("kind/");
+  await changes.next();
+  await nodes.kill();
+  await Promise.all([mesh.delete("kind/a", { id: "kind" }), nodes.restart()]);
+  await mesh.add("kind/a", 3);
+  await mesh.set("kind/end", true);
+  const view = new Map<string, unknown>();
+  for await (const { key, value } of changes) {
+    view.set(key, value);
+    if (key === "kind/end") await mesh.set("kind/last", true);
+    if (key === "kind/last") break;
+  }
+  assert.equal(view.get("kind/a"), 3);
+});
+
 test("a group retries, dead-letters and publishes", async (t) => {
   const agent = agentAt(t, nodes.address());
   agent.on("order.paid", {

@@ -183,5 +183,9 @@ class StateReads(Session):
             async for name, document in events:
                 for record in watched.take(name, document):
                     yield _typed(record, shape)
+                    for kind in () if record else watched.types_left_by(record):
+                        if left := await self.get(record.key, type=kind):
+                            left.document["partial"] = record.partial
+                            yield _typed(left, shape)
         finally:
             await events.aclose()

@@ -15,6 +15,8 @@ from typing import Any
 from ..codec.values import to_json
 from ..records import Document, Record
 
+_SHARED_TYPES = ("set", "counter", "mv", "lww")
+
 
 def _contents(entry: dict[str, Any]) -> Any:
     """Equal for equal contents. A version alone says that only of an entry with a single value."""
@@ -48,6 +50,11 @@ class WatchedKeys:
         if self._held is not None and not (self._is_relisting or document.get("partial")):
             last, self._held = self._held, None
             yield last
+
+    def types_left_by(self, removal: Record[Any]) -> list[str]:
+        """The other types under the key of a removal, which the reader must not take for gone."""
+        others = (each for each in _SHARED_TYPES if each != removal.document.get("type"))
+        return [each for each in others if (removal.key, each) in self._shown]
 
     def _forget(self, slot: tuple[str, str]) -> None:
         self._shown.pop(slot, None)

@@ -109,7 +109,9 @@ export class Keys {
         item.event === "state" ? item.data : ({} as Partial<api.StateEvent>);
       if (phase === undefined || phase === "lagged") listed = new Set();
       for (const [slot, { key }] of phase === "caught_up" ? shown : []) {
-        if (!listed.has(slot) && shown.delete(slot)) yield deletion(key);
+        if (listed.has(slot) || !shown.delete(slot)) continue;
+        yield deletion(key);
+        yield* this.#typesLeft(key, slot, shown, options);
       }
       if (!entry) continue;
       const { key, type, version } = entry;
@@ -125,11 +127,26 @@ export class Keys {
         if (size > 0) shown.set(slot, { key, contents: "", size });
         else shown.delete(slot);
         yield elements.length ? { ...deletion(key), elements } : deletion(key);
+        yield* this.#typesLeft(key, slot, shown, options);
       } else if (shown.get(slot)?.contents !== contents) {
         const size = entry.unavailable ? Infinity : before + elements.length;
         shown.set(slot, { key, contents, size });
         yield { key, deleted: false, value: (await typedEntry(entry, options)).value, version };
       }
+    }
+  }
+
+  /** The other types under the key of a removal, which the reader must not take for gone. */
+  async *#typesLeft<T>(
+    key: string, removed: string, shown: Map<string, unknown>, options: Returns<T> & Abortable,
+  ): AsyncGenerator<Change<T>> {
+    for (const type of ["set", "counter", "mv", "lww"]) {
+      if (`${type} ${key}` === removed || !shown.has(`${type} ${key}`)) continue;
+      const target = pathOf("state", key) + queryOf({ type });
+      const entry = await this.#read(target, { signal: options.signal });
+      if (!entry) continue;
+      const { value, version } = await typedEntry(entry, options);
+      yield { key, deleted: false, value, version };
     }
   }
 

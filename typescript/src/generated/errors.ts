@@ -113,7 +113,7 @@ export class CopiesMissing extends Unknown {}
 /** A C++ coroutine was cancelled before it ended. */
 export class CoroutineCancelled extends Failed {}
 
-/** A counter cannot be deleted, because increments in flight would recreate it. */
+/** A counter cannot be deleted until the upgrade of the mesh is finished. */
 export class CounterNotDeletable extends Invalid {}
 
 /** The counter would overflow a 64-bit integer. */
@@ -140,7 +140,7 @@ export class DiskStalled extends Overloaded {}
 /** The element is not in the set on this node. */
 export class ElementMissing extends NotFound {}
 
-/** The concurrent values of this key do not fit in one response. */
+/** The set or the concurrent values of this key do not fit in one response. */
 export class EntryTooLarge extends Invalid {}
 
 /** The event is no longer retained. */
@@ -502,7 +502,7 @@ export class TooManyConnections extends Overloaded {}
 /** The write requests more replicas than a mesh can have. */
 export class TooManyCopies extends Invalid {}
 
-/** One operation would remove more values than fit in a batch. */
+/** A set this large cannot be deleted until the upgrade of the mesh is finished. */
 export class TooManyElements extends Invalid {}
 
 /** A batch has more than 256 operations. */

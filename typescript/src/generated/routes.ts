@@ -532,7 +532,7 @@ export type Change = {
   amount: number;
   /** A node made this `del` because the value had expired. */
   expired: boolean;
-  /** When the value of a `set` expires; null if it does not. */
+  /** When the written value expires; null if it does not. */
   expires_at: string | null;
   /** The id of the writer's node. */
   node: string | null;
@@ -695,13 +695,17 @@ export type ComputationName = {
 export type ConcurrentValue = {
   /** The agent that wrote. */
   agent: string;
+  /** It is a delete of the key. */
+  deleted: boolean;
   /** The id of the writer's node. */
   node: string | null;
   /** It lost the conflict, and a later write has replaced it. */
   overwritten: boolean;
   /** Why it wrote. */
   reason: string;
-  /** The value. */
+  /** Its type, if the key holds several types; otherwise null. */
+  type: KeyType | null;
+  /** The value. For a delete it is `{"deleted": true}`, and for a set its first 100 elements. */
   value: unknown;
   /** The opaque version of its write. */
   version: string;
@@ -709,7 +713,7 @@ export type ConcurrentValue = {
   written_at: string | null;
 };
 
-/** A key with concurrent values. */
+/** A key with concurrent values, with a write and a delete, or with several types. */
 export type Conflict = {
   /** The key. */
   key: string;
@@ -1191,7 +1195,10 @@ export type Entry = {
   traceparent: string;
   /** Its type. */
   type: KeyType;
-  /** In a listing: no reachable node has the large value, so null stands for it. */
+  /**
+   * In a listing: null stands for a large value that no reachable node has, or for a set that is
+   * too large to read.
+   */
   unavailable?: boolean;
   /** The value. For a counter it is the sum, and for a set the list of elements. */
   value: unknown;
@@ -3085,7 +3092,10 @@ export type SearchHit = {
   traceparent: string;
   /** Its type. */
   type: KeyType;
-  /** In a listing: no reachable node has the large value, so null stands for it. */
+  /**
+   * In a listing: null stands for a large value that no reachable node has, or for a set that is
+   * too large to read.
+   */
   unavailable?: boolean;
   /** The value. For a counter it is the sum, and for a set the list of elements. */
   value: unknown;
@@ -3203,7 +3213,10 @@ export type SqlTable = {
 
 /** An existing key, or a change of one. */
 export type StateEvent = {
-  /** The entry. For a deleted key it says who deleted it. */
+  /**
+   * The entry. For a deleted key it says who deleted it. A change of a set has only the element
+   * that was inserted or removed, or none if all were removed.
+   */
   entry?: Entry;
   /** For a change: the key was removed because it had expired. */
   expired?: boolean;
@@ -3215,7 +3228,7 @@ export type StateEvent = {
   phase: Phase;
   /** For a change: the write was made on another node. */
   remote?: boolean;
-  /** For a change: the key was deleted or has expired. */
+  /** For a change: the key or an element of a set was deleted, or has expired. */
   removed?: boolean;
   /** For a change: the time since the write, across the clocks of both nodes. */
   staleness_ms?: number;
@@ -4245,7 +4258,7 @@ export interface Routes {
     };
     response: Report;
   };
-  /** lists shared keys that have concurrent values, with all values */
+  /** lists shared keys that have concurrent values, deletes or types, with all values */
   "GET /v1/conflicts": {
     path: Record<string, never>;
     query: {
@@ -5681,7 +5694,7 @@ export interface Routes {
       agent?: string;
       /** a human-readable reason */
       reason?: string;
-      /** the version of the concurrent value to keep */
+      /** the version of the concurrent value, delete or type to keep */
       take?: string;
       /** a new value, instead of `take` */
       value?: unknown;
