@@ -214,11 +214,10 @@ class CommandsTest(NodeTest):
                          "many/0\nmany/1\n")
         unsure = self.home.run("del", "--prefix", "many/", stdin=subprocess.DEVNULL)
         self.assertEqual(unsure.returncode, 2)
-        self.assertIn("5 keys under many/", unsure.stderr)
+        self.assertIn("6 keys under many/", unsure.stderr)
         done = self.home.run("del", "--prefix", "many/", "--yes")
-        self.assertEqual((done.returncode, done.stdout), (1, "5 keys removed\n"))
-        self.assertIn("many/sum", done.stderr)
-        self.assertEqual(self.home.told("ls", "many/", "-o", "name"), "many/sum\n")
+        self.assertEqual((done.returncode, done.stdout), (0, "6 keys removed\n"))
+        self.assertEqual(self.home.told("ls", "many/", "-o", "name"), "")
 
 
     def test_two_may_remove_the_same_keys(self):
