@@ -16,6 +16,7 @@ constexpr Duration voter_time_valid = std::chrono::seconds{10};
 constexpr Duration voter_time_repeat = std::chrono::milliseconds{250};
 constexpr Duration voter_time_patience = std::chrono::seconds{2};
 constexpr std::int64_t doubted_step_max_ms = 60'000;
+constexpr std::int64_t mesh_time_max_ms = count_ms(Duration::max() / 2);  // leaves room for sums
 constexpr Duration right_clock_period = std::chrono::hours{1};
 constexpr Duration mesh_time_stored_every = std::chrono::hours{1};
 constexpr std::uint64_t unset_clock_end_ms = 1'577'836'800'000;  // 2020: no clock that was set
@@ -76,8 +77,9 @@ Moment VoterClock::corrected(Moment now) const {
     // A paused virtual machine steps its clock forward, so that counts unless the voters object.
     const bool may_be_asked = has_quorum_ && (is_unsure(now.boot_time) || has_stepped(now));
     if (was_right_ && error < 0 && !may_be_asked) return now;
-    now.correction = bounded(std::chrono::milliseconds(
-        std::clamp(error, count_ms(Duration::min()), count_ms(Duration::max()))));
+    const std::int64_t own_ms = count_ms(now.wall.time_since_epoch());
+    now.correction = std::chrono::milliseconds(
+        std::clamp<std::int64_t>(own_ms + error, 0, mesh_time_max_ms) - own_ms);
     return now;
 }
 
