@@ -31,6 +31,10 @@ struct StoredMeshTime {
     STARLING_FIELDS(mesh_ms, mesh_lead, own_lead)
 };
 
+bool outdates_reading(std::int64_t step_ms) {
+    return step_ms < -VoterClock::tolerance_ms || step_ms > doubted_step_max_ms;
+}
+
 bool clocks_agree(std::int64_t one, std::int64_t other) {
     return std::abs(one - other) <= VoterClock::tolerance_ms;
 }
@@ -114,10 +118,14 @@ void VoterClock::follow(const Turn& turn) {
 }
 
 void VoterClock::begin_comparison(Moment now) {
-    leads_ = {{gossip_.id(), lead_over_boot_time(now.wall, now)}};
+    // read() can no longer see a step of this clock afterwards, so its rule is applied here.
+    const std::int64_t own = lead_over_boot_time(now.wall, now);
+    const std::int64_t step = leads_.empty() ? 0 : own - leads_.at(gossip_.id());
+    if (step > tolerance_ms) doubt_ms_ = std::max(doubt_ms_, static_cast<std::uint64_t>(step));
+    if (outdates_reading(step)) valid_until_ = {};
+    leads_ = {{gossip_.id(), own}};
     ask_at_ = now.boot_time;
     give_up_at_ = now.boot_time + voter_time_patience;
-    valid_until_ = {};
     is_comparing_ = true;
     is_suspect_ = false;
 }
@@ -167,8 +175,7 @@ void VoterClock::read(Then then, const Turn& turn) {
     // If this clock has stepped since the comparison, the others may have too. After a short step
     // forward, the reading is at worst a little early, and the doubt makes callers ask again.
     const std::int64_t step = leads_.empty() ? 0 : own - leads_.at(gossip_.id());
-    const bool is_outdated = step < -tolerance_ms || step > doubted_step_max_ms;
-    if (is_outdated) valid_until_ = {};
+    if (outdates_reading(step)) valid_until_ = {};
     if (step > tolerance_ms) doubt_ms_ = std::max(doubt_ms_, static_cast<std::uint64_t>(step));
     if (now < valid_until_) return then(reading(turn.now), turn);
     waiting_.push_back(std::move(then));
