@@ -12,12 +12,13 @@ void Store::collect_garbage(const Membership& all, std::span<const NodeId> links
                             Effects& out) {
     seal(out);
     if (origin_reused()) return;
-    if (purge_.is_due(now.boot_time) && purge_.look(all, now.boot_time, out)) {
+    const bool purges = purge_.is_due(now.boot_time);
+    if (purges && purge_.look(all, now.boot_time, out)) {
         open_batch({links, now, out});
         seal_open(out);  // without operations
         purge_.begin(now.boot_time);
     }
-    if (!retirement_.is_due(origins_, now.boot_time)) return;
+    if (purges && !retirement_.is_due(origins_, now.boot_time)) return;  // its period is longer
     auto ends = retirement_.look(origins_, all, now.boot_time, out);
     if (ends.empty()) return;
     open_batch({links, now, out});
