@@ -138,7 +138,7 @@ class TypeMismatch(Invalid):
 
 
 class CounterNotDeletable(Invalid):
-    """A counter cannot be deleted, because increments in flight would recreate it."""
+    """A counter cannot be deleted until the upgrade of the mesh is finished."""
 
 
 class CounterOverflow(Invalid):
@@ -158,7 +158,7 @@ class TooManyOperations(Invalid):
 
 
 class TooManyElements(Invalid):
-    """One operation would remove more values than fit in a batch."""
+    """A set this large cannot be deleted until the upgrade of the mesh is finished."""
 
 
 class BatchTooLarge(Invalid):
@@ -166,7 +166,7 @@ class BatchTooLarge(Invalid):
 
 
 class EntryTooLarge(Invalid):
-    """The concurrent values of this key do not fit in one response."""
+    """The set or the concurrent values of this key do not fit in one response."""
 
 
 class TooManyCopies(Invalid):

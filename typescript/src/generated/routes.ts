@@ -1887,7 +1887,10 @@ export type KeyPrefix = {
 export type KeyRecord = {
   /** The agent that wrote. */
   agent?: string;
-  /** The value is concurrent with the key's first record; an import skips it. */
+  /**
+   * The value is concurrent with the key's first record. An import skips it, unless it has another
+   * type.
+   */
   concurrent?: boolean;
   /** For a set: one element. */
   element?: unknown;
