@@ -240,8 +240,15 @@ void VoterClock::on_tick(const Turn& turn) {
     const bool is_enough = waiting_.empty() && lead && clocks_agree(lead->least, lead->most);
     if (!is_confirmed && !have_all_answered && !is_enough && now < give_up_at_) {
         if (now < ask_at_) return;
+        // Without a reading, the first round dials only the voters that a quorum lacks.
+        const bool is_frugal = waiting_.empty() && ask_at_ + voter_time_patience == give_up_at_;
+        const auto is_near = [&](const NodeId& voter) {
+            return leads_.contains(voter) || std::ranges::binary_search(turn.links, voter);
+        };
+        auto asked = static_cast<std::size_t>(std::ranges::count_if(voters, is_near));
         ask_at_ = now + voter_time_repeat;
         for (const NodeId& voter : voters) {
+            if (is_frugal && !is_near(voter) && asked++ >= quorum_.registers().needed()) continue;
             if (!leads_.contains(voter)) turn.out.send(voter, VoterTime{now.time_since_epoch()});
         }
         return;
