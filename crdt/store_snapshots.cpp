@@ -121,7 +121,7 @@ void Store::join(const SlotKey& key, Effects& out) {
             return before_snapshot_ && before_snapshot_(commit, out);
         });
     }
-    if (has_same_rows(here, next)) return;
+    if (key.type == Type::counter ? here == next : has_same_rows(here, next)) return;
     const auto newest = std::ranges::max_element(next, {}, &Row::time);
     const bool is_empty = newest == next.end();
     const Stamp stamp{is_empty ? HybridTime{} : newest->time,

@@ -49,6 +49,42 @@ bool has(const Slot& slot, const Dot& dot) {
     return std::ranges::find(slot, dot, &Row::dot) != slot.end();
 }
 
+// One dot has two totals if a node had purged the row before a late increment continued it there.
+// That happens while a clone stands in for the writer's disk.
+bool has_other_totals(const Row& a, const Row& b) {
+    return a.dot == b.dot && (a.added != b.added || a.taken != b.taken);
+}
+
+// The smaller totals lack what was deleted, so they replace those that nothing was deducted from.
+void take_purged_totals(Slot& joined, const Slot& there) {
+    for (Row& row : joined) {
+        const auto other = std::ranges::find(there, row.dot, &Row::dot);
+        if (other == there.end() || row.deducted.total != 0) continue;
+        row.added = std::min(row.added, other->added);
+        row.taken = std::min(row.taken, other->taken);
+    }
+}
+
+// Whether the giver may have purged the beginning of this counter row, and lacks its end. Only the
+// giver can tell the two parts apart, by applying the batches, so its snapshot has to wait for that.
+bool is_torn(const Row& row, const HeadMap& heads, const Slot& there) {
+    const Origin& origin = row.dot.origin;
+    const auto head = heads.find(origin);
+    if (head == heads.end() || head->second.frozen) return false;
+    if (head->second.counter >= row.dot.counter || head->second.counter <= row.deducted.through) {
+        return false;
+    }
+    const auto later = std::next(head);
+    if (later != heads.end() && later->first.node == origin.node) return true;
+    const auto is_its = [&](const Row& each) { return each.dot.origin == origin; };
+    return row.deducted.through != 0 && std::ranges::none_of(there, is_its);
+}
+
+bool is_torn(const SlotKey& key, const Slot& here, const HeadMap& heads, const Slot& there) {
+    return key.type == Type::counter &&
+           std::ranges::any_of(here, [&](const Row& row) { return is_torn(row, heads, there); });
+}
+
 // Either side may have applied a delete of a counter that the other has not.
 void take_deductions(Slot& joined, const Slot& side) {
     const auto origin = [](const Row& row) { return row.dot.origin; };
@@ -56,6 +92,7 @@ void take_deductions(Slot& joined, const Slot& side) {
         if (each.deducted.through == 0) continue;
         const auto row = std::ranges::find(joined, each.dot.origin, origin);
         if (row == joined.end() || row->dot.counter < each.dot.counter) continue;
+        if (has_other_totals(*row, each) && each.deducted.through != each.dot.counter) continue;
         if (row->deducted.through < each.deducted.through) row->deducted = each.deducted;
     }
 }
@@ -142,6 +179,7 @@ TakenSnapshot::Part TakenSnapshot::on_part(const NodeId& from, const Snapshot& p
             return Part::refused;
         }
         take(std::move(*slot), values, out);
+        if (!is_copying()) return Part::refused;
     }
     if (part.is_last && begun_) {  // a slot lacks rows
         end(out);
@@ -152,6 +190,7 @@ TakenSnapshot::Part TakenSnapshot::on_part(const NodeId& from, const Snapshot& p
     is_asked_ = false;
     if (!part.is_last) return Part::taken;
     pass_to(nullptr, values, out);
+    if (!is_copying()) return Part::refused;
     out.trace(Event::snapshot_came, giver_.prefix(), part_, staged_.size());
     return Part::last;
 }
@@ -174,8 +213,11 @@ void TakenSnapshot::take(SnapshotSlot slot, const Values& values, Effects& out) 
     if (begun_->goes_on) return;
     const SnapshotSlot whole = *std::exchange(begun_, std::nullopt);
     pass_to(&whole.key, values, out);
+    if (!is_copying()) return;
     next_ = behind(whole.key);
-    if (has_same_rows(values.slot(whole.key), whole.rows)) {
+    const Slot here = values.slot(whole.key);
+    if (is_torn(whole.key, here, heads_, whole.rows)) return end(out);
+    if (whole.key.type == Type::counter ? here == whole.rows : has_same_rows(here, whole.rows)) {
         STARLING_PROBE(snapshot_slot_same);
         return;
     }
@@ -185,11 +227,14 @@ void TakenSnapshot::take(SnapshotSlot slot, const Values& values, Effects& out) 
 void TakenSnapshot::pass_to(const SlotKey* end, const Values& values, Effects& out) {
     const auto is_covered = [&](const Row& row) { return brings(row.dot); };
     std::vector<SlotKey> gone;
+    bool has_torn = false;
     values.each_from(next_, [&](const SlotKey& key, const Slot& slot) {
         if (end != nullptr && !(key < *end)) return false;
         if (std::ranges::any_of(slot, is_covered)) gone.push_back(key);
-        return true;
+        has_torn = is_torn(key, slot, heads_, {});
+        return !has_torn;
     });
+    if (has_torn) return this->end(out);
     for (const SlotKey& key : gone) {
         STARLING_PROBE(snapshot_slot_gone);
         stage(key, {}, out);
@@ -282,6 +327,7 @@ Slot TakenSnapshot::join(const SlotKey& key, const Slot& here, Effects& out) {
         return !has(here, row.dot) && reach_of_row(row).here < row.dot.counter;
     });
     std::ranges::sort(joined, {}, [](const Row& row) { return row.dot.origin; });
+    if (key.type == Type::counter) take_purged_totals(joined, there);
     take_deductions(joined, here);
     take_deductions(joined, there);
     if (staged_.size() == 0) end(out);
