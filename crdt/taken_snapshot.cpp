@@ -66,7 +66,7 @@ void take_purged_totals(Slot& joined, const Slot& there) {
 }
 
 // Whether the giver may have purged the beginning of this counter row, and lacks its end. Only the
-// giver can tell the two parts apart, by applying the batches, so its snapshot has to wait for that.
+// giver can tell the two parts apart, by applying the batches, so its snapshot has to wait.
 bool is_torn(const Row& row, const HeadMap& heads, const Slot& there) {
     const Origin& origin = row.dot.origin;
     const auto head = heads.find(origin);
