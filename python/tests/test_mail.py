@@ -82,7 +82,8 @@ def test_the_blocking_twin(dev: PrivateMesh) -> None:
         for message in hal.mail():
             assert (message.id, message.text) == (note.id, "remember the milk")
             cause = starling.current_trace()
-            assert cause and cause.traceparent == message.document["traceparent"]
+            assert cause
+            assert cause.traceparent == message.document["traceparent"]
             message.done()
             break
         assert starling.current_trace() is None
