@@ -34,6 +34,12 @@ struct ChangeJudge {
         });
     }
 
+    [[nodiscard]] bool has_late_write() const {
+        return std::ranges::any_of(key.changes, [](const SentChange& each) {
+            return each.is_set_aside && !each.is_delete;
+        });
+    }
+
     void check_update(const SentChange& update) const {
         const auto has_it = [&](const Value& value) {
             const auto* sold = value["sold"].as<Value::List>();
@@ -57,11 +63,8 @@ struct ChangeJudge {
     }
 
     void check_record(const SentChange& change) const {
-        const auto is_late = [](const SentChange& each) {
-            return each.is_set_aside && !each.is_delete;
-        };
         if (change.is_delete) {
-            if (std::ranges::any_of(key.changes, is_late)) return;
+            if (has_late_write()) return;
             require(deletes_take_effect,
                     shown.values.empty() || std::ranges::any_of(shown.listed, &Rival::deleted),
                     "outlived a delete that is not listed");
@@ -74,6 +77,7 @@ struct ChangeJudge {
 
     void check_counter(const SentChange& change) const {
         if (change.is_delete) {
+            if (has_late_write()) return;
             require(deletes_take_effect, (shown.sum & change.seen_sum) == 0,
                     "has an addition that a delete had seen");
         } else if (is_unseen(change)) {
@@ -90,7 +94,7 @@ struct ChangeJudge {
         const std::string sums = "is " + std::to_string(shown.sum) +
                                  ", but the unseen additions make " + std::to_string(unseen);
         require(unseen_writes_survive, (unseen & ~shown.sum) == 0, sums);
-        require(deletes_take_effect, (shown.sum & ~unseen) == 0, sums);
+        if (!has_late_write()) require(deletes_take_effect, (shown.sum & ~unseen) == 0, sums);
         require(unseen_writes_survive, shown.listed.empty(), "is listed as a conflict");
     }
 };

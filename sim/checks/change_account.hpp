@@ -18,8 +18,8 @@
 //   unseen_writes_survive a write or an addition that no delete had seen is shown, and a counter is
 //                         never listed as a conflict
 //
-// Excuse: a write that only a disk holds while its clone runs can outlive a delete unlisted,
-// because the clone lets the mesh free the tombstone.
+// Excuse: a write that only a disk holds while its clone runs can bring back what a delete
+// had seen, because the clone lets the mesh free the tombstone.
 //
 // Pure functions: thread safe.
 #pragma once

@@ -12,6 +12,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
+constexpr const char* counters_agree = "counters_agree";
+
 constexpr std::uint64_t update_pace_stream = 0x75706400ULL << 32U;
 constexpr std::uint64_t update_choice_stream = 0x75706401ULL << 32U;
 constexpr std::string_view update_prefix = "update/";
@@ -56,6 +58,7 @@ UpdateLoad::UpdateLoad(const LoadSetup& setup, const Plan& plan, Findings& findi
       has_upgrade_(has_upgrade(plan)) {
     if (setup.rate == 0) return;
     expect_changes(findings);
+    expect({counters_agree});
     for (std::uint32_t host = 0; host < plan.nodes; ++host) hosts_.push_back(host);
     const Duration recovery = setup.handled_within;
     unquiet_[{}] = plan.network.loss > 0 ? loss_end(plan) + recovery : 64 * longest_way(plan);
@@ -298,9 +301,15 @@ ChangedKey UpdateLoad::account_of(const Key& key) const {
 void UpdateLoad::conclude(Duration now) {
     for (const auto& [name, key] : keys_) {
         const ChangedKey account = account_of(key);
+        std::optional<std::int64_t> sum;
         for (auto& [host, replica] : replicas_) {
-            if (replica.whole_listings == 2)
-                check_changes(account, replica.keys[name], host, now, findings_);
+            if (replica.whole_listings < 2) continue;
+            const ShownKey& shown = replica.keys[name];
+            check_changes(account, shown, host, now, findings_);
+            if (key.shape != KeyShape::counter) continue;
+            findings_.looked(counters_agree);
+            if (std::exchange(sum, shown.sum).value_or(shown.sum) != shown.sum)
+                findings_.violated(counters_agree, {now, host, name});
         }
     }
 }

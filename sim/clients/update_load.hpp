@@ -7,6 +7,9 @@
 //      record   set ──> a delete, and a write that requires the set's version ──> perhaps an update
 //      counter  three rounds of additions, two of them around a delete
 //
+// Invariant:
+//   counters_agree  every node shows the same sum, even if a clone excuses that sum
+//
 // Each change first reads its key at its host. Only counters change at a node below level 16. A
 // host that will be removed or retired takes no part, because it may have the only copy of a write.
 //

@@ -95,6 +95,9 @@ TEST_CASE("a counter's delete removes exactly the additions that it saw", "[sim]
     CHECK(broken_by(key, {}) == "unseen_writes_survive");
     CHECK(broken_by(key, {.values = {8}, .sum = 8, .listed = {rival_of({}, true)}}) ==
           "unseen_writes_survive");
+    key.changes.back().is_set_aside = true;
+    CHECK(broken_by(key, {.values = {8}, .sum = 10}).empty());
+    CHECK(broken_by(key, {}) == "unseen_writes_survive");
 }
 
 }  // namespace starling::sim::change_account_test
