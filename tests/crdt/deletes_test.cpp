@@ -99,6 +99,43 @@ TEST_CASE("tombstones stay until every member has them, and then go unseen", "[c
     CHECK(world.store(ann).take_changes().empty());
 }
 
+TEST_CASE("a counter that was purged while a clone ran keeps only the original's late increment",
+          "[crdt][deletes]") {
+    World world(3);
+    begin_mesh(world);
+    world.must_write(eve, Operation::assign("door", text("open")));
+    world.must_write(eve, Operation::increment("hits", 16));
+    world.deliver_all();
+    const auto clone = world.disk(eve).tables;
+    world.must_write(eve, Operation::increment("hits", 1));
+    const auto original = world.disk(eve).tables;
+    world.put_back(eve, clone);
+    world.must_write(bob, deletion("hits"));
+    world.deliver_all();
+    std::vector<NodeId> all{world.id(ann), world.id(bob), world.id(eve)};
+    std::ranges::sort(all);
+    for (int look = 0; look < 8; ++look) {
+        world.advance(1s);
+        for (const std::size_t node : {ann, bob, eve}) {
+            world.step(node, [&](Store& store, Effects& out) {
+                store.collect_garbage({all, all, 1}, {}, world.now(node), out);
+                store.on_tick({}, world.now(node), out);
+            });
+        }
+        REQUIRE(world.settle());
+    }
+    REQUIRE(values_at(world, ann).rows() == 1);
+    world.restart(bob);
+    world.retire_fully(bob);  // so the delete reaches the original only in a snapshot
+
+    world.put_back(eve, original);
+    REQUIRE(world.settle());
+    CHECK(world.traced(eve, Event::snapshot_came) > 0);
+    for (const std::size_t node : {ann, bob, eve}) {
+        CHECK(world.shown(node).back().value == number(1));
+    }
+}
+
 TEST_CASE("a deleted key may get another type at once", "[crdt][deletes]") {
     World world(1);
     begin_level_16(world);
