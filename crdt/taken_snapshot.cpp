@@ -55,13 +55,12 @@ bool has_other_totals(const Row& a, const Row& b) {
     return a.dot == b.dot && (a.added != b.added || a.taken != b.taken);
 }
 
-// The smaller totals lack what was deleted, so they replace those that nothing was deducted from.
+// The smaller totals lack what was deleted, so they replace the others with their deduction.
 void take_purged_totals(Slot& joined, const Slot& there) {
     for (Row& row : joined) {
         const auto other = std::ranges::find(there, row.dot, &Row::dot);
-        if (other == there.end() || row.deducted.total != 0) continue;
-        row.added = std::min(row.added, other->added);
-        row.taken = std::min(row.taken, other->taken);
+        if (other == there.end()) continue;
+        if (other->added < row.added || other->taken < row.taken) row = *other;
     }
 }
 
