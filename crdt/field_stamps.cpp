@@ -1,6 +1,7 @@
 #include "crdt/field_stamps.hpp"
 
 #include "base/assert.hpp"
+#include "crdt/field_birth.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -20,37 +21,47 @@ FieldStamps stamped_whole(const Value& value, const ShortDots& dots, Depth depth
     return stamps;
 }
 
-// Consecutive fields with equal dots. A map comes before its own fields.
+// Consecutive fields with equal dots and births. A map comes before its own fields.
 struct StampRun {
     std::uint64_t length = 0;
     const ShortDots* dots = nullptr;
+    const ShortDots* birth = nullptr;
 };
 
 void collect_runs(const FieldStamps& stamps, const Value::Map& fields,
                   std::vector<StampRun>& runs) {
     for (const auto& [name, value] : fields) {
         const FieldStamps& field = stamps.of(name);
-        if (runs.empty() || *runs.back().dots != field.dots) runs.push_back({0, &field.dots});
+        const ShortDots& birth = birth_of(field);
+        if (runs.empty() || *runs.back().dots != field.dots || *runs.back().birth != birth)
+            runs.push_back({0, &field.dots, &birth});
         ++runs.back().length;
         if (const auto* below = value.as<Value::Map>()) collect_runs(field, *below, runs);
     }
 }
 
 // A run is a list of its length and, for each dot, the place of its origin in the clock and its
-// counter.
+// counter. If the birth differs, nil and its dots follow.
 Bytes encoded_runs(const std::vector<StampRun>& runs, const ShortDots& clock) {
     Bytes bytes;
     Writer out(bytes);
-    out.list(runs.size());
-    for (const StampRun& run : runs) {
-        out.list(1 + 2 * run.dots->size());
-        out.uint(run.length);
-        for (const ShortDot& dot : *run.dots) {
+    const auto write_dots = [&](const ShortDots& dots) {
+        for (const ShortDot& dot : dots) {
             const auto origin = std::ranges::find(clock, dot.origin, &ShortDot::origin);
             STARLING_ASSERT(origin != clock.end());
             out.uint(static_cast<std::uint64_t>(origin - clock.begin()));
             out.uint(dot.counter);
         }
+    };
+    out.list(runs.size());
+    for (const StampRun& run : runs) {
+        const bool has_birth = *run.birth != *run.dots;
+        out.list(1 + 2 * run.dots->size() + (has_birth ? 1 + 2 * run.birth->size() : 0));
+        out.uint(run.length);
+        write_dots(*run.dots);
+        if (!has_birth) continue;
+        out.nil();
+        write_dots(*run.birth);
     }
     return bytes;
 }
@@ -75,6 +86,7 @@ private:
             if (!is_valid_) return;
             --left_;
             FieldStamps field{dots_};
+            set_birth(field, birth_);
             if (const auto* below = value.as<Value::Map>()) read_fields(*below, field);
             if (!field.empty())
                 stamps.fields.emplace_hint(stamps.fields.end(), name, std::move(field));
@@ -83,21 +95,31 @@ private:
 
     // Concurrent changes have different origins, so the clock bounds the dots of a field.
     void read_run() {
-        Reader run = in_.list(1 + 2 * clock_.size());
+        Reader run = in_.list(2 + 4 * clock_.size());
         left_ = run.uint();
-        dots_.clear();
-        while (run.remaining() > 0) {
-            const ShortDot& last = clock_[run.uint(clock_.size() - 1)];
-            dots_.push_back({last.origin, run.uint(last.counter)});
-            is_valid_ = is_valid_ && dots_.back().counter > 0;
+        read_dots(run, dots_);
+        birth_ = dots_;
+        if (run.remaining() > 0) {
+            run.nil();
+            read_dots(run, birth_);
         }
         is_valid_ = is_valid_ && run.ok() && left_ > 0;
+    }
+
+    void read_dots(Reader& run, ShortDots& dots) {
+        dots.clear();
+        while (run.remaining() > 0 && run.shape() != Shape::nil) {
+            const ShortDot& last = clock_[run.uint(clock_.size() - 1)];
+            dots.push_back({last.origin, run.uint(last.counter)});
+            is_valid_ = is_valid_ && dots.back().counter > 0;
+        }
     }
 
     const ShortDots& clock_;
     Decoder decoder_;
     Reader in_;
     ShortDots dots_;
+    ShortDots birth_;
     std::uint64_t left_ = 0;  // fields of the current run
     bool is_valid_ = true;
 };
@@ -140,7 +162,9 @@ const FieldStamps& FieldStamps::of(const std::string& field) const {
 
 void FieldStamps::change(const Value::Map& before, const Value::Map& after, const ShortDot& dot,
                          Depth depth) {
-    std::erase_if(fields, [&](const auto& each) { return !after.contains(each.first); });
+    std::erase_if(fields, [&](const auto& each) {
+        return each.first != birth_name && !after.contains(each.first);
+    });
     for (const auto& [name, value] : after) {
         const auto old = before.find(name);
         if (old != before.end() && old->second == value) continue;
@@ -149,7 +173,10 @@ void FieldStamps::change(const Value::Map& before, const Value::Map& after, cons
         if (had != nullptr && has != nullptr) {
             fields[name].change(*had, *has, dot, depth);
         } else {
-            fields[name] = stamped_whole(value, {dot}, depth);
+            FieldStamps& field = fields[name];
+            ShortDots birth = old == before.end() ? ShortDots{dot} : birth_of(field);
+            field = stamped_whole(value, {dot}, depth);
+            if (depth == Depth::nested) set_birth(field, std::move(birth));
         }
     }
 }

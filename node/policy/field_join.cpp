@@ -1,6 +1,7 @@
 #include "node/policy/field_join.hpp"
 
 #include "base/mutant.hpp"
+#include "crdt/field_birth.hpp"
 #include "crdt/field_stamps.hpp"
 
 #include <algorithm>
@@ -52,9 +53,12 @@ public:
             }
             FieldStamps field;
             std::vector<Value> values = join_field(below, field);
-            for (std::size_t each = 0; each < values.size(); ++each)
-                joined[each].emplace(name, std::move(values[each]));
-            if (!values.empty()) stamps.fields.emplace(name, std::move(field));
+            if (values.empty()) continue;
+            for (std::size_t each = 0; each < values.size(); ++each) {
+                if (!has_removed(below, each, field))
+                    joined[each].emplace(name, std::move(values[each]));
+            }
+            stamps.fields.emplace(name, std::move(field));
         }
         return joined;
     }
@@ -62,6 +66,16 @@ public:
     [[nodiscard]] bool has_tie() const { return has_tie_; }
 
 private:
+    // Whether this version has removed a field that another has changed meanwhile (I1).
+    [[nodiscard]] bool has_removed(const FieldSides& sides, std::size_t version,
+                                   const FieldStamps& joined) const {
+        if (depth_ == crdt::Depth::top || sides[version].value != nullptr) return false;
+        const std::vector<ShortDot>& birth = crdt::birth_of(joined);
+        return birth.empty() || std::ranges::any_of(birth, [&](const ShortDot& dot) {
+                   return versions_[version].ancestry->covers(dot);
+               });
+    }
+
     [[nodiscard]] bool is_replaced(const FieldSides& sides, const ShortDot& dot) const {
         for (std::size_t each = 0; each < sides.size(); ++each) {
             if (STARLING_MUTANT(220, !versions_[each].ancestry->covers(dot), true)) continue;
@@ -89,6 +103,12 @@ private:
         if (dots.empty() && !live.empty()) stamps.dots = sides[live.front()].stamps->dots;
         dots.erase(ShortDot{});
         stamps.dots.insert(stamps.dots.end(), dots.begin(), dots.end());
+        std::set<ShortDot> births;
+        for (const std::size_t each : live) {
+            const std::vector<ShortDot>& birth = crdt::birth_of(*sides[each].stamps);
+            births.insert(birth.begin(), birth.end());
+        }
+        if (depth_ == crdt::Depth::nested) crdt::set_birth(stamps, {births.begin(), births.end()});
         return live;
     }
 

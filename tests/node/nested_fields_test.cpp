@@ -3,6 +3,7 @@
 #include "base/protocol.hpp"
 #include "base/rng.hpp"
 #include "crdt/field_stamps.hpp"
+#include "node/calls/conflicts.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/upgrade.hpp"
 #include "tests/node/calling_village.hpp"
@@ -80,13 +81,52 @@ TEST_CASE("concurrent patches of different nested fields are both kept", "[node]
          {{"r1", Map{}}, {"r2", Map{}}}},
         // Emptying a map does not bring it back after its removal.
         {{{"r1", Value()}}, {{"r1", Map{{"battery", Value()}, {"x", Value()}}}}, {{"r2", Map{}}}},
-        // A change brings back no field that it did not write.
-        {{{"r1", Value()}}, {{"r1", battery(20)}}, {{"r1", battery(20)}, {"r2", Map{}}}},
     }));
     Fleet fleet(start);
     fleet.patch_at_once(robots(ann), robots(bob));
     CHECK(fleet.everywhere() == robots(expected));
     CHECK(fleet.rivals().empty());
+}
+
+TEST_CASE("a removal conflicts with a change, which brings back no other field",
+          "[node][conflicts]") {
+    Fleet fleet(robots({}));
+    fleet.patch_at_once(robots({{"r1", Map{{"battery", 90}, {"x", 1}}}}), robots({{"r2", 1}}));
+    fleet.patch_at_once(robots({{"r1", Value()}, {"r2", 2}}),
+                        robots({{"r1", battery(20)}, {"r2", Value()}}));
+    fleet.everywhere();
+    CHECK(fleet.rivals() ==
+          Map{{"ann", robots({{"r2", 2}})}, {"bob", robots({{"r1", battery(20)}})}});
+}
+
+TEST_CASE("a patch that names the present value conflicts with a change", "[node][conflicts]") {
+    Fleet fleet(robots({{"r1", "locked"}}));
+    fleet.patch_at_once(robots({{"r1", "locked"}}), robots({{"r1", "open"}}));
+    fleet.everywhere();
+    CHECK(fleet.rivals() ==
+          Map{{"ann", robots({{"r1", "locked"}})}, {"bob", robots({{"r1", "open"}})}});
+}
+
+TEST_CASE("two creations of one key conflict, and a deleted key can be kept absent",
+          "[node][conflicts]") {
+    Fleet fleet(1);
+    fleet.value(0, WriteAsk{{WriteStep::del(key)}});
+    fleet.run(10ms);
+    const auto create = [&](std::size_t node, const std::string& agent) {
+        WriteStep step = WriteStep::set(key, Map{{agent, 1}});
+        step.if_version = "";
+        fleet.call(node, WriteAsk{{step}, {.agent = agent, .local = true}});
+    };
+    create(0, "ann");
+    create(1, "bob");
+    fleet.run(10ms);
+    CHECK(fleet.rivals() == Map{{"ann", Map{{"ann", 1}}}, {"bob", Map{{"bob", 1}}}});
+    fleet.value(2, WriteAsk{{WriteStep::del(key)}});
+    const Rival present = fleet.value(2, ContestsAsk{"", ""}).contests.at(0).values.at(0);
+    CHECK(present.deleted);
+    fleet.value(2, ConflictResolveAsk{key, {.take = present.version}});
+    CHECK(fleet.rivals().empty());
+    CHECK(fleet.value(2, GetAsk{key, {}}).entries.empty());
 }
 
 TEST_CASE("a nested field that both change is a conflict in that field alone",

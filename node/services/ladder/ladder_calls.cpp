@@ -71,7 +71,7 @@ std::vector<WriteStep> resolving_steps(const std::string& key, const std::vector
         steps.push_back(WriteStep::del(key));
         steps.back().type = key_type_of(view.type);
     }
-    if (chosen.deleted) return steps;
+    if (chosen.deleted) return steps.empty() ? std::vector{WriteStep::del(key)} : steps;
     if (crdt::is_register(type_of(type))) steps.push_back(WriteStep::set(key, chosen.value, type));
     if (!steps.empty()) return steps;
     // A counter or set is kept against overwritten values, which only a write can end.
@@ -119,8 +119,7 @@ void LadderService::on(CallId call, const ConflictResolveAsk& ask, const Turn& t
     const bool is_plain = views.size() == 1 && crdt::is_register(views.front().type);
     const bool is_conflicted = is_plain && views.front().conflicted;
     const std::vector<Rival> overwritten = overwritten_values(store_, ask.key, turn);
-    std::vector<Rival> rivals;
-    if (!views.empty()) rivals = (is_plain ? contest_of(views[0]) : contest_of_types(views)).values;
+    std::vector<Rival> rivals = (is_plain ? contest_of(views[0]) : contest_of_types(views)).values;
     rivals.insert(rivals.end(), overwritten.begin(), overwritten.end());
     const auto chosen = chosen_rival(ask.choice, rivals);
     if (!chosen || (!is_conflicted && views.size() <= 1 && overwritten.empty())) {
@@ -128,7 +127,6 @@ void LadderService::on(CallId call, const ConflictResolveAsk& ask, const Turn& t
     }
     if (is_conflicted) return resolve_concurrent(call, ask, views.front(), *chosen, turn);
     std::vector<WriteStep> steps = resolving_steps(ask.key, views, *chosen);
-    if (steps.empty()) return turn.out.answer(call, Failed{no_such_rival(ask)});
     if (steps.back().action == WriteAction::put) {
         steps.back().derived = true;  // keeps the expiry
         // Keeping the present value must not undo a later update.

@@ -146,7 +146,13 @@ private:
         return glance.row != nullptr && crdt::is_register(glance.type) &&
                is_shown(is_mixed_ ? policy_.storage_of(glance.key) : of_prefix_, glance.type,
                         false) &&
-               !(ask_.with_values && has_blob_marker(glance.row->value));
+               !(ask_.with_values && has_blob_marker(glance.row->value)) &&
+               !has_several_types(glance.key);
+    }
+
+    [[nodiscard]] bool has_several_types(std::string_view key) const {
+        const auto& contested = values_.contested();
+        return !contested.empty() && contested.contains({std::string(key), crdt::Type::any});
     }
 
     void add_packed(const crdt::Glance& glance) {
@@ -173,6 +179,7 @@ private:
             if (view.type != type) continue;
             page_.rows.push_back(0);
             Entry& entry = page_.entries.emplace_back(entry_of(view, now_));
+            if (has_several_types(view.key)) entry.conflicted = true;
             entry_bytes_ += ask_.with_values ? listed_size_of(view) : size_of(view);
             if (!ask_.with_values) entry.values.clear();
         }

@@ -32,6 +32,16 @@ Duration absence_needed(const crdt::Row& row, crdt::Type type) {
     return time_from_to(written_ms, row.expires_ms, stand_in_wait_max);
 }
 
+// Up to which time this node has heard of every renewal, as far as it can tell. Busy nodes may
+// never show equal states, so it also counts as informed once it has been connected for the grace.
+std::uint64_t informed_until_ms(const gossip::Gossip& gossip, BootTime connected_since,
+                                Moment now) {
+    std::optional<BootTime> until = gossip.as_of(now.boot_time);
+    const BootTime before_grace = now.boot_time - stand_in_grace;
+    if (connected_since <= before_grace && (!until || *until < before_grace)) until = before_grace;
+    return until ? wall_ms(now.mesh_time() - (now.boot_time - *until)) : 0;
+}
+
 std::optional<Duration> prefix_ttl(const WriteStep& step, const Policy& policy) {
     const bool is_exempt =
         step.action == WriteAction::publish || step.key.starts_with(reserved_prefix);
@@ -129,7 +139,12 @@ void Reclaimer::on_tick(const Turn& turn) {
     deadlines.each_queue([&](const crdt::DeadlineQueue& queue, std::uint64_t first_ms) {
         queues.emplace_back(queue, first_ms);
     });
-    std::erase_if(absent_since_, [&](const auto& each) { return gossip_.is_present(each.first); });
+    // This node's own entry is the time since which it has reached most members.
+    std::erase_if(absent_since_, [&](const auto& each) {
+        return each.first == gossip_.id() ? 2 * gossip_.alive_count() <= gossip_.belonging_count()
+                                          : gossip_.is_present(each.first);
+    });
+    absent_since_.try_emplace(gossip_.id(), now);
     budget_ = reclaimed_per_round;  // I2
     Duration idle = reclaim_look;
     for (const auto& [queue, first_ms] : queues) {
@@ -168,12 +183,17 @@ Duration Reclaimer::remove_due(const crdt::DeadlineQueue& queue, std::uint64_t t
     const std::size_t max = queue.is_agreed ? std::min(budget, StrictKeys::reclaims_max) : budget;
     std::vector<crdt::Operation> operations;
     std::vector<crdt::Operation> collections;  // each takes several operations, so it goes alone
+    const std::uint64_t informed_ms =
+        informed_until_ms(gossip_, absent_since_.at(gossip_.id()), turn.now);
+    Duration idle = reclaim_look;
     for (const crdt::DueRow& due : store_.values().deadlines().due(queue, through_ms, max)) {
         const crdt::Slot rows = store_.values().slot(due.key);
         const crdt::Row& row = *std::ranges::find(
             rows, due.origin, [](const crdt::Row& each) { return each.dot.origin; });
         if (absence < absence_needed(row, due.key.type)) break;
-        if (!queue.is_agreed) {
+        if (due.key.type == crdt::Type::deadline && due.expires_ms > informed_ms) {
+            idle = reclaim_unsure_pause;  // a renewal does not carry the contents that it keeps
+        } else if (!queue.is_agreed) {
             // Joined patches go in one step, so that no watcher sees a part of the value.
             auto dots = store_.values().dots_expiring(due.key, due.expires_ms, due.expires_ms);
             (due.key.type == crdt::Type::deadline ? collections : operations)
@@ -190,7 +210,7 @@ Duration Reclaimer::remove_due(const crdt::DeadlineQueue& queue, std::uint64_t t
         if (crdt::has_expired(deadline, through_ms) && !remove({std::move(each)}, turn))
             is_refused = true;
     }
-    return is_refused || budget_ == budget ? reclaim_look : Duration{};
+    return is_refused ? reclaim_look : budget_ == budget ? idle : Duration{};
 }
 
 bool Reclaimer::is_stand_in() const {

@@ -32,11 +32,9 @@ std::optional<Contest> StateService::contest_at(const std::string& key, const Tu
     if (overwritten_.keys().contains(key)) overwritten = overwritten_values(store_, key, turn);
     const bool is_conflicted = views.size() == 1 && views.front().conflicted;
     if (!is_mixed && !is_conflicted && overwritten.empty()) return std::nullopt;
-    Contest contest{key, KeyType::last_writer, {}};
-    if (!views.empty()) {
-        const bool is_plain = !is_mixed && crdt::is_register(views.front().type);
-        contest = is_plain ? contest_of(views.front()) : contest_of_types(views);
-    }
+    const bool is_plain = views.size() == 1 && crdt::is_register(views.front().type);
+    Contest contest = is_plain ? contest_of(views.front()) : contest_of_types(views);
+    contest.key = key;
     if (is_conflicted && hooks_.describe_conflict) hooks_.describe_conflict(contest, turn);
     std::vector<Rival>& values = contest.values;
     for (Rival& each : overwritten) {

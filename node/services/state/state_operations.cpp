@@ -21,6 +21,43 @@ bool changes_fields(const WriteStep& step) {
     return step.action == WriteAction::patch || (sets && step.if_version);
 }
 
+// A patch writes each field that it names, also if the field has that value already. This makes
+// such fields differ from the patch, so that they get its stamp.
+Value without_named_values(const Value& value, const Value& patch) {
+    const auto* named = patch.as<Value::Map>();
+    if (named == nullptr) return value == patch ? Value() : value;
+    const auto* stored = value.as<Value::Map>();
+    if (stored == nullptr) return value;
+    Value::Map fields = *stored;
+    for (const auto& [name, change] : *named) {
+        const auto field = fields.find(name);
+        if (field != fields.end()) field->second = without_named_values(field->second, change);
+    }
+    return fields;
+}
+
+// The bytes that a patch or an update makes of `view`, which is null for an absent key.
+Bytes changed_value(const WriteStep& step, const crdt::View* view, const Value& here,
+                    const Value& next, const StepSetting& setting) {
+    const bool is_nested = setting.depth == crdt::Depth::nested;
+    const bool is_tested = is_nested && (step.if_version || step.condition);
+    const bool is_patch = step.action == WriteAction::patch;
+    if (is_tested && view == nullptr && !is_patch && !step.derived && !BlobRef::from_value(next)) {
+        // Two creations of one key conflict as wholes.
+        return crdt::Ancestry{.tested = crdt::ShortDot::of(setting.dot)}.behind(next);
+    }
+    std::optional<crdt::View> before;
+    if (view == nullptr && !setting.tombstone.empty()) {
+        // The new value descends from the delete, so a concurrent patch brings back no old field.
+        const ByteView emptied = crdt::emptied_in(setting.tombstone);
+        if (has_trailer(emptied)) before.emplace().value = copy_of(emptied);
+    } else if (view != nullptr && is_nested && is_patch) {
+        if (const Value cleared = without_named_values(here, step.value); cleared != here)
+            before.emplace(*view).value = crdt::Ancestry::in(view->value).behind(cleared);
+    }
+    return changed_fields(before ? &*before : view, next, setting.dot, setting.depth, is_tested);
+}
+
 }  // namespace
 
 crdt::Operation operation_of(const WriteStep& step) {
@@ -80,16 +117,16 @@ bool reads_its_key(const WriteStep& step) {
 Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<crdt::View>& views,
                                      std::span<const crdt::Operation> earlier,
                                      const StepSetting& setting) {
-    auto [dot, now, depth, tombstone] = setting;
+    StepSetting own = setting;
     const auto found = std::ranges::find(views, crdt::Type::lww, &crdt::View::type);
     const crdt::View* view = found == views.end() ? nullptr : &*found;
     crdt::View made;  // I1
-    made.version = dot;
+    made.version = setting.dot;
     for (const crdt::Operation& each : earlier) {
         if (each.key != step.key) continue;
         if (each.verb == crdt::Verb::clear) {
             view = nullptr;
-            tombstone = each.value;
+            own.tombstone = each.value;
         }
         if (each.verb != crdt::Verb::assign) continue;
         made.value = each.value;
@@ -110,7 +147,8 @@ Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<cr
     if (step.condition) {
         const auto condition = Condition::parse(*step.condition);
         if (!condition) return tl::unexpected(condition.error());
-        if (!condition->holds(here)) return tl::unexpected(condition_false(step.key, views, now));
+        if (!condition->holds(here))
+            return tl::unexpected(condition_false(step.key, views, setting.now));
     }
     const bool keeps_deadline = step.action == WriteAction::patch || step.derived;
     const auto with_deadline = [&](crdt::Operation operation) {
@@ -120,13 +158,8 @@ Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<cr
     if (!changes_fields(step)) return with_deadline(operation_of(step));
     const Value next = step.action == WriteAction::patch ? merged(here, step.value) : step.value;
     if (const auto fault = detail::fault_in(next)) return tl::unexpected(*fault);
-    const bool is_tested = depth == crdt::Depth::nested && (step.if_version || step.condition);
-    // The new value descends from the delete, so a concurrent patch brings back no deleted field.
-    crdt::View emptied;
-    if (view == nullptr && !tombstone.empty()) emptied.value = copy_of(crdt::emptied_in(tombstone));
-    const crdt::View* before = has_trailer(emptied.value) ? &emptied : view;
     return with_deadline(
-        crdt::Operation::assign(step.key, changed_fields(before, next, dot, depth, is_tested)));
+        crdt::Operation::assign(step.key, changed_value(step, view, here, next, own)));
 }
 
 }  // namespace starling::node

@@ -81,6 +81,9 @@ std::vector<crdt::View> StateService::read(const std::string& key, const Turn& t
 
 Entry StateService::entry(const crdt::View& view, const Turn& turn) {
     Entry entry = entry_of(view, turn.now.mesh_time());
+    const auto& contested = store_.values().contested();
+    if (!contested.empty() && contested.contains({view.key, crdt::Type::any}))
+        entry.conflicted = true;
     entry.behind = view.type == crdt::Type::agreed && strict_.is_behind(view.value);
     return entry;
 }

@@ -213,6 +213,13 @@ Contest contest_of(const crdt::View& view) {
 }
 
 Contest contest_of_types(const std::vector<crdt::View>& views) {
+    if (views.empty()) {  // a resolution can keep the key absent, so that needs a version
+        Rival absent;
+        absent.value = detail::unpacked(crdt::tombstone_with(value_bytes(Value())));
+        absent.version = "deleted";
+        absent.deleted = true;
+        return {{}, KeyType::last_writer, {std::move(absent)}};
+    }
     Contest contest{views.front().key, key_type_of(views.front().type), {}};
     for (const crdt::View& view : views) {
         for (Rival& rival : contest_of(view).values) {

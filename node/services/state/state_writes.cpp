@@ -140,6 +140,12 @@ BlobWrites::Needs StateService::prepare(const WriteAsk& ask, bool may_store, con
 }
 
 void StateService::write_shared(CallId call, const WriteAsk& ask, const Turn& turn) {
+    if (ask.resolves && ask.steps.back().action == WriteAction::erase &&
+        read(ask.steps[0].key, turn).empty()) {  // the key stays absent
+        const crdt::Dot first = store_.next_dot();
+        overwritten_.drop(ask.steps[0].key, turn);
+        return turn.out.answer(call, Ok{Written{version_text(first), 1}});
+    }
     WriteOptions options = ask.options;
     std::vector<crdt::Operation> plain;
     for (const WriteStep& step : ask.steps) {
