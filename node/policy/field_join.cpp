@@ -89,6 +89,7 @@ private:
                                         const std::vector<const Value::Map*>& maps,
                                         FieldStamps& stamps) const {
         std::vector<std::size_t> live;
+        std::vector<std::size_t> stamped;  // those with a live dot
         std::set<ShortDot> dots;
         for (std::size_t each = 0; each < sides.size(); ++each) {
             bool is_live = maps[each] != nullptr && !stamps.fields.empty();
@@ -96,6 +97,7 @@ private:
                 if (is_replaced(sides, dot)) continue;
                 is_live = true;
                 dots.insert(dot);
+                stamped.push_back(each);
             }
             if (is_live) live.push_back(each);
         }
@@ -104,7 +106,8 @@ private:
         dots.erase(ShortDot{});
         stamps.dots.insert(stamps.dots.end(), dots.begin(), dots.end());
         std::set<ShortDot> births;
-        for (const std::size_t each : live) {
+        // A map that was removed and created again has only its new birth.
+        for (const std::size_t each : stamped.empty() ? live : stamped) {
             const std::vector<ShortDot>& birth = crdt::birth_of(*sides[each].stamps);
             births.insert(birth.begin(), birth.end());
         }

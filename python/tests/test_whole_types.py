@@ -167,7 +167,7 @@ async def test_two_types_are_one_conflict_that_keeps_the_chosen_type(sim: Simula
         keys = "judged/set", "judged/lww", "judged/new"
         async with partition(sim):
             for key in keys:
-                await ann.set(key, "none")
+                await ann.set(key, "none", ttl=600)
                 await fill(bob, key, 250)
         listed = await ann.conflicts()
         rivals = {key: {x.document["type"]: x for x in listed[key]} for key in keys}
@@ -181,6 +181,18 @@ async def test_two_types_are_one_conflict_that_keeps_the_chosen_type(sim: Simula
         assert len(await value_at("judged/set", ann, bob)) == 250
         assert [await value_at(key, ann, bob) for key in keys[1:]] == ["none", 5]
         assert (await bob.conflicts(), await bob.escalations()) == ({}, [])
+        assert (await bob.get("judged/lww")).expires_at is not None
+
+
+@simulated
+async def test_a_partitioned_node_keeps_a_counter_that_the_others_renew(sim: Simulation) -> None:
+    async with writers(sim) as (ann, bob):
+        await bob.add("hits", 10, ttl=8)
+        await asyncio.sleep(1)
+        async with partition(sim):
+            await ann.add("hits", 1, ttl=3600)
+            await asyncio.sleep(60)
+        assert await value_at("hits", ann, bob) == 11
 
 
 @simulated

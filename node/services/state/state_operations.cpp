@@ -124,7 +124,9 @@ Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<cr
     made.version = setting.dot;
     for (const crdt::Operation& each : earlier) {
         if (each.key != step.key) continue;
-        if (each.verb == crdt::Verb::clear) {
+        // A resolution deletes the key's other types first.
+        const bool is_plain = each.type == crdt::Type::any || each.type == crdt::Type::lww;
+        if (each.verb == crdt::Verb::clear && is_plain) {
             view = nullptr;
             own.tombstone = each.value;
         }
