@@ -113,14 +113,21 @@ async function checkWrites({ mesh, check }: Group, tab: Tab): Promise<void> {
     await check(`after a concurrent write of ${key}, the dialog shows it and goes on`, async () => {
       await tab.page.locator("main pre", { hasText: "2" }).first().waitFor();
       await edit(key, '"mine"');
-      await mesh.ask(`PUT /v1/state/${key}`, { value: "theirs", agent: "pricing", id: key });
-      for (const node of [1, 2, 3, 4, 5]) {
-        const page = () => mesh.ask<Api.EntryPage>(`GET /v1/state/${key}`, {}, node);
-        await until("the replica", async () => (await page()).items[0]?.value === "theirs");
-      }
+      // The other write arrives after the page's own check, so only the node can refuse.
+      const isWrite = (url: URL) => url.pathname.startsWith("/v1/state/");
+      await tab.page.route(isWrite, async (route) => {
+        if (route.request().method() !== "PUT") return route.continue();
+        await mesh.ask(`PUT /v1/state/${key}`, { value: "theirs", agent: "pricing", id: key });
+        for (const node of [1, 2, 3, 4, 5]) {
+          const page = () => mesh.ask<Api.EntryPage>(`GET /v1/state/${key}`, {}, node);
+          await until("the replica", async () => (await page()).items[0]?.value === "theirs");
+        }
+        return route.continue();
+      });
       await dialog.locator("[type=submit]").click();
       await dialog.filter({ hasText: /by pricing.*theirs.*while you were editing/s }).waitFor();
       assert.match(tab.faults.splice(0).join(), /^4\d\d for \S+$/);
+      await tab.page.unroute(isWrite);
       await inspect(tab, "write-overtaken", SMALL_LOOKS);
       await dialog.locator("[type=submit]").click();
       await until("the new value", async () => (await entry(key))?.value === "mine");

@@ -41,7 +41,8 @@ export const SMALL_LOOKS: Look[] = [
 /** Runs in the page. It names what reaches beyond its pane, unless that is meant to scroll. */
 function overflowing(): string[] {
   const boxes = document.querySelectorAll<HTMLElement>(
-    ".scroll:has(> table:not([class]), > .stacked), .card, .pad, .aside, .listing, dialog",
+    ".scroll:has(> table:not([class]), > .stacked, > .fitted), " +
+      ".card, .pad, .aside, .listing, dialog",
   );
   return [...boxes]
     .filter((box) => box.scrollWidth > box.clientWidth + 1)

@@ -5,7 +5,10 @@ import { member, parseJson, printJson } from "./json";
 import { underPrefix } from "./prefix";
 import { saveSession, session } from "./session";
 
-export type Failure = Pick<Api.Error, "name" | "message" | "hint" | "changed" | "current">;
+export type Failure = Pick<
+  Api.Error,
+  "name" | "message" | "hint" | "changed" | "current" | "field"
+>;
 export type Query = Record<string, string | number | boolean | null | undefined>;
 
 const TIMEOUT_MS = 20_000;
@@ -38,6 +41,17 @@ export function failureOf(error: unknown): Failure {
     message: error instanceof Error ? error.message : String(error),
     hint: "correct the input",
     changed: "no",
+  };
+}
+
+/** The node counts lines and columns in the request's body, which the person has not seen. */
+function withoutPosition(failure: Failure): Failure {
+  if (![NOT_JSON.name, "number_inexact"].includes(failure.name)) return failure;
+  const message = failure.message.replace(/line \d+, column \d+: /, "");
+  return {
+    ...failure,
+    message,
+    hint: failure.name === NOT_JSON.name ? "correct the value" : failure.hint,
   };
 }
 
@@ -83,7 +97,7 @@ export async function request<T>(
     const response = await authorizedFetch(path, { method, signal, body: body && printJson(body) });
     const answer = parseJson(await response.text());
     if (response.ok) return answer as T;
-    if (isFailure(answer)) failure = answer;
+    if (isFailure(answer)) failure = withoutPosition(answer);
   } catch {
     // The connection ended before the response was complete.
   }

@@ -14,7 +14,7 @@ export function Card({ title, hint, actions, note, children }: Props) {
     <section className="card" aria-labelledby={id}>
       <div className="head">
         <h2 id={id}>{title}</h2>
-        {hint && <span className="faint small cut">{hint}</span>}
+        {hint && <span className="faint small hint">{hint}</span>}
         {actions && <div className="push line">{actions}</div>}
       </div>
       {children}

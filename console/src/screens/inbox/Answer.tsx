@@ -38,6 +38,9 @@ function Options({
   choose: (option: string) => void;
 }) {
   const group = useRef<HTMLFieldSetElement>(null);
+  // The options of an escalated conflict are in the order of its values.
+  const { source, values } = question.evidence;
+  const deletes = (index: number) => source === "mesh" && values[index]?.deleted;
   useShortcut((key) => {
     const radio = /^[1-9]$/.test(key) && group.current?.querySelectorAll("input")[Number(key) - 1];
     if (!radio) return false;
@@ -55,11 +58,12 @@ function Options({
           <input
             type="radio"
             name="answer"
-            aria-label={option}
+            aria-label={deletes(index) ? `${option}, deletes the key` : option}
             checked={option === chosen}
             onChange={() => choose(option)}
           />
           {option}
+          {deletes(index) && <Tag tone="warn">deletes the key</Tag>}
           {option === question.default && <Tag>default</Tag>}
           {index < 9 && <kbd className="push faint">{index + 1}</kbd>}
         </label>

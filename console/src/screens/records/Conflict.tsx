@@ -1,6 +1,6 @@
 // The concurrent values of a key, of which a person can take one.
 
-import { request, route } from "../../api/client";
+import type { Failure } from "../../api/client";
 import { member } from "../../api/json";
 import type * as Api from "../../openapi";
 import { count, quoted } from "../../text/format";
@@ -8,12 +8,20 @@ import { brief } from "../../text/values";
 import { ActionButton, TextField } from "../../ui/ActionDialog";
 import { Banner } from "../../ui/Banner";
 import { Tag } from "../../ui/Tag";
+import { isWritable, Lifetime, News, Seen } from "./Seen";
 import { contestedFields, ValueCard } from "./ValueCard";
 
 const RUNGS: Record<string, string> = {
   negotiation: "The writers are negotiating.",
   arbiter: "The arbiter is deciding.",
   human: "A question waits in the inbox.",
+};
+
+const GONE: Failure = {
+  name: "conflict",
+  message: "this value is no longer part of a conflict",
+  hint: "close the dialog, and choose again or write another value",
+  changed: "no",
 };
 
 function Summary({ conflict, fields }: { conflict: Api.Conflict; fields: string[] }) {
@@ -49,8 +57,41 @@ function effectOf(write: Api.ConcurrentValue): string {
   return `${result} The other values remain only in the history.`;
 }
 
-export function Conflict({ conflict, refusal }: { conflict: Api.Conflict; refusal?: string }) {
-  const { key, values } = conflict;
+type Props = { conflict: Api.Conflict; entry?: Api.Entry; rule?: Api.KeyRule; refusal?: string };
+type Choice = { write: Api.ConcurrentValue; label: string };
+
+function Take({ conflict, entry, rule, refusal, write, label }: Props & Choice) {
+  if (!rule) return null;
+  const seen = new Seen(conflict.key, rule, { entry, conflict });
+  return (
+    <ActionButton
+      label={label}
+      refusal={refusal}
+      title={`Resolve the conflict on ${conflict.key}?`}
+      effect={effectOf(write)}
+      confirm={label}
+      fields={
+        <>
+          <News seen={seen} />
+          {!write.deleted && !write.type && <Lifetime seen={seen} />}
+          <TextField name="reason" label="Reason" />
+        </>
+      }
+      send={async (field, id) => {
+        const isChosen = (each: Api.ConcurrentValue) =>
+          isWritable(write) ? each.version === write.version : each.type === write.type;
+        const chosen = seen.get().conflict?.values.find(isChosen);
+        if (!chosen) throw GONE;
+        await seen.resolve(id, { take: chosen.version, reason: field("reason") });
+        return "The conflict was resolved.";
+      }}
+    />
+  );
+}
+
+export function Conflict(props: Props) {
+  const { conflict } = props;
+  const { values } = conflict;
   const fields = contestedFields(values);
   function label({ value, deleted, type }: Api.ConcurrentValue): string {
     if (deleted) return "the delete";
@@ -68,21 +109,7 @@ export function Conflict({ conflict, refusal }: { conflict: Api.Conflict; refusa
       <div className="two">
         {values.map((write) => (
           <ValueCard key={write.version} write={write} marked={fields} tag={tagOf(conflict, write)}>
-            <ActionButton
-              label={`Take ${label(write)}`}
-              refusal={refusal}
-              title={`Resolve the conflict on ${key}?`}
-              effect={effectOf(write)}
-              confirm={`Take ${label(write)}`}
-              fields={<TextField name="reason" label="Reason" />}
-              send={async (field) => {
-                await request("POST", route`/v1/resolutions/${key}`, {
-                  take: write.version,
-                  reason: field("reason"),
-                });
-                return "The conflict was resolved.";
-              }}
-            />
+            <Take {...props} write={write} label={`Take ${label(write)}`} />
           </ValueCard>
         ))}
       </div>

@@ -27,6 +27,17 @@ export function foldersOf(page: Api.EntryPage): Folder[] {
   return (page.prefixes ?? []).filter((folder) => !isReserved(folder.prefix));
 }
 
+/** A page has an entry for each type of a key, and the tree has one row for the key. */
+export function keysOf({ items }: Api.EntryPage): Api.Entry[] {
+  const keys = new Map<string, Api.Entry>();
+  for (const entry of items) {
+    const other = keys.get(entry.key);
+    const newest = other && other.age_ms < entry.age_ms ? other : entry;
+    keys.set(entry.key, other ? { ...newest, conflicted: true } : entry);
+  }
+  return [...keys.values()];
+}
+
 export function useLevel(prefix: string) {
   const after = useAddress().get(cursorName(prefix));
   const path = withQuery("/v1/state", { delimiter: "/", prefix, after, max: PAGE });
@@ -100,7 +111,7 @@ function Level({
 }) {
   const branches: Branch[] = [
     ...foldersOf(page).map((folder) => ({ name: `prefix ${folder.prefix}`, folder })),
-    ...page.items.map((entry) => ({ name: `${entry.type} ${entry.key}`, entry })),
+    ...keysOf(page).map((entry) => ({ name: `key ${entry.key}`, entry })),
   ];
   return (
     <>

@@ -14,6 +14,7 @@ import { Conflict } from "./Conflict";
 import { History } from "./History";
 import { Freshness, Rules } from "./Rules";
 import { isReserved, ownerRefusal } from "./rights";
+import { isWritable } from "./Seen";
 import { ValueCard } from "./ValueCard";
 import { Write } from "./Write";
 
@@ -53,7 +54,7 @@ export function RecordDetails({ name }: { name: string }) {
   );
   const conflict = conflicts.data?.items.find((each) => each.key === name);
   const contested = conflict?.values.map((each) => each.type ?? conflict.type) ?? [];
-  const writable = entries.find((entry) => entry.type !== "counter" && entry.type !== "set");
+  const writable = entries.find(isWritable);
   const rule = useResource<Api.KeyRule>(route`/v1/rules/${name}`, "policy");
   const absent = state.failure?.name === "key_missing";
   const refusal = isReserved(name)
@@ -81,7 +82,9 @@ export function RecordDetails({ name }: { name: string }) {
           </Banner>
         )}
         {refusal && <p className="faint small">{refusal}</p>}
-        {conflict && <Conflict conflict={conflict} refusal={refusal} />}
+        {conflict && (
+          <Conflict conflict={conflict} entry={writable} rule={rule.data} refusal={refusal} />
+        )}
         {!absent && (
           <Loaded from={state}>
             {({ items }) =>

@@ -11,7 +11,7 @@ import { Icon } from "../../ui/Icon";
 import { List, Row } from "../../ui/List";
 import { Loaded } from "../../ui/Loaded";
 import { Panes } from "../../ui/Panes";
-import { foldersOf, KeyTree, useLevel } from "./KeyTree";
+import { foldersOf, KeyTree, keysOf, useLevel } from "./KeyTree";
 import { RecordDetails } from "./RecordDetails";
 
 function Conflicts() {
@@ -57,7 +57,7 @@ function Conflicts() {
 function totalOf(page: Api.EntryPage | undefined): number | undefined {
   const prefixes = page ? foldersOf(page) : [];
   if (!page || page.more || prefixes.some((each) => !each.exact)) return undefined;
-  return prefixes.reduce((sum, each) => sum + each.keys, page.items.length);
+  return prefixes.reduce((sum, each) => sum + each.keys, keysOf(page).length);
 }
 
 export function Records() {

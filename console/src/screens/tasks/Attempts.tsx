@@ -1,6 +1,6 @@
 // A task's attempts and steps on a time axis that begins with the offer.
 
-import { useState } from "react";
+import { useState, useSyncExternalStore } from "react";
 import { now } from "../../api/live";
 import { useStore } from "../../api/store";
 import type * as Api from "../../openapi";
@@ -18,7 +18,11 @@ type Run = Span & { name: string; attempt: Api.Attempt };
 type Call = Span & { step: Step; text: string };
 type Row = Run | Call;
 
-const [WIDTH, LEFT, RIGHT, TOP, ROW, STEP_ROW, CHARACTER] = [790, 216, 760, 30, 44, 24, 6.5];
+/** The axis begins at `left`. On a phone, a bar is `drop` lower for each line of its names. */
+type Frame = { width: number; left: number; drop: number };
+type Placed = { from: number; to: number; frame: Frame };
+
+const [TOP, ROW, STEP_ROW, CHARACTER, MARGIN, NARROW] = [30, 44, 24, 6.5, 30, 800];
 const [SHOWN, STEPS_SHOWN] = [20, 12];
 const RESUMED = "Resumed";
 const LOST = ["lease_lost", "crashed", "left"];
@@ -39,6 +43,17 @@ const TICKS = [
   1, 2, 5, 10, 20, 50, 100, 200, 500, 1e3, 2e3, 5e3, 1e4, 2e4, 6e4, 12e4, 3e5, 6e5, 18e5, 36e5,
 ];
 
+function onResize(listener: () => void): () => void {
+  addEventListener("resize", listener);
+  return () => removeEventListener("resize", listener);
+}
+
+function useFrame(): Frame {
+  const width = useSyncExternalStore(onResize, () => innerWidth);
+  if (width > NARROW) return { width: 790, left: 216, drop: 0 };
+  return { width: width - MARGIN, left: MARGIN, drop: 18 };
+}
+
 function axis(spanMs: number): number[] {
   const step = TICKS.find((each) => each * 6 >= spanMs) ?? Math.ceil(spanMs / 6 / 36e5) * 36e5;
   return Array.from(
@@ -53,14 +68,15 @@ function fill(outcome: string): string {
   return outcome === "done" || outcome === "running" ? "fill-busy" : "fill-mark";
 }
 
-function Bar({ run: { name, attempt, ms }, from, to }: { run: Run; from: number; to: number }) {
+function Bar({ run: { name, attempt, ms }, from, to, frame }: Placed & { run: Run }) {
   const tone = FAILED.includes(attempt.outcome) ? "bad" : undefined;
   const text = dotted(
     duration(ms),
     !attempt.executed && attempt.outcome !== "running" && "never started",
     shorten(attempt.reason, 44),
   );
-  const late = from > (LEFT + RIGHT) / 2;
+  const late = from > (frame.left + frame.width - MARGIN) / 2;
+  const room = Math.floor((late ? to : frame.width - from) / CHARACTER);
   return (
     <>
       <text className="name" x="16" y="15">
@@ -76,13 +92,18 @@ function Bar({ run: { name, attempt, ms }, from, to }: { run: Run; from: number;
       <rect
         className={fill(attempt.outcome)}
         x={from}
-        y="3"
+        y={3 + 2 * frame.drop}
         width={Math.max(to - from, 3)}
         height="16"
         rx="3"
       />
-      <text className={tone} x={late ? to : from} y="32" textAnchor={late ? "end" : "start"}>
-        {text}
+      <text
+        className={tone}
+        x={late ? to : from}
+        y={32 + 2 * frame.drop}
+        textAnchor={late ? "end" : "start"}
+      >
+        {shorten(text, room)}
       </text>
     </>
   );
@@ -95,10 +116,11 @@ function stepFill(step: Step): string {
 }
 
 /** The last try of a step, or the whole of a wait. Its text is on the side that has more room. */
-function StepBar({ call: { step, ms, text }, from, to }: { call: Call; from: number; to: number }) {
+function StepBar({ call: { step, ms, text }, from, to, frame }: Placed & { call: Call }) {
+  const { width, left, drop } = frame;
   const end = Math.max(to, from + 3);
-  const late = from - LEFT > WIDTH - end;
-  const room = Math.floor(((late ? from - LEFT : WIDTH - end) - 12) / CHARACTER);
+  const late = from - left > width - end;
+  const room = Math.floor(((late ? from - left : width - end) - 12) / CHARACTER);
   const label = dotted(ms > 0 && duration(ms), text);
   return (
     <>
@@ -106,8 +128,8 @@ function StepBar({ call: { step, ms, text }, from, to }: { call: Call; from: num
       <text className="plain" x="28" y="12">
         {shorten(shortId(labelOf(step)), 28)}
       </text>
-      <rect className={stepFill(step)} x={from} y="4" width={end - from} height="8" rx="2" />
-      <text x={late ? from - 8 : end + 8} y="12" textAnchor={late ? "end" : "start"}>
+      <rect className={stepFill(step)} x={from} y={4 + drop} width={end - from} height="8" rx="2" />
+      <text x={late ? from - 8 : end + 8} y={12 + drop} textAnchor={late ? "end" : "start"}>
         {room > 3 && shorten(label, room)}
       </text>
     </>
@@ -152,15 +174,19 @@ function spoken(row: Row): string {
 
 function Timeline({ rows }: { rows: Row[] }) {
   const ticks = axis(Math.max(...rows.map(({ start, ms }) => start + ms)));
-  const x = (ms: number) => LEFT + ((RIGHT - LEFT) * ms) / (ticks.at(-1) ?? 1);
+  const frame = useFrame();
+  const { width, left, drop } = frame;
+  const x = (ms: number) => left + ((width - MARGIN - left) * ms) / (ticks.at(-1) ?? 1);
   const top = (index: number) =>
-    rows.slice(0, index).reduce((y, row) => y + ("step" in row ? STEP_ROW : ROW), TOP);
+    rows
+      .slice(0, index)
+      .reduce((y, row) => y + ("step" in row ? STEP_ROW + drop : ROW + 2 * drop), TOP);
   const height = top(rows.length) + 4;
   return (
     <Scroll label="Attempts">
       <svg
-        className="chart timeline"
-        viewBox={`0 0 ${WIDTH} ${height}`}
+        className="chart timeline fitted"
+        viewBox={`0 0 ${width} ${height}`}
         role="img"
         aria-label={rows.map(spoken).join(" ")}
       >
@@ -175,9 +201,9 @@ function Timeline({ rows }: { rows: Row[] }) {
         {rows.map((row, index) => (
           <g key={row.key} transform={`translate(0 ${top(index)})`}>
             {"step" in row ? (
-              <StepBar call={row} from={x(row.start)} to={x(row.start + row.ms)} />
+              <StepBar frame={frame} call={row} from={x(row.start)} to={x(row.start + row.ms)} />
             ) : (
-              <Bar run={row} from={x(row.start)} to={x(row.start + row.ms)} />
+              <Bar frame={frame} run={row} from={x(row.start)} to={x(row.start + row.ms)} />
             )}
           </g>
         ))}

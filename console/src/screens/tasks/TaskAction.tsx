@@ -5,13 +5,13 @@ import type * as Api from "../../openapi";
 import { go, link } from "../../shell/address";
 import { plural } from "../../text/format";
 import { ActionButton, SelectField, TextField } from "../../ui/ActionDialog";
-import { hasEnded } from "./looks";
+import { hasEnded, taskName } from "./looks";
 
 function Cancel({ task }: { task: Api.Task }) {
   return (
     <ActionButton
       label="Cancel"
-      title={`Cancel ${task.skill}?`}
+      title={`Cancel ${task.skill} ${taskName(task)}?`}
       effect={
         "Its worker is asked to stop, no result is accepted, and its subtasks are cancelled. " +
         "Side effects that have already happened remain."
@@ -33,7 +33,7 @@ function Wake({ task }: { task: Api.Task }) {
   return (
     <ActionButton
       label="Wake"
-      title={`Wake ${task.skill}?`}
+      title={`Wake ${task.skill} ${taskName(task)}?`}
       effect={
         "Its handler runs now with the deployed code, and skips its recorded steps. " +
         "If it reaches the same wait, the task waits on."
@@ -60,7 +60,7 @@ function Requeue({ task }: { task: Api.Task }) {
   return (
     <ActionButton
       label="Requeue"
-      title={`Requeue ${task.skill}?`}
+      title={`Requeue ${task.skill} ${taskName(task)}?`}
       effect={
         "The task runs again with a full set of attempts, and skips its recorded steps. " +
         "Side effects of its earlier attempts may be repeated."
@@ -82,7 +82,7 @@ function RequeueFromStep({ task }: { task: Api.Task }) {
   return (
     <ActionButton
       label="Requeue from a step"
-      title={`Requeue ${task.skill} from a step?`}
+      title={`Requeue ${task.skill} ${taskName(task)} from a step?`}
       effect={
         "The task forgets this step and all that began later. They run again with new " +
         "idempotency keys, so their side effects happen a second time."
@@ -102,7 +102,7 @@ function RequeueGraph({ task }: { task: Api.Task }) {
   return (
     <ActionButton
       label="Requeue with dependents"
-      title={`Requeue ${task.skill} and its dependents?`}
+      title={`Requeue ${task.skill} ${taskName(task)} and its dependents?`}
       effect={
         "The task runs again, followed by all tasks that were dead-lettered because they " +
         "depend on it. Side effects of its earlier attempts may be repeated."
