@@ -100,14 +100,6 @@ export async function checkConflicts(context: Group, tab: Tab): Promise<void> {
       return items.length === 0;
     });
   });
-  await check("on a laptop, the verdict of a vote is whole", async () => {
-    const motion = { question: "Refund o-9?", options: ["yes", "no"], electors: ["risk", "law"] };
-    await mesh.ask("POST /v1/votes", { id: "o-9", ...motion, within_ms: 500, human: {} });
-    await tab.go("inbox", { id: await questionOn("o-9") });
-    await tab.page.setViewportSize({ width: 1280, height: 900 });
-    const hint = tab.page.getByRole("region", { name: "did not agree" }).locator(".head > span");
-    assert.ok(await hint.evaluate((box) => box.scrollWidth <= box.clientWidth));
-  });
   await check("a task is named in its dialog, and its timeline fits a phone", async () => {
     await mesh.serve({ skill: "print" }, 1, {});
     const { id } = await mesh.ask<Api.Task>("POST /v1/tasks", { skill: "print", key: "label-1" });

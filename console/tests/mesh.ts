@@ -85,11 +85,13 @@ export class Mesh {
   private send(route: string, fields: Fields, node: number): Promise<IncomingMessage> {
     const [method, path] = route.split(" ");
     const query = new URLSearchParams(fields as Record<string, string>);
-    const target = method === "GET" ? `${path}?${query}` : path;
+    // Node.js sends the body of a DELETE without its length, which breaks the next request.
+    const inQuery = method === "GET" || method === "DELETE";
+    const target = inQuery ? `${path}?${query}` : path;
     return new Promise((resolve, reject) => {
       request({ socketPath: this.sockets[node - 1], method, path: target }, resolve)
         .on("error", reject)
-        .end(method === "GET" ? undefined : JSON.stringify(fields));
+        .end(inQuery ? undefined : JSON.stringify(fields));
     });
   }
 
