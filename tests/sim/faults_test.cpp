@@ -369,7 +369,9 @@ TEST_CASE("a host whose disk is nearly full says so, once", "[sim][faults]") {
 
 TEST_CASE("garbage of one host is refused by the others and kills nobody", "[sim][faults]") {
     Observer observer;
-    World world(plan_of(5, {fault_of(FaultKind::garbage, 1, 500'000)}));
+    Fault garbage = fault_of(FaultKind::garbage, 1, 500'000);
+    garbage.lasts = 25s;  // an idle host sends only about two frames a second
+    World world(plan_of(5, {garbage}));
     world.watch(observer);
     world.run_until(40s);
     CHECK(world.network().counts().spoilt > 10);

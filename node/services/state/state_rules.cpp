@@ -125,6 +125,7 @@ std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& t
         if (auto fault = option_without_effect(step, ask, rules)) return fault;
         if (auto fault = fault_in_ttl(step)) return fault;
         if (accumulates(step) && mesh_level_.current() < level_16 &&
+            is_persistent(rules.storage_of(step.key)) &&
             deadline_of(step, rules, turn.now.mesh_time()) != 0) {
             return mesh_level_.refusal(level_16, gossip_);
         }

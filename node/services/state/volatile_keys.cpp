@@ -24,8 +24,11 @@ Error volatile_refusal(const std::string& key, const std::string& what, std::str
 
 std::optional<Error> fault_in_volatile_step(const WriteStep& step) {
     if (step.action != WriteAction::put || step.type != KeyType::last_writer) {
-        return volatile_refusal(step.key, "which can only be set",
-                                "set the whole value; it ends by itself with the prefix's ttl");
+        Error error =
+            volatile_refusal(step.key, "which can only be set",
+                             "set the whole value; it ends by itself with the prefix's ttl");
+        if (accumulates(step)) error.name = "type_mismatch";
+        return error;
     }
     if (step.if_version || step.condition || step.derived) {
         return volatile_refusal(step.key, "so a write cannot depend on its value",
