@@ -198,7 +198,8 @@ void Values::check(Invariants& found, const std::function<bool(const Dot&)>& is_
         deadlines.add(place.key(), slot);
         tombstones.update(place.key(), {}, slot);
         const bool is_new_name = std::exchange(name, name_in(place.key())) != name_in(place.key());
-        if (is_new_name && types_of(name).size() > 1) {
+        if (is_new_name && may_have_several_types(slots_, place.key()) &&
+            types_of(name).size() > 1) {
             ++contested;
             found.require(contested_.contains({std::string(name), Type::any}),
                           "Store: a key with several types is listed as contested");

@@ -36,6 +36,15 @@ inline bool is_contested(Type type, const PackedSlot& slot) {
     return is_register(type) && slot.size() > 1 && !winner_of(slot).is_tombstone;
 }
 
+// Rules out most keys without an allocation. No shared type sorts after a set.
+inline bool may_have_several_types(const PackedMap& slots, ByteView slot) {
+    const std::string_view name = name_in(slot);
+    auto place = slots.at_least(slot.first(name.size() + 1));
+    if (!place || type_in(place.key()) == Type::set) return false;
+    place.next();
+    return place && name_in(place.key()) == name;
+}
+
 struct Values::Deed {
     const Operation& operation;
     const Dot& dot;
@@ -172,9 +181,8 @@ public:
         values_.deadlines_.add(packed_, rows_);
         if (had_tombstones_ || std::ranges::any_of(rows_, &PackedRow::is_tombstone))
             values_.tombstones_.update(packed_, stored, rows_);
-        const bool may_change_types =
-            key_.type != Type::agreed &&
-            (is_shown() ? !was_shown_ : was_shown_ && !values_.contested_.empty());
+        const bool is_new = !was_shown_ && is_shown();
+        const bool is_gone = was_shown_ && !is_shown();
         if (key_.key == values_.asked_key_) values_.asked_version_.reset();
         constexpr std::size_t usual_row_bytes = 256;
         Bytes rows;
@@ -188,7 +196,10 @@ public:
             values_.slots_.insert(place_, packed_, rows);
         }
         for (const PackedRow& row : gone_) values_.names_.release(row);
-        if (may_change_types) values_.note_types(key_.key);
+        if (is_new ? may_have_several_types(values_.slots_, packed_)
+                   : is_gone && !values_.contested_.empty()) {
+            values_.note_types(key_.key);
+        }
     }
 
 private:

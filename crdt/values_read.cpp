@@ -85,8 +85,8 @@ std::uint64_t Values::deadline_of(std::string_view key) const {
 std::set<Type> Values::types_of(std::string_view key, std::uint64_t now_ms) const {
     std::set<Type> types;
     PackedSlot rows;
-    Bytes start = bytes_of(key);
-    start.push_back(0);
+    Bytes start = packed_start(key, Type::any);
+    start.pop_back();
     for (auto place = slots_.at_least(start); is_under(place, start); skip_type(place)) {
         const Type type = type_in(place.key());
         if (type != Type::agreed && is_shown(place, now_ms, rows)) types.insert(type);

@@ -221,20 +221,23 @@ TEST_CASE("an update that lost in a partition stays listed until it is resolved"
     mesh.restart_all();
 
     const std::vector<Rival> listed = mesh.contests(3).at(0).values;
-    REQUIRE(listed.size() == (next == "delete" ? 1 : 2));
+    REQUIRE(listed.size() == 2);
+    CHECK(listed.front().deleted == (next == "delete"));
     CHECK(listed.back().overwritten);
     CHECK(listed.back().value == loser.value);
     CHECK(listed.back().version == loser.version);
     CHECK(listed.back().node == loser.node);
     CHECK(listed.back().written_ms == loser.written_ms);
-    CHECK(must(mesh.reply(3, ListAsk{})).entries.size() == listed.size() - 1);
+    CHECK(must(mesh.reply(3, ListAsk{})).entries.size() == (next == "delete" ? 0 : 1));
     const auto findings = must(mesh.reply(3, DiagnoseAsk{})).findings;
     CHECK(std::ranges::count(findings, "writes_overwritten", &Finding::name) == 1);
 
     const Rival& chosen = GENERATE(true, false) ? listed.front() : listed.back();
     must(mesh.reply(3, ConflictResolveAsk{tea, {.take = chosen.version}}));
     mesh.run(1s);
-    CHECK(mesh.entry(0).value() == chosen.value);
+    const auto entries = must(mesh.reply(0, GetAsk{tea, {}})).entries;
+    REQUIRE(entries.size() == (chosen.deleted ? 0 : 1));
+    if (!chosen.deleted) CHECK(entries[0].value() == chosen.value);
     CHECK(mesh.contests(0).empty());
 }
 

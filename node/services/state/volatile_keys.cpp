@@ -5,6 +5,7 @@
 #include "base/value_codec.hpp"
 #include "crdt/operation.hpp"
 #include "node/kit/far_members.hpp"
+#include "node/services/state/expiry.hpp"
 #include "node/services/state/state_values.hpp"
 
 #include <algorithm>
