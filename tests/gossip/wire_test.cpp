@@ -215,7 +215,7 @@ TEST_CASE("of two processes with one key the older is told to stop", "[gossip][h
 
 TEST_CASE("of two processes with one boot number the second is told to stop", "[gossip][hello]") {
     const auto elsewhere = [](std::uint8_t number, std::uint64_t boot) {
-        ClaimTerms terms = claim_of(number, boot, 0);
+        Claim terms = claim_of(number, boot, 0);
         terms.addresses = {"elsewhere:1"};
         return make_claim(terms, test_certificate(number), test_key(number));
     };

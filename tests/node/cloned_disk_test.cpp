@@ -18,8 +18,8 @@ struct Cloned : Village {
         REQUIRE(run_until([&] { return node(0).ready() && node(2).ready(); }));
     }
 
-    void write(WriteStep step) {
-        REQUIRE(ask<Written>(2, WriteAsk{{std::move(step)}, {}}));
+    void write(const WriteStep& step) {
+        REQUIRE(ask<Written>(2, WriteAsk{{step}, {}}));
         run(100ms);
     }
 
