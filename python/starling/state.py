@@ -12,12 +12,12 @@ from typing import Any
 from .client.state_fields import changed_value, check_type, steps_of, ttl_field, write_options
 from .client.state_reads import StateReads
 from .codec.stored import is_identical
-from .deploys.step_code import Change
 from .durations import Duration
 from .errors import Conflict, Error, Invalid
 from .named_errors import KeyMissing
 from .records import Document, Record
 from .steps import step_ids
+from .steps.changes import Change
 from .transport.wire import given, path_of
 
 DELETED_AT_ONCE = 200  # steps of one write
@@ -188,7 +188,7 @@ class State(StateReads):
         call = Change(change, id)
         async with step_ids.update_lock(key) if call.is_derived else nullcontext():
             while True:
-                with step_ids.marked(call.marks):
+                with step_ids.changing(call.after):
                     record = await self._try_update(key, call, call.id, reason, more, may_skip)
                 if record is not None:
                     return record

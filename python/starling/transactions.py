@@ -15,13 +15,13 @@ from .client.state_fields import ttl_field
 from .client.state_reads import _typed
 from .codec.decoding import shape_of
 from .codec.stored import as_stored, is_identical
-from .deploys.step_code import Change
 from .durations import Duration, in_seconds
 from .errors import Conflict, Error, Invalid
 from .fences import refuse_fence
 from .records import Document, Record
 from .state import _NEVER
 from .steps import step_ids
+from .steps.changes import Change
 from .transport.session import Session
 from .transport.wire import milliseconds
 
@@ -90,7 +90,7 @@ class Transactions(Session):
             the current ones if neither a step's receipt nor the history has them.
 
         Raises:
-            CallChanged: In a step, other code has already made a call on one of the keys.
+            CallChanged: An earlier try of the step has made another write on one of the keys.
             KeyNotStrict: A key is shared.
             KeyRepeated: A key is named twice.
             TooLarge: There are more than 32 keys, or the new values exceed 128 KiB.
@@ -115,7 +115,7 @@ class Transactions(Session):
         async with AsyncExitStack() as locks:
             for key in sorted(set(names)) if call.is_derived else ():
                 await locks.enter_async_context(step_ids.update_lock(key))
-            locks.enter_context(step_ids.marked(call.marks))
+            locks.enter_context(step_ids.changing(call.after))
             # The node tests the id before the conditions, so this succeeds only for a repetition.
             probe = [{"key": key, "action": "check", "if": _NEVER} for key in names]
             written = call.id and await self._try_commit(fields | {"steps": probe}, timeout)

@@ -28,6 +28,4 @@ def is_thread_of_step() -> bool:
 
 def apart_from_step() -> step_ids.Execution:
     """The calls of the block keep the ids of their step, but it does not enclose them."""
-    execution = step_ids.inside(step_ids.current())
-    execution.find_marks = step_ids.execution().find_marks
-    return execution
+    return step_ids.inside(step_ids.current())

@@ -11,8 +11,6 @@ from .choices import Choices
 
 _AUTOMATIC = re.compile(r"(.+)-([0-9a-f]{16})-\d+", re.DOTALL)
 _DIGEST = re.compile(r"[0-9a-f]{16,}(-\d+)?")
-_PACKED = re.compile(r"(?:^|,)mark\.([^,=]*)=")
-_PACKED_MEMBERS = "build", "work", "literal", "position"
 _OF_ANOTHER_CALL = re.compile(r"/(retry|again|within)(-\d+)?$")
 
 
@@ -53,17 +51,6 @@ def label_of(name: str) -> str:
     return match[1] if match else ""
 
 
-def packed_mark(mark: Document) -> str:
-    """As a name for the header `Starling-Code`, which the node stores with each receipt."""
-    return ".".join(["mark", *(str(mark.get(name, "")) for name in _PACKED_MEMBERS)])
-
-
-def _unpacked_mark(code: object) -> Document:
-    match = _PACKED.search(str(code))
-    parts = zip(_PACKED_MEMBERS, match[1].split(".") if match else (), strict=False)
-    return {name: part for name, part in parts if part}
-
-
 def is_internal(name: str, kind: str) -> bool:
     """Whether this package makes the call by itself, such as the pause between two tries."""
     is_derived = kind in ("sleep", "lock", "reservation") and _OF_ANOTHER_CALL.search(name)
@@ -83,9 +70,6 @@ def recorded_calls(
         call = calls[name] = Recorded(name, entry["kind"], _map(said("mark")), said("build", ""))
         call.inside, call.is_left = said("inside", ""), bool(said("left"))
         call.before_save = bool(said("before_save"))
-        if call.is_half_done and not call.build:  # a crash has lost its `began`
-            call.mark = call.mark | _unpacked_mark(call.mark["receipts"])
-            call.build = call.mark.get("build", "")
     for order, call in enumerate(calls.values()):
         call.order, call.label = order, label_of(call.name)
         call.work = str(call.mark.get("work", ""))

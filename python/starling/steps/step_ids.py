@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import importlib
 import os
+import re
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar, Token
@@ -31,7 +32,6 @@ class Execution:
     """
 
     enclosing: Any = None  # the step as step_log.py knows it, for the threads of this process
-    find_marks: Callable[[], dict[str, str]] = dict  # of its code (step_code.py)
     # Of a step that may have receipts. Each request awaits it, in its own event loop.
     before_request: Callable[[], Awaitable[None]] | None = None
     _until: float | None = None
@@ -77,10 +77,6 @@ class Execution:
         return _OfParent(self.context(), self._success)
 
     @cached_property
-    def marks(self) -> dict[str, str]:
-        return self.find_marks()
-
-    @cached_property
     def offers(self) -> dict[str, int]:
         return {}
 
@@ -109,7 +105,7 @@ class _OfParent(Execution):
 # A program that `starling task step` starts is inside that step as a whole.
 _of_program = Execution(os.environ.get("STARLING_STEP_CONTEXT", ""))
 _current: ContextVar[Execution] = ContextVar("starling_step_ids", default=_of_program)
-_call_marks: ContextVar[dict[str, str] | None] = ContextVar("starling_call_marks", default=None)
+_after: ContextVar[Callable[[], str]] = ContextVar("starling_after", default=str)
 
 
 def inside(context: str) -> Execution:
@@ -138,18 +134,17 @@ def current() -> str:
 
 
 def header() -> str:
-    step = _current.get()
-    if not (context := step.context()):
+    if not (context := current()):
         return ""
-    marks = step.marks | (_call_marks.get() or {})
-    code = ",".join(f"{name}={digest}" for name, digest in marks.items())
-    return f"Starling-Step: {quote(context)}\r\n" + (f"Starling-Code: {code}\r\n" if code else "")
+    if after := _after.get()():
+        context = re.sub(";[0-9]+", rf"\g<0>,after={after}", context, count=1)
+    return f"Starling-Step: {quote(context)}\r\n"
 
 
 @contextmanager
-def marked(marks: dict[str, str]) -> Iterator[None]:
-    """The requests of the block carry these marks, as they are at that time."""
-    token = _call_marks.set(marks)
+def changing(after: Callable[[], str]) -> Iterator[None]:
+    """Each request of the block carries `after()`: the end of its provisional id in a later try."""
+    token = _after.set(after)
     try:
         yield
     finally:

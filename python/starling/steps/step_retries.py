@@ -13,7 +13,6 @@ import math
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from ..deploys.step_code import run_marked
 from ..deploys.step_surroundings import surroundings_of
 from ..deploys.work_digests import work_of_step
 from ..durations import Duration, in_seconds
@@ -60,8 +59,6 @@ def run_step(
     work = work_of_step(source) if isinstance(name, str) and not label_of(name) else ""
     if work and (uses := surroundings_of(source)):
         work += f"+{uses}"
-    run = log.link.delivery.run
-    function = functools.partial(run_marked, run and run.handler, source, function)
     if attempts is None and backoff is None and run_limit is None:
         return log.step(name, function, shape, in_thread=in_thread, work=work)
     backoff, run_limit = in_seconds(backoff), in_seconds(run_limit)

@@ -204,12 +204,7 @@ export class Path {
 
   #recordOf(entry: RecordedCall): Recorded {
     const { name, kind } = entry;
-    let mark = Object(entry.mark) as Mark;
-    if (typeof mark.receipts === "string" && !entry.build) { // a crash has lost its `began`
-      const packed = /(?:^|,)mark\.([^,=]*)=/.exec(mark.receipts)?.[1];
-      const [build, work, literal] = packed?.split(".") ?? [];
-      mark = { ...mark, build, work, literal };
-    }
+    const mark = Object(entry.mark) as Mark;
     const [{ choices }, result, label] = [this.attempt, this.results.get(name), labelOf(name)];
     const effects: Partial<Record<TaskStepKind, boolean>> = {
       step: true,

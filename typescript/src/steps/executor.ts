@@ -75,15 +75,12 @@ export class Executor {
   }
 
   async #run(call: Call, run: StepFunction<unknown>, outer: Scope): Promise<unknown> {
-    const { attempt, attempt: { choices, epoch }, path } = this.log;
+    const { attempt, attempt: { choices, epoch } } = this.log;
     const [key, failures] = [choices.keyOf(call.name), choices.failuresOf(call.name)];
     let endsAt = Infinity;
     const headers = (): string => {
       if (performance.now() > endsAt) return "";
-      const { build, work = "", literal = "" } = call.mark ?? {};
-      const mark = `mark.${build}.${work}.${literal}.`; // a crash may keep it out of the choices
-      return `Starling-Step: ${encodeURIComponent(`${epoch};${failures};${key}`)}\r\n` +
-        `Starling-Code: ${mark}=0,handler=${path.build.source}\r\n`;
+      return `Starling-Step: ${encodeURIComponent(`${epoch};${failures};${key}`)}\r\n`;
     };
     const mayHaveReceipts = failures > 0 || choices.earlier.has(call.name);
     const prepare = mayHaveReceipts ? attempt.awaitReceipts : undefined;
