@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import dataclass
 from typing import NoReturn
 
@@ -51,7 +52,10 @@ class Failures:
             del self._by_id[next(iter(self._by_id))]
 
     def behind(self, error: BaseException) -> list[Failure]:
-        """Follows groups, causes and contexts, each as far as the first failure of a call."""
+        """Follows groups and causes, each as far as the first failure of a call.
+
+        An exception that merely leaves an `except` block does not raise that block's failure again.
+        """
         found: list[Failure] = []
         seen: set[int] = set()
         # A link counts only if the links before it have added nothing to `found`.
@@ -64,7 +68,10 @@ class Failures:
             if id(each) in self._by_id:
                 found.append(self._by_id[id(each)])
                 continue
-            links += [(each.__context__, len(found)), (each.__cause__, len(found))]
+            links.append((each.__cause__, len(found)))
+            # Before Python 3.11.3, asyncio.timeout does not name its cause.
+            if type(each) is TimeoutError and isinstance(each.__context__, asyncio.CancelledError):
+                links.append((each.__context__, len(found)))
             if isinstance(each, BaseExceptionGroup):
                 links += [(member, None) for member in reversed(each.exceptions)]
         return found

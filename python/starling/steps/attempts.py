@@ -18,7 +18,7 @@ from __future__ import annotations
 import asyncio
 import math
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from functools import cached_property
 from typing import NoReturn, cast
@@ -41,9 +41,11 @@ from . import step_ids
 from .choices import Choices
 from .delivery import Call, Delivery
 from .lock_yielding import LockYielding
+from .misled import refusal
 from .quorum_waits import QuorumWaits, QuorumWatch
 from .run_locks import RunLocks
 from .sections import working_steps
+from .time_limits import limited_wait
 from .wait_requests import AwaitCalls, context_of, groups_of
 
 SUSPENDED = "suspended"  # why a run is stopped
@@ -176,6 +178,8 @@ class Attempt:
         return self.is_draining and self.choices.are_stored and self._may_suspend()
 
     async def begin(self, calls: list[Call]) -> None:
+        if any(call.fields for call in calls) and self._refuses_limit(calls, self.suspend_after):
+            return
         wait = calls[0].fields or {}
         is_nap = wait.get("kind") == "sleep" and 0 < wait["duration_ms"] <= SLEEP_MAX_MS
         is_alone = is_nap and len(self.delivery.open) == 1 and self.delivery.is_open(calls[0])
@@ -276,13 +280,13 @@ class Attempt:
             return
         named = {call.name: call for call in calls}
         for each in report.get("refused", ()):
-            call, refusal = named.pop(each["name"]), error_of(400, each["error"])
-            if refusal.name == "limit_reached" and call.fields:
+            call, refused = named.pop(each["name"]), error_of(400, each["error"])
+            if refused.name == "limit_reached" and call.fields:
                 with suppress(Error):  # for `.free`, as after mesh.reserve
                     path = path_of("limits", call.fields["reservation"]["limit"])
-                    refusal.current = await self._node.call("GET", path)
-                    del refusal.current["holders"][3:]  # the stored error has little room
-            self.delivery.ended(call, refusal)
+                    refused.current = await self._node.call("GET", path)
+                    del refused.current["holders"][3:]  # the stored error has little room
+            self.delivery.ended(call, refused)
         for step in report.get("steps", ()):
             self.delivery.ended(named.pop(step["name"]), step)
         for call in named.values():
@@ -380,7 +384,9 @@ class Attempt:
         left = min(left, self.suspend_by - now)
         suspension = self._suspension()
         if left <= 0 and suspension is not None and self._may_suspend():
-            self._suspend(suspension)
+            is_due = now - self._idle_since >= self.suspend_after
+            if not (is_due and self._refuses_limit(self.delivery.listening.values(), 0.0)):
+                self._suspend(suspension)
             return
         if left <= 0 and self._resumer and now - self._idle_since >= SUSPEND_AFTER:
             self._warn("is stuck: it cannot be suspended, and other tasks have all slots")
@@ -398,6 +404,18 @@ class Attempt:
 
     def _may_suspend(self) -> bool:
         return not (self._run.pins or self._run.waits or self.delivery.dormant)
+
+    def _refuses_limit(self, calls: Iterable[Call], seconds: float) -> bool:
+        """Ends the run if a suspension in `seconds` would reset a time limit around a wait."""
+        may_reset = self._may_suspend() and not self.is_draining
+        if wait := may_reset and limited_wait(calls, self._run.job, seconds):
+            reason = (
+                f"asyncio limits the time of the wait {wait.name!r:.60}, which would start again "
+                f"after each suspension (suspend_after={self.suspend_after:g}); pass timeout=, or "
+                "race the wait against task.sleep"
+            )
+            self.locks.end_run("fail", refusal(reason))
+        return bool(wait)
 
     def _suspend(self, fields: Document) -> None:
         self.suspension = fields

@@ -16,12 +16,10 @@ from typing import Any
 from ..codec.encoding import TooDeep, plain
 from ..codec.values import to_json
 from ..deploys.fingerprints import _argument, _unwrapped, fingerprint_of
-from ..workers.runs import Run
 from .choices import Choices
-from .save_loops import follows_save
 
 SKILL_IN_NAME = 48  # characters of a skill in the default name of a subtask
-_NUMBERED = re.compile(r"(.*-[0-9a-f]{16})-([0-9]+)", re.DOTALL).fullmatch
+_NUMBERED = re.compile(r".*-([0-9a-f]{16})-[0-9]+", re.DOTALL).fullmatch
 _CONTENTS = "key", "value", "data", "result", "answer", "answers", "outcome", "option"
 
 # A framework that resumes from checkpoints of its own sets a function that says where it is.
@@ -41,26 +39,25 @@ def has_exact_names(assignment: Mapping[str, Any]) -> bool:
 class Numbering:
     """Names the calls of one run. Equal calls are numbered in their order.
 
-    A run that resumes from a save goes on after the numbers of the calls before that save. Tasks
-    that began below level 15 count from 1 again, because their later calls have such names.
+    A run that resumes from a save skips an unknown number of calls, so it could not number one that
+    equals a call from before that save. Tasks that began below level 15 do not know their saves.
     """
 
-    def __init__(self, assignment: Mapping[str, Any], choices: Choices, run: Run | None) -> None:
-        self._is_exact, self._choices, self._run = has_exact_names(assignment), choices, run
-        self._path = assignment["replay"].get("path", ()) if choices.spares_fallbacks else ()
-
-    @functools.cached_property
-    def _before_save(self) -> dict[str, int]:
-        """The highest number of a call that had ended, by the rest of its name."""
-        ended = {each["name"] for each in self._choices.all if each["how"] != "began"}
-        names = (x["name"] for x in self._path if x.get("before_save") and x["name"] in ended)
-        numbered = (match.groups() for match in map(_NUMBERED, names) if match)
-        return dict(sorted((stem, int(number)) for stem, number in numbered))
+    def __init__(self, assignment: Mapping[str, Any], choices: Choices) -> None:
+        self.ambiguous = ""  # the skill of such a call, which must end the run
+        self._is_exact, self._choices = has_exact_names(assignment), choices
+        path = assignment["replay"].get("path", ()) if choices.spares_fallbacks else ()
+        names = (_NUMBERED(each["name"]) for each in path if each.get("before_save"))
+        self._before_save = {match[1] for match in names if match}
+        self._since_save: set[str] = set()
 
     def note_save(self) -> None:
         """A run that saves before it has read the saved value has begun at the start."""
         if not self._choices.has_read_saved:
-            self._path = ()
+            self._before_save.clear()
+        if self._choices.spares_fallbacks:
+            self._before_save |= self._since_save
+        self._since_save = set()
 
     def name(self, call: list[Any], counts: dict[str, int]) -> str:
         """`call` begins with the skill."""
@@ -68,12 +65,9 @@ class Numbering:
             call += position.get()()
         digest = hashlib.sha256(to_json(call)).hexdigest()[:16]
         stem, count = f"{call[0][:SKILL_IN_NAME]}-{digest}", counts.get(digest, 0)
-        if self._path and self._choices.has_read_saved:
-            last = self._before_save.get(stem, 0)
-            if count < last and follows_save(
-                self._run, f"{stem}-{last + 1}" in self._choices.earlier
-            ):
-                count = last
+        if digest in self._before_save and self._choices.has_read_saved:
+            self.ambiguous = call[0]
+        self._since_save.add(digest)
         counts[digest] = count + 1
         return f"{stem}-{count + 1}"
 

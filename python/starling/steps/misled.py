@@ -60,4 +60,9 @@ def _report(name: str, fallback: str, deed: str) -> Document:
         f"the replayed error of {name!r} did not lead to the recorded {fallback!r}: the handler "
         f"{deed}; correct it and requeue, or use --from-step {shlex.quote(name)}"
     )
-    return {"reason": reason_of(reason), "retry": False, "step": name, "escaped": [NO_CALL]}
+    return refusal(reason) | {"step": name}
+
+
+def refusal(reason: str) -> Document:
+    """The fields for /fail that dead-letter a task, whatever its handler catches."""
+    return {"reason": reason_of(reason), "retry": False, "escaped": [NO_CALL]}

@@ -36,7 +36,7 @@ from .call_hooks import Guard, hooks, pass_guards, setting
 from .call_names import Numbering, has_exact_names
 from .delivery import Call, Link
 from .enclosing import enclosing_step, is_thread_of_step
-from .misled import check_next_try, end_if_misled
+from .misled import check_next_try, end_if_misled, refusal
 from .step_execution import StepExecutor
 from .step_values import as_replayed, check_name, pending_ms, steps_in, typed_result
 from .stored_errors import replayed_error, stored_error
@@ -83,7 +83,7 @@ class StepLog:
         self._saves = [b"null" if self.saved is None else to_json(self.saved)]
         self._saving: asyncio.Lock | None = None  # the last call must win
         self._offers: dict[str, int] = {}
-        self._numbering = Numbering(assignment, self.choices, link.delivery.run)
+        self._numbering = Numbering(assignment, self.choices)
 
     @functools.cached_property
     def holding(self) -> Holding:
@@ -318,6 +318,12 @@ class StepLog:
     async def _admit(
         self, name: str, kind: str, work: str, shape: Stable | None, fields: Document | None = None
     ) -> Call:
+        if skill := self._numbering.ambiguous:
+            reason = (
+                f"the unnamed call of {skill!r:.60} equals one from before the last save, so a "
+                "resumed run cannot tell them apart; pass name=, or put the call into a step"
+            )
+            self.link.locks.end_run("fail", refusal(reason))
         await self.link.check()
         self._refuse_if_ended()
         check_name(name)

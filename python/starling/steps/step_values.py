@@ -21,7 +21,14 @@ JSON_MAX = 6 * 16 * 1024 * 1024  # a node may close the connection instead of re
 def check_name(name: str, most: int = NAME_BYTES) -> None:
     if not isinstance(name, str):
         raise not_a_string("name of a step", name)
-    size = len(name) if name.isascii() else len(name.encode(errors="replace"))
+    try:
+        size = len(name) if name.isascii() else len(name.encode())
+    except UnicodeEncodeError:
+        raise StepMalformed(
+            f"invalid step name {name!r:.60}: it has half of a surrogate pair, which is not UTF-8",
+            "cut a text between its characters, or use a name such as turn-3",
+            code="E528",
+        ) from None
     if not 0 < size <= most:
         raise StepMalformed(
             f"invalid step name {name!r:.60}: {size} bytes, expected 1 to {most}",

@@ -32,7 +32,7 @@ from ..steps import step_pools
 from ..steps.attempts import SUSPENDED, Attempt
 from ..steps.choices import failed_steps
 from ..steps.closing import Closing
-from ..steps.misled import report_if_misled
+from ..steps.misled import NO_CALL, report_if_misled
 from ..steps.quorum_waits import QuorumWatch
 from ..steps.step_log import StepLog
 from ..task import Task
@@ -248,8 +248,11 @@ class Skill(Serving):
                     await self._closings[run].finish()
                 report = await self._unless_undecodable(run, outcome, self._report_on(run, outcome))
             is_overtaken = await self._report(run, *report)
-        except Error as error:
-            log.error("%s: %s was not submitted: %s", self.name, run.id, error)
+        except Exception as error:
+            unexpected = None if isinstance(error, Error) else error
+            log.error("%s: %s was not submitted: %s", self.name, run.id, error, exc_info=unexpected)
+            if not isinstance(error, PASSING):
+                await self._fail_plainly(attempt, error)
         finally:
             if timer is not None:
                 timer.cancel()
@@ -264,6 +267,15 @@ class Skill(Serving):
                 del self._newest[task.id]
                 if is_overtaken and award is not None:
                     self._take(award)
+
+    async def _fail_plainly(self, attempt: Attempt, error: Exception) -> None:
+        """Without any report, the node would keep the task and its slot for this run."""
+        attempt.end()
+        cause = ascii(reason_of(error, 160))
+        reason = f"the end of the run cannot be reported: {type(error).__name__}: {cause}"
+        fields = {"reason": reason_of(reason), "retry": True, "escaped": [NO_CALL]}
+        with suppress(Error):
+            await self._post(f"{attempt.path}/fail", fields | {"epoch": attempt.epoch})
 
     async def _await_turn(self, run: Run) -> Report | None:
         """Waits for an earlier run to end. Returns a report if the task must start afresh.
