@@ -19,7 +19,9 @@ export { type ErrorDetails, StarlingError } from "./starling_error.js";
 export type { HeldLock, Hold } from "./steps/blocks.js";
 export type { StepContext, StepFunction } from "./steps/executor.js";
 export type { ErrorClass, ErrorClasses } from "./steps/stored_errors.js";
-export { type StepOptions, type SubtaskOptions, Task, type WaitEventOptions } from "./task.js";
+export {
+  type LockOptions, type StepOptions, type SubtaskOptions, Task, type WaitEventOptions,
+} from "./task.js";
 export type { Stored } from "./values.js";
 export type { EventHandler, EventOptions } from "./workers/consumers.js";
 export type { Ballot, VoteHandler, VoteRequest } from "./workers/elector.js";

@@ -47,6 +47,11 @@ export interface SubtaskOptions<T> extends OfferOptions, Returns<T>, Abortable {
   name?: string;
 }
 
+export interface LockOptions extends Abortable {
+  /** How long to wait for the lock, at least a second. The default is no limit. */
+  timeout?: Duration;
+}
+
 type Body<Held, T> = (held: Held) => T | PromiseLike<T>;
 
 /**
@@ -77,7 +82,8 @@ export class Task {
   /** The bid with which this worker has won. */
   readonly bid: api.Bid | undefined;
   readonly #log: StepLog;
-  readonly #names = new Map<string, number>();
+  readonly #names = new Map<string, number>(); // the uses of each automatic name
+  readonly #beforeSave: Set<string>; // the automatic names from before the last save
 
   /** @internal */
   constructor(log: StepLog) {
@@ -91,6 +97,8 @@ export class Task {
     this.inputs = assignment.inputs ?? {};
     this.feedback = assignment.feedback ?? [];
     this.bid = assignment.bid ?? undefined;
+    const early = assignment.replay?.path.filter((call) => call.before_save) ?? [];
+    this.#beforeSave = new Set(early.map((call) => call.name.replace(/-\d+$/, "")));
   }
 
   /** It is aborted when the run is suspended, cancelled, replaced or over its run limit. */
@@ -201,7 +209,8 @@ export class Task {
 
   /**
    * Offers a subtask, once for all runs, and returns its result. The subtask is cancelled when the
-   * call is aborted or this task ends. A handler that has read `saved` must pass a `name`.
+   * call is aborted or this task ends. In a handler that has read `saved`, a call that equals one
+   * from before the last save needs a `name`.
    *
    * @throws DeadLettered if the subtask fails permanently, and TaskCancelled if it is cancelled.
    */
@@ -223,13 +232,23 @@ export class Task {
    * Holds a lock while a function runs. The task keeps the lock while it is suspended, and when an
    * attempt fails inside the function. Other tasks wait in the order of their requests.
    *
+   * `timeout` and `signal` end only the wait for the lock. A lock that loses a `Promise.race`, and
+   * whose signal is not aborted, dead-letters the task.
+   *
    * @param key What to lock, in 1 to 200 bytes.
+   * @throws TimedOut after the `timeout`. Later runs get the same error.
    */
-  async lock<T>(name: string, key: string, body: Body<HeldLock, T>): Promise<T> {
-    if (typeof body === "object") checkOptions("task.lock", body, []);
+  async lock<T>(
+    name: string, key: string, body: Body<HeldLock, T>, options: LockOptions = {},
+  ): Promise<T> {
     checkFunction("task.lock()", body);
-    const block = new LockBlock(this.#log, name, key);
-    return block.run(() => body(block.lock));
+    checkOptions("task.lock", options, ["timeout", "signal"]);
+    const timeout = milliseconds("timeout", options.timeout);
+    if (timeout !== undefined && timeout < 1000) { // even a free lock takes a round trip
+      const hint = "wait for a lock for at least 1 second";
+      throw new Invalid(`invalid timeout: ${options.timeout}`, { hint, field: "timeout" });
+    }
+    return new LockBlock(this.#log, name, key, { timeout, signal: options.signal }).hold(body);
   }
 
   /**
@@ -261,6 +280,7 @@ export class Task {
 
   /** Replaces `saved`, and returns when a quorum has stored the value. */
   save(state: unknown): Promise<void> {
+    for (const stem of this.#names.keys()) this.#beforeSave.add(stem);
     return this.#log.save(state);
   }
 
@@ -290,14 +310,17 @@ export class Task {
 
   /** Stored tasks depend on the form of the name, which is that of the Python client. */
   #automaticName(skill: string, payload: unknown): string {
-    const { attempt, scope: { step } } = this.#log;
-    if (attempt.choices.hasReadSaved && !step) {
-      // Only the handler's code says whether an equal call before the save is this one.
-      const message = `task.offer("${skill}") needs a name in a handler that has read task.saved`;
-      throw new Invalid(message, { hint: "pass { name: `page-${n}` }", field: "name" });
-    }
+    const { attempt, failures, scope: { step } } = this.#log;
     const digest = digestOf(encode(step ? [skill, payload, step.call.name] : [skill, payload]));
-    const label = Array.from(skill).slice(0, SKILL_IN_NAME).join("");
-    return `${label}-${digest}-${countIn(step?.names ?? this.#names, digest)}`;
+    const stem = `${Array.from(skill).slice(0, SKILL_IN_NAME).join("")}-${digest}`;
+    if (attempt.choices.hasReadSaved && !step && this.#beforeSave.has(stem)) {
+      // A run that resumes from the save could not tell whether this call is the earlier one.
+      const message = `task.offer("${skill}") equals a call from before the last save, ` +
+        "so it needs a name";
+      const error = new Invalid(message, { hint: "pass { name: `page-${n}` }", field: "name" });
+      failures.set(error, { names: [], isFinal: true });
+      throw error;
+    }
+    return `${stem}-${countIn(step?.names ?? this.#names, stem)}`;
   }
 }

@@ -136,6 +136,86 @@ test("a lock lasts across a suspension, and others wait for it", async (t) => {
   assert.ok(read < write && write < next);
 });
 
+test("a lock that is not free is given up in every run, or its task is refused", async (t) => {
+  const [agent, booked] = [agentAt(t, nodes.address()), [] as string[]];
+  agent.skill("clean", QUICK, (_, task) =>
+    task.lock("room", "room", () => task.waitEvent("done", "cleaned"), { timeout: "1h" }));
+  agent.skill("room", { ...QUICK, slots: 8 }, async (_, task) => {
+    const book = (room: string) => task.step(room, () => booked.push(`${task.key} ${room}`));
+    const lock = (options = {}) => task.lock("room", "room", () => book("first"), options);
+    const [loser, limit] = [new AbortController(), () => task.sleep("limit", 1)];
+    if (task.key === "uncaught") await lock({ timeout: "1s" });
+    if (task.key === "timeout") await assert.rejects(lock({ timeout: "1s" }), TimedOut);
+    if (task.key === "signal") await Promise.race([lock({ signal: loser.signal }), limit()]);
+    if (task.key === "forgotten") await Promise.race([lock(), limit()]);
+    if (task.key === "wrapped") await Promise.race([(async () => await lock())(), limit()]);
+    loser.abort();
+    await book("second");
+    await task.waitEvent("paid", "room.paid");
+  });
+  await agent.start();
+  await mesh.submit("clean", null, { id: "clean" });
+  await eventually(async () => (await mesh.task("clean")).waits.some((x) => x.name === "done"));
+  const ids = ["timeout", "signal", "forgotten", "wrapped"];
+  for (const id of ["uncaught", ...ids]) await mesh.submit("room", null, { id });
+  await assert.rejects(mesh.result("uncaught"), /not free within 1000 ms/);
+  await eventually(() => booked.length === ids.length);
+  await mesh.publish("cleaned");
+  await assert.rejects(mesh.result("forgotten"), /"room" has lost a race/);
+  await eventually(async () => (await mesh.task("wrapped")).steps.some((x) => x.name === "first"));
+  await mesh.publish("room.paid");
+  await assert.rejects(mesh.result("wrapped"), /"room" has lost a race/);
+  await Promise.all([mesh.result("timeout"), mesh.result("signal")]);
+  assert.deepEqual(booked.filter((x) => x.endsWith("first")), ["wrapped first"]);
+  await mesh.call("POST /v1/dead-letters/{task}/requeue", { path: { task: "uncaught" } });
+  await mesh.result("uncaught");
+});
+
+test("an unnamed subtask that equals one from before the save is refused in any run", async (t) => {
+  const agent = agentAt(t, nodes.address());
+  agent.skill("page", (n: number) => n);
+  agent.skill("pages", QUICK, async ([step, fails]: [number, boolean], task) => {
+    for (let turn = Number(task.saved ?? 0); turn < 2; turn++) {
+      await task.offer("page", turn * step);
+      await task.save(turn + 1);
+      if (fails && task.attempt === 1) throw new Error("again");
+    }
+  });
+  await agent.start();
+  for (const fails of [false, true]) {
+    await mesh.offer("pages", [1, fails]);
+    await assert.rejects(mesh.offer("pages", [0, fails]), /from before the last save/);
+  }
+});
+
+test("a failure is final after a fallback, unless it is the cause of the next one", async (t) => {
+  const [agent, bills] = [agentAt(t, nodes.address()), [] as string[]];
+  agent.skill("bill", QUICK, (isCause: boolean, task) => task.step("card", () => {
+    if (task.attempt === 1) throw new Error("down");
+    bills.push("card");
+  }).catch(async (cause) => {
+    await task.step("invoice", () => bills.push("invoice"));
+    if (task.attempt === 1) throw new Error("slow", isCause ? { cause } : {});
+  }));
+  await agent.start();
+  await mesh.offer("bill", false);
+  assert.deepEqual(bills.splice(0), ["invoice"]);
+  await mesh.offer("bill", true);
+  assert.deepEqual(bills, ["invoice", "card"]);
+});
+
+test("a failure that cannot be reported as it is still ends its run", async (t) => {
+  const agent = agentAt(t, nodes.address());
+  const errors: Record<string, Error> = {
+    delay: Object.assign(new Retry(), { after: -1 }),
+    stack: Object.defineProperty(new Error(), "stack", { get: () => assert.fail("no stack") }),
+  };
+  agent.skill("odd", { attempts: 1 }, (how: string) => Promise.reject(errors[how]));
+  await agent.start();
+  await assert.rejects(mesh.offer("odd", "delay"), /not now; the report is refused/);
+  await assert.rejects(mesh.offer("odd", "stack"), /no stack/);
+});
+
 test("all runs share one reservation and its settlement", async (t) => {
   const [agent, path] = [agentAt(t, nodes.address()), { limit: "llm" }];
   await mesh.call("POST /v1/limits/{limit}", { path, body: { amount: 1000 } });
@@ -196,15 +276,15 @@ test("a handler's mistakes dead-letter its task with their names", async (t) => 
   agent.skill("wrong", { ...QUICK, attempts: 1 }, async (mistake: string, task) => {
     if (mistake === "result") return new Map();
     if (mistake === "step") return task.step("id", () => 2 ** 60);
-    if (mistake === "saved") return task.offer("wrong", task.saved);
-    if (mistake === "timeout") return task.lock("a", "b", { timeout: 1000 } as never);
+    if (mistake === "timeout") return task.lock("a", "b", String, { timeout: 999 });
+    if (mistake === "emoji") return task.step("tea🍵".slice(0, 4), String);
     if (mistake === "lock") return task.step("outer", () => task.lock("a", "b", () => 1));
     return [await task.step("twice", () => 1), await task.step("twice", () => 2)];
   });
   await agent.start();
   const causes = {
-    result: /type Map cannot be stored/, step: /beyond 2\^53/, saved: /needs a name/,
-    lock: /inside a step/, name: /already used the name "twice"/, timeout: /option timeout/,
+    result: /type Map cannot be stored/, step: /beyond 2\^53/, emoji: /surrogate pair/,
+    lock: /inside a step/, name: /already used the name "twice"/, timeout: /invalid timeout/,
   };
   for (const [mistake, cause] of Object.entries(causes)) {
     await assert.rejects(mesh.offer("wrong", mistake), (error) =>

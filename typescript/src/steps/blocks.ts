@@ -8,11 +8,11 @@
 //   I4  No new call builds on a call of its block that ran before another task held the lock, nor
 //       begins under another key than the one that the task has locked.
 
-import { AmountInvalid, IdDiffers, Invalid } from "../errors.js";
+import { AmountInvalid, IdDiffers, Invalid, TimedOut } from "../errors.js";
 import type { NewWait } from "../generated/routes.js";
 import type { Fields } from "../options.js";
 import { type Guard, type Scope, scopes } from "../scope.js";
-import { Turns } from "../timing.js";
+import { onAbort, Turns } from "../timing.js";
 import { shellWord } from "./failures.js";
 import type { StepLog } from "./step_log.js";
 
@@ -106,8 +106,8 @@ abstract class Block implements Guard {
   /** I4 */
   protected checkContinuity?(): Promise<void>;
 
-  protected async wait(name: string): Promise<void> {
-    await this.log.wait({ ...this.request, name }, { read: () => null, scope: this.scope });
+  protected async wait(name: string, signal?: AbortSignal): Promise<void> {
+    await this.log.wait({ ...this.request, name }, { read: () => null, scope: this.scope, signal });
   }
 
   protected nameOf(number = this.number): string {
@@ -160,7 +160,10 @@ abstract class Block implements Guard {
 export class LockBlock extends Block {
   readonly lock: HeldLock;
 
-  constructor(log: StepLog, name: string, readonly lockedKey: string) {
+  constructor(
+    log: StepLog, name: string, readonly lockedKey: string,
+    private readonly limits: { timeout?: number; signal?: AbortSignal },
+  ) {
     super(log, { name, kind: "lock", key: lockedKey });
     if (this.scope.guards?.some((x) => x instanceof LockBlock && x.#holds(lockedKey))) {
       const message = `the lock "${name}" would wait for ever: a block around it holds its key`;
@@ -174,6 +177,48 @@ export class LockBlock extends Block {
         throw new Invalid(`the lock "${name}" has a fencing token only inside a step of its block`);
       },
     };
+  }
+
+  /** The function must not run beside the branch that has won a race against the lock. */
+  hold<T>(body: (lock: HeldLock) => T | PromiseLike<T>): Promise<T> {
+    const { log, log: { attempt: { loose } }, limits: { signal }, request: { name }, scope } = this;
+    const result = this.run(() => {
+      const isAbandoned = loose.enterLock(name, result, signal);
+      return isAbandoned ? log.freeze(scope) : body(this.lock);
+    }) as Promise<T>;
+    return result;
+  }
+
+  /** The timeout is a sleep of the task, so it outlasts the run. */
+  protected override async wait(name: string): Promise<void> {
+    const { log, limits: { timeout, signal }, scope } = this;
+    if (timeout === undefined) return super.wait(name, signal);
+    const [losers, within] = [new AbortController(), this.#timerName(name)];
+    const forget = onAbort(signal, () => losers.abort(signal?.reason));
+    const read = (): never => {
+      throw new TimedOut(`the lock "${this.lockedKey}" was not free within ${timeout} ms`);
+    };
+    const sleep = { name: within, kind: "sleep", duration_ms: timeout } as const;
+    const own = losers.signal;
+    try {
+      await Promise.race([super.wait(name, own), log.wait(sleep, { read, scope, signal: own })]);
+    } catch (error) {
+      // Each new sleep would reset the count of attempts, so the task must not be retried.
+      if (error instanceof TimedOut) log.failures.set(error, { names: [within], isFinal: true });
+      throw error;
+    } finally {
+      forget();
+      losers.abort();
+    }
+  }
+
+  /** A timeout that is not replayed, as after a requeue, makes way for a new wait. */
+  #timerName(lock: string): string {
+    const { choices } = this.log.attempt;
+    let [name, number] = [`${lock}/within`, 1];
+    while (choices.failuresOf(name) && !choices.nextTry(name)) name = `${lock}/within-${++number}`;
+    if (number > 1 && !choices.nextTry(name) && choices.willFail(lock)) choices.strikeTry(lock);
+    return name;
   }
 
   protected onAcquired(): void {

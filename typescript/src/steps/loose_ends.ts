@@ -6,6 +6,7 @@
 //   I1  A run is not suspended while its handler waits for something that a replay would not find.
 //   I2  A rejection in a handler never ends the process. If nothing handles it, it fails the run.
 //   I3  No call is dropped, and no event is taken from a later wait, without a message.
+//   I4  No task ends as done after the block of a lock that has lost a race unaborted.
 
 import { createHook } from "node:async_hooks";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -18,7 +19,7 @@ import { stackOf } from "../workers/serving.js";
 import type { Attempt } from "./attempt.js";
 import type { Call } from "./call.js";
 import { shellWord } from "./failures.js";
-import { type Link, Promises, watchPromises } from "./promises.js";
+import { type Link, linkOf, Promises, watchPromises } from "./promises.js";
 
 const IO_WITHIN = 60_000; // of a run; I/O that wins a race again may also never end
 const OWN_MODE = /--unhandled-rejections[= ](warn|none)/;
@@ -68,6 +69,7 @@ export class LooseEnds {
   readonly promises = new Promises();
   readonly #made = new Set<Made>(); // whose promises have not settled
   readonly #taken: [Made, Event][] = [];
+  readonly #locks: { name: string; result: object; signal?: AbortSignal }[] = []; // entered ones
   readonly #rejections = new Map<object, unknown>();
   #timers: Timer[] = [];
   #ended = 0;
@@ -113,10 +115,25 @@ export class LooseEnds {
     return promise;
   }
 
-  /** I2 and I3, for a handler that has returned. The calls that are open will be cancelled. */
+  /** I4. `result` is the promise of the block. Returns whether the task was refused. */
+  enterLock(name: string, result: object, signal?: AbortSignal): boolean {
+    this.#locks.push({ name, result, signal });
+    return this.#refuseLost(this.#locks.slice(-1));
+  }
+
+  #refuseLost(locks = this.#locks): boolean {
+    const { name } = locks.find((x) => !x.signal?.aborted && linkOf(x.result)?.isLost()) ?? {};
+    if (name === undefined) return false;
+    this.attempt.refuse(name, `the lock "${name}" has lost a race, and was not given up; pass it ` +
+      `a timeout, or abort its signal, and requeue the task with --from-step ${shellWord(name)}`);
+    return true;
+  }
+
+  /** I2 to I4, for a handler that has returned. The calls that are open will be cancelled. */
   async checkReturn(): Promise<void> {
     if (this.#rejections.size) await nextTurn(); // Node.js tells late of one that was handled
     for (const error of this.#rejections.values()) throw error;
+    if (this.#refuseLost()) return;
     const left = [...this.#made].filter((x) => !x.signal?.aborted && x.fields.kind !== "sleep");
     if (!left.length) return;
     const names = cut(encode(left.map((each) => each.fields.name)), 128);

@@ -67,6 +67,10 @@ let running: Link | undefined; // the promise whose callback runs
 let runningSince = 0;
 let clock = 0; // it only orders
 
+export function linkOf(promise: object): Link | undefined {
+  return links.get(promise);
+}
+
 export function watchPromises(): void {
   promiseHooks.createHook({ init, before, settled: settle, after: () => (running = undefined) });
 }

@@ -12,7 +12,7 @@ import { Holding } from "../deploys/holding.js";
 import { type Wanted, wantedOf } from "../deploys/marks.js";
 import { Path } from "../deploys/path.js";
 import {
-  isSignal, NeedsKey, reasonOf, StepMalformed, StepRepeated, ValueMismatch,
+  cut, isSignal, NeedsKey, reasonOf, StepMalformed, StepRepeated, ValueMismatch,
 } from "../errors.js";
 import type { Assignment, NewWait, TaskChoice } from "../generated/routes.js";
 import { type Schema, validated } from "../options.js";
@@ -451,8 +451,9 @@ async function passGuards(scope: Scope, { name, kind }: Wanted | Call): Promise<
 
 export function checkName(name: unknown, most = 256): void {
   if (typeof name !== "string") throw new TypeError("the name of a step or wait must be a string");
-  const size = Buffer.byteLength(name);
-  if (size > 0 && size <= most) return;
-  const message = `invalid step name "${name.slice(0, 60)}": ${size} bytes, expected 1 to ${most}`;
+  const [size, isCut] = [Buffer.byteLength(name), /\p{Surrogate}/u.test(name)];
+  if (size > 0 && size <= most && !isCut) return;
+  const fault = isCut ? "it has half of a surrogate pair" : `${size} bytes, expected 1 to ${most}`;
+  const message = `invalid step name "${cut(name, 60)}": ${fault}`;
   throw new StepMalformed(message, { hint: "use a short name, such as turn-3" });
 }

@@ -31,6 +31,9 @@ const NO_RUN_LIMIT = 30 * 86_400_000; // the node sends this for a task without 
 const START_WITHIN = 1000; // of its run limit, and at most 5%, that a task may wait for a slot
 const REPORT_WITHIN = 500; // of its run limit that a failed run keeps for its report
 const ESCAPED_MAX = 1000;
+const UNREPORTED: Partial<Record<Report["action"], string>> = {
+  finish: "the result cannot be stored", suspend: "it cannot be suspended",
+};
 const HAND_OVER: Report = { action: "suspend", fields: {} };
 
 /** What a worker offers for a task. An offer's `prefer` and `require` use it. */
@@ -154,7 +157,8 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
     let isOvertaken = false;
     try {
       await earlier?.done?.catch(() => undefined);
-      const report = this.#late.get(version) ?? (await this.#execute(run));
+      const report = this.#late.get(version) ?? (await this.#execute(run).catch(
+        (error: unknown) => failure(`the worker has failed: ${reasonOf(error, 200)}`)));
       this.#late.delete(version);
       if (!report) return;
       const { counts, epoch } = await this.#report(run, report);
@@ -252,18 +256,24 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
     return failure(reason, { ...named, retry, traceback, step: escaped[0] });
   }
 
-  /** Reports for the newest award. A result that cannot be sent becomes a failure. */
-  async #report(run: Run, report: Report): Promise<{ counts: boolean; epoch: string }> {
+  /**
+   * Reports for the newest award. A report that cannot be sent becomes a failure, and that becomes
+   * a plain one without choices, because the run would otherwise keep its slot for ever.
+   */
+  async #report(
+    run: Run, report: Report, isBare = false,
+  ): Promise<{ counts: boolean; epoch: string }> {
     const [{ attempt }, { action, fields }] = [run, report];
     for (;;) {
       // The stored results imply the other choices of a run that finishes.
       const needsChoices = action === "finish" ? attempt.choices.areUrgent :
         action === "suspend" || (attempt.choices.all.length > 0 && !attempt.stopped);
-      const choices =
-        needsChoices && attempt.assignment.replay ? await this.#lastChoices(attempt) : {};
-      await attempt.output?.flush();
-      const { epoch } = attempt;
+      let { epoch } = attempt;
       try {
+        const choices = needsChoices && attempt.assignment.replay && !isBare
+          ? await this.#lastChoices(attempt) : {};
+        await attempt.output?.flush();
+        ({ epoch } = attempt);
         if (action === "finish") attempt.output?.throwRefusal();
         const body = { ...fields, ...choices, epoch };
         const path = `${attempt.path}/${action}`;
@@ -274,12 +284,12 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
         if (error instanceof FinishUnknown) return { counts: true, epoch };
         // With "yes", the node has failed the attempt itself.
         const isFailed = error instanceof StarlingError && error.changed === "yes";
-        if (isPassing(error) || isFailed || action === "fail" || action === "decline") throw error;
-        const what = action === "finish" ? "the result cannot be stored" : "it cannot be suspended";
+        if (isPassing(error) || isFailed || isBare) throw error;
+        const what = UNREPORTED[action] ?? `${reasonOf(fields.reason, 128)}; the report is refused`;
         const reason = cut(`${what}: ${reasonOf(error)}`);
         attempt.warn(reason);
-        const { epoch: last } =
-          await this.#report(run, failure(reason, { retry: action !== "finish" }));
+        const plain = failure(reason, { retry: action !== "finish" && fields.retry !== false });
+        const { epoch: last } = await this.#report(run, plain, !UNREPORTED[action]);
         return { counts: true, epoch: last };
       }
     }
