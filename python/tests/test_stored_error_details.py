@@ -2,6 +2,7 @@
 
 import sys
 from collections import OrderedDict
+from dataclasses import dataclass
 from types import MappingProxyType, ModuleType, SimpleNamespace
 
 import pytest
@@ -99,3 +100,39 @@ def test_a_class_that_its_module_makes_on_first_use_is_found(monkeypatch):
     stored = stored_error(type("EagerError", (Exception,), {"__module__": "lazy_library"})())
     stored["python"] = stored["python"].replace("EagerError", "LazyError")
     assert isinstance(replayed_error(stored), module.LazyError)
+
+
+class PreparedRequest:
+    def __init__(self):
+        self.method, self.url, self.body = "POST", "https://bank/login", b"hidden"
+
+
+@dataclass
+class Settings:
+    login: dict[str, str]
+
+
+@pytest.mark.parametrize(
+    "attached",
+    [
+        {"request": PreparedRequest()},
+        {"sent": PreparedRequest()},
+        {"request": {"method": "POST", "json": {"card": "hidden"}}},
+        {"request": "hidden"},
+        {"request_body": "hidden"},
+        {"details": {"request": {"data": "hidden"}}},
+        {"client": SimpleNamespace(api_key="hidden", retries=2)},
+        {"access_token": "hidden"},
+        {"url": "https://bank/login?api_key=hidden"},
+        {"settings": Settings({"password": "hidden"})},
+    ],
+)
+def test_no_request_body_or_credential_is_stored(attached):
+    error = OSError("bad token", 401)
+    vars(error).update(attached, key="order/17", max_tokens=90, request_id="r-1")
+    stored = stored_error(error)
+    assert "hidden" not in str(stored)
+    assert "aGlkZGVu" not in str(stored)  # as bytes
+    copy = replayed_error(stored)
+    assert (copy.args, copy.key, copy.max_tokens) == (error.args, "order/17", 90)
+    assert copy.request_id == "r-1"

@@ -75,6 +75,9 @@ test("every run gets the same copy of an error, without credentials", async (t) 
   class Listed extends Error {
     status = 402;
     headers = { authorization: "Bearer secret", server: "bank" };
+    config = { method: "post", data: "card=4711" };
+    requestBodyValues = { prompt: "private" };
+    client = { accessKey: "secret", maxTokens: 9 };
   }
   class Unlisted extends Error {}
   const [agent, seen] = [agentAt(t, nodes.address()), [] as unknown[]];
@@ -89,7 +92,9 @@ test("every run gets the same copy of an error, without credentials", async (t) 
   });
   await agent.start();
   await mesh.offer("card");
-  const expected = [true, "no", { status: 402, headers: { server: "bank" } }, false, true];
+  const attached = { config: { method: "post" }, client: { maxTokens: 9 } };
+  const members = { status: 402, headers: { server: "bank" }, ...attached };
+  const expected = [true, "no", members, false, true];
   assert.deepEqual(seen, [expected, expected]);
   assert.match(agent.lines.join(), /add errors: \{ Unlisted \}/);
 });

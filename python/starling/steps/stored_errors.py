@@ -2,7 +2,7 @@
 
 The copy has the class, text, arguments and storable attributes of the original, two levels deep.
 The copy of an attached object borrows the methods and properties of its class.
-Its private attributes and the items of attached mappings are stored without credentials.
+Nothing that looks like a credential is stored, and of a request only its method and URL.
 Only classes of loaded packages are used, and nothing is unpickled. Neither direction raises.
 """
 
@@ -13,11 +13,9 @@ import importlib
 import inspect
 import itertools
 import os
-import re
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from enum import Enum
 from types import FunctionType, MemberDescriptorType, SimpleNamespace
 from typing import Any
 
@@ -29,6 +27,7 @@ from ..layout import MOVED
 from ..records import Document
 from ..sorted_sets import SortedFrozenSet, SortedSet
 from ..workers.runs import reason_of
+from .credentials import holds_credential, is_credential, is_request, without_request_body
 from .late_classes import adopt_later, class_name, watch_subclasses
 
 TEXT_BYTES = 4096
@@ -37,13 +36,6 @@ LEVELS = 2
 
 _PLAIN = (str, int, float, bool, bytes, type(None))
 _COLLECTIONS = {each.__name__: each for each in (list, tuple, set, frozenset)}
-_CREDENTIAL = re.compile(
-    r"authoriz|cookie|secret|passw|passphrase|credential|(key|token|auth|pwd|dsn)s?$", re.IGNORECASE
-).search
-_HAS_CREDENTIAL = re.compile(
-    r"://[^/\s]*:[^/\s]*@|^(bearer|basic) \S+$|^[sr]k[-_]|(key|token|secret|password)=|PRIVATE KEY",
-    re.IGNORECASE,
-).search
 _BORROWED = "__getitem__", "__contains__", "__iter__", "__len__", "__eq__", "__str__"
 
 
@@ -101,7 +93,9 @@ def _parts_of(error: Any, levels: int, room: int) -> Document:
     if hasattr(type(error), "from_exception_data"):  # pydantic's ValidationError
         parts["title"] = error.title
         attributes["errors"] = [(x["type"], x["msg"], x["loc"]) for x in error.errors()[:20]]
-    return parts | {"attributes": _fitting(attributes, levels, room - len(to_json(parts)) - 32)}
+    room -= len(to_json(parts)) + 32
+    masks = not isinstance(error, Error)  # Starling's own errors name keys, and have no secrets
+    return parts | {"attributes": _fitting(attributes, levels, room, masks)}
 
 
 def _attributes_of(thing: object) -> dict[str, Any]:
@@ -115,23 +109,28 @@ def _attributes_of(thing: object) -> dict[str, Any]:
     return found
 
 
-def _fitting(attributes: dict[str, Any], levels: int, room: int, masks: bool = False) -> Document:
-    """The attributes that can be stored. If there is not room for all, the smallest ones.
-
-    With `masks`, private attributes lose their credentials.
-    """
+def _fitting(attributes: dict[str, Any], levels: int, room: int, masks: bool = True) -> Document:
+    """The attributes that can be stored. If there is not room for all, the smallest ones."""
     sized = []
     for name, value in attributes.items():
         with suppress(Exception):
-            if name in ("headers", "hdrs", "_headers") and hasattr(value, "items"):
-                kept = {key.lower(): each for key, each in value.items() if not _CREDENTIAL(key)}
-                packed = ["headers", kept]
-            elif masks and name[:1] == "_" and name != "_content":
-                packed = _packed_private(value, levels, room // 2)
-            else:
-                packed = _packed(value, levels, room // 2)
+            packed = _packed_attribute(name, value, levels, room // 2, masks)
             sized.append((len(to_json({name: packed})), name, packed))
     return {name: packed for size, name, packed in sorted(sized) if (room := room - size) >= 0}
+
+
+def _packed_attribute(name: str, value: Any, levels: int, room: int, masks: bool) -> Any:
+    if name in ("headers", "hdrs", "_headers") and hasattr(value, "items"):
+        return ["headers", {x.lower(): y for x, y in value.items() if not is_credential((x, y))}]
+    if not masks or name == "_content":  # the body of a response
+        return _packed(value, levels, room)
+    if name == "args" and type(value) is tuple:  # its texts make up the error's own
+        return ["tuple", [_packed(x, levels, room, type(x) is not str) for x in value]]
+    if is_credential(value if name == "key" else (name, value)):
+        raise ValueError("a credential")
+    if name[:1] == "_":
+        return _packed_private(value, levels, room)
+    return _packed(without_request_body(name, value), levels, room, masks=True)
 
 
 def _packed_private(value: Any, levels: int, room: int) -> Any:
@@ -141,20 +140,11 @@ def _packed_private(value: Any, levels: int, room: int) -> Any:
     items = []
     for item in itertools.islice(value.items(), room):
         with suppress(Exception):
-            if not _is_credential(item):
+            if not is_credential(item):
                 items.append(_packed(item, levels, room * 3 // 4, masks=True))
     sizes = sorted((len(to_json(item)) + 1, n) for n, item in enumerate(items))
     kept = {n for size, n in sizes if (room := room - size) >= 0}
     return ["dict", [item for n, item in enumerate(items) if n in kept]]
-
-
-def _is_credential(item: Any) -> bool:
-    """`item` is a value, or a pair of a name and a value."""
-    if type(item) in (tuple, list) and len(item) == 2:
-        name = item[0].decode("latin-1") if type(item[0]) is bytes else item[0]
-        return (type(name) is str and bool(_CREDENTIAL(name))) or _is_credential(item[1])
-    text = item.decode("latin-1") if type(item) is bytes else item
-    return type(text) is str and bool(_HAS_CREDENTIAL(text[:PARTS_BYTES]))
 
 
 def _packed(value: Any, levels: int, room: int, masks: bool = False) -> Any:
@@ -162,7 +152,7 @@ def _packed(value: Any, levels: int, room: int, masks: bool = False) -> Any:
     kind = type(value)
     if kind in (str, bytes) and len(value) > PARTS_BYTES:
         raise ValueError("too large")
-    if masks and _is_credential(value):
+    if masks and is_credential(value):
         raise ValueError("a credential")
     if kind in _PLAIN:
         return value
@@ -172,7 +162,9 @@ def _packed(value: Any, levels: int, room: int, masks: bool = False) -> Any:
         if len(value) > room:
             raise ValueError("too large")
         items = value.items() if kind is dict else value
-        kept = [each for each in items if not (masks and _is_credential(each))]
+        if masks and kind is dict:
+            items = [(name, without_request_body(name, each)) for name, each in items]
+        kept = [each for each in items if not (masks and is_credential(each))]
         return [kind.__name__, [_packed(each, levels, room * 3 // 4, masks) for each in kept]]
     if isinstance(value, Mapping) and not isinstance(value, BaseException):
         return _packed_mapping(value, levels, room)
@@ -181,24 +173,20 @@ def _packed(value: Any, levels: int, room: int, masks: bool = False) -> Any:
 
 def _packed_object(value: Any, levels: int, room: int, masks: bool) -> Any:
     kind = type(value)
-    if masks and is_typed(value) and not isinstance(value, Enum) and _has_secret_field(value):
-        raise ValueError("a credential")
-    if is_typed(value) and not isinstance(value, BaseException):
+    if is_typed(value) and not isinstance(value, BaseException) and not is_request(value):
         with suppress(Exception):
-            if decoded(shape_of(kind), plain := from_json(to_json(value)), "", "") == value:
+            plain = from_json(to_json(value))
+            is_secret = masks and holds_credential(plain)
+            if not is_secret and decoded(shape_of(kind), plain, "", "") == value:
                 return ["typed", class_name(kind), plain]
     if levels <= 1 or callable(value):
         raise TypeError("not storable")
     if isinstance(value, Exception):
         return ["error", _parts_of(value, levels - 1, room), reason_of(value)]
-    fitting = _fitting(_kept_attributes(value), levels - 1, room, masks=True)
+    fitting = _fitting(_kept_attributes(value), levels - 1, room)
     if not fitting:  # an empty stand-in would silently compare as unequal
         raise TypeError("not storable")
     return ["object" if value else "false", fitting, class_name(kind)]
-
-
-def _has_secret_field(value: object) -> bool:
-    return any(map(_is_credential, _attributes_of(value).items()))
 
 
 def _packed_mapping(value: Mapping[Any, Any], levels: int, room: int) -> Any:
@@ -206,17 +194,16 @@ def _packed_mapping(value: Mapping[Any, Any], levels: int, room: int) -> Any:
         raise ValueError("not storable")
     if levels <= 1:
         return ["mapping", _packed(dict(value), levels, room, True), {}, class_name(type(value))]
-    kept = {name: x for name, x in _kept_attributes(value).items() if not _CREDENTIAL(name)}
-    attributes = _fitting({x: y for x, y in kept.items() if type(y) in _PLAIN}, 1, room // 4, True)
+    kept = _kept_attributes(value)
+    attributes = _fitting({x: y for x, y in kept.items() if type(y) in _PLAIN}, 1, room // 4)
     items = _packed_private(dict(value), levels - 1, room)
     return ["mapping", items, attributes, class_name(type(value))]
 
 
 def _kept_attributes(attached: object) -> dict[str, Any]:
-    attributes, title = _attributes_of(attached), type(attached).__name__.lower()
-    if "request" in title:  # any of its headers may be a credential
-        return {name: x for name, x in attributes.items() if name[:1] != "_" and name != "headers"}
-    kept = {name: x for name, x in attributes.items() if name[:1] != "_" or not _CREDENTIAL(name)}
+    kept = _attributes_of(attached)
+    if is_request(attached):
+        return without_request_body("request", kept)  # type: ignore[no-any-return]
     if "_content" in kept:  # httpx decodes it again, and there may be room for only one
         kept.pop("_text", None)
     return kept

@@ -17,8 +17,14 @@ export type ErrorClasses = Readonly<Record<string, ErrorClass>>;
 const TEXT_BYTES = 4096;
 const PARTS_BYTES = 10 * 1024; // with the text, this stays below the 16 KiB of a choice
 const LEVELS = 3;
-const CREDENTIAL = /authoriz|cookie|secret|passw|credential|(api.?key|token|auth|pwd|dsn)$/i;
-const HAS_CREDENTIAL = /:\/\/[^/\s]*:[^/\s]*@|^(bearer|basic) \S+$|(key|token|secret|password)=/i;
+const CREDENTIAL =
+  /authoriz|cookie|secret|passw|credential|signature|(.key|token|auth|pwd|dsn)s?$/i;
+const HAS_CREDENTIAL = new RegExp(
+  /:\/\/[^/\s]*:[^/\s]*@|^(bearer|basic) \S+$|^[sr]k[-_]|PRIVATE KEY/.source +
+  /|(key|token|secret|password|signature)=|(api.?key|token|secret|password)": ?"/.source, "i");
+// Axios keeps a request in `config`, Got in `options`, and the AI SDK in `requestBodyValues`.
+const REQUEST = /^_*(config|options|req(uest)?_?(info|options|config)?)$/i;
+const REQUEST_BODY = /^_*req(uest)?_?(body|data|json|payload|params|content|headers)/i;
 
 const OWN: ErrorClasses = {
   Error, TypeError, RangeError, SyntaxError, ReferenceError, URIError, AggregateError,
@@ -119,8 +125,8 @@ function fitting(thrown: object, room: number): Fields {
   const keys = [thrown, ...prototypesOf(thrown)].flatMap((x) => Object.getOwnPropertyNames(x));
   const sized = [...new Set(keys)].flatMap((key) => {
     try {
-      if (["name", "message", "stack", "cause"].includes(key) || CREDENTIAL.test(key)) return [];
-      const value = plain(Reflect.get(thrown, key), LEVELS);
+      if (["name", "message", "stack", "cause"].includes(key)) return [];
+      const value = member(key, Reflect.get(thrown, key), LEVELS);
       if (value === undefined) return [];
       return [{ key, value, size: Buffer.byteLength(encode([key, value])) }];
     } catch {
@@ -131,7 +137,18 @@ function fitting(thrown: object, room: number): Fields {
   return Object.fromEntries(kept.map(({ key, value }) => [key, value]));
 }
 
-/** Errors of HTTP clients carry their requests, so this leaves out what looks like a credential. */
+/**
+ * Errors of HTTP clients carry their requests, of which only the method and the URL are stored.
+ * Whatever looks like a credential is left out, but a count of tokens is none.
+ */
+function member(key: string, value: unknown, levels: number): unknown {
+  if (value === null || ["number", "boolean"].includes(typeof value)) return value;
+  if (CREDENTIAL.test(key) || REQUEST_BODY.test(key)) return undefined;
+  if (!REQUEST.test(key) || Array.isArray(value)) return plain(value, levels);
+  const { method, url } = Object(value) as Fields;
+  return isPlain(value) ? plain({ method, url }, levels) : undefined;
+}
+
 function plain(value: unknown, levels: number): unknown {
   if (typeof value === "string") return HAS_CREDENTIAL.test(value) ? undefined : value;
   if (typeof value === "function" || typeof value === "symbol") return undefined;
@@ -140,6 +157,6 @@ function plain(value: unknown, levels: number): unknown {
   if (Array.isArray(value)) return value.map((item) => plain(item, levels - 1));
   if (value instanceof Error) return plain({ name: value.name, message: value.message }, levels);
   if (!isPlain(value)) return undefined;
-  const members = Object.entries(value).filter(([key]) => !CREDENTIAL.test(key));
-  return Object.fromEntries(members.map(([key, x]) => [key, plain(x, levels - 1)]));
+  const members = Object.entries(value).map(([key, x]) => [key, member(key, x, levels - 1)]);
+  return Object.fromEntries(members.filter(([, x]) => x !== undefined));
 }
