@@ -65,6 +65,9 @@ struct QuestionEvidence {
     EvidenceSource source{};      // of all but the keys, and the asker's `data` in a vote's details
 };
 
+// As the `to` of a task's question, this addresses the A2A caller that has sent the task.
+inline constexpr const char* question_caller = "starling/caller";
+
 struct QuestionRequest {
     // 1 to 200 bytes; empty: the node generates one. Asking again under an id returns the first
     // question, if text, options, default and addressee are the same.

@@ -93,7 +93,11 @@ def _a2a(given: argparse.Namespace) -> int:
         print(f"error: {error}", file=sys.stderr)
         return 1
     options = {name: getattr(given, name) for name in ("agent", "node", "url", "token_file")}
-    asyncio.run(serve(given.skill, given.http, **options))
+    if unserved := sorted({*given.ask_caller} - {*given.skill}):
+        print(f"error: --ask-caller needs --skill {unserved[0]}", file=sys.stderr)
+        return 2
+    skills = {skill: skill in given.ask_caller for skill in given.skill}
+    asyncio.run(serve(skills, given.http, **options))
     return 0
 
 
@@ -131,6 +135,13 @@ def _parser() -> argparse.ArgumentParser:
     )
     a2a = commands.add_parser("a2a", help="serve skills to clients of the A2A protocol")
     a2a.add_argument("--skill", action="append", required=True, help="a skill to serve; repeatable")
+    a2a.add_argument(
+        "--ask-caller",
+        action="append",
+        default=[],
+        metavar="SKILL",
+        help="the caller sees and answers this skill's questions that name nobody; repeatable",
+    )
     a2a.add_argument(
         "--http",
         default="127.0.0.1:8080",

@@ -25,6 +25,9 @@ from .workers.runs import current_run
 
 DAY = 86400.0
 
+CALLER = "starling/caller"
+"""As the `to` of a task's question, it addresses the A2A caller that has sent the task."""
+
 _STOPPED_WAITING = "the asker stopped waiting"
 
 

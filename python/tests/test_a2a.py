@@ -67,9 +67,10 @@ async def speak(_: Any, task: starling.Task) -> None:
 
 
 @worker.skill("refund")
-async def refund(_: Any, task: starling.Task) -> Any:
-    await task.ask_human("ok", "Refund?", ["yes", "no"], details={"amount": 90})
-    return (await task.ask_human("why", "Why?", details="x")).answer
+async def refund(data: Any, task: starling.Task) -> Any:
+    to = None if data == "unaddressed" else starling.CALLER
+    await task.ask_human("ok", "Refund?", ["yes", "no"], details={"amount": 90}, to=to)
+    return (await task.ask_human("why", "Why?", details="x", to=to)).answer
 
 
 @worker.skill("thread")
@@ -109,6 +110,7 @@ def urls(mesh: PrivateMesh, tmp_path_factory: pytest.TempPathFactory) -> Iterato
     tokens.write_text("# callers\n" + "".join(f"{name} {each}\n" for name, each in TOKENS.items()))
     command = [sys.executable, "-m", "starling", "a2a", "--http=127.0.0.1:0"]
     command += [f"--token-file={tokens}", *(f"--skill={each}" for each in SKILLS)]
+    command += ["--ask-caller=book"]
     with ExitStack() as stack:
         gateways = []
         for node in (1, 2):
@@ -276,11 +278,13 @@ async def test_input_requests_are_answered_at_either_gateway(urls: list[str]) ->
             await send(other, "more", task_id=task.id)
 
 
-async def test_caller_cannot_answer_a_question_for_a_named_person(
-    mesh: PrivateMesh, urls: list[str]
+# The person of the first case has the gateway's own name.
+@pytest.mark.parametrize(("skill", "text"), [("book", "a2a"), ("refund", "unaddressed")])
+async def test_caller_cannot_answer_a_question_that_is_not_addressed_to_it(
+    mesh: PrivateMesh, urls: list[str], skill: str, text: str
 ) -> None:
-    async with clients(urls, "book", polling=True) as (one, _), mesh.connect() as control:
-        task = await send(one, "a2a")  # even if that is the gateway's own name
+    async with clients(urls, skill, polling=True) as (one, _), mesh.connect() as control:
+        task = await send(one, text)
         while not await control.questions(f"task-{task.id}"):
             await asyncio.sleep(0.05)
         read = await one.get_task(types.GetTaskRequest(id=task.id))
@@ -421,7 +425,7 @@ async def test_changed_token_file_takes_effect(mesh: PrivateMesh, tmp_path: Path
     file = tmp_path / "tokens"
     file.touch()
     async with mesh.connect() as connection:
-        in_process = httpx.ASGITransport(Gateway(connection, ["echo"], {}, None, file))
+        in_process = httpx.ASGITransport(Gateway(connection, {"echo": False}, {}, None, file))
         async with httpx.AsyncClient(transport=in_process, base_url="http://127.0.0.1") as http:
             http.headers["Authorization"] = f"Bearer {TOKENS['ann']}"
             for text, status in [(TOKENS["ann"], 200), ("", 503), (TOKENS["bob"], 401)]:
@@ -431,7 +435,7 @@ async def test_changed_token_file_takes_effect(mesh: PrivateMesh, tmp_path: Path
 
 async def test_gateway_without_tokens_refuses_web_pages(mesh: PrivateMesh) -> None:
     async with mesh.connect() as connection:
-        in_process = httpx.ASGITransport(Gateway(connection, ["echo"], {}, None))
+        in_process = httpx.ASGITransport(Gateway(connection, {"echo": False}, {}, None))
         async with httpx.AsyncClient(transport=in_process, base_url="http://127.0.0.1") as http:
             for headers, status in [
                 ({}, 200),

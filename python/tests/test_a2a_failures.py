@@ -41,7 +41,7 @@ def message(text: str, **fields: str) -> dict[str, Any]:
 
 async def call(mesh: starling.Mesh, method: str, params: Any) -> Any:
     """Returns the result or the error of a gateway in this process; of a stream, the last one."""
-    transport = httpx.ASGITransport(Gateway(mesh, ["refund"], {}, None))
+    transport = httpx.ASGITransport(Gateway(mesh, {"refund": False}, {}, None))
     async with httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1") as http:
         response = await http.post("/refund", json=request(method, params), headers=HEADERS)
     document = json.loads(response.text.rpartition("data: ")[2])
@@ -49,7 +49,7 @@ async def call(mesh: starling.Mesh, method: str, params: Any) -> Any:
 
 
 async def refund(_: Any, task: starling.Task) -> Any:
-    return (await task.ask_human("ok", "Refund?")).answer
+    return (await task.ask_human("ok", "Refund?", to=starling.CALLER)).answer
 
 
 def is_retryable(error: Any) -> bool:

@@ -1,7 +1,9 @@
 // The public interface of the package.
 
 export { Agent, type AgentOptions, type SkillHandler } from "./agent.js";
-export type { HumanAnswer, QuestionOptions, VoteOptions } from "./client/decisions.js";
+export {
+  CALLER, type HumanAnswer, type QuestionOptions, type VoteOptions,
+} from "./client/decisions.js";
 export type { Event, EventsOptions, From } from "./client/events.js";
 export type {
   Change, Entry, ReadOptions, SetOptions, Transaction, UpdateOptions,

@@ -178,7 +178,8 @@ std::optional<Error> fault_in_reply(const QuestionRecord& record, const Question
         return question_closed(record);
     }
     const std::string& to = record.request.to;
-    if (to.empty() || to == reply.agent) return std::nullopt;
+    // The caller is outside the mesh, so a gateway answers for it under a name of its own.
+    if (to.empty() || to == reply.agent || to == question_caller) return std::nullopt;
     return Error{ErrorCode::conflict,
                  "not_addressee",
                  "the question " + printable(record.request.id) + " is for " + printable(to) +

@@ -5,6 +5,7 @@ Invariants:
   I2  A repeated message is idempotent: its id is in the key of the task that it made, or in
       the reason of the answer that it gave. The same id with other content is refused.
   I3  A gateway that cannot know the state of a task returns a retryable error, and a stream waits.
+  I4  A caller sees and answers only the questions that are addressed to it.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from ..codec.stored import is_identical
 from ..errors import NoQuorum, NotFound
 from ..mesh import Mesh
 from ..named_errors import DeadLettered, TaskCancelled, TimedOut
-from ..questions import HumanQuestion
+from ..questions import CALLER, HumanQuestion
 from ..records import TaskInfo, time_of
 from ..steps.step_values import as_replayed
 from ..transport.backoff import Backoff
@@ -68,9 +69,8 @@ def _check_repetition(stored: Any, value: Any) -> None:
         raise errors.InvalidParamsError(REUSED)
 
 
-def _is_for_caller(question: HumanQuestion[Any]) -> bool:
-    """A question for a named person is not the caller's to see or to answer."""
-    return question.state == "open" and not question.to
+def _is_open(question: HumanQuestion[Any]) -> bool:
+    return question.state == "open"
 
 
 def _position(task: types.Task) -> str:
@@ -92,11 +92,15 @@ def _status_time(info: TaskInfo, questions: list[HumanQuestion[Any]]) -> datetim
 
 
 class SkillHandler(RequestHandler):
-    """The name of the caller is the user name of a request's context."""
+    """The name of the caller is the user name of a request's context.
 
-    def __init__(self, mesh: Mesh, skill: str) -> None:
+    With `asks_caller`, a question that names nobody is addressed to the caller.
+    """
+
+    def __init__(self, mesh: Mesh, skill: str, asks_caller: bool) -> None:
         self._mesh = mesh
         self._skill = skill
+        self._addressees = (CALLER, "") if asks_caller else (CALLER,)
 
     # ---- the methods of A2A
 
@@ -236,11 +240,12 @@ class SkillHandler(RequestHandler):
         return (await self._mesh.offer(self._skill, value, id=key, wait=False)).id
 
     async def _answer(self, info: TaskInfo, answer: Any, reason: str) -> None:
-        question = next(filter(_is_for_caller, await self._awaited_questions(info)), None)
+        question = next(filter(_is_open, await self._awaited_questions(info)), None)
         # The listing may be stale, and an earlier try of this message may just have taken effect.
         asked = [
-            await self._mesh.question(each.id) if _is_for_caller(each) else each
+            await self._mesh.question(each.id) if _is_open(each) else each
             for each in await self._mesh.questions(f"task-{info.id}", all=True)
+            if each.to in self._addressees  # I4
         ]
         for each in asked:
             if each.reason == reason:
@@ -251,7 +256,7 @@ class SkillHandler(RequestHandler):
                 f"task {info.id} has ended; send a message without a task id to start another task"
             )
         if question is None:
-            if not info.waits and any(map(_is_for_caller, asked)):
+            if not info.waits and any(map(_is_open, asked)):
                 raise NoQuorum(f"task {info.id} has not suspended for its question yet")  # I3
             raise errors.UnsupportedOperationError(
                 f"task {info.id} does not wait for input now; follow it with GetTask"
@@ -266,7 +271,7 @@ class SkillHandler(RequestHandler):
             if wait.kind == "human" and wait.subject:
                 with suppress(NotFound):  # it is being stored
                     found.append(await self._mesh.question(wait.subject))
-        return [each for each in found if not each.to]
+        return [each for each in found if each.to in self._addressees]  # I4
 
     async def _task_of(self, info: TaskInfo) -> types.Task:
         task = types.Task(id=info.id, context_id=context_id(info))
@@ -277,7 +282,7 @@ class SkillHandler(RequestHandler):
             status.state, text = _ENDS[info.state], public_reason(info)
             if info.state == "done" and "result" in info.document:
                 task.artifacts.add(artifact_id="result", parts=[part_of(info.result)])
-        elif question := next(filter(_is_for_caller, questions), None):
+        elif question := next(filter(_is_open, questions), None):
             status.state = TaskState.TASK_STATE_INPUT_REQUIRED
             text, about = question.question, question.id
             shown = given(options=question.options or None, details=question.evidence["details"])

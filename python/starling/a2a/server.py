@@ -10,7 +10,7 @@ import hmac
 import ipaddress
 import re
 import socket
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from contextlib import AsyncExitStack, suppress
 from pathlib import Path
 from urllib.parse import quote, urlsplit
@@ -74,12 +74,13 @@ class Gateway:
     """An ASGI application. `callers` maps tokens to names, and `url` is its public address.
 
     With `token_file`, each request is checked against the callers that the file has at that time.
+    `skills` tells for each skill whether its questions without `to` are for the caller.
     """
 
     def __init__(
         self,
         mesh: Mesh,
-        skills: Iterable[str],
+        skills: Mapping[str, bool],
         callers: Mapping[str, str],
         url: str | None,
         token_file: Path | None = None,
@@ -90,7 +91,10 @@ class Gateway:
         self._token_file = token_file if token_file and token_file.is_file() else None
         self._file_fault = ""
         self._url = url
-        self._endpoints = {each: JsonRpcDispatcher(SkillHandler(mesh, each)) for each in skills}
+        self._endpoints = {
+            skill: JsonRpcDispatcher(SkillHandler(mesh, skill, asks_caller))
+            for skill, asks_caller in skills.items()
+        }
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         request = Request(scope, receive)
@@ -247,7 +251,7 @@ async def _connect(stack: AsyncExitStack, agent: str, node: str | None) -> Mesh:
 
 
 async def serve(
-    skills: list[str],
+    skills: Mapping[str, bool],
     address: str,
     *,
     agent: str = AGENT,

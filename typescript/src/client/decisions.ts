@@ -8,6 +8,9 @@ import {
 import { LAST_PAUSE, pause } from "../timing.js";
 import type { Session } from "./session.js";
 
+/** As the `to` of a task's question, it addresses the A2A caller that has sent the task. */
+export const CALLER = "starling/caller";
+
 type NewVote = Routes["POST /v1/votes"]["body"];
 type NewQuestion = Routes["POST /v1/questions"]["body"];
 
