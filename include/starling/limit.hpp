@@ -168,7 +168,7 @@ namespace calls {
     const ReconcileOptions& options = {});
 
 // Errors: limit_reached, share_used, limit_missing, limit_differs, amount_invalid, id_differs (the
-// id has reserved another amount, or its reservation was cancelled).
+// id has reserved another amount, or its reservation was cancelled), reservation_settled.
 [[nodiscard]] STARLING_EXPORT Request<Reservation> reserve(const std::string& limit,
                                                            LimitAmount amount,
                                                            const ReserveOptions& options = {});

@@ -76,6 +76,7 @@ from .limit_records import LimitShare as LimitShare
 from .limit_records import Reservation as Reservation
 from .limit_records import ReservationAmbiguous as ReservationAmbiguous
 from .limit_records import ReservationMissing as ReservationMissing
+from .limit_records import ReservationSettled as ReservationSettled
 from .limit_records import ReservationUnreachable as ReservationUnreachable
 from .limit_records import ShareInUse as ShareInUse
 from .limit_records import ShareMissing as ShareMissing
@@ -100,6 +101,7 @@ from .overview import Gauge as Gauge
 from .overview import Overview as Overview
 from .overview import SkillFigures as SkillFigures
 from .pauses import Pause as Pause
+from .questions import CALLER as CALLER
 from .questions import HumanQuestion as HumanQuestion
 from .records import AgentInfo as AgentInfo
 from .records import Decision as Decision

@@ -135,6 +135,10 @@ class ReservationMissing(NotFound):
     """No node has a reservation with this id."""
 
 
+class ReservationSettled(Conflict):
+    """The reservation with this id is already settled, so it cannot pay for more work."""
+
+
 class ReservationAmbiguous(Invalid):
     """Several limits have this reservation id (pass `limit=`), or two nodes have granted it."""
 

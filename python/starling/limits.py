@@ -89,7 +89,7 @@ class Hold:
 
     The settlement is sent when the block ends, also if it raises. Without one, the whole amount
     counts as spent, because the work may have been done. `repeated` is true if an earlier call with
-    this id made the reservation; `reservation.state` then tells whether it was settled.
+    this id made the reservation, and has not settled it.
     """
 
     reservation: Reservation
@@ -292,6 +292,7 @@ class Limits(Session):
             ShareUsed: This node has used its share and cannot reach the others.
             LimitMissing: There is no such limit.
             IdDiffers: The id has reserved another amount, or its reservation was cancelled.
+            ReservationSettled: The reservation with this id is already settled.
             AmountInvalid: The amount is 0, negative, not finite or too large.
         """
         term = in_seconds(term)

@@ -407,6 +407,9 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "stop the node, then pass --stopped"},
     {"E459", "share_missing", Kind::not_found, Exit::failed, "The node has no share of this limit.",
      "list the shares with starling limit show"},
+    {"E460", "reservation_settled", Kind::conflict, Exit::precondition,
+     "The reservation with this id is already settled, so it cannot pay for more work.",
+     "skip the work that it has paid for, or use a new id for another attempt"},
     {"E501", "task_not_found", Kind::not_found, Exit::failed,
      "None of the task replicas that responded has this task.",
      "list tasks with starling task ls; a finished task goes after 24 h by default, or when its "

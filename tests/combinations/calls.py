@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import secrets
 from typing import TYPE_CHECKING, Any
 
@@ -248,8 +249,9 @@ class Reserve(Spending):
     name, requests, repeat = "reserve", "ReserveAsk SettleAsk", Repeat.AGAIN
 
     async def do(self, site: Site) -> None:
-        async with site.mesh.reserve(self.name, 10, id=site.id) as held:
-            held.settle(1)
+        with contextlib.suppress(starling.ReservationSettled):  # by an earlier execution
+            async with site.mesh.reserve(self.name, 10, id=site.id) as held:
+                held.settle(1)
 
 
 class ReturnAmount(Spending):

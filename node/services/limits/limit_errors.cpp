@@ -163,6 +163,13 @@ Error reservation_cancelled(const std::string& id) {
         "use a new id for another attempt", Changed::no};
 }
 
+Error reservation_settled(const Reservation& first) {
+    return {ErrorCode::conflict, "reservation_settled",
+            "the reservation '" + first.id + "' is already settled with " + first.counted.text() +
+                ", so it reserves nothing more",
+            "skip the work that it has paid for, or use a new id for another attempt", Changed::no};
+}
+
 Error reservation_differs(const std::string& id, std::string_view done, Millionths first,
                           Millionths now) {
     return {ErrorCode::conflict, "id_differs",

@@ -34,6 +34,8 @@ inline constexpr Duration hold_term_max = std::chrono::hours{30 * 24};
 [[nodiscard]] Error reservation_cancelled(const std::string& id);
 [[nodiscard]] Error reservation_moving(const std::string& id);
 [[nodiscard]] Error reservation_missing(const std::string& id);
+[[nodiscard]] Error reservation_settled(const Reservation& first);
+
 // `done` is what happened under the id: "reserved", "settled" or "returned".
 [[nodiscard]] Error reservation_differs(const std::string& id, std::string_view done,
                                         Millionths first, Millionths now);

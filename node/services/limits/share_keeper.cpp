@@ -113,6 +113,10 @@ void ShareKeeper::repeat(CallId call, const ReserveAsk& ask, Reservation first, 
             call, Failed{reservation_differs(first.id, "reserved", first.amount.millionths,
                                              ask.amount.millionths)});
     }
+    // Its caller would spend the amount again, and could not settle that. Inside a step, the same
+    // id shows that the step itself is repeated, and its writes take effect once.
+    if (first.state == ReservationState::settled && !is_derived_id(first.id))
+        return turn.out.answer(call, Failed{reservation_settled(first)});
     first.repeated = true;
     turn.out.answer(call, Ok{ReserveOutcome{std::move(first)}});
 }
