@@ -143,7 +143,7 @@ public:
 
     void set_stuck_test(StuckTest test) { custodian_.set_stuck_test(std::move(test)); }
 
-    void keep_dead_letters(std::size_t count) { custodian_.keep_dead_letters(count); }
+    void keep_dead_letters(DeadLetterPool pool) { custodian_.keep_dead_letters(pool); }
 
     // What this node takes on: records of tasks to keep, work for its workers.
     void refuse_custody(bool refuse) {

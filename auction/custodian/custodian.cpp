@@ -106,7 +106,13 @@ GrantVerdict Custodian::record(const NodeId& from, const RecordTask& message, Mo
                                Effects& out) {
     const auto known = entries_.find(message.record.id);
     if (known == entries_.end()) {
-        if (is_full(message.record.spec)) return GrantVerdict::overloaded;
+        const TaskSpec& spec = message.record.spec;
+        if (is_full(spec)) return GrantVerdict::overloaded;
+        // A requeue or a drop makes room, and a transient task leaves no dead letter.
+        const bool is_offer =
+            message.fresh && message.record.home.life == message.record.first_life;
+        if (is_offer && !spec.transient && refuses_for_dead_letters(spec.skill))
+            return GrantVerdict::overloaded;
         if (may_have_known(message)) {  // I9
             STARLING_PROBE(forgotten_record_refused);
             return GrantVerdict::overloaded;

@@ -225,7 +225,11 @@ public:
         return {retention_, results_bytes_, ended_log_bytes_, evictions_};
     }
 
-    void keep_dead_letters(std::size_t count) { dead_max_ = count; }
+    void keep_dead_letters(DeadLetterPool pool) { dead_pool_ = pool; }
+
+    [[nodiscard]] bool refuses_for_dead_letters(const std::string& skill) const {
+        return dead_.refuses(skill, dead_pool_);
+    }
 
     [[nodiscard]] const DeadLetterOrder& dead_letters() const { return dead_; }
 
@@ -435,7 +439,7 @@ private:
     Evictions evictions_logged_;
     BootTime logs_evictions_at_{};
     DeadLetterOrder dead_;
-    std::size_t dead_max_ = limits::dead_letters_kept;
+    DeadLetterPool dead_pool_;
     std::deque<TaskId> results_;  // those that lie on the disk alone, oldest first
     std::uint64_t results_bytes_ = 0;
     KeptPayloads payloads_;

@@ -7,7 +7,7 @@ namespace starling::auction {
 namespace {
 
 bool is_among_dead(const Custody& entry) {
-    return entry.accepted && entry.held && state_of(entry.held->outcome) == TaskState::dead;
+    return entry.accepted && entry.held && entry.held->outcome.is_dead_letter();
 }
 
 void check_ballot(const Custody& entry, Invariants& invariants) {

@@ -191,7 +191,7 @@ void Custodian::merge_copy(Custody& entry, const TaskCopy& copy, Moment now, Eff
     merge(entry.attempts, copy.attempts);
     if (copy.accepted) {
         entry.finished_ms = copy.finished_ms;
-        if (copy.age_ms && state_of(copy.held->outcome) != TaskState::dead) {
+        if (copy.age_ms && !copy.held->outcome.is_dead_letter()) {
             const std::chrono::milliseconds age{*copy.age_ms};
             entry.retained = retention_.add(task, entry.record.spec.skill, now.boot_time - age);
         }

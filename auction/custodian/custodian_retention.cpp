@@ -30,7 +30,7 @@ void Custodian::retain(Custody& entry, Moment now, bool is_old) {
 // A task that has moved may end twice, and only one of its outcomes may be a dead letter.
 void Custodian::retain_by_outcome(Custody& entry, bool is_first, Moment now) {
     const TaskId& task = entry.record.id;
-    if (state_of(entry.held->outcome) != TaskState::dead) {
+    if (!entry.held->outcome.is_dead_letter()) {
         if (is_first || dead_.remove(task)) retain(entry, now, retention_.keeps_all());
     } else if (is_first || entry.retained) {
         release(entry);
@@ -50,7 +50,7 @@ bool Custodian::may_read_archive() const {
 }
 
 void Custodian::prune(BootTime now, Effects& out) {
-    if (!retention_.keeps_all()) prune_dead_letters(out);
+    if (dead_pool_.evicts && !retention_.keeps_all()) prune_dead_letters(out);
     if (!retention_.rules().are_known) return;
     prune_payloads(out);
     prune_results(now, out);
@@ -95,9 +95,9 @@ void Custodian::prune_dead_letters(Effects& out) {
         }
         return task;
     };
-    while (dead_.size() > dead_max_) {
+    while (dead_.size() > dead_pool_.size) {
         const auto oldest = dead_.next_evicted([&](const TaskId& task) {
-            return dead_.size() <= 2 * dead_max_ && resuming_parent(dead_root(task));
+            return dead_.size() <= 2 * dead_pool_.size && resuming_parent(dead_root(task));
         });
         if (!oldest) return;
         const TaskId task = dead_root(*oldest);
@@ -190,8 +190,7 @@ bool Custodian::keeps_local_tasks() const {
     const auto is_local = [&](const auto& each) {
         const Custody& entry = each.second;
         return entry.record.spec.local_key &&
-               (!entry.accepted ||
-                (state_of(entry.held->outcome) == TaskState::dead && !entry.held->outcome.dropped));
+               (!entry.accepted || entry.held->outcome.is_dead_letter());
     };
     const auto is_only_here = [&](const auto& each) {
         return dormant_.lists()[each.second.custodians].size() == 1;

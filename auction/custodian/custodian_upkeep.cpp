@@ -243,7 +243,7 @@ void Custodian::load_state(Custody& entry, Moment now) {
                                                        std::chrono::milliseconds{passed});
     }
     if (entry.accepted) {
-        if (state_of(entry.held->outcome) != TaskState::dead) retain(entry, now, true);
+        if (!entry.held->outcome.is_dead_letter()) retain(entry, now, true);
         index_payload(entry);
         return archive_idle(now.boot_time);
     }
@@ -280,8 +280,7 @@ void Custodian::index_loaded(BootTime now) {
         Custody& entry = entries_.at(task);
         index_loaded_contents(entry);
         count_log(entry);
-        if (state_of(entry.held->outcome) == TaskState::dead)
-            dead_.add(task, entry.record.spec.skill);
+        if (entry.held->outcome.is_dead_letter()) dead_.add(task, entry.record.spec.skill);
     }
 }
 

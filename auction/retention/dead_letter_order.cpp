@@ -36,6 +36,12 @@ void DeadLetterOrder::sort_by(const std::function<std::uint64_t(const TaskId&)>&
     });
 }
 
+bool DeadLetterOrder::refuses(const std::string& skill, const DeadLetterPool& pool) const {
+    if (pool.evicts || size() < pool.size) return false;
+    const auto own = counts_.find(skill);
+    return own != counts_.end() && own->second * counts_.size() >= pool.size;
+}
+
 std::optional<TaskId> DeadLetterOrder::next_evicted(
     const std::function<bool(const TaskId&)>& is_spared) const {
     const std::size_t most =

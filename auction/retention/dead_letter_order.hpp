@@ -1,8 +1,10 @@
-// The dead letters of a custodian, the oldest first, and which of them is evicted next.
+// The dead letters of a custodian, the oldest first. A full pool refuses new tasks, or evicts
+// letters if the policy says so.
 //
 // Invariants:
 //   I1  The skill with the most dead letters loses its oldest one, so a failed batch cannot evict
 //       those of other skills.
+//   I2  A skill with less than an equal share of the pool is never refused.
 //
 // Not thread safe.
 #pragma once
@@ -19,6 +21,11 @@
 
 namespace starling::auction {
 
+struct DeadLetterPool {
+    std::size_t size = SIZE_MAX;
+    bool evicts = false;
+};
+
 class DeadLetterOrder {
 public:
     using Counts = std::map<std::string, std::size_t>;
@@ -28,6 +35,9 @@ public:
     bool remove(const TaskId& task);
     void remove_if(const std::function<bool(const TaskId&)>& is_gone);
     void sort_by(const std::function<std::uint64_t(const TaskId&)>& ended_ms);
+
+    // I2. The pool is shared by the skills that have dead letters.
+    [[nodiscard]] bool refuses(const std::string& skill, const DeadLetterPool& pool) const;
 
     // I1. Nothing: all letters of that skill are spared. REQUIRES: size() > 0.
     [[nodiscard]] std::optional<TaskId> next_evicted(

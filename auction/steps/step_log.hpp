@@ -100,7 +100,7 @@ struct Wait {
     std::string subject{};  // of an event, a lock's key, a limit, or a question's or vote's id
     std::vector<std::string> types{};
     std::uint64_t since_ms = 0;  // the earliest event; of an offer, when it began to wait
-    Bytes taken{};               // LogEntry::event of the events that do not count, 8 bytes each
+    Bytes taken{};               // identities of the events that do not count, 8 bytes each
     Bytes outcome{};             // encoded: the Outcome under a check, or a reservation's request
     bool has_failed = false;     // of a dependency that has ended without a result
     Owned owned{};

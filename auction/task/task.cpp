@@ -40,7 +40,8 @@ bool Epoch::decode(Reader& in, Epoch& epoch) {
 }
 
 void TaskSpec::encode(Writer& out) const {
-    const bool is_of_15 = retry_for != Duration{0} || has_attempts || !order_key.empty();
+    const bool is_of_15 =
+        retry_for != Duration{0} || has_attempts || !order_key.empty() || key_scope;
     const bool has_links = is_of_15 || !sources.empty() || !ancestors.empty() || parent_life != 0 ||
                            is_requeued_alone || local_key;
     const bool has_start = has_waits() || has_links;
@@ -74,8 +75,9 @@ void TaskSpec::encode(Writer& out) const {
     if (has_kind) out.boolean(transient);
     if (has_start) write_fields(out, at_ms, after, when, check);
     if (has_links) {
-        write_all_but(is_of_15 ? 0U : 3U, out, sources, ancestors, parent_life, is_requeued_alone,
-                      retry_for, has_attempts, order_key);
+        const unsigned omitted = (is_of_15 ? 0U : 3U) + (key_scope ? 0U : 1U);
+        write_all_but(omitted, out, sources, ancestors, parent_life, is_requeued_alone, retry_for,
+                      has_attempts, order_key, key_scope);
     }
     if (local_key) out.text(*local_key);
 }
@@ -120,6 +122,7 @@ bool TaskSpec::decode(Reader& in, TaskSpec& spec) {
         spec.is_requeued_alone = links.boolean();
         if (links.remaining() > 0)
             read_fields(links, spec.retry_for, spec.has_attempts, spec.order_key);
+        if (links.remaining() > 0) read_field(links, spec.key_scope);
     }
     if (in.remaining() > 0) spec.local_key = take_text(in, limits::name_bytes);
     if (fault_of(spec) != SpecFault::none) in.fail();

@@ -73,6 +73,16 @@ struct Retries {
     STARLING_FIELDS(attempts, retry_for, backoff_min, backoff_max)
 };
 
+// The parts of a task's step keys that follow the name of the step.
+struct KeyScope {
+    std::uint64_t mesh = 0;  // the start of the mesh's id; zero for a task from below level 16
+    std::optional<std::uint32_t> life{};  // unless it is the first life of the record
+
+    friend bool operator==(const KeyScope&, const KeyScope&) = default;
+
+    STARLING_FIELDS(mesh, life)
+};
+
 struct TaskSpec {
     std::string skill;                               // at most limits::name_bytes
     Bytes payload;                                   // at most limits::encoded_value_bytes
@@ -110,6 +120,7 @@ struct TaskSpec {
     Duration retry_for{};       // zero: `attempts_max` is the limit
     bool has_attempts = false;  // the offer has chosen `attempts_max`, although it is the default
     std::string order_key{};    // tasks with the same one run in the order of their offers
+    std::optional<KeyScope> key_scope{};  // of a task with a key, from level 16
 
     [[nodiscard]] bool is_named() const { return !key.empty() || !local_key.value_or("").empty(); }
 
@@ -208,6 +219,12 @@ struct Record {
         return {home.life * Epoch::rounds_of_life + 1, home.founder, home.boot, home.term};
     }
 
+    // With its `life`.
+    [[nodiscard]] KeyScope key_scope() const {
+        const KeyScope stored = spec.key_scope.value_or(KeyScope{});
+        return {stored.mesh, stored.life.value_or(first_life)};
+    }
+
     [[nodiscard]] std::size_t majority() const { return custodians.size() / 2 + 1; }
 
     [[nodiscard]] std::optional<std::size_t> rank_of(const NodeId& node) const;
@@ -231,6 +248,11 @@ struct Outcome {
     // A subtask that was stopped for its parent. It is stored as dead, so that the parent can
     // resume it, and shown as cancelled.
     bool is_shelved = false;
+
+    // It waits for a person to requeue or drop it.
+    [[nodiscard]] bool is_dead_letter() const {
+        return ending == Ending::dead && !is_shelved && !dropped;
+    }
 
     friend bool operator==(const Outcome&, const Outcome&) = default;
 

@@ -253,11 +253,6 @@ Result<Exit> offer(const Invocation& call, Terminal& terminal) {
             "result, or see starling task show {0}",
             shell_word(printable(key)));
     }
-    if (answer && !call.has("if-dead") && number_at(*answer, "discarded_steps") > 0) {
-        terminal.note(
-            "warning: this offer restarted a dead letter, and discarded its recorded "
-            "steps; to keep them, add --if-dead resume or requeue it");
-    }
     if (answer && call.has("wait")) return print_task_end(call, *client, *answer, terminal);
     return print(answer, terminal,
                  [](const Value& task) { return text_at(task, "id") + "  acknowledged"; });
@@ -391,7 +386,7 @@ const std::vector<Command> offer_table{
           {"retry-for", "TIME", "retry until TIME after the first failure"},
           {"priority", "0..9", "9 is the highest (default 0, or with --name the parent's)"},
           offer_flag("if-dead", "restart|resume|keep",
-                     "if ID names a dead letter (default restart)"),
+                     "if ID names a dead letter (default: keep if it has steps)"),
           offer_flag("source", "TEXT", "an offer that repeats TEXT removes no steps"),
           offer_flag("no-quorum", "",
                      "store the task only at this node, so that it runs alone too"),

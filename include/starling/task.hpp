@@ -32,9 +32,10 @@ namespace starling {
 
 // Selects the effect of an offer whose key names a dead letter.
 enum class IfDead : std::uint8_t {
-    restart,  // the task starts over, without its steps
-    resume,   // the task is requeued, with its steps and the options of its earlier offer
-    keep,     // the offer gets the dead letter
+    restart,    // the task starts over, without its steps
+    resume,     // the task is requeued, with its steps and the options of its earlier offer
+    keep,       // the offer gets the dead letter
+    not_given,  // `keep` if the task has recorded a step or wait; otherwise it starts over
 };
 
 [[nodiscard]] STARLING_EXPORT std::string_view name_of(IfDead choice);
@@ -78,7 +79,7 @@ struct TaskOffer {
     // The skill of an acceptance check. A result counts only when another agent accepts it. That
     // agent gets {"data", "result", "worker"}, and returns {"accept": bool, "reason": text}.
     std::string check{};
-    IfDead if_dead = IfDead::restart;
+    IfDead if_dead = IfDead::not_given;
     // Names the call that makes the offer, such as the id of the event that it handles. An offer
     // that repeats a source gets a dead letter that has steps, whatever `if_dead` says. Empty:
     // every offer is a new one.
@@ -351,8 +352,8 @@ public:
     // The idempotency key of a step. Only a deliberate restart of the task changes it.
     [[nodiscard]] std::string step_key(const std::string& name) const;
 
-    // The same after the id of the mesh and a slash, for an outside system that several meshes use.
-    // Error: needs_key.
+    // The same after the id of the mesh and a slash. Only the tasks that a mesh of 0.3.0 has stored
+    // lack the mesh in their keys. Error: needs_key.
     struct WithMesh {};
 
     [[nodiscard]] Result<std::string> step_key(const std::string& name, WithMesh) const;

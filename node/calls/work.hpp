@@ -22,7 +22,7 @@ constexpr TaskState last_of(TaskState) {
 }
 
 constexpr IfDead last_of(IfDead) {
-    return IfDead::keep;
+    return IfDead::not_given;
 }
 
 constexpr TaskStop last_of(TaskStop) {

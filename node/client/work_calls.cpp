@@ -8,7 +8,8 @@
 namespace starling {
 
 std::string_view name_of(IfDead choice) {
-    constexpr auto names = std::to_array<std::string_view>({"restart", "resume", "keep"});
+    constexpr auto names =
+        std::to_array<std::string_view>({"restart", "resume", "keep", "default"});
     return names.at(static_cast<std::size_t>(choice));
 }
 

@@ -28,8 +28,8 @@ std::optional<std::string> take_count(const Value& value, std::int64_t least, st
 }  // namespace
 
 std::vector<std::string> StorageRules::fields() {
-    return {"events",  "registers", "dead_letters", "tasks", "finished_tasks",
-            "results", "steps",     "values",       "memory"};
+    return {"events",  "registers", "dead_letters", "tasks",  "finished_tasks",
+            "results", "steps",     "values",       "memory", "when_dead_letters_full"};
 }
 
 std::optional<std::string> StorageRules::take(std::string_view field, const Value& value) {
@@ -39,6 +39,11 @@ std::optional<std::string> StorageRules::take(std::string_view field, const Valu
     if (field == "steps") return take_size(value, "64K", steps);
     if (field == "values") return take_size(value, "1M", values);
     if (field == "memory") return take_size(value, "64M", memory);
+    if (field == "when_dead_letters_full") {
+        drops_dead_letters = value == Value("drop");
+        if (*drops_dead_letters || value == Value("refuse")) return std::nullopt;
+        return R"(expected "refuse" or "drop")";
+    }
     if (field == "tasks")
         return take_count(value, 10, limits::tasks_waiting, "10 to 1,000,000", tasks);
     if (field == "finished_tasks")

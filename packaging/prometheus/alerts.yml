@@ -140,6 +140,13 @@ groups:
             Strict keys, registers and leases take over 80% of their space on {{ $labels.instance
             }}.
           description: Delete those that you do not need, or raise storage.registers in the policy.
+      - alert: StarlingDeadLettersLarge
+        expr: starling_pool_used{pool="dead_letters"} > 0.8 * starling_pool_size
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Dead letters take over 80% of their pool on {{ $labels.instance }}."
+          description: Requeue or drop them, or their skills will soon refuse offers.
       - alert: StarlingPoolFull
         expr: starling_pool_refusing == 1
         for: 1m

@@ -207,13 +207,13 @@ class Task(Generic[T]):
     def step_key(self, name: str, *, with_mesh: bool = False) -> str:
         """Returns the idempotency key of a step, which is the same in all its tries and runs.
 
-        It is `f"{task.id}/{name}"`, with a suffix after a deliberate restart of the step: a requeue
-        with `from_step`, or a new offer of a dead letter's id.
+        It consists of the task's id, the name and the start of the mesh's id. Only a deliberate
+        restart changes it: a requeue with `from_step`, or an offer with `if_dead="restart"`.
 
         Args:
             name: The name of the step.
-            with_mesh: Begin the key with the mesh's id and a slash. Use it if several meshes call
-                one outside system, because tasks with the same `id=` have the same keys.
+            with_mesh: Begin the key with the mesh's id and a slash. Only the tasks that a mesh of
+                0.3.0 has stored lack the mesh in their keys.
         """
         key = self._log.choices.key_of(self._log.path.name_of(in_section(self._log, name)))
         return f"{mesh_of(self.document)}/{key}" if with_mesh else key

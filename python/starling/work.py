@@ -197,9 +197,9 @@ class Work(TaskCalls):
             run_limit: The timeout of each attempt.
             timeout: Raise TimedOut after this time. The task continues.
             priority: 0 to 9, where 9 is the highest.
-            if_dead: What happens if `id` names a dead letter. With "restart", the default, the task
-                starts over without its steps. With "resume", it is requeued with them. With "keep",
-                the offer gets the dead letter.
+            if_dead: What happens if `id` names a dead letter. With "restart", the task starts over
+                without its steps. With "resume", it is requeued with them. With "keep", the offer
+                gets the dead letter. By default, only a dead letter without steps starts over.
             quorum: If False, only this node stores the task, so it also runs without a quorum. It
                 is lost with this node's disk, has no steps, and `id` names it at this node only.
             at: Start the task no earlier than this. A datetime without a zone is local time.
@@ -278,15 +278,7 @@ class Work(TaskCalls):
 
     async def _submit(self, fields: dict[str, Any], waits: float = 0.0) -> Any:
         safe = self._may_repeat(fields)
-        task = await self._node.call("POST", "/v1/tasks", fields, safe=safe, waits=waits)
-        if (count := task.get("discarded_steps")) and "if_dead" not in fields:
-            log.warning(
-                "the offer of %r restarted a dead letter, and discarded its recorded steps (%d); "
-                'to keep them, pass if_dead="resume" or requeue it',
-                fields["key"],
-                count,
-            )
-        return task
+        return await self._node.call("POST", "/v1/tasks", fields, safe=safe, waits=waits)
 
     async def _await_offer(self, fields: dict[str, Any], within: float | None) -> TaskInfo:
         hint = None

@@ -444,29 +444,6 @@ async def test_an_offer_without_a_quorum_is_not_repeated_at_another_node(
 
 
 @scripted
-async def test_an_offer_that_restarts_a_dead_letter_warns_of_its_steps(sim: Simulation) -> None:
-    logged = BufferingHandler(100)
-    logging.getLogger("starling").addHandler(logged)
-    async with starling.connect("shop") as mesh:
-
-        @mesh.skill("job")
-        async def handle(_: None, task: Task[None]) -> None:
-            await task.step("quote", lambda: task.step_key("quote", with_mesh=True))
-            raise starling.Reject("no")
-
-        def warnings() -> int:
-            return sum("discarded its recorded steps (1)" in x.getMessage() for x in logged.buffer)
-
-        for if_dead, count in (None, 0), (None, 1), ("resume", 1), ("restart", 1):
-            with pytest.raises(starling.DeadLettered):
-                await mesh.offer("job", id="job", if_dead=if_dead)  # type: ignore[arg-type]
-            assert warnings() == count
-        prefix = (await mesh._node.call("GET", "/v1/status"))["mesh"]
-        task = await mesh.task("job")
-        assert (await mesh.task_step("job", "quote")).startswith(f"{prefix}/{task.id}/quote")
-
-
-@scripted
 async def test_a_short_step_that_succeeds_waits_for_no_receipt(sim: Simulation) -> None:
     async with starling.connect("shop") as mesh:
         clock = asyncio.get_running_loop().time  # virtual

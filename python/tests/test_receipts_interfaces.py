@@ -84,7 +84,7 @@ def test_a_changed_call_stops_a_blocking_handler(nodes: PrivateMesh, remedy: Any
         assert (mesh.get(remedy).value, caught) == (1 if remedy == "reuse" else 11, [])
 
 
-def test_the_command_line_warns_when_an_offer_discards_steps(nodes: PrivateMesh) -> None:
+def test_a_repeated_command_discards_steps_only_on_request(nodes: PrivateMesh) -> None:
     with starling.connect_sync("shop", node=nodes.address(1), timeout=PATIENCE) as mesh:
 
         @mesh.skill("refuse")
@@ -93,6 +93,8 @@ def test_the_command_line_warns_when_an_offer_discards_steps(nodes: PrivateMesh)
             raise starling.Reject("no")
 
         offer = "task", "offer", "refuse", "null", "--id", "refused"
-        assert "discarded" not in run(nodes, *offer, "--wait").stderr
-        assert "discarded its recorded steps" in run(nodes, *offer, "--wait").stderr
+        for _ in range(2):
+            assert run(nodes, *offer, "--wait").returncode != 0
+        assert json.loads(run(nodes, *offer, "--json").stdout)["state"] == "dead"
+        offer += "--if-dead", "restart"
         assert json.loads(run(nodes, *offer, "--json").stdout)["discarded_steps"] == 1

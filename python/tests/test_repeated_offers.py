@@ -39,7 +39,8 @@ def serve_refund(mesh, skill):
 
 
 @pytest.mark.parametrize(
-    ("if_dead", "again"), [(None, ["run", "pay"]), ("resume", ["run"]), ("keep", [])]
+    ("if_dead", "again"),
+    [(None, []), ("restart", ["run", "pay"]), ("resume", ["run"]), ("keep", [])],
 )
 def test_if_dead_decides_what_a_new_offer_repeats(dev, if_dead, again):
     async def story(mesh, name):
@@ -48,6 +49,24 @@ def test_if_dead_decides_what_a_new_offer_repeats(dev, if_dead, again):
             with pytest.raises(starling.DeadLettered):
                 await mesh.offer(name, id=name, if_dead=if_dead)
         assert effects == ["run", "pay", *again]
+
+    run(story)
+
+
+def test_a_dead_letter_without_steps_starts_over_with_its_step_keys(dev):
+    async def story(mesh, name):
+        keys = []
+
+        @mesh.skill(name)
+        async def refund(_, task):
+            keys.append(task.step_key("pay"))
+            raise starling.Reject("no address")
+
+        for if_dead in None, None, "restart":
+            with pytest.raises(starling.DeadLettered):
+                await mesh.offer(name, id=name, if_dead=if_dead)
+        assert keys[0] == keys[1] != keys[2]
+        assert all(key.endswith("@" + keys[0][-16:]) for key in keys)
 
     run(story)
 

@@ -379,7 +379,7 @@ const std::vector<Tool> task_tool_table{
      {{"skill", "the skill that a worker needs, such as resize", Field::text, Field::required},
       {"data", "any JSON: the worker's input", Field::value},
       {"key", "idempotency key: the same key refers to the same task"},
-      one_of("if_dead", "if key is dead; restart (default) drops steps", "{restart,resume,keep}"),
+      one_of("if_dead", "if key is dead; restart drops its steps", "{restart,resume,keep}"),
       require_argument,
       prefer_argument,
       bid_seconds_argument,

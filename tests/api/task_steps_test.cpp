@@ -82,7 +82,9 @@ TEST_CASE("a C++ handler repeats the failure that it went past, and retries the 
     CHECK(outcome_of(second.step("invoice", shop.declines)) == "ok");
     CHECK(outcome_of(second.step("mail", shop.pays)) == "ok");
     const std::string id = second.award().task;
-    CHECK(shop.keys == std::vector{id + "/card", id + "/invoice", second.step_key("mail")});
+    CHECK(second.step_key("card").starts_with(id + "/card@"));
+    CHECK(shop.keys == std::vector{second.step_key("card"), second.step_key("invoice"),
+                                   second.step_key("mail")});
 }
 
 TEST_CASE("a C++ step with its own attempts sleeps between them, and then fails for good",

@@ -327,11 +327,15 @@ TEST_CASE("a requeue from a step forgets the later calls, and changes their keys
     mesh.fail_at({}, false);
     mesh.requeue();
     CHECK(values_of(mesh.task.steps) == R"({"a":1,"b/x":1,"c":2})");
-    CHECK(mesh.key("c").key == id + "/c/restart-1");
+    const std::string key = mesh.key("c").key;
+    const std::string of_mesh = key.substr(key.find('@'));
+    CHECK(key == id + "/c/restart-1" + of_mesh);
     mesh.fail_at({}, false);
-    mesh.offer();
+    TaskOffer again = job();
+    again.if_dead = IfDead::restart;
+    mesh.offer(again);
     CHECK(mesh.resume().empty());
-    CHECK(mesh.key("a").key == id + "/a/restart-3");
+    CHECK(mesh.key("a").key == id + "/a/restart-3" + of_mesh);
 }
 
 TEST_CASE("a task cannot be requeued from a step before its last save", "[choices]") {

@@ -100,9 +100,30 @@ TEST_CASE("questions that fill the pool of coordination leave room for leases", 
     CHECK(room.is_full_for(quorum::lease_name("2")));
 }
 
-TEST_CASE("a failed batch evicts only its own dead letters", "[node][pools]") {
+TEST_CASE("a full pool of dead letters refuses the skill that fills it", "[node][pools]") {
     Mesh mesh(1);
     mesh.apply({{"storage", Value::Map{{"dead_letters", 5}}}});
+    const auto fail = [&](const std::string& skill, const std::string& key) {
+        const bool is_taken =
+            mesh.ask<TaskInfo>(0, TaskOfferAsk{{.skill = skill, .key = key, .deadline = 20ms}})
+                .has_value();
+        mesh.run(100ms);
+        return is_taken;
+    };
+    REQUIRE(fail("refund", "refund-1"));
+    for (int number = 0; number < 4; ++number) REQUIRE(fail("batch", std::to_string(number)));
+    CHECK_FALSE(fail("batch", "refused"));
+    CHECK(fail("refund", "refund-2"));
+    CHECK_THAT(storage_troubles(mesh),
+               Catch::Contains("batch 4, refund 2") && Catch::Contains("dead_letters_full"));
+    for (const char* key : {"0", "1"}) REQUIRE(mesh.ask<TaskInfo>(0, DeadLetterDropAsk{key}));
+    CHECK(fail("batch", "taken"));
+    CHECK(mesh.ask<TaskInfo>(0, DeadLetterShowAsk{"refund-1"}));
+}
+
+TEST_CASE("a policy can let a failed batch evict its own dead letters", "[node][pools]") {
+    Mesh mesh(1);
+    mesh.apply({{"storage", Value::Map{{"dead_letters", 5}, {"when_dead_letters_full", "drop"}}}});
     const auto fail = [&](const std::string& skill, const std::string& key) {
         REQUIRE(
             mesh.ask<TaskInfo>(0, TaskOfferAsk{{.skill = skill, .key = key, .deadline = 20ms}}));

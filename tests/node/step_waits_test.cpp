@@ -132,6 +132,23 @@ TEST_CASE("a task takes stored events in order, and each only once", "[waits]") 
     }
 }
 
+TEST_CASE("a task takes an event once although two nodes have published it", "[waits]") {
+    Waiter mesh(GENERATE(false, true));
+    TaskWait wait = TaskWait::event("first", {"paid"});
+    wait.since_ms = wall_ms(mesh.now().wall);
+    // Writes without an idempotency key leave two events with this id in every log.
+    const auto twin = WriteStep::publish({.type = "paid", .data = 50, .id = "payment-1"});
+    for (const std::size_t node : {1U, 2U}) must(mesh.reply(node, WriteAsk{{twin}}));
+    mesh.run(100ms);
+    mesh.begin_wait(wait);
+    CHECK(mesh.end_of_wait().value == Value(50));
+    wait.name = "second";
+    mesh.begin_wait(wait);
+    CHECK_FALSE(mesh.ends_within(1500ms));
+    mesh.publish({"paid", 70});
+    CHECK(mesh.end_of_wait().value == Value(70));
+}
+
 TEST_CASE("a wait for an event times out, and stays so", "[waits]") {
     Waiter mesh(GENERATE(false, true));
     const TaskWait wait = TaskWait::event("payment", {"paid"}, "", 2s);
@@ -339,7 +356,7 @@ TEST_CASE("a requeue runs the failed subtasks again, and keeps the others", "[wa
 
 TEST_CASE("a full pool of dead letters evicts no subtask that its parent could resume", "[waits]") {
     Waiter mesh(true);
-    mesh.apply({{"storage", Map{{"dead_letters", 3}}}});
+    mesh.apply({{"storage", Map{{"dead_letters", 3}, {"when_dead_letters_full", "drop"}}}});
     Worker bob = mesh.serve(2, "bob", "help");
     mesh.begin_wait(subtask());
     const Run failed = mesh.next(bob);

@@ -32,8 +32,7 @@ StorageService::StorageService(const Cores& cores)
       blobs_(cores.blobs),
       health_(cores.health),
       audit_(cores) {
-    auctions_.keep_dead_letters(SIZE_MAX);  // I1
-    auctions_.set_retention({.are_known = false});
+    auctions_.set_retention({.are_known = false});  // I1
     quorum_.know_removals(
         [&gossip = cores.gossip](const NodeId& node) { return gossip.is_removed(node); });
     auctions_.set_tenants([this](const auction::TaskSpec& spec) -> std::uint64_t {
@@ -59,7 +58,7 @@ void StorageService::on_tick(const Turn& turn) {
     quorum_.use_value_cache(!STARLING_BUGGIFY(register_values_on_disk));
     if (!store_.has_caught_up() || rules_.undecodable_policy()) return;  // I1
     if (std::exchange(applied_, rules_.version()) == rules_.version()) return;
-    auctions_.keep_dead_letters(sizes.dead_letters);
+    auctions_.keep_dead_letters({sizes.dead_letters, sizes.drops_dead_letters.value_or(false)});
     auctions_.set_retention(
         {sizes.finished_tasks, sizes.results, sizes.steps, rules_.policy().task_keeps()});
 }
@@ -98,7 +97,10 @@ PoolUse StorageService::dead_letters() const {
     const auction::DeadLetterOrder& dead = auctions_.custodian().dead_letters();
     PoolUse pool{"dead_letters", dead.size(), rules_.policy().storage().dead_letters,
                  "requeue or drop dead letters, or raise storage.dead_letters in the policy", true};
-    for (const auto& [skill, count] : dead.counts()) pool.add_user(skill, count);
+    for (const auto& [skill, count] : dead.counts()) {
+        pool.add_user(skill, count);
+        if (auctions_.custodian().refuses_for_dead_letters(skill)) pool.is_refusing = true;
+    }
     return with_losses(std::move(pool), dead.evicted(), "dead-lettered tasks");
 }
 

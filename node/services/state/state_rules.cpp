@@ -179,6 +179,8 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
     if (auto fault = foreign_policy(ask)) return fault;
     const auto next = Policy::parse(step.value);
     if (!next) return next.error();
+    if (next->storage().drops_dead_letters && mesh_level_.current() < level_16)
+        return mesh_level_.refusal(level_16, gossip_);
     const auto views = read(step.key, turn);
     const Value stored = views.empty() ? Value() : entry(views.front(), turn).value();
     if (auto fault = added_rule_without_effect(step.value, stored)) return fault;

@@ -2,6 +2,7 @@
 
 #include "base/fetch_tags.hpp"
 #include "base/hash.hpp"
+#include "base/value_codec.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/policy/standing_rules.hpp"
@@ -33,11 +34,28 @@ std::uint64_t identity_of_event(const crdt::Dot& dot) {
     return short_hash(dot.origin.node.view(), dot.origin.boot.value << 40U ^ dot.counter);
 }
 
+std::uint64_t identity_of_twins(const Value& type, const Value& attributes, const Value& id) {
+    const Bytes names = value_bytes(Value::List{type, attributes["source"], id});
+    return Hasher("starling/v1/event-twins").add(ByteView(names)).finish64();
+}
+
+bool is_taken(const auction::Wait& wait, std::uint64_t identity) {
+    for (ByteView rest = wait.taken; rest.size() >= 8; rest = rest.subspan(8)) {
+        if (load_u64(rest.first<8>()) == identity) return true;
+    }
+    return false;
+}
+
 std::uint64_t number_in_log(const FetchedRecord& record) {
     return load_u64(ByteView(record.key).first(crdt::number_bytes));
 }
 
 }  // namespace
+
+std::uint64_t twins_identity(const auction::LogEntry& entry) {
+    const Value details = detail::unpacked(entry.details);
+    return identity_of_twins(details["type"], details["attributes"], details["id"]);
+}
 
 void EventTopics::find(auction::Wait wait, std::uint64_t latest_ms, Then then) {
     const crdt::EventLog& log = store_.events();
@@ -146,6 +164,8 @@ std::optional<EventTopics::Found> EventTopics::tested(const Search& search,
                       (wait.subject.empty() || wait.subject == event.subject) &&
                       event.published_ms >= wait.since_ms && event.published_ms <= search.latest_ms;
     if (!fits || rules_.fault_in(Governed::events, event.type, event.data)) return std::nullopt;
+    if (is_taken(wait, identity_of_twins(event.type, event.attributes, event.id)))
+        return std::nullopt;
     return Found{std::move(event), identity_of_event(stored->dot)};
 }
 

@@ -28,6 +28,10 @@
 
 namespace starling::node {
 
+// Events with one type, source and id are twins: several nodes have published the same event, and a
+// task takes only one of them. `entry` ends a wait with an event. For Wait::taken.
+[[nodiscard]] std::uint64_t twins_identity(const auction::LogEntry& entry);
+
 class EventTopics {
 public:
     struct Found {

@@ -97,7 +97,7 @@ TaskStep NamedStep::ended() const {
 RunSteps::RunSteps(const auction::Award& given, const auction::RunState& state)
     : award(given),
       epoch(state.epoch),
-      first_life(state.record->first_life),
+      key_scope(state.record->key_scope()),
       log(state.log),
       history(history_of(log, epoch)),
       bytes_(state.payload_bytes) {
@@ -212,7 +212,7 @@ BeginReport RunSteps::report_on(const CallsBeginAsk& ask, std::vector<RefusedCal
         if (auto fault = fault_in_name(name, TaskStepKind::step)) {
             report.refused.push_back({name, std::move(*fault)});
         } else {
-            report.keys.push_back(history.key_of(award.task, first_life, name));
+            report.keys.push_back(history.key_of(award.task, key_scope, name));
             add_result(name, TaskStepKind::step);
         }
     }
@@ -222,7 +222,10 @@ BeginReport RunSteps::report_on(const CallsBeginAsk& ask, std::vector<RefusedCal
 }
 
 void RunSteps::free_event(NamedStep& step) {
-    if (step.result) taken_.erase(step.result->event);
+    if (step.result && step.result->event != 0) {
+        taken_.erase(step.result->event);
+        taken_.erase(twins_identity(*step.result));
+    }
     step.result.reset();
 }
 
@@ -258,7 +261,8 @@ void RunSteps::note_event(const auction::LogEntry& entry) {
     const Value details = detail::unpacked(entry.details);
     const auto* type = details["type"].as<std::string>();
     const auto* subject = details["subject"].as<std::string>();
-    if (type != nullptr && subject != nullptr) taken_[entry.event] = {*type, *subject};
+    if (type == nullptr || subject == nullptr) return;
+    taken_[twins_identity(entry)] = taken_[entry.event] = {*type, *subject};
 }
 
 auction::Wait RunSteps::wait_of(const NamedStep& step) const {
@@ -281,7 +285,7 @@ void RunSteps::check(Invariants& found) const {
         found.require(!result || (result->name == name && result->kind == step.kind),
                       "StepService: a result has the name and the kind of its step");
         found.require(!result || result->event == 0 ||
-                          (has_taken(result->event) && events.insert(result->event).second),
+                          (has_taken(*result) && events.insert(result->event).second),
                       "StepService: an event ends only one wait, and later waits skip it");
         found.require(step.kind != TaskStepKind::step || !(step.wait || step.request),
                       "StepService: a plain step has no wait");

@@ -12,6 +12,7 @@
 #include "base/invariants.hpp"
 #include "node/calls/steps.hpp"
 #include "node/kit/turn.hpp"
+#include "node/services/steps/event_topics.hpp"
 #include "node/services/tasks/call_history.hpp"
 
 #include <cstdint>
@@ -93,10 +94,13 @@ public:
     // Forgets the result of a wait for an event, so that another wait can take the event.
     void free_event(NamedStep& step);
 
-    [[nodiscard]] bool has_taken(std::uint64_t event) const { return taken_.contains(event); }
+    // Whether another wait has taken the event of this entry, or a twin of it.
+    [[nodiscard]] bool has_taken(const auction::LogEntry& entry) const {
+        return entry.event != 0 && taken_.contains(twins_identity(entry));
+    }
 
     [[nodiscard]] std::string key_of(const std::string& step) const {
-        return history.key_of(award.task, first_life, step).key;
+        return history.key_of(award.task, key_scope, step).key;
     }
 
     [[nodiscard]] bool holds_lock() const;
@@ -117,7 +121,7 @@ public:
     // These run when their change is confirmed, or when the run is over.
     std::multimap<std::uint64_t, std::function<void(bool counts, const Turn& turn)>> waiting;
 
-    std::uint32_t first_life = 0;
+    auction::KeyScope key_scope;
     std::shared_ptr<const auction::LogEntries> log;  // as it was assigned
     CallHistory history;                             // that log, and the choices of this run
     auction::LoggedChoices unwritten;

@@ -339,7 +339,7 @@ void StepService::on_followed(const Place& place, Probed probed, const Turn& tur
     const bool probes_again = std::exchange(step->probes_again, false);
     if (!step->is_open) return;  // it was given up during the test
     // Another wait of this run may have taken the event meanwhile.
-    if (find(place.award)->has_taken(probed.entry.event)) return follow(place, turn);
+    if (find(place.award)->has_taken(probed.entry)) return follow(place, turn);
     const bool is_abandoned = step->awaits.empty() && step->openers.empty();
     if (step->kind == TaskStepKind::event && is_abandoned) return;
     if (probed.has_entry()) {

@@ -51,7 +51,8 @@ std::optional<Wakeup> wakeup_of_handler(const auction::Custody& task, std::vecto
     for (Probed& each : probed) {
         auction::LogEntry& entry = each.entry;
         if (!each.has_entry() || entry.name.empty() || entry.whole_bytes() > left) continue;
-        if ((entry.event != 0 && !events.insert(entry.event).second) || !room.takes(entry))
+        if ((entry.event != 0 && !events.insert(twins_identity(entry)).second) ||
+            !room.takes(entry))
             continue;
         if (each.state == Probed::State::failed) entry.only_life = task.highest.life();
         left -= entry.whole_bytes();

@@ -26,8 +26,13 @@ std::string failed_try_in_words(const TaskChoice& choice) {
     return words.empty() ? "failed" : auction::cut_text(std::move(words));
 }
 
-std::string restart_suffix(std::uint32_t life) {
-    return life == 0 ? std::string() : "/restart-" + std::to_string(life);
+// The mesh comes last, so that the workers of 0.3.0, which append this text, make the same keys.
+std::string key_suffix(std::uint64_t mesh, std::uint32_t life) {
+    const std::string restart = life == 0 ? std::string() : "/restart-" + std::to_string(life);
+    if (mesh == 0) return restart;
+    std::array<std::uint8_t, 8> bytes{};
+    store_u64(bytes, mesh);
+    return restart + '@' + to_hex(bytes);
 }
 
 std::string owned_name_of(const CallRecord& call) {
@@ -409,12 +414,13 @@ bool CallHistory::has_releases() const {
     return std::ranges::any_of(calls_, [](const auto& call) { return call.second.needs_release; });
 }
 
-StepKey CallHistory::key_of(const TaskId& task, std::uint32_t first_life,
+StepKey CallHistory::key_of(const TaskId& task, const auction::KeyScope& scope,
                             const std::string& name) const {
     const auto restarted = restarted_.find(name);
-    const std::uint32_t life = restarted == restarted_.end() ? first_life : restarted->second;
+    const std::uint32_t life =
+        restarted == restarted_.end() ? scope.life.value_or(0) : restarted->second;
     const CallRecord* call = find(name);
-    return {name, task.hex() + '/' + name + restart_suffix(life),
+    return {name, task.hex() + '/' + name + key_suffix(scope.mesh, life),
             call == nullptr ? 0 : call->failures};
 }
 
@@ -463,9 +469,9 @@ std::vector<RecordedCall> CallHistory::path() const {
     return calls;
 }
 
-TaskReplay CallHistory::replay(const TaskId& task, std::uint32_t first_life) const {
+TaskReplay CallHistory::replay(const TaskId& task, const auction::KeyScope& scope) const {
     TaskReplay replay{.next_choice = next_choice_,
-                      .key_suffix = restart_suffix(first_life),
+                      .key_suffix = key_suffix(scope.mesh, scope.life.value_or(0)),
                       .predates_choices = predates_choices_,
                       .rules = rules_,
                       .saved_at = saved_at_,
@@ -481,7 +487,7 @@ TaskReplay CallHistory::replay(const TaskId& task, std::uint32_t first_life) con
     for (const auto& [name, call] : calls_) {
         if (call.failures > 0) listed.insert(name);
     }
-    for (const std::string& name : listed) replay.keys.push_back(key_of(task, first_life, name));
+    for (const std::string& name : listed) replay.keys.push_back(key_of(task, scope, name));
     for (const std::string& name : unfit_) {
         if (replay.unfit.size() < limits::page_items) replay.unfit.push_back(name);
     }

@@ -99,9 +99,9 @@ public:
     [[nodiscard]] std::vector<TaskChoice> struck_by(std::span<const TaskChoice> sent) const;
     [[nodiscard]] bool has_releases() const;
 
-    [[nodiscard]] StepKey key_of(const TaskId& task, std::uint32_t first_life,
+    [[nodiscard]] StepKey key_of(const TaskId& task, const auction::KeyScope& scope,
                                  const std::string& name) const;
-    [[nodiscard]] TaskReplay replay(const TaskId& task, std::uint32_t first_life) const;
+    [[nodiscard]] TaskReplay replay(const TaskId& task, const auction::KeyScope& scope) const;
 
     [[nodiscard]] const std::map<std::string, CallRecord>& calls() const { return calls_; }
 

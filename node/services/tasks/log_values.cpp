@@ -142,9 +142,10 @@ void add_half_done(TaskReplay& replay, const auction::Assignment& awarded,
         const std::string& key = step.first;
         const auto& codes = step.second;
         const auto has_key = [&](const std::string& name) {
-            return history.key_of(task.id, task.first_life, name).key == key;
+            return history.key_of(task.id, task.key_scope(), name).key == key;
         };
         std::string name = key.substr(key.find('/') + 1);
+        if (!has_key(name)) name = name.substr(0, name.rfind('@'));
         if (!has_key(name)) name = name.substr(0, name.rfind("/restart-"));
         const CallRecord* record = history.find(name);
         if (codes.empty() || !has_key(name) || (record != nullptr && record->result != nullptr))
@@ -235,7 +236,7 @@ Assignment next_assignment(const auction::Shown& shown, auction::LogEntries entr
     history.take_second_rules();
     Assignment next = plain_assignment(awarded);
     next.award.epoch.clear();
-    if (!task.spec.key.empty()) next.replay = history.replay(task.id, task.first_life);
+    if (!task.spec.key.empty()) next.replay = history.replay(task.id, task.key_scope());
     add_log(next, awarded, history);
     return next;
 }

@@ -59,10 +59,23 @@ OfferAction action_for(const OfferTerms& terms, const auction::Shown& shown) {
     const bool is_repeated = is_repeated_offer(*terms.spec, stored);
     if (view.dropped) return is_repeated ? OfferAction::follow : OfferAction::restart;
     const bool is_foreign = terms.spares_steps && terms.spec->agent != stored.agent;
-    if (view.log.has_calls() && (is_repeated || is_foreign)) return OfferAction::follow;  // I1
+    const bool spares_steps = is_repeated || is_foreign || terms.if_dead == IfDead::not_given;
+    if (view.log.has_calls() && spares_steps) return OfferAction::follow;  // I1
     // A restart would change the key of a step that was in flight.
     const bool resumes = is_repeated || terms.if_dead == IfDead::resume;
     return resumes && !stored.payload.empty() ? OfferAction::requeue : OfferAction::restart;
+}
+
+auction::TaskSpec spec_for(const OfferTerms& terms, const auction::Shown& shown) {
+    const auction::Record& record = *shown.record;
+    auction::TaskSpec spec = *terms.spec;
+    spec.sources = record.spec.sources;
+    add_sources(spec, terms.spec->sources);
+    // A step may have had its effect without being recorded, so only a deliberate restart may
+    // change its key. A mesh below level 16 cannot store that, and its offers have no key scope.
+    if (spec.key_scope && terms.if_dead == IfDead::not_given && !shown.view->dropped)
+        spec.key_scope = record.key_scope();
+    return spec;
 }
 
 auction::DeadLetter letter_for(const OfferTerms& terms, const auction::Shown& shown) {

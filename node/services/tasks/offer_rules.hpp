@@ -1,8 +1,8 @@
 // Decides how an offer, or a parent that resumes its subtask, treats a task that already exists.
 //
 // Invariants:
-//   I1  Only a new offer removes the steps of a dead letter, and only if its agent owns the task or
-//       may requeue it.
+//   I1  Only a new offer that asks for it removes the steps of a dead letter, and only if its agent
+//       owns the task or may requeue it.
 //   I2  One life of a parent requeues a subtask that has failed at most once.
 //
 // Pure functions, thread safe. REQUIRES: `shown` has a view and a record.
@@ -32,6 +32,9 @@ enum class OfferAction : std::uint8_t {
 };
 
 [[nodiscard]] OfferAction action_for(const OfferTerms& terms, const auction::Shown& shown);
+
+// The task that takes the place of the dead letter in a restart, or joins an unfinished one.
+[[nodiscard]] auction::TaskSpec spec_for(const OfferTerms& terms, const auction::Shown& shown);
 
 // The dead letter as its next life stores it.
 [[nodiscard]] auction::DeadLetter letter_for(const OfferTerms& terms, const auction::Shown& shown);

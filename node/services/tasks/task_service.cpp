@@ -6,6 +6,7 @@
 #include "node/calls/schedules.hpp"
 #include "node/kit/departures.hpp"
 #include "node/kit/latency.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/services/tasks/task_steps.hpp"
@@ -24,8 +25,9 @@ auction::ListFilter filter_of(std::optional<TaskState> state) {
     return ended ? auction::ListFilter::all : auction::ListFilter::unfinished;
 }
 
-bool may_retry_letter(const auction::TaskSpec& spec, IfDead if_dead) {
-    return if_dead != IfDead::keep && !spec.key.empty() && !auction::parent_in(spec.key);
+// Other tasks have no steps, or are resumed by their parents alone.
+bool obeys_if_dead(const auction::TaskSpec& spec) {
+    return !spec.key.empty() && !auction::parent_in(spec.key);
 }
 
 // A minority of the replicas may have missed the end of the task.
@@ -98,7 +100,10 @@ void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
     }
     if (auto refusal = ordered_.refusal(*spec, ask.wait, turn))
         return turn.out.answer(call, Failed{std::move(*refusal)});
-    const bool has_terms = ask.spares_steps || !spec->sources.empty() || if_dead != IfDead::restart;
+    if (!spec->key.empty() && level_.current() >= level_16)
+        spec->key_scope = {.mesh = mesh_number_};
+    const bool has_terms = ask.spares_steps || !spec->sources.empty() ||
+                           (if_dead != IfDead::restart && obeys_if_dead(*spec));
     const auto offered =
         tasks_.offer(*spec, call, turn.now, turn.out, has_terms ? 0 : auction::Epoch::last_life);
     switch (offered.verdict) {
@@ -106,7 +111,8 @@ void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
             record_offer(causes_, offered.task, *spec, turn);
             offers_[call] = {ask.task.skill, ask.task.key, ask.wait, false};
             ordered_.expect(call, spec->order_key);
-            offers_[call].may_be_displaced = offered.has_joined && may_retry_letter(*spec, if_dead);
+            offers_[call].may_be_displaced =
+                offered.has_joined && if_dead != IfDead::keep && obeys_if_dead(*spec);
             if (has_terms || offers_[call].may_be_displaced) {
                 offers_[call].terms = std::make_shared<const OfferTerms>(
                     OfferTerms{std::move(*spec), if_dead, ask.spares_steps});

@@ -55,7 +55,9 @@ public:
           causes_(cores.causes),
           permits_(cores.permits),
           gossip_(cores.gossip),
+          level_(cores.level),
           mesh_(cores.setup.genesis.mesh_id().hex()),
+          mesh_number_(cores.setup.genesis.mesh_id().prefix()),
           here_(cores.store),
           deadlocks_(cores),
           ordered_(cores, std::bind_front(&TaskService::tell_acknowledged, this)) {}
@@ -231,7 +233,9 @@ private:
     CauseLog& causes_;
     Permits& permits_;
     const gossip::Gossip& gossip_;
-    std::string mesh_;  // its id
+    const MeshLevel& level_;
+    std::string mesh_;           // its id
+    std::uint64_t mesh_number_;  // the start of its id
     Position here_;
     DeadlockSearch deadlocks_;
     OrderedOffers ordered_;

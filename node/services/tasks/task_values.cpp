@@ -169,11 +169,12 @@ std::optional<Error> add_waits(auction::TaskSpec& spec, const TaskOffer& offer) 
         if (std::ranges::count(spec.after, task, &auction::Predecessor::task) > 0) continue;
         spec.after.push_back({task, !TaskId::from_hex(name).has_value()});
     }
+    // Every task without a key starts over, so "restart" asks nothing of it.
+    const bool has_if_dead = offer.if_dead == IfDead::resume || offer.if_dead == IfDead::keep;
     if (!offer.quorum) {
         const bool needs_voters = !offer.after.empty() || offer.at_ms != 0 ||
-                                  !offer.check.empty() || offer.if_dead != IfDead::restart ||
-                                  !offer.source.empty() || !offer.order_key.empty() ||
-                                  auction::parent_in(spec.key);
+                                  !offer.check.empty() || has_if_dead || !offer.source.empty() ||
+                                  !offer.order_key.empty() || auction::parent_in(spec.key);
         spec.local_key = std::exchange(spec.key, {});
         if (!needs_voters) return std::nullopt;
         return invalid(
@@ -187,10 +188,9 @@ std::optional<Error> add_waits(auction::TaskSpec& spec, const TaskOffer& offer) 
     spec.order_key = offer.order_key;
     if (!spec.order_key.empty() && spec.key.empty()) return needs_key("`order_key`");
     if (spec.has_waits() && spec.key.empty()) return needs_key("`at`, `after` or `check`");
-    if (offer.if_dead != IfDead::restart && spec.key.empty()) return needs_key("`if_dead`");
+    if (has_if_dead && spec.key.empty()) return needs_key("`if_dead`");
     if (!offer.source.empty() && spec.key.empty()) return needs_key("`source`");
-    if ((offer.if_dead != IfDead::restart || !offer.source.empty()) &&
-        auction::parent_in(spec.key)) {
+    if ((has_if_dead || !offer.source.empty()) && auction::parent_in(spec.key)) {
         return invalid("a subtask takes neither `if_dead` nor `source`",
                        "requeue its parent to resume it");
     }
@@ -448,6 +448,8 @@ TaskOffer offer_of(const auction::TaskSpec& spec) {
     if (!spec.payload.empty()) offer.payload = detail::unpacked(spec.payload);
     offer.key = spec.local_key.value_or(spec.key);
     offer.quorum = !spec.local_key;
+    // The choice is not stored, and a client of 0.3.0 could not decode `not_given`.
+    offer.if_dead = spec.key.empty() ? IfDead::restart : IfDead::keep;
     offer.estimate = spec.estimate;
     offer.priority = spec.priority;
     offer.deadline = spec.deadline;

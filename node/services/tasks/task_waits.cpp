@@ -16,6 +16,19 @@ Failed offer_cut_off() {
                         "check starling members, or offer it with --no-quorum to run it here");
 }
 
+// A refusal carries no reason, so only a node that is a replica itself knows it.
+Failed refused_by_replicas(const std::string& skill, bool is_for_dead_letters) {
+    const std::string letters = "too many dead letters of the skill " + skill;
+    if (is_for_dead_letters) {
+        return task_failure(
+            ErrorCode::overloaded, "overloaded", "the task replicas hold " + letters,
+            "requeue or drop them (starling dead ls), or raise storage.dead_letters in the policy");
+    }
+    return task_failure(ErrorCode::overloaded, "overloaded",
+                        "the task replicas are full, are short of disk space, or hold " + letters,
+                        "run starling doctor at a voter to see which, then retry");
+}
+
 }  // namespace
 
 bool TaskService::hears_no_replica() const {
@@ -126,8 +139,7 @@ void TaskService::apply_terms(CallId call, const OfferTerms& terms, const auctio
     if (action == OfferAction::requeue) {
         tasks_.retry(letter, call, turn.now, turn.out);
     } else {
-        auction::TaskSpec spec = *terms.spec;
-        spec.sources = letter.record.spec.sources;
+        const auction::TaskSpec spec = spec_for(terms, shown);
         if (action == OfferAction::restart && !shown.view->dropped)
             offers_.at(call).discarded_steps = shown.view->log.steps;
         const auto offered = action == OfferAction::restart
@@ -169,10 +181,8 @@ void TaskService::tell_acknowledged(const auction::Acknowledged& acknowledged, T
     } else if (acknowledged.verdict == auction::AckVerdict::other_work) {
         turn.out.answer(acknowledged.call, key_differs(info.key, acknowledged.task));
     } else {
-        turn.out.answer(
-            acknowledged.call,
-            task_failure(ErrorCode::overloaded, "overloaded",
-                         "the task replicas are full or short of disk space", "wait, then retry"));
+        const bool is_known = auctions_.custodian().refuses_for_dead_letters(info.skill);
+        turn.out.answer(acknowledged.call, refused_by_replicas(info.skill, is_known));
     }
     end_wait(acknowledged.call);
 }

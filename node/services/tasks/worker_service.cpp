@@ -356,7 +356,7 @@ void WorkerService::add_history(Assignment& told, const auction::Assignment& awa
     CallHistory history = history_of(awarded.log, awarded.epoch);
     if (task.spec.key.empty()) return add_log(told, awarded, history);
     history.take_second_rules();
-    told.replay = history.replay(task.id, task.first_life);
+    told.replay = history.replay(task.id, task.key_scope());
     told.replay->mesh = mesh_;
     add_log(told, awarded, history);
     if (history.has_releases()) {

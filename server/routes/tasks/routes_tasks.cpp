@@ -209,8 +209,8 @@ const std::vector<Route> task_route_table{
       {"payload", "any JSON", Field::value},
       {"key", "idempotency key: the same key refers to the same task"},
       {"if_dead",
-       "if the key names a dead letter: restart (the default) without its steps, resume with them, "
-       "or keep it"},
+       "if the key names a dead letter: restart without its steps, resume with them, or keep it; "
+       "by default, only one without steps starts over"},
       {"source",
        "names the call that makes the offer; a repetition gets a dead letter that has steps; needs "
        "a key"},

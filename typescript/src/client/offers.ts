@@ -67,7 +67,7 @@ const OFFER_OPTIONS = [
 export interface SubmitOptions extends OfferOptions, Abortable {
   /** An idempotency key. For a day, it refers to the same task for every client. */
   id?: string;
-  /** If `id` names a dead letter: "restart" it without its steps (the default), or with them. */
+  /** If `id` names a dead letter. By default, it starts over only if it has no steps. */
   ifDead?: "restart" | "resume" | "keep";
 }
 
@@ -102,14 +102,9 @@ export function offerOf(session: Session, terms: { skill: string }, options: Sub
     const body = { ...terms, agent, trace, source, key, if_dead: ifDead, ...waiting, wait };
     const isFirst = wait && !session.offered.has(terms.skill) && session.offered.add(terms.skill);
     const cancelHint = isFirst ? after(HINT_AFTER, () => void hint(session, key)) : undefined;
-    const task = await session.call<TaskInfo>("POST", "/v1/tasks", body, {
+    return await session.call<TaskInfo>("POST", "/v1/tasks", body, {
       safe: true, signal, waits,
     }).finally(cancelHint);
-    if (task.discarded_steps && !ifDead) {
-      session.transport.log(`the offer of "${task.key}" has restarted a dead letter ` +
-        'without its steps; to keep them, pass ifDead: "resume"');
-    }
-    return task;
   };
 }
 
