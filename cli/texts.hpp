@@ -13,7 +13,7 @@ namespace starling::cli {
 
 [[nodiscard]] std::string provenance_text(const Value& entry);  // who wrote it, when and why
 [[nodiscard]] std::string entries_text(const Value& page);
-// What a change of a watch removes from a set; empty if it removes the whole key, or nothing.
+// The elements that a watched change removes from a set; none if it removes the whole key.
 [[nodiscard]] Value::List removed_elements(const Value& change);
 [[nodiscard]] std::string change_text(const Value& change);
 [[nodiscard]] std::string history_text(const Value& page);

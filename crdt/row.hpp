@@ -43,7 +43,7 @@ struct SlotKey {
     return expires_ms != 0 && expires_ms <= now_ms;
 }
 
-// What deletes have taken from a counter's row: its total at the dot `through` of its origin.
+// Deletes have taken from a counter's row the total that it had at its origin's dot `through`.
 struct Deducted {
     std::uint64_t through = 0;
     std::uint64_t total = 0;

@@ -15,7 +15,7 @@
 
 namespace starling::crdt {
 
-// What a reader of the slot sees of it.
+// The value that a reader of the slot sees.
 [[nodiscard]] std::optional<Bytes> shown(const SlotKey& key, const PackedSlot& slot);
 
 // None when nobody won.

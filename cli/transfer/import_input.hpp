@@ -37,7 +37,7 @@ public:
     // The path, or "standard input".
     [[nodiscard]] const std::string& source() const { return source_; }
 
-    // What a place is: "line" or "key".
+    // A place counts in this unit: "line" or "key".
     [[nodiscard]] std::string_view unit() const { return unit_; }
 
     // The place at which next() last returned or failed.

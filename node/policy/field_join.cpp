@@ -15,7 +15,7 @@ namespace {
 using crdt::FieldStamps;
 using crdt::ShortDot;
 
-// What one version has in a place.
+// The field that one version has in a place.
 struct FieldSide {
     const Value* value = nullptr;  // null: it has no such field
     const FieldStamps* stamps = nullptr;

@@ -56,7 +56,7 @@ struct ChangedKey {
     bool is_calm = false;  // no fault was near
 };
 
-// What one node shows of a key.
+// A key as one node shows it.
 struct ShownKey {
     std::vector<Value> values{};  // of a counter, the elements of its witness
     std::int64_t sum = 0;

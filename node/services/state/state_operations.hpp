@@ -37,7 +37,7 @@ void hold_id_of(const std::string& id, std::span<const WriteStep> steps, const W
 // Whether the step needs operation_on().
 [[nodiscard]] bool reads_its_key(const WriteStep& step);
 
-// What a write gives each of its steps.
+// The settings that a write gives each of its steps.
 struct StepSetting {
     crdt::Dot dot;  // the first dot of the write is this one or later
     WallTime now;

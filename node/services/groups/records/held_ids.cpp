@@ -23,7 +23,7 @@ std::uint64_t kind_of_group(const GroupRecord& group) {
         .finish64();
 }
 
-// What this node's replicas say about one slot.
+// The state of one slot, according to this node's replicas.
 class SlotOfHolders {
 public:
     SlotOfHolders(const IdHolder& holder, crdt::Store& store, DepartedFloors& departed,
