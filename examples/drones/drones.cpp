@@ -48,7 +48,7 @@ co::Async<> drone(Ctx& c, int number) {
     const auto judge = [&](const auto&) { return VoteChoice{number == 2 ? "rock" : "person"}; };
     const auto fly = [&](co::Task&, int region) -> co::Async<Result<void>> {
         c.note("flying to", region);
-        co_await co::sleep(distance(region) * 200ms);
+        STARLING_AWAIT(co::sleep(distance(region) * 200ms));
         here = region;
         co_return STARLING_AWAIT(survey(c, region));
     };

@@ -41,11 +41,11 @@ inline co::Async<> robot(starling::Ctx& /*c*/, const Floor* floor, Chassis* chas
     const auto carry = [&](co::Task&, Order order) -> co::Async<starling::Result<Receipt>> {
         const auto stops = std::make_shared<Order>(order);
         routes.push_back(stops);
-        const auto turn = co_await wheels.lock();
+        const auto turn = STARLING_AWAIT(wheels.lock());
         const std::size_t before = chassis->steps;
         for (const Cell stop : order) {
             for (; chassis->position != stop; ++chassis->steps) {
-                co_await co::sleep(step_time);
+                STARLING_AWAIT(co::sleep(step_time));
                 chassis->position = floor->step(chassis->position, stop);
             }
             stops->erase(stops->begin());

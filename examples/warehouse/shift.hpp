@@ -3,6 +3,7 @@
 //   desk ──offers an order──> mesh ──asks for bids──> each robot with a free slot
 #pragma once
 
+#include <starling/policy.hpp>
 #include <starling/sim.hpp>
 
 #include "examples/warehouse/robot.hpp"
@@ -39,7 +40,7 @@ inline co::Async<> deliver(starling::Ctx& c, Order stops, std::size_t number, Fl
     const starling::TaskOffer offer{"carry", stops, "order-" + std::to_string(number)};
     while (true) {
         const co::Items states(c, starling::calls::offer_and_wait(offer));
-        while (const auto task = co_await states.next()) {
+        while (const auto task = STARLING_AWAIT(states.next())) {
             if (!task->result) continue;
             fleet->lead_times.emplace(number, c.now() - arrived);
             co_return c.note("Lead time", (c.now() - arrived) / 1ms);
@@ -54,15 +55,15 @@ inline co::Async<> desk(starling::Ctx& c, const Floor* floor, Fleet* fleet,
         using Map = starling::Value::Map;
         const Map carry{{"joint", true}, {"joint_window", "50ms"}};
         const Map policy{{"skills", Map{{"carry", carry}}}};
-        c.ask(starling::calls::set("starling/policy", policy));
+        c.ask(starling::calls::merge_policy(policy));
     }
     std::vector<co::Job<>> orders;
     for (const Order& stops : floor->orders) {
-        co_await co::sleep(orders.empty() ? opening_time : interval);
+        STARLING_AWAIT(co::sleep(orders.empty() ? opening_time : interval));
         orders.push_back(co::spawn(c, deliver(c, stops, orders.size(), fleet)));
     }
     for (const co::Job<>& order : orders) {
-        co_await order;
+        STARLING_AWAIT(order);
     }
 }
 

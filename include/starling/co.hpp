@@ -120,10 +120,10 @@ template <class T, class Work, class... Arguments>
 co::Async<> perform_into(Outcome<T> outcome, Work work, Arguments... arguments) {
     auto begun = begin_work(work, arguments...);
     if constexpr (std::is_void_v<typename decltype(begun)::Awaited>) {
-        co_await std::move(begun);
+        co_await shielded(std::move(begun));
         outcome->emplace();
     } else {
-        auto result = co_await std::move(begun);
+        auto result = co_await shielded(std::move(begun));
         outcome->emplace(std::move(result));
     }
 }
@@ -146,7 +146,7 @@ struct JobResult {
 
 template <class T, class End>
 co::Async<Result<T>> outcome_after(End end, Outcome<T> outcome) {
-    const Result<void> ended = co_await end;
+    const Result<void> ended = co_await shielded(end);
     if (!ended) co_return tl::unexpected<Error>(ended.error());
     if constexpr (std::is_void_v<T> || std::is_copy_constructible_v<T>) {
         co_return outcome->value();
@@ -201,7 +201,9 @@ template <class Work, class T = detail::ValueOf<Work>>
     return {detail::StrandOwner(c, std::move(root)), result};
 }
 
-[[nodiscard]] STARLING_EXPORT detail::Wait<void> sleep(Time time);
+[[nodiscard]] constexpr detail::Sleep sleep(Time time) {
+    return detail::Sleep(time);
+}
 
 // Awaits Ctx::call. Cancelling discards the result, but does not interrupt the External.
 [[nodiscard]] STARLING_EXPORT Async<Result<Value>> call(std::string name, Value payload,
@@ -284,7 +286,7 @@ private:
     template <class Function, class... Arguments>
     static Async<> live(Ctx& c, Function function, Arguments... arguments) {
         const auto job = spawn(c, [&] { return function(c, arguments...); });
-        const auto result = co_await job;
+        const auto result = co_await detail::shielded(job);
         if (!result) c.log_failure(result.error());
         c.stop();
     }

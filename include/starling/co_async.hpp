@@ -20,6 +20,7 @@
 #include <starling/export.hpp>
 #include <starling/pending.hpp>
 
+#include <chrono>
 #include <coroutine>
 #include <exception>
 #include <functional>
@@ -180,6 +181,27 @@ Wait<Result<T>> wait_for(Pending<T> pending) {
             [result] { return std::move(result->value()); }};
 }
 
+// Only a constant expression can be copied to this class.
+struct ConstantSleep {
+    constexpr explicit ConstantSleep(std::chrono::nanoseconds duration) : time(duration) {}
+
+    consteval ConstantSleep(const ConstantSleep& other) : time(other.time) {}
+
+    ConstantSleep& operator=(const ConstantSleep&) = default;
+
+    std::chrono::nanoseconds time;
+};
+
+struct [[nodiscard]] Sleep : ConstantSleep {
+    constexpr explicit Sleep(std::chrono::nanoseconds duration) : ConstantSleep(duration) {}
+
+    constexpr Sleep(const Sleep& other) : ConstantSleep(other.time) {}
+
+    Sleep& operator=(const Sleep&) = default;
+};
+
+STARLING_EXPORT Wait<void> wait_for(const Sleep& sleep);
+
 template <class T>
 Nested<T> wait_for(co::Async<T> inner) {
     return Nested<T>(std::move(inner));
@@ -204,6 +226,19 @@ auto awaiter(Work&& work) {
     } else {
         return detail::wait_for(static_cast<Passed>(work));
     }
+}
+
+// An operand whose expression is known to have no temporary struct or lambda (co_gcc12.hpp).
+template <class Work>
+struct Shielded {
+    explicit Shielded(Work&& operand) : work(std::forward<Work>(operand)) {}
+
+    Work&& work;
+};
+
+template <class Work>
+Shielded<Work> shielded(Work&& work) {
+    return Shielded<Work>(std::forward<Work>(work));
 }
 
 // The closure of a lambda is a const parameter too, but it is empty or cannot be assigned.
@@ -231,12 +266,25 @@ struct PromiseBase {
 
     void unhandled_exception() { thrown = std::current_exception(); }
 
+#if !STARLING_AWAITS_TEMPORARIES
+    // No type shows whether an operand has a temporary struct, but a constant has none. The
+    // compiler quotes the next line if the time is not a constant.
+    static Wait<void> await_transform(ConstantSleep sleep) {  // otherwise write STARLING_AWAIT(...)
+        return wait_for(Sleep(sleep.time));
+    }
+#endif
+
     template <class Work>
-    auto await_transform(Work&& work) {
-        static_assert(awaits_temporaries || std::is_lvalue_reference_v<Work> || Awaiter<Work>,
-                      "GCC before 13 corrupts the arguments of `co_await call(...)`: "
-                      "write STARLING_AWAIT(call(...))");
-        auto inner = awaiter(std::forward<Work>(work));
+    auto await_transform(Work&& work) requires(awaits_temporaries || !std::is_same_v<Work, Sleep>) {
+        static_assert(awaits_temporaries || std::is_void_v<Work>,
+                      "GCC before 13 can corrupt the temporaries of `co_await x`: "
+                      "write STARLING_AWAIT(x)");
+        return await_transform(shielded(std::forward<Work>(work)));
+    }
+
+    template <class Work>
+    auto await_transform(Shielded<Work>&& operand) {
+        auto inner = awaiter(std::forward<Work>(operand.work));
         if constexpr (!is_watched<typename decltype(inner)::Awaited>) {
             return inner;
         } else if constexpr (requires { inner.logs_error(); }) {

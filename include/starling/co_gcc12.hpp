@@ -48,11 +48,13 @@ using Pausable = std::function<void(const std::function<void()>& pause)>;
     STARLING_AWAIT_ON(STARLING_STACK_NAME(__COUNTER__), #__VA_ARGS__, __VA_ARGS__)
 #define STARLING_STACK_NAME(number) STARLING_STACK_NAME_OF(number)
 #define STARLING_STACK_NAME_OF(number) starling_stack_##number
-#define STARLING_AWAIT_ON(stack, text, ...)                                                        \
-    (co_await ::starling::detail::evaluate_operand<::starling::detail::uses_call_result(text)>(    \
-        [&](::starling::detail::OperandStack* stack) {                                             \
-            return ::starling::detail::hand_over(stack, ::starling::detail::awaiter(__VA_ARGS__)); \
-        }))
+#define STARLING_AWAIT_ON(stack, text, ...)                                                     \
+    (co_await ::starling::detail::shielded(                                                     \
+        ::starling::detail::evaluate_operand<::starling::detail::uses_call_result(text)>(       \
+            [&](::starling::detail::OperandStack* stack) {                                      \
+                return ::starling::detail::hand_over(stack,                                     \
+                                                     ::starling::detail::awaiter(__VA_ARGS__)); \
+            })))
 
 namespace starling {
 namespace detail {

@@ -50,14 +50,14 @@ co::Async<Result<Value>> encoded_result(Work work, Arguments... arguments) {
     using T = ValueOf<Work, Arguments...>;
     const auto outcome = new_outcome<T>();
     auto performed = perform_into<T>(outcome, std::move(work), std::move(arguments)...);
-    co_await performed;
+    co_await detail::shielded(performed);
     co_return outcome->value().map(
         [](const auto&... result) { return Value(starling::to_value(result)...); });
 }
 
 template <class T>
 co::Async<Result<T>> decoded_result(co::Async<Result<Value>> step, std::string name) {
-    const Result<Value> value = co_await step;
+    const Result<Value> value = co_await detail::shielded(step);
     if (!value) co_return tl::unexpected<Error>(value.error());
     if constexpr (std::is_void_v<T>) {
         co_return Result<void>();
@@ -122,7 +122,7 @@ co::Async<Result<Value>> handle_typed(Handler& handler, co::Task& task) {
     Result<Payload> payload = task.assignment().payload.to<Payload>("payload");
     if (!payload) STARLING_AWAIT(task.fail({.reason = payload.error().message, .retry = false}));
     auto handled = encoded_result([&] { return handler(task, std::move(*payload)); });
-    co_return co_await handled;
+    co_return co_await detail::shielded(handled);
 }
 
 }  // namespace detail

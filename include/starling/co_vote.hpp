@@ -32,7 +32,7 @@ co::Async<Result<VoteChoice>> choice_of(Choose& choose, VoteRequest request) {
         co_return choose(request);
     } else {
         auto choosing = choose(request);
-        co_return co_await choosing;
+        co_return co_await detail::shielded(choosing);
     }
 }
 

@@ -22,7 +22,7 @@ Error lock_lost(const std::string& name) {
 
 co::Async<> follow_renewals(co::Items<Lease> leases, StrandOwner& work, Error lost) {
     while (true) {
-        const Result<Lease> lease = co_await leases.next();
+        const Result<Lease> lease = co_await shielded(leases.next());
         if (!won(lease)) break;
         work.cancel_after(lease->remaining, lost);
     }
@@ -129,21 +129,21 @@ Wait<Ctx*> own_ctx() {
 }
 
 co::Async<Result<void>> run_within(Duration time, co::Async<> work) {
-    Ctx* c = co_await own_ctx();
+    Ctx* c = co_await shielded(own_ctx());
     const StrandOwner strand(*c, std::move(work));
     strand.cancel_after(time, {ErrorCode::unknown, "timed_out",
                                "the work took more than " + std::to_string(count_ms(time)) + " ms",
                                "repeat it if it is idempotent", Changed::unknown});
-    co_return co_await strand.join();
+    co_return co_await shielded(strand.join());
 }
 
 // The stream is declared first, so the lease is released after the work's destructors have run.
 co::Async<Result<void>> run_locked(std::string name, co::LockOptions options,
                                    std::function<co::Async<>(Lease)> work) {
-    Ctx* c = co_await own_ctx();
+    Ctx* c = co_await shielded(own_ctx());
     const co::Items leases(*c,
                            calls::lease_hold(name, {options.holder, options.term, options.wait}));
-    const Result<Lease> lease = co_await leases.next();
+    const Result<Lease> lease = co_await shielded(leases.next());
     if (!lease) co_return tl::unexpected<Error>(lease.error());
     if (lease->outcome != RegisterOutcome::applied) {
         const std::string holder = lease->holder.empty() ? "an earlier call" : lease->holder;
@@ -154,19 +154,19 @@ co::Async<Result<void>> run_locked(std::string name, co::LockOptions options,
     StrandOwner strand(*c, work(*lease));
     strand.cancel_after(lease->remaining, lock_lost(name));
     const StrandOwner renewals(*c, follow_renewals(leases, strand, lock_lost(name)));
-    co_return co_await strand.join();
+    co_return co_await shielded(strand.join());
+}
+
+Wait<void> wait_for(const Sleep& sleep) {
+    return {[time = sleep.time](Ctx& c, Wake wake) -> Withdraw {
+                return [&c, timer = c.after(time, std::move(wake))] { c.cancel_timer(timer); };
+            },
+            [] {}};
 }
 
 }  // namespace starling::detail
 
 namespace starling::co {
-
-detail::Wait<void> sleep(Time time) {
-    return {[time](Ctx& c, detail::Wake wake) -> detail::Withdraw {
-                return [&c, timer = c.after(time, std::move(wake))] { c.cancel_timer(timer); };
-            },
-            [] {}};
-}
 
 Async<Result<Value>> call(std::string name, Value payload, Time timeout) {
     const auto result = std::make_shared<Result<Value>>();
@@ -178,7 +178,7 @@ Async<Result<Value>> call(std::string name, Value payload, Time timeout) {
         return detail::Withdraw();
     };
     const detail::Wait<void> answered(begin, [] {});
-    co_await answered;
+    co_await detail::shielded(answered);
     co_return std::move(*result);
 }
 

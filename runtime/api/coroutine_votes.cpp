@@ -15,7 +15,7 @@ co::Async<> answer_vote(Ctx& c, ElectorCoroutine& choose, VoteRequest request) {
     try {
         // In a job of its own, the exceptions of the function's jobs come here too.
         const auto job = co::spawn(c, choose(std::move(request)));
-        choice = co_await job;
+        choice = co_await shielded(job);
     } catch (...) {
         choice = failure(ErrorCode::failed, "failed", text_of_exception());
     }
@@ -27,12 +27,12 @@ co::Async<> answer_vote(Ctx& c, ElectorCoroutine& choose, VoteRequest request) {
 
 co::Async<Result<void>> serve_votes(std::string agent, ElectorCoroutine choose,
                                     std::uint32_t slots) {
-    Ctx* c = co_await own_ctx();
+    Ctx* c = co_await shielded(own_ctx());
     const co::Items requests(*c, calls::vote_requests(agent, slots));
     const CallContext outer = c->context();
     std::map<std::string, StrandOwner> open;
     while (true) {
-        auto request = co_await requests.next();
+        auto request = co_await shielded(requests.next());
         if (!request) {
             c->log_failure(request.error());
             co_return tl::unexpected<Error>(request.error());
@@ -48,9 +48,9 @@ co::Async<Result<void>> serve_votes(std::string agent, ElectorCoroutine choose,
 }
 
 co::Async<Result<Decision>> closed_vote(calls::Stream<Decision> vote) {
-    Ctx* c = co_await own_ctx();
+    Ctx* c = co_await shielded(own_ctx());
     const co::Items closed(*c, std::move(vote));
-    co_return co_await closed.next();
+    co_return co_await shielded(closed.next());
 }
 
 }  // namespace starling::detail

@@ -73,7 +73,7 @@ public:
                                                        std::function<void()> on_slow) override {
         const SlownessAlarm alarm(c_, std::move(on_slow));
         const co::Items leases(c_, lock_lease_stream(key));
-        const Result<Lease> grant = co_await leases.next();
+        const Result<Lease> grant = co_await shielded(leases.next());
         if (!grant) co_return tl::unexpected<Error>(grant.error());
         if (!grant->won()) co_return failure(ErrorCode::conflict, "not_applied", "it is taken");
         co_return std::unique_ptr<LockLease>(
@@ -82,7 +82,7 @@ public:
 
     void send(calls::Request<TaskReport> request) override { c_.ask(std::move(request)); }
 
-    co::Async<> pause(Duration time) override { co_await co::sleep(time); }
+    co::Async<> pause(Duration time) override { co_await shielded(co::sleep(time)); }
 
     [[nodiscard]] Duration time() const override { return c_.now(); }
 
@@ -102,7 +102,7 @@ co::Async<Result<Value>> try_in_job(Ctx& c, StepCoroutine& function, StepTry att
     c.set_context(std::move(context));
     const auto job = co::spawn(c, std::move(work));
     c.set_context(outer);
-    co_return co_await job;
+    co_return co_await shielded(job);
 }
 
 // The id of the task whose handler runs now, or has spawned the job that does. Otherwise empty.
@@ -165,7 +165,7 @@ private:
         const auto outcome = new_outcome<Value>();
         if (!failure_) handler_ = StrandOwner(c_, perform_into<Value>(outcome, handler(task_)));
         try {
-            co_await handler_.join();
+            co_await shielded(handler_.join());
         } catch (...) {
             leave({.reason = text_of_exception()});
         }
@@ -197,7 +197,7 @@ private:
 };
 
 co::Async<Result<void>> serve_coroutines(ServeOptions options, TaskCoroutine handler) {
-    Ctx* c = co_await own_ctx();
+    Ctx* c = co_await shielded(own_ctx());
     const auto request = serve_request(options);
     calls::Stream<node::AssignmentNews> stream{
         request.map([](const auto& ask) { return EncodedCall{node::request_bytes(ask)}; }),
@@ -205,7 +205,7 @@ co::Async<Result<void>> serve_coroutines(ServeOptions options, TaskCoroutine han
     const co::Items assignments(*c, std::move(stream));
     std::list<CoroutineRun> runs;
     while (true) {
-        auto news = co_await assignments.next();
+        auto news = co_await shielded(assignments.next());
         if (!news) {
             c->log_failure(news.error());
             co_return tl::unexpected<Error>(news.error());
@@ -223,16 +223,16 @@ co::Async<Result<void>> serve_coroutines(ServeOptions options, TaskCoroutine han
 }
 
 co::Async<Result<Value>> result_of_offer(TaskOffer offer, co::Time wait) {
-    Ctx* c = co_await own_ctx();
+    Ctx* c = co_await shielded(own_ctx());
     if (offer.within.empty()) offer.within = enclosing_task(*c);
     // For the node, zero means no limit. Here it is a time that has passed already.
     const Duration shortest = std::chrono::milliseconds{1};
     const Duration limit =
         wait == co::Time::max() ? Duration{} : std::max<Duration>(wait, shortest);
     const co::Items states(*c, calls::offer_and_wait(offer, limit));
-    const auto acknowledged = co_await states.next();
+    const auto acknowledged = co_await shielded(states.next());
     if (!acknowledged) co_return tl::unexpected<Error>(acknowledged.error());
-    const auto task = co_await states.next();
+    const auto task = co_await shielded(states.next());
     if (!task) co_return tl::unexpected<Error>(task.error());
     if (task->state == TaskState::done) co_return task->result.value_or(Value());
     const std::string why = printable(task->why.substr(0, task->why.find('\n')));

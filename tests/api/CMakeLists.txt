@@ -12,6 +12,11 @@ add_executable(await_forms await_forms.cpp ${PROJECT_SOURCE_DIR}/runtime/api/pau
 starling_compile(await_forms)
 target_link_libraries(await_forms PRIVATE tl::expected)
 starling_script_test(await_forms COMMAND await_forms)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
+  starling_script_test(plain_await
+    COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/plain_await_test.py
+      ${CMAKE_CXX_COMPILER} -I${PROJECT_SOURCE_DIR}/include)
+endif()
 
 # Headers say what code and tests know.
 starling_script_test(header_errors

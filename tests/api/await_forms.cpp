@@ -37,7 +37,7 @@ struct Pause : std::suspend_always {
 };
 
 co::Async<> count_after_wait() {
-    co_await Pause();
+    STARLING_AWAIT(Pause());
     alive_after_wait.push_back(alive);
 }
 
@@ -71,7 +71,7 @@ co::Async<> ship(Parameter /*parcels*/, Route /*route*/ = {"a name that needs th
 }
 
 co::Async<> wrap(co::Async<> inner) {
-    co_await inner;
+    STARLING_AWAIT(inner);
 }
 
 Parcels no_parcels() {

@@ -45,7 +45,7 @@ TEST_CASE("a typed offer gives the result, or says why there is none", "[corouti
         const auto waiting = co::spawn(c, co::offer<void>({"absent", {}, "late"}));
         co_await co::sleep(50ms);
         STARLING_AWAIT(calls::cancel("late"));
-        const auto cancelled = co_await waiting;
+        const auto cancelled = STARLING_AWAIT(waiting);
         CHECK(error_of(cancelled) == "task_cancelled");
     });
 }
@@ -142,7 +142,7 @@ TEST_CASE("a handler writes as its agent, and what was accepted without a name s
     run_in_both([](Ctx& c) -> co::Async<> {
         const auto policy = Value::from_json(R"({"agents": {"eve": {"nodes": ["elsewhere"]}},
             "records": {"ann/": {"owners": "ann"}, "bob/": {"owners": "bob", "strict": true}}})");
-        STARLING_AWAIT(calls::set("starling/policy", policy.value()));
+        STARLING_AWAIT(calls::merge_policy(policy.value()));
         Texts outcomes;
         const auto handle = [&](co::Task& task, int) -> co::Async<> {
             for (const auto& [key, agent] :
@@ -181,7 +181,7 @@ co::Async<> read_every_error(Ctx& c) {
     CHECK(other.version.empty());
     const auto job = co::spawn(c, co::sleep(1h));
     job.cancel();
-    co_await job;
+    STARLING_AWAIT(job);
 }
 
 TEST_CASE("an awaited error is counted once if it is neither tested nor stored", "[coroutines]") {
@@ -191,7 +191,7 @@ TEST_CASE("an awaited error is counted once if it is neither tested nor stored",
         STARLING_AWAIT(refused_write());
         STARLING_AWAIT(co::timeout(1ms, co::sleep(1s)));
         const auto job = co::spawn(c, co::call("model", 1, 1s));
-        co_await job;
+        STARLING_AWAIT(job);
         STARLING_AWAIT(co::serve<std::string>({.skills = {}}, plan_trip));
     });
     const std::string report = world.run().value().text();

@@ -22,7 +22,7 @@ co::Async<> write_under(co::Task& task, int count) {
 }
 
 co::Async<> serve_writes(co::Time after, int count) {
-    co_await co::sleep(after);
+    STARLING_AWAIT(co::sleep(after));
     const auto handle = [count](co::Task& task, Value) -> co::Async<> {
         STARLING_AWAIT(task.wait(TaskWait::lock("lock", "customers/7")));
         const auto write = [&] { return write_under(task, count); };
@@ -53,7 +53,7 @@ TEST_CASE("a coroutine that is cut off stops before the next run enters its lock
 
 co::Async<> drive(Ctx& c, std::string goal, co::Time time) {
     c.note("legs", goal);
-    co_await co::sleep(time);
+    STARLING_AWAIT(co::sleep(time));
     c.note("legs", "end");
 }
 

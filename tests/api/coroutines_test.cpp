@@ -23,7 +23,7 @@ TEST_CASE("a coroutine gets the results and errors of its calls", "[coroutines]"
     run_in_both([](Ctx&) -> co::Async<> {
         STARLING_AWAIT(calls::set("a", std::vector{1, 2}, {.agent = "ann"}));
         const auto read = calls::get("a");
-        const auto page = co_await read;
+        const auto page = STARLING_AWAIT(read);
         CHECK(page.value().entries.at(0).values.at(0).json() == "[1,2]");
         const auto refused = STARLING_AWAIT(calls::set("", 1));
         CHECK(error_of(refused) == "key_invalid");
@@ -48,7 +48,7 @@ TEST_CASE("cancelling, a timeout and the end of its scope each destroy a job", "
         CHECK(alive == 2);
         job.cancel();
         CHECK((alive == 0 && job.done()));
-        const auto cancelled = co_await job;
+        const auto cancelled = STARLING_AWAIT(job);
         CHECK(error_of(cancelled) == "coroutine_cancelled");
         const auto late = STARLING_AWAIT(co::timeout(20ms, parent));
         CHECK((alive == 0 && error_of(late) == "timed_out"));
@@ -64,7 +64,7 @@ co::Async<> cancelled_by_its_child(Ctx& c, co::Job<>& itself) {
         itself.cancel();
         STARLING_AWAIT(calls::set(key, 1));
     });
-    co_await child;
+    STARLING_AWAIT(child);
 }
 
 TEST_CASE("a job that cancels its parent keeps its variables, and makes no further call",
@@ -72,7 +72,7 @@ TEST_CASE("a job that cancels its parent keeps its variables, and makes no furth
     run_in_both([](Ctx& c) -> co::Async<> {
         co::Job<> parent;
         parent = co::spawn(c, cancelled_by_its_child(c, parent));
-        co_await parent;
+        STARLING_AWAIT(parent);
         const auto page = STARLING_AWAIT(calls::list("k"));
         CHECK(page.value().entries.empty());
     });
@@ -103,19 +103,19 @@ TEST_CASE("a mutex serves in order, and skips a cancelled waiter", "[coroutines]
         const co::Mutex mutex;
         std::string order;
         const auto visit = [&](char name) -> co::Async<> {
-            const auto turn = co_await mutex.lock();
+            const auto turn = STARLING_AWAIT(mutex.lock());
             order += name;
             co_await co::sleep(1ms);
             order += name;
         };
-        auto first = co_await mutex.lock();
+        auto first = STARLING_AWAIT(mutex.lock());
         std::vector<co::Job<>> jobs;
         for (const char name : {'a', 'b', 'c'}) jobs.push_back(co::spawn(c, visit(name)));
         co_await co::sleep(1ms);
         first.reset();
         jobs.front().cancel();  // its turn has come, but it has not continued yet
         for (const auto& job : jobs) {
-            co_await job;
+            STARLING_AWAIT(job);
         }
         CHECK(order == "bbcc");
     });
@@ -124,13 +124,13 @@ TEST_CASE("a mutex serves in order, and skips a cancelled waiter", "[coroutines]
 TEST_CASE("a timeout loses no item of a stream, and the end is an error", "[coroutines]") {
     run_in_both([](Ctx& c) -> co::Async<> {
         const co::Items states(c, calls::offer_and_wait({.skill = "absent", .key = "k"}));
-        co_await states.next();
+        STARLING_AWAIT(states.next());
         const auto none = STARLING_AWAIT(co::timeout(5ms, states.next()));
         CHECK(error_of(none) == "timed_out");
         STARLING_AWAIT(calls::cancel("k"));
-        const auto last = co_await states.next();
+        const auto last = STARLING_AWAIT(states.next());
         CHECK(last.value().state == TaskState::cancelled);
-        const auto beyond = co_await states.next();
+        const auto beyond = STARLING_AWAIT(states.next());
         CHECK(error_of(beyond) == "stream_ended");
     });
 }
@@ -168,7 +168,7 @@ TEST_CASE("work under a lock never continues once another agent has it", "[corou
                 co_await co::sleep(50ms);
             }
         };
-        co_await co::sleep(delay);
+        STARLING_AWAIT(co::sleep(delay));
         const auto driven = STARLING_AWAIT(co::with_lock("aisle", drive, {.term = 2s}));
         c.note("ended", error_of(driven));
     };

@@ -26,10 +26,10 @@ co::Async<starling::Result<int>> twice(co::Task& task, int number) {
 co::Async<starling::Result<int>> ask(starling::Ctx& c) {
     co::spawn(c, co::serve<int>({.skills = {"twice"}}, twice)).detach();
     const co::Mutex mutex;
-    const auto turn = co_await mutex.lock();
+    const auto turn = STARLING_AWAIT(mutex.lock());
     STARLING_AWAIT(starling::calls::offer({"twice", starling::to_value(21), "k"}));
     const auto ended = co::spawn(c, co::timeout(1min, starling::calls::task_result("k")));
-    const auto task = co_await ended.join();
+    const auto task = STARLING_AWAIT(ended.join());
     if (!ended.done()) std::abort();
     const auto choose = [](const starling::VoteRequest&) { return starling::VoteChoice{"yes"}; };
     const auto elector = co::spawn(c, co::elect("ann", choose));
