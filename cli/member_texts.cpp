@@ -224,7 +224,7 @@ std::string status_text(const Value& status, const std::string& rules) {
     if (hears_no_peer(status)) rows.push_back({"advice", advice_text(status)});
     if (could_have_more_voters(status)) {
         rows.push_back({"advice", R"(to survive more failures, add "voters": {"count": "auto"} )"
-                                  "to the policy"});
+                                  "to the policy, if the spares are permanent"});
     }
     return table_text(rows);
 }

@@ -55,9 +55,10 @@ struct Setup {
     std::uint64_t causes_bytes = limits::causes_bytes;  // of the stored steps; 0: none are recorded
     Duration causes_age = limits::causes_kept;          // 0: their age does not matter
     Levels levels = release_levels();
-    std::uint8_t level = first_level;  // of the mesh file
-    Duration ephemeral{};              // see Options; the node then declines to vote
-    std::size_t origins_kept = 32;     // see crdt::Membership
+    std::uint8_t level = first_level;      // of the mesh file
+    Duration ephemeral{};                  // see Options; the node then declines to vote
+    std::size_t origins_kept = 32;         // see crdt::Membership
+    std::vector<std::string> peer_list{};  // the entries of --peers, in lower case
 
     [[nodiscard]] bool is_ephemeral() const { return ephemeral > Duration{}; }
 

@@ -299,6 +299,7 @@ Result<std::optional<ClusterPort>> cluster_port_of(const Options& options, Drive
     if (!seed) return tl::unexpected<Error>(seed.error());
     warn_of_open_secret(options.secret_file, driver.log);
     driver.data_dir = directory_in_cluster(options.data_dir, *list);
+    driver.peer_list = list->texts();
     const SigningKey root(*seed);
     if (file_exists(driver.data_dir + "/mesh.json")) {
         return start_member(options, *list, root, std::nullopt, driver);

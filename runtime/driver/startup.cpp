@@ -232,7 +232,8 @@ node::Setup setup_of(const Ground& ground, const DriverOptions& options) {
         .rotations = ground.mesh.rotations,
         .causes_bytes = options.causes_bytes == 0 ? 0 : std::max(options.causes_bytes, history_min),
         .causes_age = options.causes_age,
-        .level = ground.mesh.level};
+        .level = ground.mesh.level,
+        .peer_list = options.peer_list};
 }
 
 }  // namespace starling::io

@@ -47,6 +47,7 @@ struct DriverOptions {
     Duration ephemeral{};
     std::string relay{};
     std::vector<std::string> via{};
+    std::vector<std::string> peer_list{};  // as in node::Setup
 };
 
 struct Ground {

@@ -142,6 +142,7 @@ Setup Village::setup_of(std::size_t index) const {
     setup.events_age = events_age;
     setup.causes_bytes = causes_bytes;
     setup.voting = voting;
+    for (const std::size_t each : listed) setup.peer_list.push_back(address_of(numbers_[each]));
     setup.ephemeral = ephemeral;
     setup.origins_kept = origins_kept.value_or(setup.origins_kept);
     setup.levels = levels;

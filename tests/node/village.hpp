@@ -64,6 +64,7 @@ public:
     Duration events_age = limits::events_kept;
     std::uint64_t causes_bytes = limits::causes_bytes;
     Voting voting = Voting::spare;
+    std::vector<std::size_t> listed;  // the nodes that --peers names
     Duration ephemeral{};
     std::optional<std::size_t> origins_kept{};
     Levels levels;

@@ -255,8 +255,9 @@ Findings check_quorum(const Examination& exam) {
     if (status.failures_tolerated == 0) {
         return or_passed({}, margin, "a mesh needs three voters to survive the loss of one");
     }
-    const bool could_grow = status.voters < 5 && status.spares >= 2;
-    return or_passed({}, margin, could_grow ? "to survive more failures, " + grow : "");
+    if (status.voters >= 5 || status.voters + status.spares < 5) return or_passed({}, margin);
+    return or_passed({}, margin + "; the mesh could have five voters",
+                     R"(if five nodes are permanent, add "voters": {"count": 5} to the policy)");
 }
 
 Findings check_clocks(const Examination& exam) {

@@ -11,6 +11,8 @@
 #include "quorum/quorum.hpp"
 
 #include <algorithm>
+#include <cctype>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -46,6 +48,8 @@ VoterService::VoterService(const Cores& cores)
       rules_(cores.rules),
       calls_(cores.calls),
       grows_by_default_(cores.setup.genesis.has_secret),
+      founders_(cores.setup.genesis.voters),
+      peer_list_(cores.setup.peer_list.begin(), cores.setup.peer_list.end()),
       began_(cores.now.boot_time),
       search_at_(began_),
       compared_(began_) {
@@ -176,7 +180,9 @@ void VoterService::update_wishes(const Turn& turn) {
     if (const auto due = next_search(); due && now >= *due) find_spares(now);  // I4
     wishes_.count = rules.count;
     if (is_automatic) {
-        const std::size_t eligible = size - wishes_.leaving.size() + spare_count_;
+        std::size_t eligible = size - wishes_.leaving.size() + spare_count_;
+        if (!rules.is_automatic && permanent_count_ < 5)
+            eligible = std::min<std::size_t>(eligible, 3);  // I6
         wishes_.count = std::max(size, voters_for(eligible));
     }
     if (departures_.seats != 0) wishes_.count = departures_.seats;
@@ -196,12 +202,26 @@ void VoterService::note_departures(BootTime now) {
     departures_ = std::move(next);
 }
 
-// The spares that have run for the longest time come first.
+// I6. The same for the nodes that have had one entry of the list, so that they count once.
+std::optional<std::string> VoterService::permanent_name(const gossip::MemberView& member) const {
+    if (member.claim != nullptr) {
+        for (std::string address : member.claim->addresses) {
+            std::ranges::transform(address, address.begin(), [](unsigned char letter) {
+                return static_cast<char>(std::tolower(letter));
+            });
+            if (peer_list_.contains(address)) return address;
+        }
+    }
+    if (std::ranges::count(founders_, member.id, &Voter::node) == 0) return std::nullopt;
+    return member.id.hex();
+}
+
+// Permanent spares come first, and then those that have run for the longest time.
 void VoterService::find_spares(BootTime now) {
     searched_ = now;
     search_at_.reset();
     wishes_.spares.clear();
-    spare_count_ = 0;
+    spare_count_ = permanent_count_ = 0;
     if (stopping_) newcomers_.clear();  // I3
     if (!stopping_ && now < began_ + limits::spare_after) {
         search_at_ = began_ + limits::spare_after;
@@ -209,16 +229,22 @@ void VoterService::find_spares(BootTime now) {
     }
     std::erase_if(newcomers_, [&](const auto& each) { return each.second <= now; });
     for (const auto& [node, from] : newcomers_) search_at_ = earlier(search_at_, from);
-    std::vector<std::pair<Boot, NodeId>> spares;
+    std::vector<std::tuple<bool, Boot, NodeId>> spares;
+    std::set<std::string> permanent;
     for (const gossip::MemberView& member : gossip_.members()) {
         const bool has_seat = quorum_.registers().electorate().seat_of(member.id) != nullptr;
-        if (has_seat || !is_fit_to_vote(member) || newcomers_.contains(member.id)) continue;
-        spares.emplace_back(member.boot(), member.id);
+        const bool may_vote = has_seat ? std::ranges::count(wishes_.leaving, member.id) == 0
+                                       : is_fit_to_vote(member) && !newcomers_.contains(member.id);
+        if (!may_vote) continue;
+        const auto name = permanent_name(member);
+        if (name) permanent.insert(*name);
+        if (!has_seat) spares.emplace_back(!name, member.boot(), member.id);
     }
+    permanent_count_ = permanent.size();
     std::ranges::sort(spares);
     spare_count_ = spares.size();
     spares.resize(std::min(spares.size(), spares_asked));
-    for (const auto& [boot, node] : spares) wishes_.spares.push_back(node);
+    for (const auto& [is_unlisted, boot, node] : spares) wishes_.spares.push_back(node);
 }
 
 std::optional<BootTime> VoterService::next_deadline() const {

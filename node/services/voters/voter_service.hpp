@@ -12,6 +12,8 @@
 //   I4  The members are searched for spares only when a spare is needed, and they have changed.
 //   I5  A new voter tells all live members while it copies the tasks, so that their status does not
 //       count it too early. It tells its links when it has finished; elsewhere the report expires.
+//   I6  By default, only founders and the nodes of --peers raise the number of voters above three.
+//       Others may leave together, and their seats would then use up the fault tolerance.
 //
 // Not thread safe.
 #pragma once
@@ -28,7 +30,10 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
+#include <string>
 #include <utility>
+#include <vector>
 
 namespace starling::node {
 
@@ -62,6 +67,7 @@ private:
     void update_wishes(const Turn& turn);
     void note_departures(BootTime now);
     void find_spares(BootTime now);
+    [[nodiscard]] std::optional<std::string> permanent_name(const gossip::MemberView& member) const;
     [[nodiscard]] std::optional<BootTime> next_search() const;
     [[nodiscard]] std::uint64_t copy_in() const;
 
@@ -72,11 +78,14 @@ private:
     StandingRules& rules_;
     ServiceCalls& calls_;
     bool grows_by_default_;  // the policy need not ask for an automatic count
+    std::vector<Voter> founders_;
+    std::set<std::string> peer_list_;
     quorum::Wishes wishes_;
     Departures departures_;
     std::pair<std::uint64_t, std::uint64_t> departures_of_;  // the table's root, and the epoch
     std::optional<std::pair<std::uint64_t, std::uint64_t>> leaving_of_;  // the same for wishes_
-    std::size_t spare_count_ = 0;  // wishes_ has only the best
+    std::size_t spare_count_ = 0;      // wishes_ has only the best
+    std::size_t permanent_count_ = 0;  // I6: of the spares and the voters that stay
     bool needs_spares_ = false;
     BootTime began_;                        // to keep track of newcomers
     std::map<NodeId, BootTime> newcomers_;  // live members, and from when they may be spares
