@@ -100,6 +100,7 @@ target_sources(starling_node PRIVATE
   links/rollback_marks.cpp
   policy/conflict_rules.cpp
   policy/conflicts.cpp
+  policy/dropped_rules.cpp
   policy/field_join.cpp
   policy/contracts.cpp
   policy/policy.cpp
@@ -272,6 +273,7 @@ target_sources(starling_node PRIVATE
   services/state/act_service.cpp
   services/state/commits.cpp
   services/state/contract_service.cpp
+  services/state/policy_writes.cpp
   services/state/disk_values.cpp
   services/state/expiry.cpp
   services/state/history_service.cpp

@@ -1,6 +1,7 @@
 // The rules of the mesh: apply, show, diff.
 #include "cli/commands/policy.hpp"
 
+#include "base/merge_patch.hpp"
 #include "cli/client/asking.hpp"
 #include "cli/commands.hpp"
 #include "cli/commands/admission.hpp"
@@ -25,6 +26,8 @@ const Option file_option{"file", "FILE",
                          'f'};
 
 const Option applier_option{"as", "AGENT", "the agent name to act as (default this program)"};
+const Option merge_option{"merge", "",
+                          "add the rules in the file to the policy, and keep the others"};
 const Option root_key_option{"root-key", "FILE", "the mesh's root key, which overrides may_apply"};
 
 // The document in FILE or --file. The output of `policy show --json` is accepted too.
@@ -45,6 +48,7 @@ Result<Value> policy_in(const Invocation& call) {
 // A policy that is about to replace the one in the mesh.
 struct PolicyProposal {
     StandingPolicy present;
+    Value given;  // with --merge, only a part of the policy
     Value policy;
     std::string signature{};  // by the root key; empty: none
 };
@@ -54,7 +58,8 @@ Result<PolicyProposal> policy_proposal(const Invocation& call, const HttpClient&
     if (!present) return tl::unexpected(present.error());
     auto policy = policy_in(call);
     if (!policy) return tl::unexpected(policy.error());
-    PolicyProposal proposal{std::move(*present), std::move(*policy)};
+    Value next = call.has("merge") ? merged(present->rules, *policy) : *policy;
+    PolicyProposal proposal{std::move(*present), std::move(*policy), std::move(next)};
     if (signing_file(call).empty()) return proposal;
     auto signature = sign_policy(proposal.policy, proposal.present.version, signing_file(call));
     if (!signature) return tl::unexpected(signature.error());
@@ -83,14 +88,19 @@ void warn_of_override(const Invocation& call, const PolicyProposal& proposal, Te
                               printable(signing_file(call)), json_text(allowed)));
 }
 
-std::string applied_text(const Value& applied) {
-    std::string text = fmt::format("policy {}  on {} nodes\n", text_at(applied, "version"),
-                                   number_at(applied, "copies"));
-    const Value::List& removed = list_at(applied, "removed");
+std::string removals_text(const Value::List& removed) {
+    std::string text;
     for (const Value& each : removed) {
         text += fmt::format("removed {}: {}\n", printable(text_at(each, "field")),
                             json_text(at(each, "before")));
     }
+    return text;
+}
+
+std::string applied_text(const Value& applied) {
+    std::string text = fmt::format("policy {}  on {} nodes\n", text_at(applied, "version"),
+                                   number_at(applied, "copies"));
+    text += removals_text(list_at(applied, "removed"));
     for (const Value& each : list_at(applied, "changes")) {
         if (at(each, "before").is_null() || at(each, "after").is_null()) continue;
         text += "changed " + policy_changes_text({each});
@@ -100,10 +110,12 @@ std::string applied_text(const Value& applied) {
 
 Result<Value> write_policy(const Invocation& call, const HttpClient& client,
                            const PolicyProposal& proposal) {
-    Value::Map step{{"action", "set"},
+    Value::Map step{{"action", call.has("merge") ? "patch" : "set"},
                     {"key", std::string(policy_key)},
-                    {"value", proposal.policy},
-                    {"if_version", proposal.present.version}};
+                    {"value", proposal.given}};
+    // The output lists the dropped rules, so --force replaces only the version that was read.
+    if (call.has("force")) step["if_version"] = proposal.present.version;
+    if (call.has("if-version")) step["if_version"] = call.text("if-version");
     return client.post("/v1/state", Value::Map{{"steps", Value::List{std::move(step)}},
                                                {"agent", call.text("as")},
                                                {"reason", call.text("reason")},
@@ -118,16 +130,18 @@ Result<Exit> apply(const Invocation& call, Terminal& terminal) {
     if (!proposal) return tl::unexpected(proposal.error());
     const Value::List changes = policy_changes(proposal->present.rules, proposal->policy);
     Value::Map applied{{"version", proposal->present.version}};
-    if (changes.empty()) {
-        terminal.note("the mesh already has this policy");
-    } else {
+    // A merge asks a quorum, because this node's replica may lack a change of these rules.
+    const bool is_other_version =
+        call.has("if-version") && call.text("if-version") != proposal->present.version;
+    if (!changes.empty() || call.has("merge") || is_other_version) {
         const auto written = write_policy(call, *client, *proposal);
         if (!written) return tl::unexpected(written.error());
         applied = map_of(*written);
         warn_of_override(call, *proposal, terminal);
     }
+    if (changes.empty()) terminal.note("the mesh already has this policy");
     applied["changes"] = changes;
-    applied["removed"] = policy_removals(changes);
+    applied["removed"] = policy_removals(proposal->present.rules, proposal->policy);
     applied["warnings"] = warn_about(proposal->policy, terminal);
     terminal.result(applied, [&] { return changes.empty() ? "" : applied_text(applied); });
     return Exit::ok;
@@ -156,16 +170,24 @@ Result<Exit> diff(const Invocation& call, Terminal& terminal) {
         if (!checked) return tl::unexpected(checked.error());
         warn_of_override(call, *proposal, terminal);
     }
+    const Value::List removed = policy_removals(proposal->present.rules, proposal->policy);
+    if (!removed.empty()) {
+        terminal.note(fmt::format("{}warning: apply needs --if-version {} or --force to drop rules",
+                                  removals_text(removed), proposal->present.version));
+    }
     terminal.result(
         {{"items", changes},
-         {"removed", policy_removals(changes)},
+         {"version", proposal->present.version},
+         {"removed", removed},
          {"warnings", warn_about(proposal->policy, terminal)}},
         [&] { return changes.empty() ? "no difference" : policy_changes_text(changes); });
     return Exit::ok;
 }
 
 constexpr std::string_view policy_notes =
-    "The file replaces the whole policy, and the output lists the rules that this removes. A new "
+    "The file replaces the whole policy. With --merge it is a JSON merge patch, and other rules "
+    "stay. A change that drops a rule needs --if-version or --force. So does a longer prefix that "
+    "does not repeat the fields of the shorter one, because prefixes inherit nothing. A new "
     "rule that can have no effect is rejected. {\"records\": {\"stock/\": {\"strict\": true}}} "
     "makes every key under stock/ strict: its writes are linearizable and need a quorum. Other "
     "keys are shared (eventually consistent): any node can write them, even during a partition. "
@@ -181,14 +203,18 @@ constexpr std::string_view policy_notes =
 const std::vector<Command> policy_table{
     {.name = "apply",
      .group = "state",
-     .summary = "replace the policy of the mesh",
+     .summary = "replace the policy of the mesh, or merge rules into it",
      .usage = "[FILE]",
      .options = {file_option,
+                 merge_option,
+                 {"if-version", "VERSION",
+                  "apply only if the policy has this version; rules may be dropped"},
+                 {"force", "", "drop rules, whatever version the policy has"},
                  {"reason", "TEXT", "a human-readable reason"},
                  applier_option,
                  root_key_option,
                  secret_file_option},
-     .examples = {"starling apply mesh.json"},
+     .examples = {"starling apply mesh.json", "starling apply --merge ledger.json"},
      .notes = policy_notes,
      .run = apply},
     {.name = "policy show",
@@ -200,10 +226,10 @@ const std::vector<Command> policy_table{
      .group = "state",
      .summary = "show what apply would change",
      .usage = "[FILE]",
-     .options = {file_option, applier_option, root_key_option, secret_file_option},
+     .options = {file_option, merge_option, applier_option, root_key_option, secret_file_option},
      .examples = {"starling policy diff mesh.json"},
-     .notes = "The node validates the policy exactly as for apply, including may_apply, and the "
-              "command fails with the same error. Nothing is written.",
+     .notes = "The node validates the policy as for apply --force, including may_apply, and the "
+              "command fails with the same error. It warns of dropped rules. Nothing is written.",
      .run = diff},
 };
 

@@ -191,7 +191,7 @@ public:
     [[nodiscard]] Pending<Written> remove(const std::string& key, const Value& element,
                                           const WriteOptions& options = {});
 
-    // Validates a policy exactly as a write of "starling/policy" would, and writes nothing.
+    // Validates a policy as calls::apply_policy() with `force` would, and writes nothing.
     [[nodiscard]] Pending<Unit> check_policy(const Value& policy,
                                              const WriteOptions& options = {}) const;
 

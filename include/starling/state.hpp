@@ -72,7 +72,9 @@ struct STARLING_EXPORT WriteStep {
     // may carry another value.
     bool derived = false;
 
-    bool replace = false;  // begin, end: each change replaces its field instead of merging into it
+    // begin, end: each change replaces its field instead of merging into it. put, patch of the
+    // policy: the write may drop rules (PolicyOptions::force).
+    bool replace = false;
 
     // put, patch, add, insert: the key expires this long after the write, from 1 ms to key_ttl_max.
     // Without it, the `ttl` of the prefix in the policy applies, except to an existing counter or

@@ -7,6 +7,13 @@
 
 namespace starling::node {
 
+// The step that replaces the whole policy, whatever rules that drops.
+[[nodiscard]] inline WriteStep policy_replacement(const Value& policy) {
+    WriteStep step = WriteStep::set("starling/policy", policy);
+    step.replace = true;
+    return step;
+}
+
 // A dry run of a policy write. Answered with Done, or with the error that the write would get.
 struct PolicyCheckAsk {
     static constexpr Call call{189, Effect::none};

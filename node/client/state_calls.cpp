@@ -5,9 +5,21 @@
 #include "node/calls/state.hpp"
 #include "node/client/questions.hpp"
 #include <starling/calls.hpp>
+#include <starling/policy.hpp>
 #include <starling/transaction.hpp>
 
 namespace starling::calls {
+namespace {
+
+WriteStep policy_step(WriteAction action, const Value& rules, const PolicyOptions& how) {
+    WriteStep step = WriteStep::set("starling/policy", rules);
+    step.action = action;
+    step.if_version = how.if_version;
+    step.replace = how.force;
+    return step;
+}
+
+}  // namespace
 
 Request<Written> write(const std::vector<WriteStep>& steps, const WriteOptions& options) {
     return detail::request_of(node::WriteAsk{steps, options});
@@ -44,6 +56,16 @@ Request<Written> insert(const std::string& key, const Value& element, const Writ
 
 Request<Written> remove(const std::string& key, const Value& element, const WriteOptions& options) {
     return write({WriteStep::remove(key, element)}, options);
+}
+
+Request<Written> apply_policy(const Value& policy, const PolicyOptions& how,
+                              const WriteOptions& options) {
+    return write({policy_step(WriteAction::put, policy, how)}, options);
+}
+
+Request<Written> merge_policy(const Value& rules, const PolicyOptions& how,
+                              const WriteOptions& options) {
+    return write({policy_step(WriteAction::patch, rules, how)}, options);
 }
 
 Request<Unit> check_policy(const Value& policy, const WriteOptions& options) {

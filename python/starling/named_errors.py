@@ -327,6 +327,10 @@ class SecretMasked(Invalid):
     """A Python client has read a secret that was sent as asterisks."""
 
 
+class RuleDropped(Conflict):
+    """The new policy lacks a rule that is in effect, or hides it behind a longer prefix."""
+
+
 class VectorMalformed(Invalid):
     """A vector has the wrong length, or an element that is not a finite number."""
 

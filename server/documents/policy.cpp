@@ -4,7 +4,6 @@
 #include "server/common/words.hpp"
 #include <starling/policy.hpp>
 
-#include <algorithm>
 #include <utility>
 
 namespace starling::cli {
@@ -50,21 +49,10 @@ Value::List policy_changes(const Value& before, const Value& after) {
     return changes;
 }
 
-Value::List policy_removals(const Value::List& changes) {
+Value::List policy_removals(const Value& before, const Value& after) {
     Value::List removals;
-    for (const Value& change : changes) {
-        const Value& after = at(change, "after");
-        if (after.is_null()) {
-            removals.push_back(change);
-            continue;
-        }
-        const Value::List kept =
-            after.as<Value::List>() == nullptr ? Value::List{after} : list_at(change, "after");
-        Value::List gone = list_at(change, "before");
-        std::erase_if(gone, [&](const Value& each) { return std::ranges::count(kept, each) > 0; });
-        if (gone.empty()) continue;
-        removals.emplace_back(
-            Value::Map{{"field", at(change, "field")}, {"before", std::move(gone)}});
+    for (const DroppedRule& each : dropped_rules(before, after)) {
+        removals.emplace_back(Value::Map{{"field", each.field}, {"before", each.before}});
     }
     return removals;
 }

@@ -12,8 +12,8 @@ namespace starling::cli {
 // Each field that differs, as {field, before, after}. A side on which it is absent is left out.
 [[nodiscard]] Value::List policy_changes(const Value& before, const Value& after);
 
-// What `changes` take away, as {field, before}: removed fields, and elements removed from lists.
-[[nodiscard]] Value::List policy_removals(const Value::List& changes);
+// Each dropped rule as {field, before}.
+[[nodiscard]] Value::List policy_removals(const Value& before, const Value& after);
 
 // One line per change: "FIELD: BEFORE -> AFTER".
 [[nodiscard]] std::string policy_changes_text(const Value::List& changes);

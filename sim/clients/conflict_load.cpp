@@ -1,7 +1,7 @@
 #include "sim/clients/conflict_load.hpp"
 
+#include "node/calls/policy.hpp"
 #include "node/calls/questions.hpp"
-#include "node/policy/policy.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -83,7 +83,7 @@ void ConflictLoad::work(Duration now, Clients& /*clients*/) {
 
 void ConflictLoad::round(Duration now) {
     if (!has_policy_ && now < setup_.until) {
-        const WriteStep step = WriteStep::set(std::string(node::policy_key), ladder_policy());
+        const WriteStep step = node::policy_replacement(ladder_policy());
         ask(any_host(), node::WriteAsk{{step}},
             [this](const Written&, Duration) { has_policy_ = true; });
     }

@@ -1,6 +1,6 @@
 #include "sim/clients/expiry_load.hpp"
 
-#include "node/policy/policy.hpp"
+#include "node/calls/policy.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -82,8 +82,7 @@ void ExpiryLoad::on_probed(std::size_t write, const Result<EntryPage>& page) {
     if (page) return send(write);
     if (has_policy_ || page.error().name != "key_not_strict") return;
     const Value::Map records{{expiring_strict_keys, Value::Map{{"strict", true}}}};
-    const node::WriteAsk apply{
-        {WriteStep::set(std::string(node::policy_key), Value::Map{{"records", records}})}};
+    const node::WriteAsk apply{{node::policy_replacement(Value::Map{{"records", records}})}};
     static_cast<void>(clients_->call(writes_[write].host, node::request_bytes(apply)));
 }
 

@@ -2,8 +2,8 @@
 
 #include "node/calls/listings.hpp"
 #include "node/calls/members.hpp"
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
-#include "node/policy/policy.hpp"
 
 #include <algorithm>
 
@@ -46,8 +46,7 @@ FleetLoad::FleetLoad(const LoadSetup& setup, const Plan& plan, Findings& finding
 void FleetLoad::apply_policy() {
     const auto rule = [](const char* ttl) { return Value::Map{{"volatile", true}, {"ttl", ttl}}; };
     const Value::Map records{{"fleet/pose/", rule("1h")}, {"fleet/blip/", rule("1s")}};
-    const auto step =
-        WriteStep::set(std::string(node::policy_key), Value::Map{{"records", records}});
+    const auto step = node::policy_replacement(Value::Map{{"records", records}});
     ask(any_host(), node::WriteAsk{{step}}, [this](const Result<Written>& written) {
         if (!written) after(500ms, [this] { apply_policy(); });
     });

@@ -3,10 +3,10 @@
 #include "node/calls/consults.hpp"
 #include "node/calls/limits.hpp"
 #include "node/calls/mail.hpp"
+#include "node/calls/policy.hpp"
 #include "node/calls/schedules.hpp"
 #include "node/calls/votes.hpp"
 #include "node/kit/schedule_times.hpp"
-#include "node/policy/policy.hpp"
 #include "node/services/gates/permit_frames.hpp"
 #include "sim/plan/deadlines.hpp"
 
@@ -91,7 +91,7 @@ void ProgressLoad::prepare_mesh() {
         skills[progress_place(host) + "-limited"] = rule;
     }
     const Value::Map policy{{"skills", skills}};
-    insist(any_host(), node::WriteAsk{{WriteStep::set(std::string(node::policy_key), policy)}});
+    insist(any_host(), node::WriteAsk{{node::policy_replacement(policy)}});
     for (std::size_t number = 0; number < progress_names; ++number) {
         insist(any_host(),
                node::LimitSetAsk{progress_name(number), {1000 * LimitAmount::one}, {"EUR", {}}});

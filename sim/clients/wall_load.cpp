@@ -1,8 +1,8 @@
 #include "sim/clients/wall_load.hpp"
 
 #include "auction/task/view.hpp"
+#include "node/calls/policy.hpp"
 #include "node/kit/reserved.hpp"
-#include "node/policy/policy.hpp"
 #include "node/services/groups/records/group_records.hpp"
 #include "sim/plan/deadlines.hpp"
 
@@ -62,7 +62,7 @@ WallLoad::WallLoad(const LoadSetup& setup, const Plan& plan, Findings& findings)
 }
 
 void WallLoad::apply_policy() {
-    const node::WriteAsk apply{{WriteStep::set(std::string(node::policy_key), wall_policy())}};
+    const node::WriteAsk apply{{node::policy_replacement(wall_policy())}};
     ask(any_host(), apply, [this](const Result<Written>& written) {
         const bool is_applied = written || written.error().changed == Changed::yes;
         if (!is_applied) after(workers_return, [this] { apply_policy(); });

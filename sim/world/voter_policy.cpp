@@ -1,7 +1,7 @@
 #include "sim/world/voter_policy.hpp"
 
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
-#include "node/policy/policy.hpp"
 #include "sim/plan/fault.hpp"
 
 #include <string>
@@ -53,7 +53,7 @@ void VoterPolicy::act(Duration now, Clients& clients) {
     const std::string after = std::to_string(count_ms(voters_replaced_after)) + "ms";
     Value::Map policy = kept_;
     policy["voters"] = Value::Map{{"count", count_}, {"replace_after", after}};
-    const node::WriteAsk ask{{WriteStep::set(std::string(node::policy_key), policy)}};
+    const node::WriteAsk ask{{node::policy_replacement(policy)}};
     host_ = next_host_++ % clients.hosts();
     call_ = clients.call(host_, node::request_bytes(ask));
 }

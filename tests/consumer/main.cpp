@@ -46,6 +46,7 @@ void use_all_ways_in(starling::Node& node) {
     static_cast<void>(starling::node_directory({.data_dir = "directory", .peers = "a,b,c"}));
     static_cast<void>(starling::sign_policy(starling::Value::Map{}, "", "file"));
     static_cast<void>(starling::policy_warnings(starling::Value::Map{}));
+    static_cast<void>(starling::dropped_rules({}, {}));
     static_cast<void>(starling::accept_invitation("line", {}));
     auto invitation = starling::Invitation::open({});
     static_cast<void>(invitation->addresses());

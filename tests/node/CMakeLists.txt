@@ -83,7 +83,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   task_lives_test.cpp
   tasks_test.cpp
   group_backlog_test.cpp
-  older_rules_test.cpp
+  older_rules_test.cpp policy_writes_test.cpp
   undecodable_test.cpp
   upgrade_test.cpp
   votes_test.cpp

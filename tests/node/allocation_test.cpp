@@ -1,4 +1,5 @@
 // Fresh bids and joint auctions: which worker gets which of several tasks.
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "node/policy/policy.hpp"
 #include "tests/node/bidding_mesh.hpp"
@@ -20,7 +21,7 @@ Value skill_policy(const Value::Map& rules) {
 struct Road : bidding::Mesh {
     void make_joint(Value::Map rules = {}) {
         rules["joint"] = true;
-        const auto step = WriteStep::set(std::string(policy_key), skill_policy(rules));
+        const auto step = policy_replacement(skill_policy(rules));
         REQUIRE(ask<Written>(0, WriteAsk{{step}, {}}));
         work(50ms);
     }

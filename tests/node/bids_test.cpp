@@ -1,4 +1,5 @@
 // Labels, bids, require and prefer, as programs see them.
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "node/policy/policy.hpp"
 #include "tests/node/bidding_mesh.hpp"
@@ -40,7 +41,7 @@ TEST_CASE("each rule picks its winner, and the policy sets the default", "[node]
 
     const Value policy =
         Value::Map{{"skills", Value::Map{{skill, Value::Map{{"prefer", "fastest"}}}}}};
-    REQUIRE(mesh.ask<Written>(0, WriteAsk{{WriteStep::set(std::string(policy_key), policy)}}));
+    REQUIRE(mesh.ask<Written>(0, WriteAsk{{policy_replacement(policy)}}));
     mesh.run(100ms);
     CHECK(mesh.winner({}) == "fast");
     CHECK(mesh.winner({.prefer = "cheapest"}) == "cheap");

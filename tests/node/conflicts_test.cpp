@@ -1,5 +1,6 @@
 // Concurrent writes of shared keys: fields are joined, rules settle, and all nodes show the same.
 #include "base/rng.hpp"
+#include "node/calls/policy.hpp"
 #include "tests/node/ruled_mesh.hpp"
 
 #include <string>
@@ -166,7 +167,7 @@ TEST_CASE("a shared prefix takes writes of its owner, whom no former one outdoes
         CHECK(error.agent == "ann");
     }
     mesh.deaf = {0};
-    mesh.call(1, WriteAsk{{WriteStep::set(std::string(policy_key), notes({{"owners", "bob"}}))}});
+    mesh.call(1, WriteAsk{{policy_replacement(notes({{"owners", "bob"}}))}});
     mesh.run(300ms);
     REQUIRE(mesh.write(1, "bob", WriteStep::set(key, "new")));
     mesh.run(10ms);

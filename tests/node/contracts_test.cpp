@@ -1,6 +1,7 @@
 // Contracts in a mesh: versions that follow each other, and data that breaks them.
 #include "node/calls/agreement.hpp"
 #include "node/calls/groups.hpp"
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/work.hpp"
 #include "node/policy/policy.hpp"
@@ -58,7 +59,7 @@ struct Mesh : Village {
     }
 
     void apply(const Value& policy) {
-        const auto written = write(0, WriteStep::set(std::string(policy_key), policy));
+        const auto written = write(0, policy_replacement(policy));
         INFO((written ? "" : written.error().message));
         REQUIRE(written);
     }
@@ -133,7 +134,7 @@ TEST_CASE("what is no contract is refused, and a version never changes", "[node]
 TEST_CASE("a policy names only contracts that are there", "[node][contracts]") {
     Mesh mesh(1);
     const auto apply = [&](const Value& policy) {
-        return mesh.error(0, WriteStep::set(std::string(policy_key), policy));
+        return mesh.error(0, policy_replacement(policy));
     };
     const Value policy = Map{{"events", governed("log.raw")}};
     CHECK(apply(policy) == "contract_missing");

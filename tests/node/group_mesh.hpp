@@ -2,6 +2,7 @@
 #pragma once
 
 #include "node/calls/groups.hpp"
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "tests/node/village.hpp"
 
@@ -132,7 +133,7 @@ struct Mesh : Village {
     }
 
     void apply(const Value::Map& policy) {
-        REQUIRE(ask<Written>(0, WriteAsk{{WriteStep::set("starling/policy", policy)}}));
+        REQUIRE(ask<Written>(0, WriteAsk{{policy_replacement(policy)}}));
     }
 
     std::vector<std::string> handled;

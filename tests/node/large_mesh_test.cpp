@@ -4,6 +4,7 @@
 #include "node/calls/contracts.hpp"
 #include "node/calls/events.hpp"
 #include "node/calls/limits.hpp"
+#include "node/calls/policy.hpp"
 #include "node/calls/recovery.hpp"
 #include "node/calls/removals.hpp"
 #include "node/calls/state.hpp"
@@ -55,7 +56,7 @@ WriteAsk setting(const Value& value, std::uint32_t copies = 1) {
 
 WriteAsk applying(Duration within) {
     const Value::Map policy{{"voters", Value::Map{{"replace_after", "1s"}}}};
-    WriteAsk ask{{WriteStep::set(std::string(policy_key), policy)}};
+    WriteAsk ask{{policy_replacement(policy)}};
     ask.options.within = within;
     return ask;
 }

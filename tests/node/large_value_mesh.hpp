@@ -1,6 +1,7 @@
 // Simulated nodes that write, read and lose values above 64 KiB.
 #pragma once
 
+#include "node/calls/policy.hpp"
 #include "node/calls/work.hpp"
 #include "node/policy/policy.hpp"
 #include "tests/node/group_mesh.hpp"
@@ -63,9 +64,7 @@ struct LargeMesh : group_mesh::Mesh {
         REQUIRE(is_ready_soon(index));
     }
 
-    void apply(const Value& policy) {
-        must(write(0, WriteStep::set(std::string(policy_key), policy)));
-    }
+    void apply(const Value& policy) { must(write(0, policy_replacement(policy))); }
 
     CallId serve(std::size_t index) {
         return call(index, TaskServeAsk{ServeOptions{.skills = {"read"}}});

@@ -1,6 +1,7 @@
 // Full pools and a full disk: whoever filled them pays, and the work that empties them goes on.
 #include "node/calls/agreement.hpp"
 #include "node/calls/diagnosis.hpp"
+#include "node/calls/policy.hpp"
 #include "node/calls/work.hpp"
 #include "node/policy/policy.hpp"
 #include "quorum/names.hpp"
@@ -213,8 +214,7 @@ TEST_CASE("a policy with a wrong size is refused by name", "[node][pools]") {
                                                                     {"memory", "1M"},
                                                                     {"event", "1G"}}));
     const Value policy = Value::Map{{"storage", Value::Map{{field, value}}}};
-    const auto applied =
-        mesh.ask<Written>(0, WriteAsk{{WriteStep::set("starling/policy", policy)}});
+    const auto applied = mesh.ask<Written>(0, WriteAsk{{policy_replacement(policy)}});
     REQUIRE_FALSE(applied);
     CHECK_THAT(applied.error().message, Catch::StartsWith("storage." + field + ": "));
 }

@@ -1,6 +1,7 @@
 // Three nodes that have a policy.
 #pragma once
 
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "node/policy/policy.hpp"
 #include "tests/node/village.hpp"
@@ -15,7 +16,7 @@ namespace starling::node {
 struct RuledMesh : Village {
     explicit RuledMesh(const Value& policy) : Village(3) {
         REQUIRE(run_until([&] { return node(0).ready() && node(1).ready() && node(2).ready(); }));
-        REQUIRE(write(0, "eva", WriteStep::set(std::string(policy_key), policy)));
+        REQUIRE(write(0, "eva", policy_replacement(policy)));
     }
 
     Result<Written> write(std::size_t node, const std::string& agent, WriteStep step,

@@ -4,6 +4,7 @@
 #include "base/blob_ref.hpp"
 #include "base/packed_vectors.hpp"
 #include "base/rng.hpp"
+#include "node/calls/policy.hpp"
 #include "node/policy/policy.hpp"
 #include "node/services/search/nearest_keys.hpp"
 #include "tests/node/group_mesh.hpp"
@@ -120,9 +121,7 @@ struct SearchMesh : group_mesh::Mesh {
         must(write(index, WriteStep::set(key, memory(vector))));
     }
 
-    void apply(const Value& policy) {
-        must(write(0, WriteStep::set(std::string(policy_key), policy)));
-    }
+    void apply(const Value& policy) { must(write(0, policy_replacement(policy))); }
 
     Result<SearchHits> search(std::size_t index, const Floats& vector, SearchOptions options = {}) {
         return ask<SearchHits>(index, SearchAsk{"m/", value_of_vector(vector), std::move(options)});

@@ -1,5 +1,6 @@
 // max_running, rate and pauses, with scripted workers and faults.
 #include "node/calls/pauses.hpp"
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/steps.hpp"
 #include "node/policy/policy.hpp"
@@ -28,7 +29,7 @@ struct LimitedMesh : bidding::Mesh {
     explicit LimitedMesh(const Value::Map& rules) { apply(rules); }
 
     void apply(const Value::Map& rules) {
-        const auto step = WriteStep::set(std::string(policy_key), policy_with(rules));
+        const auto step = policy_replacement(policy_with(rules));
         REQUIRE(ask<Written>(0, WriteAsk{{step}, {}}));
         work(50ms);
     }

@@ -1,6 +1,7 @@
 // A mesh in which the test plays each handler, call by call, for the tests of steps and waits.
 #pragma once
 
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/steps.hpp"
 #include "node/policy/policy.hpp"
@@ -89,7 +90,7 @@ struct Mesh : Village {
     }
 
     void apply(const Map& policy) {
-        must(reply(1, WriteAsk{{WriteStep::set(std::string(policy_key), policy)}}));
+        must(reply(1, WriteAsk{{policy_replacement(policy)}}));
         run(100ms);
     }
 

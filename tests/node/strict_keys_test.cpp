@@ -1,4 +1,5 @@
 // Strict keys: what every node shows of them, and what happens when nodes and links fail.
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "node/policy/policy.hpp"
 #include "tests/node/village.hpp"
@@ -32,9 +33,7 @@ struct Mesh : Village {
         REQUIRE(apply(rules("stock/", true)));
     }
 
-    Result<Written> apply(const Value& policy) {
-        return write(0, WriteStep::set(std::string(policy_key), policy));
-    }
+    Result<Written> apply(const Value& policy) { return write(0, policy_replacement(policy)); }
 
     static WriteAsk asks(std::size_t index, WriteStep step, const std::string& id = {}) {
         WriteAsk ask;

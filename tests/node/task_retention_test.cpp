@@ -1,5 +1,6 @@
 // How long finished tasks stay, on the disk and in memory, and what goes when their pools are full.
 #include "node/calls/diagnosis.hpp"
+#include "node/calls/policy.hpp"
 #include "node/calls/recovery.hpp"
 #include "tests/node/step_mesh.hpp"
 
@@ -16,8 +17,8 @@ using namespace step_mesh;  // NOLINT(google-build-using-namespace)
 struct Archive : Mesh {
     explicit Archive(std::size_t count, Map storage = {}, const Map& skills = {}) : Mesh(count) {
         storage["finished_tasks"] = 100;
-        must(reply(0, WriteAsk{{WriteStep::set(std::string(policy_key),
-                                               Map{{"storage", storage}, {"skills", skills}})}}));
+        must(reply(0,
+                   WriteAsk{{policy_replacement(Map{{"storage", storage}, {"skills", skills}})}}));
         run(100ms);
     }
 

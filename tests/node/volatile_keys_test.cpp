@@ -1,4 +1,5 @@
 // Volatile keys stay in memory, and only their current values travel.
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "node/policy/policy.hpp"
 #include "tests/node/calling_village.hpp"
@@ -17,7 +18,7 @@ using Map = Value::Map;
 using Texts = std::vector<std::string>;
 
 WriteAsk policy_with(const Map& rules) {
-    return {{WriteStep::set(std::string(policy_key), Map{{"records", Map{{"pose/", rules}}}})}};
+    return {{policy_replacement(Map{{"records", Map{{"pose/", rules}}}})}};
 }
 
 const Map volatile_rules{{"volatile", true}, {"ttl", "2s"}};
@@ -66,7 +67,7 @@ TEST_CASE("a value that arrives before its rule is sent again", "[node][volatile
         return to == 3 && kind == Kind::batches;
     };
     const Map rules{{"pose/", volatile_rules}, {"dock/", Map{{"volatile", true}, {"ttl", "1h"}}}};
-    mesh.call(0, WriteAsk{{WriteStep::set(std::string(policy_key), Map{{"records", rules}})}});
+    mesh.call(0, WriteAsk{{policy_replacement(Map{{"records", rules}})}});
     mesh.run(200ms);
     mesh.set(0, "dock/1", 7);
     mesh.run(200ms);
@@ -197,7 +198,7 @@ TEST_CASE("a key that was stored before the rule arrived shows without it", "[no
     mesh.drops = {};
     mesh.run(20s);
     mesh.value(0, WriteAsk{{WriteStep::set("pose/b", 1)}});
-    mesh.value(0, WriteAsk{{WriteStep::set(std::string(policy_key), Map{})}});
+    mesh.value(0, WriteAsk{{policy_replacement(Map{})}});
     const EntryPage page = mesh.value(0, ListAsk{"pose/", "", 10});
     REQUIRE(page.entries.size() == 1);
     CHECK(page.entries.front().key == "pose/a");

@@ -1,6 +1,7 @@
 // The policy, spares and `Voting` decide who votes, and the status shows it.
 #include "node/calls/agreement.hpp"
 #include "node/calls/members.hpp"
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/work.hpp"
 #include "node/policy/policy.hpp"
@@ -28,7 +29,7 @@ struct Voters : Village {
     }
 
     void apply(std::size_t node, const Map& rules) {
-        const WriteAsk write{{WriteStep::set(std::string(policy_key), Map{{"voters", rules}})}};
+        const WriteAsk write{{policy_replacement(Map{{"voters", rules}})}};
         REQUIRE(ask<Written>(node, write));
     }
 
@@ -77,7 +78,7 @@ TEST_CASE("a voter that nobody has met is unavailable, and is replaced", "[node]
     CHECK(status(1).voters_available == 2);
     mesh.run(2s);
     const Map policy{{"voters", Map{{"replace_after", "1s"}}}};
-    REQUIRE(mesh.ask<Written>(1, WriteAsk{{WriteStep::set(std::string(policy_key), policy)}}));
+    REQUIRE(mesh.ask<Written>(1, WriteAsk{{policy_replacement(policy)}}));
     mesh.run(12s);
     CHECK(status(3).voter);
     CHECK(status(1).voters_available == 3);
@@ -141,12 +142,23 @@ TEST_CASE("the policy lowers the number of voters, and auto raises it", "[node][
     CHECK(mesh.status(4).failures_tolerated == 2);
 }
 
-TEST_CASE("a mesh with a secret grows unless the policy has a count", "[node][voters]") {
-    Voters mesh(5, Map{{"count", 3}}, true);
-    mesh.run(12s);
-    CHECK(mesh.status(4).voters == 3);
-    mesh.apply(4, Map{{"replace_after", "1m"}});
-    CHECK(mesh.run_until([&] { return mesh.status(4).voters == 5; }));
+TEST_CASE("by default only founders and listed nodes raise the voters to five", "[node][voters]") {
+    Voters mesh(7, Map{}, true);
+    const auto list = [&](std::vector<std::size_t> listed) {
+        mesh.listed = std::move(listed);
+        for (std::size_t founder = 0; founder < 3; ++founder) mesh.restart(founder, Voting::spare);
+        mesh.run(15s);
+    };
+    list({0, 1, 2, 6});
+    CHECK(mesh.status(0).voters == 3);
+    CHECK(mesh.status(0).spares == 4);
+    mesh.apply(4, Map{{"count", 3}});
+    list({5, 6});
+    CHECK(mesh.status(0).voters == 3);
+    mesh.apply(4, Map{});
+    CHECK(mesh.run_until([&] { return mesh.status(5).voter && mesh.status(6).voter; }));
+    list({});
+    CHECK(mesh.status(0).voters == 5);
 }
 
 TEST_CASE("a wrong voters section is refused by name", "[node][voters]") {

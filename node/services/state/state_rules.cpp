@@ -4,6 +4,7 @@
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/services/state/policy_writes.hpp"
 #include "node/services/state/state_service.hpp"
 #include "node/services/state/state_values.hpp"
 #include <starling/policy.hpp>
@@ -68,10 +69,10 @@ std::optional<Error> option_without_effect(const WriteStep& step, const WriteAsk
     }
     const bool has_changes = step.action == WriteAction::begin || step.action == WriteAction::end;
     if ((step.derived && step.action != WriteAction::put && !ask.is_transaction) ||
-        (step.replace && !has_changes)) {
+        (step.replace && !has_changes && (is_event || step.key != policy_key))) {
         return Error{ErrorCode::invalid, "invalid",
-                     "derived or replace has no effect on this step for '" + step.key + "'",
-                     "derived belongs to set, and replace to the begin and end of an act",
+                     "derived, replace or force has no effect on this step for '" + step.key + "'",
+                     "derived belongs to set, replace to acts, and force to the policy",
                      Changed::no};
     }
     if (step.action == WriteAction::put && step.type == KeyType::multi_value &&
@@ -170,9 +171,12 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
     if (step.key != policy_key) return std::nullopt;
     if (step.action != WriteAction::put) {
         return Error{ErrorCode::invalid, "policy_malformed",
-                     "the policy can only be replaced as a whole", "starling apply -f FILE",
-                     Changed::no};
+                     "the policy can only be set, or patched by a write of one step",
+                     "starling help apply", Changed::no};
     }
+    const auto views = read(step.key, turn);
+    const Value stored = views.empty() ? Value() : entry(views.front(), turn).value();
+    auto drops = refusal_to_drop(step, stored, step.value);
     if (STARLING_MUTANT(229, !step.if_version, false)) {
         step.if_version = rules_.version() == 0 ? "" : std::to_string(rules_.version());
     }
@@ -181,8 +185,6 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
     if (!next) return next.error();
     if (next->storage().drops_dead_letters && mesh_level_.current() < level_16)
         return mesh_level_.refusal(level_16, gossip_);
-    const auto views = read(step.key, turn);
-    const Value stored = views.empty() ? Value() : entry(views.front(), turn).value();
     if (auto fault = added_rule_without_effect(step.value, stored)) return fault;
     for (const auto& [name, place] : next->contracts()) {
         const std::string key = std::string(contract_prefix) + name;
@@ -209,11 +211,11 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
                          Changed::no};
         }
     }
-    return std::nullopt;
+    return drops;
 }
 
 void StateService::on(CallId call, const PolicyCheckAsk& ask, const Turn& turn) {
-    WriteAsk write{{WriteStep::set(std::string(policy_key), ask.policy)}, ask.options};
+    WriteAsk write{{policy_replacement(ask.policy)}, ask.options};
     auto fault = refusal_of(write, turn);
     if (!fault) fault = fault_in_policy(write, turn);
     if (fault) return turn.out.answer(call, Failed{*fault});

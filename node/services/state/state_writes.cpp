@@ -6,6 +6,7 @@
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/services/state/policy_writes.hpp"
 #include "node/services/state/shared_errors.hpp"
 #include "node/services/state/state_operations.hpp"
 #include "node/services/state/state_service.hpp"
@@ -20,6 +21,11 @@ namespace {
 
 bool publishes(const WriteStep& step) {
     return step.action == WriteAction::publish;
+}
+
+bool merges_policy(const WriteAsk& ask) {
+    return ask.steps.size() == 1 && ask.steps[0].action == WriteAction::patch &&
+           ask.steps[0].key == policy_key;
 }
 
 // A node that had an older policy or contract would check its writes against that.
@@ -42,6 +48,7 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
                            ask.resolves, ask.adds_type},
                   turn);
     if (ask.is_transaction) return transactions_.write(call, ask, turn);
+    if (merges_policy(ask)) return merge_into_policy(calls_, call, ask);
     hold_id_of(ask.options.id, ask.steps, hooks_, turn);
     const auto is_strict = [&](const WriteStep& step) {
         return !publishes(step) && needs_voters(rules.storage_of(step.key));

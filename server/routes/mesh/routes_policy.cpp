@@ -23,7 +23,7 @@ const std::vector<Route> policy_route_table{
      "/v1/policy/check",
      needs(scope::read | scope::write),
      "PolicyCheck",
-     "validates a policy as a write of starling/policy would, and returns its warnings",
+     "validates a policy as a forced write of starling/policy would, and returns its warnings",
      check_policy,
      {{"policy", "the policy document", Field::value, Field::required},
       {"agent", "the agent that would apply it"},

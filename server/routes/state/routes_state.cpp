@@ -51,6 +51,7 @@ std::optional<std::string> version_in(Fields& in) {
 void take_conditions(Fields& in, WriteStep& step) {
     step.if_version = version_in(in);
     if (in.has("if")) step.condition = in.text("if");
+    if (step.action < WriteAction::begin) step.replace = in.flag("force");
 }
 
 void take_ttl(Fields& in, WriteStep& step) {
@@ -168,6 +169,7 @@ void put_entry(Node& node, const HttpRequest& request, const Exchange& exchange)
     const WriteOptions options = options_in(in);
     WriteStep step = set_step(in, path_rest(request, state_path), value, type);
     step.if_version = version_in(in);
+    step.replace = in.flag("force");
     take_ttl(in, step);
     if (const auto error = in.error()) return exchange.fail(*error);
     write_entry(node, step, options, exchange);
@@ -380,6 +382,8 @@ constexpr Field if_version_field{"if_version",
 constexpr Field key_ttl_field{"ttl_ms", "the value expires this long after the write",
                               Field::duration};
 
+constexpr Field force_field{"force", "for starling/policy: the write may drop rules", Field::flag};
+
 const std::vector<Route> state_route_table{
     {"GET",
      "/v1/state",
@@ -398,7 +402,7 @@ const std::vector<Route> state_route_table{
      write_fields_and(
          {{"steps",
            "each {key, action: set, patch, del, add, insert, remove, begin, end or fail, value, "
-           "type, amount, if_version, if, derived, act, replace, ttl_ms}",
+           "type, amount, if_version, if, derived, act, replace, force, ttl_ms}",
            Field::maps, Field::required},
           {"root_signature",
            "the signature of a policy, as created by starling apply --root-key"}}),
@@ -443,14 +447,16 @@ const std::vector<Route> state_route_table{
                         "may carry another value",
                         Field::flag},
                        key_ttl_field,
+                       force_field,
                        if_version_field}),
      Answer::late},
     {"PATCH", "/v1/state/{key}", needs(scope::write), "Written",
-     "updates fields of a value with a JSON merge patch", patch_entry,
+     "updates fields of a value, or rules of starling/policy, with a JSON merge patch", patch_entry,
      write_fields_and(
          {{"value", "the patch", Field::value, Field::required},
           {"if", "update only if the value meets this condition, such as .left < 10 and .open"},
           key_ttl_field,
+          force_field,
           if_version_field}),
      Answer::late},
     {"DELETE", "/v1/state/{key}", needs(scope::write), "Written", "deletes a key", erase_entry,

@@ -27,6 +27,8 @@ void use_basic_state_calls(starling::Node& node) {
     use(node.ask(calls::insert("set", 1)));
     use(node.ask(calls::remove("set", 1)));
     use(node.ask(calls::check_policy({})));
+    use(node.ask(calls::apply_policy({}, {.force = true})));
+    use(node.ask(calls::merge_policy({})));
     use(node.ask(calls::get("key")));
     use(node.ask(calls::latest("key")));
     use(node.ask(calls::list("prefix/")));
