@@ -85,7 +85,8 @@ Result<Exit> carry_out_act(const Invocation& call, const HttpClient& client,
     const auto written = post_act_end(call, client,
                                       {{"id", at(begun, "id")},
                                        {"changes", is_done ? std::move(changes) : Value()},
-                                       {"failed", !is_done}});
+                                       {"failed", !is_done},
+                                       {"write_id", call.text("id")}});
     if (!end) return tl::unexpected(end.error());
     if (is_done && !written) return tl::unexpected(written.error());
     return verdict_of(*end, "act/" + call.words[0], words.front());
@@ -174,6 +175,7 @@ const std::vector<Command> act_table{
      .options = {as_option,
                  {"set", "FIELD=VALUE", "set this field if the program exits with code 0", "", 0,
                   true},
+                 {"id", "ID", "idempotency key; a later act on the key with it sets no field"},
                  {.name = "wait",
                   .value = "TIME",
                   .help = "how long to wait for exclusive access",

@@ -75,6 +75,10 @@ struct ActEnd {
     bool merge = false;   // the changes are a JSON merge patch, which also merges nested maps
     bool failed = false;  // nothing happened: write no changes and leave no unfinished act
     std::chrono::nanoseconds timeout = std::chrono::seconds(4);
+
+    // An idempotency key of the changes. A later act on the key with this one ends without writing
+    // its own: within an hour, or in any later try of a task's step.
+    std::string write_id{};
 };
 
 namespace calls {

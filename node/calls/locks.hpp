@@ -19,7 +19,7 @@ constexpr LockPhase last_of(LockPhase) {
 STARLING_DESCRIBE(ActOptions, agent, what, trace, wait, timeout, fields, id, fence)
 STARLING_DESCRIBE(ActState, phase, id, fence, remaining, record, unfinished, owners, refusal,
                   traceparent)
-STARLING_DESCRIBE(ActEnd, changes, merge, failed, timeout)
+STARLING_DESCRIBE_LATER(ActEnd, (changes, merge, failed, timeout), write_id)
 
 STARLING_DESCRIBE(Claim, id, agent, patterns, reason, project, under, since_ms)
 STARLING_DESCRIBE(ClaimOptions, timeout, fence)

@@ -112,18 +112,34 @@ concept IdentifiedInStep = requires(StepRequest& in_step, Ask& ask) {
     in_step.identify(ask);
 };
 
+void serve_after_hold(const Serving& request, ByteView bytes, std::uint16_t number) {
+    const Turn& turn = request.turn;
+    auto again = [&parts = request.parts, call = request.call, bytes = copy_of(bytes), number,
+                  context = *turn.context,
+                  rights = turn.rights](const std::optional<Error>& error, const Turn& later) {
+        if (error) return later.out.answer(call, Failed{*error});
+        const Turn in_context{later.links, later.neighbours, later.now,
+                              later.out,   &context,         rights};
+        request_row(number)->serve({parts, call, in_context}, bytes, Admission::served_in_step);
+    };
+    request.parts.step_ids.give_back(request.call);
+    request.parts.step_ids.receipts().on_release(request.call, std::move(again));
+}
+
 // Returns whether the request is still to be served.
 template <class Ask>
-bool identify_in_step(const Serving& request, Ask& ask) {
+bool identify_in_step(const Serving& request, Ask& ask, ByteView bytes) {
     // The services of these two derive the id, because the requests have no field for one.
     static_assert(Ask::call.repeat != Repeat::once || IdentifiedInStep<Ask> ||
                   OneOfAsks<Ask, ActEndAsk, ScheduleRunAsk>);
     if constexpr (IdentifiedInStep<Ask>) {
         static_assert(admission_of(Ask::call, Place::step) == Admission::served_in_step);
         if (const auto step = step_of_call(request.turn)) {
-            StepRequest in_step(request.parts.step_ids, request.call, *step);
+            StepRequest in_step(request, *step);
             in_step.identify(ask);
-            return !in_step.is_answered_by_receipt(request);
+            const StepRequest::Fate fate = in_step.consult_receipts();
+            if (fate == StepRequest::held) serve_after_hold(request, bytes, Ask::call.number);
+            return fate == StepRequest::to_serve;
         }
     }
     return true;
@@ -140,7 +156,7 @@ void decode_and_serve(const Serving& request, ByteView bytes, Admission admissio
     if (const auto fault = refusal_at_entry(request, Ask::call, footprint_of(*ask), bytes.size()))
         return refuse_with(request, *fault);
     if (const auto fault = large.take(*ask, bytes)) return refuse_with(request, *fault);
-    if (admission == Admission::served_in_step && !identify_in_step(request, *ask)) return;
+    if (admission == Admission::served_in_step && !identify_in_step(request, *ask, bytes)) return;
     count_action(request, Ask::call, footprint_of(*ask).actor);
     if constexpr (Ask::call.causes == Causes::carried) adopt_cause(*ask, request.turn);
     if constexpr (Ask::call.causes == Causes::response) {

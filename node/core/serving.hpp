@@ -10,6 +10,7 @@
 #include "node/core/call_steps.hpp"
 #include "node/core/parts.hpp"
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -74,6 +75,14 @@ void on(const Serving& request, const RegisterCasAsk& ask);
 // The value that each key has after this write, or none if one is not known.
 [[nodiscard]] std::vector<Value> values_after(const Serving& request, const WriteAsk& ask);
 
+// The value of a key at this node, or null.
+[[nodiscard]] Value value_here(const Serving& request, const std::string& key);
+
+// Reads the step's key, a strict one from a quorum. Calls `then` with the error that the step would
+// get, if the key does not meet its version or condition.
+void if_refused(const Serving& request, const WriteStep& step,
+                std::function<void(const Error& error, const Turn& turn)> then);
+
 // Null if this node has no such delivery.
 [[nodiscard]] const std::string* agent_of_delivery(const NodeCore::Parts& parts,
                                                    const std::string& id);
@@ -96,6 +105,8 @@ void on(const Serving& request, const TaskServeAsk& ask);
 // that task, so that it would run again.
 void offer_again(const Serving& request, const TaskOfferAsk& ask);
 void answer_forgotten_offer(const Serving& request, const TaskOfferAsk& ask, const TaskId& task);
+// Responds with the task of an earlier execution's offer, whose contents were not those of `ask`.
+void answer_other_offer(const Serving& request, const TaskOfferAsk& ask, const TaskId& task);
 
 // Serves a client's report once the settlements of its task are done.
 void serve_report(const Serving& request, TaskFinishAsk ask);

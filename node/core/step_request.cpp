@@ -1,8 +1,11 @@
 #include "node/core/step_request.hpp"
 
 #include "auction/task/epoch.hpp"
+#include "base/merge_patch.hpp"
 #include "node/core/serving.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/services/state/expiry.hpp"
+#include "node/services/state/state_operations.hpp"
 #include "node/services/state/state_values.hpp"
 #include "node/services/steps/wait_probes.hpp"
 
@@ -10,6 +13,7 @@ namespace starling::node {
 namespace {
 
 constexpr std::size_t step_vote_digits = 16;
+constexpr std::string_view absent_condition = ". == null";
 
 bool is_refused_reservation(Decoder& decoder, ByteView body) {
     const auto outcome = answer_from<ReserveOutcome>(decoder, body);
@@ -91,6 +95,7 @@ OnceCall once_call_of(const WriteAsk& ask, bool is_computed) {
                                               : "write of '";
             once.label += cut_label(each.key) + "'";
         }
+        once.is_probe = once.is_probe || each.condition == impossible_condition;
         if (!is_event) {
             once.keys.push_back(touched(Touched::key, each.key));
             continue;
@@ -102,7 +107,58 @@ OnceCall once_call_of(const WriteAsk& ask, bool is_computed) {
     return once;
 }
 
+// A check changes nothing, so its key is no target, and the step cannot have made it false.
+OnceCall overwrite_of(const WriteAsk& ask, const Policy& policy, WallTime now) {
+    OnceCall once = once_call_of(ask, false);
+    once.kind = ReceiptKind::overwrite;
+    once.keys.clear();
+    std::vector<WriteGuard> checks;
+    for (const WriteStep& step : ask.steps) {
+        const std::uint64_t key = touched(Touched::key, step.key);
+        std::vector<WriteGuard>& guards = step.only_checks ? checks : once.guards;
+        if (step.condition) guards.push_back({key, *step.condition});
+        if (step.if_version) {
+            guards.push_back({key, std::string(step.if_version->empty() ? absent_condition : "")});
+            once.versions = short_hash(view_of(*step.if_version), once.versions + key) | 1U;
+        }
+        if (step.only_checks) continue;
+        once.keys.push_back(key);
+        const std::uint64_t deadline = deadline_of(step, policy, now);
+        if (deadline != 0 && (once.expires_ms == 0 || deadline < once.expires_ms))
+            once.expires_ms = deadline;
+    }
+    if (once.guards.empty()) once.guards = std::move(checks);
+    // Until its value expires, a conditional overwrite that is made anew would refuse itself.
+    if (once.guards.empty() && once.expires_ms != 0) once.expires_ms = 1;
+    return once;
+}
+
+Value value_left_by(const Serving& request, const WriteAsk& ask, std::uint64_t key) {
+    std::optional<Value> value;
+    for (const WriteStep& step : ask.steps) {
+        if (step.only_checks || touched(Touched::key, step.key) != key) continue;
+        if (step.action == WriteAction::patch) {
+            value = merged(value ? *value : value_here(request, step.key), step.value);
+        } else {
+            value = step.action == WriteAction::erase ? Value() : step.value;
+        }
+    }
+    return value.value_or(Value());
+}
+
+// A refused change is a successful response. The request has the value.
+std::optional<Bytes> kept_of_register(Decoder& decoder, ByteView response) {
+    auto state = answer_from<RegisterState>(decoder, response);
+    if (!state || state->outcome == RegisterOutcome::unknown) return Bytes();
+    if (!state->won()) return std::nullopt;
+    state->value.reset();
+    return response_of(std::move(*state));
+}
+
 }  // namespace
+
+StepRequest::StepRequest(const Serving& request, const StepContext& step)
+    : request_(request), ids_(request.parts.step_ids), step_(step) {}
 
 template <class... Fields>
 void StepRequest::add_arguments(const Fields&... fields) {
@@ -116,7 +172,7 @@ void StepRequest::add_arguments(const Fields&... fields) {
 bool StepRequest::fill(std::string& id, Call kind, StepIds::IsRefusal is_refusal) {
     if (!id.empty() && !is_provisional_id(id)) return false;  // I2
     arguments_.add(kind.number).add(id.empty() ? id : id.substr(provisional_id_bytes));
-    const auto hash = ids_.derive(call_, step_, arguments_.finish64(), id, is_refusal);
+    const auto hash = ids_.derive(request_.call, step_, arguments_.finish64(), id, is_refusal);
     if (hash) id = derived_id(*hash);
     return hash.has_value();
 }
@@ -130,7 +186,8 @@ bool StepRequest::fill_once(std::string& id, OnceCall once) {
     once.is_chosen = !id.empty() && !is_provisional;
     once.arguments = arguments_with(is_provisional ? id.substr(provisional_id_bytes) : "");
     if (is_provisional && !step_.after.empty()) once.after = arguments_with(step_.after);
-    once.shape = short_hash(view_of(step_.function), once.shape << 16U | Ask::call.number);
+    const std::string function = ids_.receipts().compares_writes() ? "" : step_.function;
+    once.shape = short_hash(view_of(function), once.shape << 16U | Ask::call.number);
     const bool is_filled = fill(id, Ask::call);
     if (is_filled || once.is_chosen) once.id = id;
     once_ = std::move(once);
@@ -141,23 +198,46 @@ bool StepRequest::fill_once(std::string& id, OnceCall once) {
     return is_filled;
 }
 
-bool StepRequest::is_answered_by_receipt(const Serving& request) {
-    if (!once_) return false;
+template <class Ask>
+void StepRequest::fill_overwrite(std::string& id, OnceCall once, const Hasher& matched) {
+    if (!ids_.receipts().compares_writes()) return static_cast<void>(fill(id, Ask::call));
+    fill_once<Ask>(id, std::move(once));
+    once_->arguments = Hasher(matched).add(Ask::call.number).finish64();
+}
+
+StepRequest::Fate StepRequest::consult_receipts() {
+    if (!once_) return to_serve;
     if (derived_ != nullptr)
-        once_->keep = keeping_values(*derived_, values_after(request, *derived_));
+        once_->keep = keeping_values(*derived_, values_after(request_, *derived_));
     const ReceiptVerdict recalled =
-        ids_.receipts().recall(call_, step_, std::move(*once_), request.turn);
+        ids_.receipts().recall(request_.call, step_, std::move(*once_), request_.turn);
+    if (recalled.is_held) {
+        if (on_held_) on_held_();
+        return held;
+    }
     if (recalled.refusal) {
-        refuse_with(request, *recalled.refusal);
+        refuse_with(request_, *recalled.refusal);
     } else if (recalled.is_done) {
-        answer_(request, recalled);
+        answer_(request_, recalled);
     } else {
         if (!recalled.id.empty()) *id_ = recalled.id;
-        if (offer_ == nullptr || !recalled.was_made) return false;
-        adopt_cause(*offer_, request.turn);
-        offer_again(request, *offer_);
+        if (offer_ == nullptr || !recalled.was_made) return to_serve;
+        adopt_cause(*offer_, request_.turn);
+        offer_again(request_, *offer_);
     }
-    return true;
+    return answered;
+}
+
+void StepRequest::identify_overwrite(WriteAsk& ask) {
+    const Hasher steps = arguments_;
+    std::string& id = ask.options.id;
+    const bool is_derived = id.empty() || is_provisional_id(id);
+    if (is_derived) add_arguments(ask.options.reason, step_.failures);
+    OnceCall once = overwrite_of(ask, request_.parts.rules.policy(), request_.turn.now.mesh_time());
+    if (once.keys.empty()) return static_cast<void>(fill(id, WriteAsk::call));
+    once.leaves = [this, &ask](std::uint64_t key) { return value_left_by(request_, ask, key); };
+    fill_overwrite<WriteAsk>(id, std::move(once),
+                             Hasher(steps).add(is_derived ? ask.options.reason : std::string()));
 }
 
 // The expected version is no argument, because the write of an earlier execution has changed it.
@@ -177,12 +257,25 @@ void StepRequest::identify(WriteAsk& ask) {
         accumulates = accumulates || each.derived || each.action == WriteAction::add ||
                       each.action == WriteAction::publish;
     }
-    // A retry may have to set a value again that the failed try, or its clean-up, has replaced.
+    on_held_ = [this, &ask] {
+        const auto refuse = [&book = ids_.receipts(), call = request_.call](const Error& error,
+                                                                            const Turn& turn) {
+            if (book.drop_hold(call)) turn.out.answer(call, Failed{error});
+        };
+        const WriteStep& step = ask.steps.front();
+        // The clients of updates and transactions need the details of their own conflicts.
+        const bool is_plain = ask.steps.size() == 1 && !step.derived && !ask.is_transaction;
+        if (is_plain && (step.if_version || step.condition)) if_refused(request_, step, refuse);
+    };
+    if (!accumulates) return identify_overwrite(ask);
     std::string& id = ask.options.id;
-    if (id.empty() || is_provisional_id(id))
-        add_arguments(ask.options.reason, accumulates ? 0 : step_.failures);
-    if (!accumulates) return static_cast<void>(fill(id, WriteAsk::call));
+    if (id.empty() || is_provisional_id(id)) add_arguments(ask.options.reason, std::uint64_t{0});
     fill_once<WriteAsk>(id, once_call_of(ask, is_computed));
+    // A chosen id also stands for an event of the type with another subject.
+    for (const WriteStep& each : ask.steps) {
+        if (once_->is_chosen && !is_computed && each.action == WriteAction::publish)
+            once_->further.push_back(touched(Touched::event, each.key));
+    }
     if (std::ranges::any_of(ask.steps, &WriteStep::derived)) derived_ = &ask;
     answer_ = [&ask](const Serving& request, const ReceiptVerdict& done) {
         request.turn.out.answer(request.call,
@@ -221,8 +314,13 @@ void StepRequest::identify(TaskOfferAsk& ask) {
     if (is_filled && task.quorum) task.source = "try " + std::to_string(step_.failures);
     offer_ = &ask;
     answer_ = [&ask](const Serving& request, const ReceiptVerdict& done) {
-        if (done.response.empty())
-            return answer_forgotten_offer(request, ask, auction::keyed_id(done.id));
+        if (done.response.empty()) {
+            const std::string& key = done.id.empty() ? ask.task.key : done.id;
+            return answer_other_offer(request, ask,
+                                      ask.task.quorum
+                                          ? auction::keyed_id(key)
+                                          : auction::local_id(request.parts.self(), key));
+        }
         const Ok ended{done.answer<TaskInfo>()};
         if (ask.wait) request.turn.out.stream(request.call, ended);
         request.turn.out.answer(request.call, ended);
@@ -247,10 +345,38 @@ void StepRequest::identify(SettleAsk& ask) {
                           .label = "return to '" + cut_label(ask.settlement.id) + "'"});
 }
 
-// The expected version is an argument here, because a refused change is a successful response.
+// The expected version is part of the id, because the voters also remember a refused change.
 void StepRequest::identify(RegisterCasAsk& ask) {
-    add_arguments(ask.name, ask.value, ask.options.expected, step_.failures);
-    fill(ask.options.operation, RegisterCasAsk::call);
+    Hasher matched = arguments_;
+    matched.add(ask.name).add(ByteView(ask.value ? value_bytes(*ask.value) : Bytes()));
+    const std::optional<std::uint64_t> expected = ask.options.expected;
+    add_arguments(ask.name, ask.value, expected, step_.failures);
+    const std::uint64_t key = touched(Touched::cell, ask.name);
+    OnceCall once{.keys = {key},
+                  .label = "change of '" + cut_label(ask.name) + "'",
+                  .id_lasts = true,
+                  .keep = kept_of_register,
+                  .kind = ReceiptKind::overwrite,
+                  .versions = expected ? *expected + 1 : 0,
+                  .leaves = [&ask](std::uint64_t /*key*/) { return ask.value.value_or(Value()); }};
+    if (expected) once.guards = {{key, std::string(*expected == 0 ? absent_condition : "")}};
+    fill_overwrite<RegisterCasAsk>(ask.options.operation, std::move(once), matched);
+    answer_ = [&ask](const Serving& request, const ReceiptVerdict& done) {
+        auto state = done.answer<RegisterState>();
+        state.value = ask.value;
+        request.turn.out.answer(request.call, Ok{std::move(state)});
+    };
+    on_held_ = [this, &ask, expected] {
+        const auto test = [&book = ids_.receipts(), call = request_.call, expected](
+                              Result<RegisterState> state, const Turn& turn) {
+            // An absent register meets several versions.
+            if (!state || !state->value || state->version == expected || !book.drop_hold(call))
+                return;
+            state->outcome = RegisterOutcome::not_applied;
+            turn.out.answer(call, Ok{std::move(*state)});
+        };
+        if (expected) request_.parts.calls.ask(RegisterGetAsk{ask.name, ask.options.timeout}, test);
+    };
 }
 
 void StepRequest::identify(OneAnswerAsk& ask) {

@@ -13,6 +13,7 @@
 #pragma once
 
 #include "base/hash.hpp"
+#include "node/calls/agreement.hpp"
 #include "node/calls/asking.hpp"
 #include "node/calls/limits.hpp"
 #include "node/calls/mail.hpp"
@@ -33,19 +34,20 @@ struct Serving;
 
 class StepRequest {
 public:
-    StepRequest(StepIds& ids, CallId call, const StepContext& step)
-        : ids_(ids), call_(call), step_(step) {}
+    enum Fate : std::uint8_t { to_serve, answered, held };
 
-    // These have one effect for all tries of the step, except for writes that only set or delete.
+    StepRequest(const Serving& request, const StepContext& step);
+
+    // These have one effect for all tries of the step.
     void identify(WriteAsk& ask);
+    void identify(RegisterCasAsk& ask);
     void identify(MailSendAsk& ask);
     void identify(MarkAddAsk& ask);
     void identify(TaskOfferAsk& ask);
     void identify(QuestionOpenAsk& ask);
     void identify(SettleAsk& ask);
 
-    // These have a new effect after each failure of the step.
-    void identify(RegisterCasAsk& ask);
+    // These are no writes, and are made anew after each failure of the step.
     void identify(OneAnswerAsk& ask);
     void identify(AllAnswersAsk& ask);
     void identify(VoteAsk& ask);
@@ -55,7 +57,7 @@ public:
     void identify(DecideShowAsk& ask);
 
     // Call this after identify(), with the same request. It may change the request's id.
-    [[nodiscard]] bool is_answered_by_receipt(const Serving& request);
+    [[nodiscard]] Fate consult_receipts();
 
 private:
     template <class... Fields>
@@ -67,14 +69,21 @@ private:
     template <class Ask>
     bool fill_once(std::string& id, OnceCall once);
 
+    // As fill_once(), but below level 16 as fill(). Its id also depends on the step's failures, so
+    // that it is made anew if it has no receipt. `matched` has the arguments without those.
+    template <class Ask>
+    void fill_overwrite(std::string& id, OnceCall once, const Hasher& matched);
+    void identify_overwrite(WriteAsk& ask);
+
     Hasher arguments_{"starling/v1/step-arguments"};
+    const Serving& request_;
     StepIds& ids_;
-    CallId call_;
     const StepContext& step_;
 
     std::optional<OnceCall> once_;
     std::string* id_ = nullptr;
     std::function<void(const Serving& request, const ReceiptVerdict& done)> answer_;
+    std::function<void()> on_held_;      // a write that would be refused need not be held
     const WriteAsk* derived_ = nullptr;  // its response is kept with its values
     TaskOfferAsk* offer_ = nullptr;
 };

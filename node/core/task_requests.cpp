@@ -263,6 +263,13 @@ void answer_forgotten_offer(const Serving& request, const TaskOfferAsk& ask, con
                           "to offer it again, requeue this task with --from-step", Changed::yes});
 }
 
+void answer_other_offer(const Serving& request, const TaskOfferAsk& ask, const TaskId& task) {
+    if (!ask.wait) return answer_forgotten_offer(request, ask, task);
+    request.turn.out.stream(request.call, Ok{info_of(task, TaskState::open)});
+    request.parts.the<TaskService>().on(
+        request.call, TaskWatchAsk{task.hex(), false, ask.wait_for, ask.task.within}, request.turn);
+}
+
 void offer_again(const Serving& request, const TaskOfferAsk& ask) {
     const auto& [parts, call, turn] = request;
     const std::string& key = ask.task.key;

@@ -1,4 +1,5 @@
 // The writes and reports whose service or checks depend on their contents.
+#include "base/condition.hpp"
 #include "node/core/serving.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/agreement/agreement_service.hpp"
@@ -69,6 +70,36 @@ std::vector<Value> values_after(const Serving& request, const WriteAsk& ask) {
         values.back() = entry.value();
     }
     return values;
+}
+
+Value value_here(const Serving& request, const std::string& key) {
+    const auto views = request.parts.the<StateService>().read(key, request.turn);
+    return views.empty() ? Value() : entry_of(views[0], request.turn.now.mesh_time()).value();
+}
+
+void if_refused(const Serving& request, const WriteStep& step,
+                std::function<void(const Error& error, const Turn& turn)> then) {
+    NodeCore::Parts& parts = request.parts;
+    const auto test = [&parts, step, then = std::move(then)](const Result<EntryPage>& page,
+                                                             const Turn& turn) {
+        if (!page) return;
+        const std::vector<Entry>& entries = page->entries;
+        const auto views = parts.the<StateService>().read(step.key, turn);
+        const std::string version = step.if_version.value_or("");
+        const bool has_version = entries.empty()
+                                     ? version.empty()
+                                     : std::ranges::count(entries, version, &Entry::version) > 0;
+        if (step.if_version && !has_version)
+            return then(conflict_about(step.key, views, turn.now.mesh_time()), turn);
+        const auto condition = Condition::parse(step.condition.value_or(""));
+        if (condition && !condition->holds(entries.empty() ? Value() : entries[0].value()))
+            then(condition_false(step.key, views, turn.now.mesh_time()), turn);
+    };
+    if (needs_voters(parts.rules.policy().storage_of(step.key))) {
+        parts.calls.ask(LatestAsk{step.key, WriteOptions().within}, test);
+    } else {
+        parts.calls.ask(GetAsk{step.key, std::nullopt}, test);
+    }
 }
 
 BlobWrites::Prepare preparation_of(NodeCore::Parts& parts, std::shared_ptr<WriteAsk> held) {

@@ -26,6 +26,24 @@ constexpr ReceiptState last_of(ReceiptState) {
     return ReceiptState::refused;
 }
 
+enum class ReceiptKind : std::uint8_t {
+    counted,    // a second effect would add to the first
+    overwrite,  // a set, patch, delete, insert or remove, or the change of a register
+    replaced,   // an overwrite that no later try matches; it still cancels earlier ones
+};
+
+constexpr ReceiptKind last_of(ReceiptKind) {
+    return ReceiptKind::replaced;
+}
+
+// A condition that an overwrite has put on a key.
+struct WriteGuard {
+    std::uint64_t key = 0;
+    std::string condition{};  // base/condition.hpp; empty: a version, which never returns
+
+    STARLING_FIELDS(key, condition)
+};
+
 // A receipt without an id is a gap: it stands for calls that got no receipt.
 struct Receipt {
     std::string id{};
@@ -42,6 +60,14 @@ struct Receipt {
     std::string node{};  // if its id names it at that node only
     Bytes response{};
 
+    // From level 16.
+    ReceiptKind kind{};
+    std::uint64_t changes = 0;     // of an act, which is matched by these and not by its arguments
+    std::uint64_t versions = 0;    // a hash of those that an overwrite expects, or 0
+    std::uint64_t expires_ms = 0;  // an overwrite is made anew from this mesh time on; 0: never
+    std::vector<WriteGuard> guards{};
+    std::vector<std::uint64_t> restores{};  // hashes of the earlier guards that it makes true
+
     [[nodiscard]] bool is_gap() const { return id.empty(); }
 
     [[nodiscard]] bool is_old(std::uint64_t now_ms) const {
@@ -50,13 +76,16 @@ struct Receipt {
 
     // At least as many as its encoding has.
     [[nodiscard]] std::size_t bytes() const {
-        constexpr std::size_t overhead = 80;
-        return overhead + id.size() + 9 * keys.size() + code.size() + label.size() + node.size() +
-               response.size();
+        constexpr std::size_t overhead = 120;
+        std::size_t size = overhead + id.size() + 9 * (keys.size() + restores.size()) +
+                           code.size() + label.size() + node.size() + response.size();
+        for (const WriteGuard& guard : guards) size += 16 + guard.condition.size();
+        return size;
     }
 
-    STARLING_FIELDS(id, state, execution, made_ms, arguments, after, chosen, keys, shape, code,
-                    label, node, response)
+    STARLING_FIELDS_LATER((id, state, execution, made_ms, arguments, after, chosen, keys, shape,
+                           code, label, node, response),
+                          kind, changes, versions, expires_ms, guards, restores)
 };
 
 // LoggedChoices::receipts. A receipt replaces an earlier one with its id.
@@ -64,7 +93,11 @@ struct LoggedReceipts {
     std::string step;  // its key
     std::vector<Receipt> receipts{};
 
-    STARLING_FIELDS(step, receipts)
+    // From level 16: the step of this name has returned without the write that has this label.
+    std::string name{};
+    std::string omitted{};
+
+    STARLING_FIELDS_LATER((step, receipts), name, omitted)
 };
 
 }  // namespace starling::node

@@ -8,6 +8,7 @@
 #include "base/effects.hpp"
 #include "base/hash.hpp"
 #include "node/calls/call.hpp"
+#include "node/kit/receipt.hpp"
 #include "node/kit/step_context.hpp"
 #include <starling/error.hpp>
 
@@ -22,7 +23,8 @@
 namespace starling::node {
 
 // This names the thing that a call changes. Equal names of different kinds are different things.
-enum class Touched : std::uint8_t { key, event, mailbox, mark, skill, limit, schedule };
+// A cell is a register.
+enum class Touched : std::uint8_t { key, event, mailbox, mark, skill, limit, schedule, cell };
 
 [[nodiscard]] inline std::uint64_t touched(Touched kind, std::string_view name) {
     return short_hash(view_of(name), static_cast<std::uint64_t>(kind));
@@ -47,6 +49,16 @@ struct OnceCall {
     bool is_local = false;                 // its id names it at this node only
     bool id_lasts = false;                 // its id is remembered for as long as its effect
     Keep keep{};                           // null: the response is kept as it is
+    bool is_probe = false;                 // its condition is never true
+
+    // As in a Receipt.
+    ReceiptKind kind{};
+    std::uint64_t changes = 0;
+    std::uint64_t versions = 0;
+    std::uint64_t expires_ms = 0;
+    std::vector<WriteGuard> guards{};
+    // The value that an overwrite leaves in one of its keys. Only recall() itself calls it.
+    std::function<Value(std::uint64_t key)> leaves{};
 };
 
 struct ReceiptVerdict {
@@ -55,6 +67,7 @@ struct ReceiptVerdict {
     Bytes response{};
     std::string id{};       // that of its receipt, which replaces its own unless it is empty
     bool was_made = false;  // an earlier execution has made it under that id
+    bool is_held = false;   // it must not be served yet; pass it to ReceiptBook::on_release
 
     template <class Answer>
     [[nodiscard]] Answer answer(Answer otherwise = {}) const {
@@ -66,9 +79,22 @@ struct ReceiptVerdict {
 
 class ReceiptBook {
 public:
-    // Unless the call is refused or done, its response becomes a receipt.
+    // Without an error, the call is to be served from the start. It gets a turn without a context.
+    using Release = std::function<void(const std::optional<Error>& error, const Turn& turn)>;
+
+    // Whether the mesh has level 16, from which overwrites have receipts, and other arguments and
+    // not other code make a different write.
+    [[nodiscard]] virtual bool compares_writes() const = 0;
+
+    // Unless the call is refused, held or done, its response becomes a receipt.
     [[nodiscard]] virtual ReceiptVerdict recall(CallId call, const StepContext& step, OnceCall once,
                                                 const Turn& turn) = 0;
+
+    // `then` runs once, also if the client leaves. REQUIRES: recall() has just held the call.
+    virtual void on_release(CallId call, Release then) = 0;
+
+    // Ends a hold without running its function. Returns false if the call is no longer held.
+    [[nodiscard]] virtual bool drop_hold(CallId call) = 0;
 
     virtual void on_answers(const Effects& out, Decoder& decoder) = 0;
 

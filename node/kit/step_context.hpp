@@ -23,7 +23,8 @@ struct StepContext {
     std::uint64_t execution = 0;  // a hash of the epoch, the failures and the key
     std::string key{};
 
-    // The client describes the code that makes this call. Each may be empty.
+    // The client describes the code that makes this call. Each may be empty, and from level 16 only
+    // `after` counts.
     std::string code{};      // NAME=HASH for each source file, with commas between them
     std::string function{};  // a hash of the function that computes the call's values
     std::string after{};     // the end of its provisional id, had the function run before

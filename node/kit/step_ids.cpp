@@ -67,22 +67,28 @@ void StepIds::trim(const std::function<bool(const TaskId&)>& runs_here) {
     }
 }
 
+void StepIds::give_back(CallId call) {
+    const auto request = unanswered_.extract(call);
+    if (!request) return;
+    const auto execution = executions_.find(request.mapped().execution);
+    if (execution == executions_.end()) return;
+    execution->second.returned.insert(request.mapped().request);
+    execution->second.named.erase(request.mapped().name);
+}
+
 void StepIds::on_answers(const Effects& out, Decoder& decoder) {
     if (receipts_ != nullptr) receipts_->on_answers(out, decoder);
     if (unanswered_.empty()) return;
     for (const Answer& answer : out.answers()) {
-        const auto answered = unanswered_.extract(answer.call);
-        if (!answered) continue;
-        const Unanswered& call = answered.mapped();
+        const auto answered = unanswered_.find(answer.call);
+        if (answered == unanswered_.end()) continue;
+        const IsRefusal is_refusal = answered->second.is_refusal;
         const ByteView body = out.view(answer.body);
         Reader in = decoder.parse(body);
-        const bool is_refused = in.boolean()
-                                    ? call.is_refusal != nullptr && call.is_refusal(decoder, body)
-                                    : error_from(in).changed == Changed::no && in.ok();
-        const auto execution = executions_.find(call.execution);
-        if (!is_refused || execution == executions_.end()) continue;
-        execution->second.returned.insert(call.request);  // I2
-        execution->second.named.erase(call.name);
+        const bool is_refused = in.boolean() ? is_refusal != nullptr && is_refusal(decoder, body)
+                                             : error_from(in).changed == Changed::no && in.ok();
+        if (is_refused) give_back(answer.call);  // I2
+        unanswered_.erase(answer.call);
     }
 }
 

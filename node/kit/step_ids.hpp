@@ -55,6 +55,9 @@ public:
 
     void on_answers(const Effects& out, Decoder& decoder);
 
+    // I2, for a request that has not been answered, and will be served again.
+    void give_back(CallId call);
+
     void on_call_ended(CallId call) { unanswered_.erase(call); }
 
 private:

@@ -21,7 +21,7 @@ from .named_errors import ActOver, BrokenContract, NotOwner, TypeMismatch
 from .steps import step_pools
 from .tracing import caused_by, fresh_id
 from .transport.session import Session
-from .transport.wire import path_of
+from .transport.wire import given, path_of
 from .workers.runs import current_run
 
 
@@ -63,7 +63,9 @@ class Act:
     is written either.
     """
 
-    def __init__(self, mesh: Session, key: str, what: str, within: float) -> None:
+    def __init__(
+        self, mesh: Session, key: str, what: str, within: float, write_id: str | None = None
+    ) -> None:
         self.key = key
         self.what = what
         self.id = fresh_id()
@@ -76,7 +78,7 @@ class Act:
         self._traceparent = ""  # the act's step, which causes the calls in its block
         self._scope = ExitStack()
         self._acts: tuple[act_scopes.Scope, ...] = ()  # this one, and those around it
-        self._mesh = mesh
+        self._mesh, self._write_id = mesh, write_id
         self._lease = NodeLock(mesh, f"act/{key}", within)
 
     def __repr__(self) -> str:
@@ -158,7 +160,7 @@ class Act:
         self._lease.ignore_loss()  # only the node's response says whether the end was written
         if error is None:
             try:
-                await self._end(changes=self._changes or None)
+                await self._end(changes=self._changes or None, **given(write_id=self._write_id))
             except (NotOwner, BrokenContract):  # the node waits for corrected changes
                 await self._lease.abandon()
                 raise

@@ -315,7 +315,7 @@ class Mesh(
         more = given(holder=holder, timeout_ms=timeout_field(quorum_timeout, "quorum_timeout"))
         return Lease(self, name, in_seconds(term), in_seconds(timeout), more)
 
-    def act(self, key: str, what: str, *, timeout: Duration = 30.0) -> Act:
+    def act(self, key: str, what: str, *, timeout: Duration = 30.0, id: str | None = None) -> Act:
         """Opens an exclusive section on a strict key.
 
         Use it as `async with mesh.act("customer/a", "call") as act:`. The policy is checked when
@@ -325,6 +325,8 @@ class Mesh(
             key: A strict key.
             what: A description of the act, for people.
             timeout: How many seconds to wait for other acts on the key.
+            id: An idempotency key. The block of a later act on the key with this id runs, but its
+                fields are not written: within an hour, or in any later try of a task's step.
 
         Returns:
             A context manager, which raises the errors below.
@@ -334,7 +336,7 @@ class Mesh(
             Conflict: Another client changed a field that the act sets.
             LeaseLost: The act was lost, and nothing was written.
         """
-        return Act(self, key, what, in_seconds(timeout))
+        return Act(self, key, what, in_seconds(timeout), id)
 
     def claim(
         self,

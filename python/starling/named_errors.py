@@ -572,7 +572,7 @@ class NotMergeable(Failed):
 
 
 class CallChanged(Conflict):
-    """Other code has made a call on the same keys in this step, so the task has stopped."""
+    """A step has altered or omitted a write of its earlier try, so the task has stopped."""
 
 
 class OfferedElsewhere(Conflict):

@@ -186,7 +186,7 @@ class State(StateReads):
         earlier_ms = more["waited_ms"] = more.get("waited_ms") or 1  # above 0, it takes turns
         may_skip = not id and more.keys() <= _INCIDENTAL
         call = Change(change, id)
-        async with step_ids.update_lock(key) if call.is_derived else nullcontext():
+        async with step_ids.update_lock(key, call.digest) if call.digest else nullcontext():
             while True:
                 with step_ids.changing(call.after):
                     record = await self._try_update(key, call, call.id, reason, more, may_skip)

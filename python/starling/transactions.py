@@ -113,8 +113,8 @@ class Transactions(Session):
             return steps + (_event_steps(events(*values)) if callable(events) else fixed)
 
         async with AsyncExitStack() as locks:
-            for key in sorted(set(names)) if call.is_derived else ():
-                await locks.enter_async_context(step_ids.update_lock(key))
+            for key in sorted(set(names)) if call.digest else ():
+                await locks.enter_async_context(step_ids.update_lock(key, call.digest))
             locks.enter_context(step_ids.changing(call.after))
             # The node tests the id before the conditions, so this succeeds only for a repetition.
             probe = [{"key": key, "action": "check", "if": _NEVER} for key in names]

@@ -5,6 +5,7 @@
 #include "server/http/message.hpp"
 #include "server/http/remote_mesh.hpp"
 #include "server/http/server.hpp"
+#include "server/http/traceparent.hpp"
 
 #include <fmt/format.h>
 #include <poll.h>
@@ -23,7 +24,9 @@ Result<HttpReply> HttpClient::exchange(const std::string& request,
     channel.begin(
         request, [&](const Result<HttpReply>& reply) { answer = reply; }, Clock::time_point::max());
     if (on_sent) on_sent();
-    const auto deadline = Clock::now() + timeout_;  // the choice of a remote node does not count
+    // A node may hold a write that differs from those of an earlier try of its step.
+    const std::chrono::seconds held{process_step().empty() ? 0 : 11};
+    const auto deadline = Clock::now() + timeout_ + held;  // without the choice of a remote node
     while (!answer) {
         const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
         if (left.count() <= 0) return tl::unexpected(timed_out());

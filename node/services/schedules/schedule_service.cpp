@@ -1,6 +1,7 @@
 // Schedule service: the calls of clients.
 #include "node/services/schedules/schedule_service.hpp"
 
+#include "base/assert.hpp"
 #include "base/characters.hpp"
 #include "base/hash.hpp"
 #include "node/kit/schedule_times.hpp"
@@ -151,6 +152,8 @@ void ScheduleService::on(CallId call, const ScheduleRunAsk& ask, const Turn& tur
                                         turn);
         if (recalled.refusal) return turn.out.answer(call, Failed{*recalled.refusal});
         if (recalled.is_done) return turn.out.answer(call, Ok{recalled.answer<TaskInfo>()});
+        STARLING_ASSERT(!recalled.is_held);  // all runs of a schedule are equal
+        if (!recalled.id.empty()) id = recalled.id;
     }
     const auto on_look = [this, call, id](const Result<Look>& look, const Turn& at) {
         if (!look) return at.out.answer(call, Failed{look.error()});

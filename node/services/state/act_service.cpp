@@ -296,6 +296,10 @@ void ActService::on(CallId call, const ActEndAsk& ask, const Turn& turn) {
     if (fault) return turn.out.answer(call, Failed{std::move(*fault)});
     Ending ending{.caller = call, .ask = ask, .step = step_of_call(turn)};
     ending.may_have_moved = turn.rights != nullptr;
+    end(std::move(ending), turn);
+}
+
+void ActService::end(Ending ending, const Turn& turn) {
     const Name name = ending.name();
     const auto found = acts_.find(name);
     if (found != acts_.end() && found->second.stage == Stage::running) {
@@ -304,33 +308,64 @@ void ActService::on(CallId call, const ActEndAsk& ask, const Turn& turn) {
         if (Duration(turn.now.boot_time.time_since_epoch()) < act.until) ending.fence = act.fence;
         ending.is_counted = true;
         ++act.ends_in_flight;
-        identify_in_step(ending, turn);
-        return write_end(ending);
+        return identify_and_write(std::move(ending), turn);
     }
     if (std::ranges::find(lost_, name, &Lost::name) == lost_.end()) return check_lease(ending);
-    identify_in_step(ending, turn);
+    identify_and_write(std::move(ending), turn);
+}
+
+// The changes are no part of a derived id, so that a repeated act without a receipt writes nothing.
+void ActService::identify_and_write(Ending ending, const Turn& turn) {
+    auto& [key, id, end] = ending.ask;
+    const bool is_chosen = !end.write_id.empty();
+    if (is_chosen)
+        ending.write_id = derived_id(Hasher("starling/v1/act-id").add(end.write_id).finish());
+    if (!ending.step || end.failed) return write_end(ending);
+    Hasher described("starling/v1/step-act");
+    described.add(key);
+    Hasher changes = described;
+    changes.add(ByteView(value_bytes(end.changes))).add(std::uint64_t{end.merge});
+    const auto arguments = described.add(is_chosen ? "" : ending.options.reason).finish64();
+    const auto hash =
+        is_chosen ? std::nullopt
+                  : step_ids_.derive(ending.caller, *ending.step, arguments, id + ' ' + key);
+    if (end.changes.is_null()) return write_end(ending);
+    if (hash) ending.write_id = derived_id(*hash);
+    ReceiptBook& receipts = step_ids_.receipts();
+    ReceiptVerdict recalled =
+        receipts.recall(ending.caller, *ending.step,
+                        {.id = ending.write_id,
+                         .is_chosen = is_chosen,
+                         .arguments = arguments,
+                         .keys = {touched(Touched::key, key)},
+                         .shape = ActEndAsk::call.number,
+                         .label = "act on '" + cut_label(key) + "'",
+                         .changes = receipts.compares_writes() ? changes.finish64() : 0},
+                        turn);
+    if (recalled.is_held) {
+        return receipts.on_release(
+            ending.caller, [this, ending](const std::optional<Error>& error, const Turn& at) {
+                end_after_hold(ending, error, at);
+            });
+    }
+    if (!recalled.id.empty()) ending.write_id = recalled.id;
+    if (recalled.refusal || recalled.is_done) end.changes = {};  // I4
+    ending.refusal = std::move(recalled.refusal);
     write_end(ending);
 }
 
-// The changes are no argument: a repeated act computes them from a record that has them.
-void ActService::identify_in_step(Ending& ending, const Turn& turn) {
-    auto& [key, id, end] = ending.ask;
-    if (!ending.step || end.failed) return;
-    const auto arguments =
-        Hasher("starling/v1/step-act").add(key).add(ending.options.reason).finish64();
-    const auto hash = step_ids_.derive(ending.caller, *ending.step, arguments, id + ' ' + key);
-    if (end.changes.is_null()) return;
-    if (hash) ending.write_id = derived_id(*hash);
-    ReceiptVerdict recalled =
-        step_ids_.receipts().recall(ending.caller, *ending.step,
-                                    {.id = ending.write_id,
-                                     .arguments = arguments,
-                                     .keys = {touched(Touched::key, key)},
-                                     .shape = ActEndAsk::call.number,
-                                     .label = "act on '" + cut_label(key) + "'"},
-                                    turn);
-    if (recalled.refusal || recalled.is_done) end.changes = {};  // I4
-    ending.refusal = std::move(recalled.refusal);
+// The act may have lost its lease meanwhile.
+void ActService::end_after_hold(const Ending& ending, const std::optional<Error>& error,
+                                const Turn& turn) {
+    if (error) return on_end_written(ending, tl::unexpected(*error), turn);
+    const auto act = acts_.find(ending.name());
+    if (ending.is_counted && act != acts_.end() && act->second.ends_in_flight > 0)
+        --act->second.ends_in_flight;
+    end({.caller = ending.caller,
+         .ask = ending.ask,
+         .may_have_moved = ending.may_have_moved,
+         .step = ending.step},
+        turn);
 }
 
 // The act has ended already, or this node restarted and the caller has not resumed the act.
@@ -343,17 +378,13 @@ void ActService::check_lease(const Ending& ending) {
         const bool is_own = lease.session == lock_session(next.ask.id) && is_in_reach;
         const bool is_lost = std::ranges::find(lost_, next.name(), &Lost::name) != lost_.end();
         if (lease.held && is_own && !is_lost) next.fence = lease.fence;
-        identify_in_step(next, turn);
-        write_end(next);
+        identify_and_write(std::move(next), turn);
     };
     calls_.ask(GetAsk{ending.ask.key, KeyType::strict, true},
                [this, ending, on_shown](const Result<EntryPage>& page, const Turn& turn) {
                    const Act* act = running_act(page, ending.ask.id);
                    Ending next = ending;
-                   if (act == nullptr) {
-                       identify_in_step(next, turn);
-                       return write_end(next);
-                   }
+                   if (act == nullptr) return identify_and_write(std::move(next), turn);
                    next.options = {.agent = act->agent, .reason = act->what};
                    calls_.ask(LeaseShowAsk{act_lease(ending.ask.key), ending.ask.end.timeout},
                               [next, on_shown](const Result<LeaseAnswer>& shown, const Turn& at) {

@@ -88,7 +88,7 @@ private:
         bool is_counted = false;      // in Section::ends_in_flight
         bool may_have_moved = false;  // its client may have begun the act at another node
         std::optional<StepContext> step{};
-        std::string write_id{};          // derived from the step
+        std::string write_id{};          // derived from the step or the chosen id
         std::optional<Error> refusal{};  // the act ends without its changes, and gets this
 
         [[nodiscard]] Name name() const { return {ask.key, ask.id}; }
@@ -115,7 +115,10 @@ private:
     void close_unfinished(const Name& name);
 
     void check_lease(const Ending& ending);
-    void identify_in_step(Ending& ending, const Turn& turn);
+    // Gives the changes their id, and writes them unless a receipt of their step prevents it.
+    void identify_and_write(Ending ending, const Turn& turn);
+    void end_after_hold(const Ending& ending, const std::optional<Error>& error, const Turn& turn);
+    void end(Ending ending, const Turn& turn);
     void write_end(const Ending& ending);
     [[nodiscard]] bool repeats_earlier_act(const Name& name, const Result<Written>& written) const;
     void on_end_written(const Ending& ending, Result<Written> written, const Turn& turn);

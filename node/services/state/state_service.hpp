@@ -130,6 +130,9 @@ public:
     // node has caught up with its mesh.
     [[nodiscard]] std::optional<Duration> as_of(BootTime now) const;
 
+    // The values under the key; under a strict one only the agreed one.
+    [[nodiscard]] std::vector<crdt::View> read(const std::string& key, const Turn& turn);
+
     // Adds a warning if values that lost a conflict have been overwritten.
     void find_overwritten(std::vector<Finding>& found) const;  // state_conflicts.cpp
 
@@ -153,8 +156,6 @@ private:
 
     // The rules as this node has them.
     [[nodiscard]] const Policy& policy(const Turn& turn);
-    // What lives under the key; under a strict one only what was agreed.
-    [[nodiscard]] std::vector<crdt::View> read(const std::string& key, const Turn& turn);
     // The stored and the volatile values of at least `range.max` keys, unless there are fewer.
     [[nodiscard]] std::vector<crdt::View> list(const ListAsk& range, const Turn& turn);
     // The values of the first key after `after` that a listing shows; empty if there is none.

@@ -99,9 +99,11 @@ public:
         return entry.event != 0 && taken_.contains(twins_identity(entry));
     }
 
-    [[nodiscard]] std::string key_of(const std::string& step) const {
-        return history.key_of(award.task, key_scope, step).key;
+    [[nodiscard]] StepKey step_key(const std::string& step) const {
+        return history.key_of(award.task, key_scope, step);
     }
+
+    [[nodiscard]] std::string key_of(const std::string& step) const { return step_key(step).key; }
 
     [[nodiscard]] bool holds_lock() const;
 

@@ -135,9 +135,11 @@ std::optional<Error> StepService::take_choices(RunSteps& run, const std::optiona
             run.history.skip(choice);
             return fault;
         }
-        if (choice.how == ChoiceKind::failed || choice.how == ChoiceKind::gave_up)
-            receipts_.write(run.award.task, turn);
+        const bool fails = choice.how == ChoiceKind::failed || choice.how == ChoiceKind::gave_up;
+        if (fails) receipts_.write(run.award.task, turn);
         if (auto fault = run.choose(choice)) return fault;
+        if (fails && receipts_.has_run_of(run.award.task))
+            receipts_.on_failures(run.award.task, run.step_key(choice.name));
         if (is_urgent(choice) || run.is_batch_full()) run.urgent = write(run, {}, turn);
         if (discards) discard({run.award, choice.name});
         if (choice.how == ChoiceKind::gave_up) give_up({run.award, choice.name}, turn);
@@ -273,6 +275,7 @@ void StepService::on(CallId call, const StepRecordAsk& ask, const Turn& turn) {
     }
     if (!ask.choices) strike_without_choices(*run, ask.step, turn);
     const bool is_new = !step.result;
+    std::optional<Error> stop;
     if (is_new) {
         auction::LogEntry entry{
             .name = ask.step, .value = std::move(*value), .recorded_ms = wall_ms(turn.now.wall)};
@@ -282,11 +285,12 @@ void StepService::on(CallId call, const StepRecordAsk& ask, const Turn& turn) {
             return refuse(std::move(*fault));
         }
         step.result = entry;
-        step.change = write(*run, {{}, entry}, turn);
         if (const TaskId& task = run->award.task; receipts_.has_run_of(task))
-            receipts_.on_recorded(task, run->key_of(ask.step));
+            stop = receipts_.on_returned(task, run->step_key(ask.step), turn);
+        step.change = write(*run, {{}, entry}, turn);
     }
-    const auto answer = [call](bool counts, const Turn& later) {
+    const auto answer = [call, stop](bool counts, const Turn& later) {
+        if (counts && stop) return later.out.answer(call, Failed{*stop});
         later.out.answer(call, Ok{TaskReport{counts}}, Gate::open);  // the voters have stored it
     };
     // A client takes the response as proof of its epoch, and begins its next step without asking.

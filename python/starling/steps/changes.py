@@ -14,14 +14,13 @@ class Change:
 
     def __init__(self, change: Callable[..., Any], id: str | None) -> None:
         provisional = None if id else step_ids.provisional()
-        self.is_derived = provisional is not None  # the node replaces the id
-        self._change, self._digest = change, digest_of_change(change) if provisional else ""
-        self._after = ""
-        self.id = provisional + self._digest if provisional else id
+        self.digest = digest_of_change(change) if provisional else ""  # part of a derived id
+        self._change, self._after = change, ""
+        self.id = provisional + self.digest if provisional else id
 
     def __call__(self, *values: Any) -> Any:
         result = self._change(*values)
-        if self._digest and (after := digest_of_change(self._change)) != self._digest:
+        if self.digest and (after := digest_of_change(self._change)) != self.digest:
             self._after = after
         return result
 

@@ -22,6 +22,7 @@ from ..client.clock import since_boot
 from ..named_errors import NeedsKey
 
 LEFTOVER_SECONDS = 3600.0  # as long as a node remembers the id of a write
+HELD_SECONDS = 11.0  # a node may hold a write that differs from those of an earlier try
 
 
 class Execution:
@@ -170,6 +171,10 @@ def offer_counts() -> dict[str, int]:
     return _current.get().offers
 
 
-def update_lock(key: str) -> asyncio.Lock:
-    """Keeps a step's updates of a key in order, so that the node numbers them alike in each run."""
-    return _current.get().updates.setdefault((asyncio.get_running_loop(), key), asyncio.Lock())
+def update_lock(key: str, digest: str) -> asyncio.Lock:
+    """Keeps a step's equal updates in order, so that the node numbers them alike in each run.
+
+    Other updates of the key must not wait, because the node may hold one until another is made.
+    """
+    name = asyncio.get_running_loop(), key, digest
+    return _current.get().updates.setdefault(name, asyncio.Lock())

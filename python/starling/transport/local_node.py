@@ -291,10 +291,10 @@ class LocalNode:
 
     async def _exchange(self, request: bytes, waits: float, now: float) -> Reply:
         """Unless the request `waits`, one of CONNECTIONS_MAX connections carries it."""
+        is_pooled, seconds, connection = not waits, waits or self.timeout, None
         if before_request := step_ids.execution().before_request:
             await before_request()
-            now = self._loop.time()
-        is_pooled, seconds, connection = not waits, waits or self.timeout, None
+            now, seconds = self._loop.time(), seconds + step_ids.HELD_SECONDS
         if is_pooled and self._busy >= CONNECTIONS_MAX:
             await self._await_turn()
             now = self._loop.time()

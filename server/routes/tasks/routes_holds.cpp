@@ -83,7 +83,7 @@ void end_held_act(Node& node, const HttpRequest& request, const Exchange& exchan
     Fields in = Fields::of_body(request);
     const std::string id = in.required("id");
     const ActEnd end{in.value("changes"), in.flag("merge"), in.flag("failed"),
-                     in.duration("timeout_ms", std::chrono::seconds{4})};
+                     in.duration("timeout_ms", std::chrono::seconds{4}), in.text("write_id")};
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.ask(calls::end_act(path_rest(request, acts_path, "/end"), id, end)), exchange,
                 shown_document);
@@ -127,6 +127,7 @@ const std::vector<Route> hold_route_table{
      {{"id", "the id of the act", Field::text, Field::required},
       {"changes", "a map of the fields to replace; null removes one", Field::value},
       {"merge", "the changes are a JSON merge patch", Field::flag},
+      {"write_id", "an idempotency key; a later act on the key with it writes no changes"},
       {"failed", "nothing happened, so write nothing", Field::flag},
       {"timeout_ms", "how long to wait for a quorum", Field::duration}},
      Answer::late},

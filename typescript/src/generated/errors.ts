@@ -74,7 +74,7 @@ export class BreakingChange extends Conflict {}
 /** The value violates its contract and was rejected. */
 export class BrokenContract extends Invalid {}
 
-/** Other code has made a call on the same keys in this step, so the task has stopped. */
+/** A step has altered or omitted a write of its earlier try, so the task has stopped. */
 export class CallChanged extends Conflict {}
 
 /** The node does not support this request. */

@@ -23,6 +23,7 @@ import { findRemotePeer, RemotePeer } from "./remote_peer.js";
 const CONNECTIONS_MAX = 64; // for short requests; a node has 256 for all programs
 const IDLE_MAX = 20_000; // a node closes a connection that is idle for 60 s
 const CLOSED = "this connection to the mesh was closed";
+const HELD = 11_000; // a node may hold a write that differs from those of a step's earlier try
 const MARGIN = 500; // more than a node takes beyond the timeout of a request
 
 export interface Sending {
@@ -32,7 +33,7 @@ export interface Sending {
   waits?: number;
   signal?: AbortSignal;
   headers?: string;
-  /** Is awaited before each try. */
+  /** Is awaited before each try, in a step that may have receipts. */
   prepare?: () => Promise<void>;
   /** Receives the JSON text of the response. */
   onText?: (text: string) => void;
@@ -249,7 +250,7 @@ export class Transport {
   async #exchange(call: Try, peer: Peer): Promise<Reply> {
     const isKept = peer === this.#peer;
     const connection = (isKept ? this.#freeConnection() : undefined) ?? (await this.#connect(peer));
-    const patience = call.waits ?? this.timeout;
+    const patience = (call.waits ?? this.timeout) + (call.prepare ? HELD : 0);
     const request = peer.frame(call.message);
     const forget = call.signal && onAbort(call.signal, () => connection.close());
     call.peer = peer;
