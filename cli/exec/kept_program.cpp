@@ -13,10 +13,18 @@
 #include <cerrno>
 #include <climits>
 #include <csignal>
+#include <cstdint>
 #include <utility>
 
 namespace starling::cli {
 namespace {
+
+constexpr std::string_view first_byte = "{";  // of every input
+
+// A filter such as cat begins its next answer as soon as it has read the first byte.
+bool is_stray(std::string_view unanswered) {
+    return !unanswered.empty() && unanswered != first_byte;
+}
 
 // Works on either end of a pipe, also after the other end was closed.
 std::size_t bytes_in_pipe(const Descriptor& pipe) {
@@ -27,11 +35,11 @@ std::size_t bytes_in_pipe(const Descriptor& pipe) {
 }  // namespace
 
 KeptProgram::~KeptProgram() {
-    if (pid_ > 0) static_cast<void>(reap());
+    stop();
 }
 
 void KeptProgram::restart_with(std::vector<std::string> variables) {
-    if (pid_ > 0) static_cast<void>(reap());
+    stop();
     variables_ = std::move(variables);
 }
 
@@ -60,31 +68,37 @@ bool KeptProgram::read() {
     return count > 0 || (count < 0 && errno == EINTR);
 }
 
-std::size_t KeptProgram::discard_output() {
-    if (pid_ == 0 || !has_answered_) return 0;
-    const std::size_t pending = came_.size() + bytes_in_pipe(from_);
-    if (pending > 0) static_cast<void>(reap());
-    return pending;
+std::size_t KeptProgram::count_lines() {
+    while (came_.size() <= line_max_ && bytes_in_pipe(from_) > 0 && read()) {
+    }
+    return static_cast<std::size_t>(std::ranges::count(came_, '\n'));
 }
 
-std::optional<ProgramEnd::How> KeptProgram::exchange(std::string_view input, bool wants_line,
+std::size_t KeptProgram::discard_output() {
+    if (pid_ == 0 || (count_lines() == 0 && !is_stray(came_))) return 0;
+    stop();
+    return came_.size();
+}
+
+std::optional<ProgramEnd::How> KeptProgram::exchange(std::string_view input, std::size_t lines,
                                                      Clock::time_point deadline) {
     constexpr std::int64_t poll_max_ms = 3'600'000;
+    const bool has_input = !input.empty();
     bool is_polled_by_time = false;  // the pipe is writable although it is not empty
     while (true) {
-        const bool has_line = came_.find('\n') != std::string::npos;
-        if (!wants_line && has_line && has_answered_) return std::nullopt;  // a stray line
-        if (input.empty() && (wants_line ? has_line : bytes_in_pipe(to_) == 0)) return std::nullopt;
+        if (std::cmp_greater_equal(std::ranges::count(came_, '\n'), lines)) return std::nullopt;
         if (came_.size() > line_max_) return ProgramEnd::How::output_too_long;
         const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
         if (left.count() <= 0) return ProgramEnd::How::over_limit;
-        const bool watches_input = !input.empty() || (!wants_line && !is_polled_by_time);
+        const bool watches_input = has_input && !is_polled_by_time;
         std::array<pollfd, 3> polled{{{halt_.fd(), POLLIN, 0},
                                       {from_.get(), POLLIN, 0},
                                       {watches_input ? to_.get() : -1, POLLOUT, 0}}};
         const auto wait_ms = is_polled_by_time ? 1 : std::min(left.count(), poll_max_ms);
         ::poll(polled.data(), polled.size(), static_cast<int>(wait_ms));
         if (polled[0].revents != 0) return ProgramEnd::How::halted;
+        // Before the output, so that an exit is blamed on an input only if the program has read it.
+        if (has_input && input.empty() && bytes_in_pipe(to_) == 0) return std::nullopt;
         if (polled[1].revents != 0 && !read()) return ProgramEnd::How::exited;
         if (polled[2].revents == 0) continue;
         is_polled_by_time = input.empty();
@@ -96,13 +110,10 @@ std::optional<ProgramEnd::How> KeptProgram::exchange(std::string_view input, boo
     }
 }
 
-// An unfinished line stays: a filter such as cat has begun its answer with the first byte.
-bool KeptProgram::drop_lines() {
-    while (came_.size() <= line_max_ && bytes_in_pipe(from_) > 0 && read()) {
-    }
-    const std::size_t last = came_.rfind('\n');
-    if (last != std::string::npos) came_.erase(0, last + 1);
-    return last != std::string::npos;
+void KeptProgram::stop() {
+    if (pid_ == 0) return;
+    ::kill(-pid_, SIGTERM);  // I5
+    static_cast<void>(reap());
 }
 
 // How an exchange that was cut short ends the program.
@@ -118,17 +129,14 @@ ProgramEnd KeptProgram::end_of(ProgramEnd::How how) {
             if (end.has_ended(awaited)) break;
         }
     }
-    ProgramEnd ended = reap();
+    const std::size_t lines = count_lines();
+    const ProgramEnd ended = reap();
     if (how != ProgramEnd::How::exited) return {how};
-    // It ended before it answered, whatever it says.
-    if (ended.how == ProgramEnd::How::exited && ended.number == 0) {
-        ended.how = ProgramEnd::How::halted;
-    }
-    return ended;
+    if (ended.how != ProgramEnd::How::exited || ended.number != 0) return ended;
+    return lines == 0 ? ProgramEnd{ProgramEnd::How::halted} : take_answer();
 }
 
 ProgramEnd KeptProgram::reap() {
-    to_ = Descriptor();
     from_ = Descriptor();
     // A program may close its output a moment before it ends.
     constexpr int looks = 100;
@@ -141,37 +149,59 @@ ProgramEnd KeptProgram::reap() {
     ::kill(-pid_, SIGKILL);  // before it is reaped: its number is still its own
     const int status = reap_program(pid_);
     pid_ = 0;
+    to_ = Descriptor();  // I5
     if (WIFSIGNALED(status)) return {ProgramEnd::How::signalled, WTERMSIG(status)};
     return {ProgramEnd::How::exited, WEXITSTATUS(status)};
 }
 
-ProgramEnd KeptProgram::ask(const std::string& line, std::chrono::milliseconds limit) {
-    if (pid_ == 0 && !start()) return {ProgramEnd::How::not_started, errno};
-    const std::string whole = line + '\n';
-    const auto deadline = limit.count() > 0 ? Clock::now() + limit : Clock::time_point::max();
-    auto stopped = exchange(std::string_view(whole).substr(0, 1), false, deadline);  // I4
-    const bool had_lines = drop_lines();
-    if (had_lines) {
-        warnings_.emplace_back(
-            has_answered_ ? "the program printed another line after its answer, so the previous "
-                            "result may be wrong; restarting it"
-                          : "the program printed a line before it read its input; ignoring it");
+ProgramEnd KeptProgram::take_answer() {
+    const std::size_t end = came_.find('\n');
+    if (end == std::string::npos || end > line_max_) {
+        stop();
+        return {ProgramEnd::How::output_too_long};
     }
-    // Output or an exit that followed the previous answer is not the fault of this input.
-    if (has_answered_ && (had_lines || stopped == ProgramEnd::How::exited)) {
-        static_cast<void>(reap());
-        return ask(line, limit);
-    }
-    if (!stopped) stopped = exchange(std::string_view(whole).substr(1), true, deadline);
-    if (stopped) return end_of(*stopped);
-    if (came_.find('\n') + 1 != came_.size()) {  // I3
-        static_cast<void>(reap());
+    std::string answer = came_.substr(0, end);
+    came_.erase(0, end + 1);
+    if (is_stray(came_)) {  // I3
+        stop();
         warnings_.emplace_back("the program printed more than one line; restarting it");
         return {ProgramEnd::How::exited, 1, "", "the program printed more than one line"};
     }
     has_answered_ = true;
-    came_.pop_back();
-    return {ProgramEnd::How::exited, 0, std::exchange(came_, {})};
+    return {ProgramEnd::How::exited, 0, std::move(answer)};
+}
+
+ProgramEnd KeptProgram::ask(const std::string& line, std::chrono::milliseconds limit) {
+    const auto deadline = limit.count() > 0 ? Clock::now() + limit : Clock::time_point::max();
+    if (discard_output() > 0) {
+        warnings_.emplace_back("the program printed another line after its answer; restarting it");
+    }
+    if (pid_ == 0) {
+        if (!start()) return {ProgramEnd::How::not_started, errno};
+        const auto stopped = exchange(first_byte, SIZE_MAX, deadline);
+        if (count_lines() > 0) {
+            warnings_.emplace_back(
+                "the program printed a line before it read its input; ignoring it");
+        }
+        came_ = came_.ends_with(first_byte) ? first_byte : "";
+        if (stopped) return end_of(*stopped);
+    }
+    auto stopped = exchange(line.substr(first_byte.size()) + '\n', 2, deadline);
+    // An exit that followed the previous answer is not the fault of this input.
+    if (stopped == ProgramEnd::How::exited && has_answered_) {
+        stop();
+        return ask(line, limit);
+    }
+    if (!stopped) stopped = exchange(first_byte, 2, deadline);  // I4
+    if (!stopped && count_lines() == 0) {
+        if (!std::exchange(reads_ahead_, true)) {
+            warnings_.emplace_back(
+                "the program reads on before it has answered, so its first line is taken as the "
+                "answer unchecked");
+        }
+        stopped = exchange({}, 1, deadline);
+    }
+    return stopped ? end_of(*stopped) : take_answer();
 }
 
 }  // namespace starling::cli

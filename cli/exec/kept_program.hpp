@@ -8,9 +8,11 @@
 //   I2  A program that misses its time limit is killed, so its late answer cannot be taken for the
 //       answer to the next line.
 //   I3  A program that is seen to print a stray line is killed, for the same reason.
-//   I4  A line is an answer only if it was printed after the program began to read that input. The
-//       first byte is sent alone, and the rest follows once the program has taken it. So a program
-//       that answers before it reads on never has its results shifted onto later inputs.
+//   I4  A line is an answer only if it is the only one between the program's reading of an input
+//       and its next read, or its exit with code 0. To see that read, ask() sends the first byte of
+//       the next input in advance. A program that reads before it has printed gives no such sign,
+//       so its first line is taken, with a warning.
+//   I5  The program never sees the end of its input, because it would take that byte for a line.
 //
 // REQUIRES: SIGPIPE is ignored.  Not thread safe: one thread makes all calls.
 #pragma once
@@ -48,13 +50,13 @@ public:
     ~KeptProgram();
 
     // Blocks until the program answers (reported as exit code 0 with the line as output), exits or
-    // exceeds `limit`. A zero limit is none.
+    // exceeds `limit`. A zero limit is none. REQUIRES: `line` is a JSON object.
     [[nodiscard]] ProgramEnd ask(const std::string& line, std::chrono::milliseconds limit);
 
     // Ends the program. The next ask() starts it with these variables.
     void restart_with(std::vector<std::string> variables);
 
-    // Kills the program if it has printed since its last answer. Returns the number of bytes.
+    // Ends the program if it has printed since its last answer. Returns the number of bytes.
     [[nodiscard]] std::size_t discard_output();
 
     // Descriptions of the stray output that ask() has seen since the last call.
@@ -64,11 +66,14 @@ private:
     using Clock = std::chrono::steady_clock;
 
     [[nodiscard]] bool start();
-    // Writes `input`, and reads until the program has taken it or, if `wants_line`, has printed a
-    // whole line. Otherwise returns why it stopped.
-    [[nodiscard]] std::optional<ProgramEnd::How> exchange(std::string_view input, bool wants_line,
+    // Writes `input`, and reads until the program has taken it, or has printed this many lines.
+    // With no input, only the lines count. Otherwise returns why it stopped.
+    [[nodiscard]] std::optional<ProgramEnd::How> exchange(std::string_view input, std::size_t lines,
                                                           Clock::time_point deadline);
-    [[nodiscard]] bool drop_lines();  // whether there were any
+    [[nodiscard]] std::size_t count_lines();  // after it has read all that is there
+    // Returns the one line that the program has printed, or a failure if it has printed more.
+    [[nodiscard]] ProgramEnd take_answer();
+    void stop();
     [[nodiscard]] ProgramEnd end_of(ProgramEnd::How how);
     // False at the end of the output.
     [[nodiscard]] bool read();
@@ -81,6 +86,7 @@ private:
     const std::atomic<bool>& is_killed_;
     pid_t pid_ = 0;
     bool has_answered_ = false;  // since it was started
+    bool reads_ahead_ = false;   // I4: it has been warned of
     Descriptor to_;
     Descriptor from_;
     std::string came_;  // and was not taken

@@ -269,8 +269,8 @@ const std::vector<Command> run_table{
          "program receives the whole CloudEvent as one line of JSON, with the payload under "
          "`data`, and sees STARLING_EVENT_ID, STARLING_EVENT_SOURCE, TRACEPARENT and "
          "STARLING_NODE. With --keep only STARLING_NODE is set, and the program must print exactly "
-         "one line for each line that it reads, before it reads the next. A stray line can become "
-         "the result of the current event; the program is then restarted before the next event. "
+         "one line for each line that it reads, before it reads the next. The line is accepted "
+         "when the program reads again or exits with 0; a second line fails the event. "
          "Log to standard error. With --vote and --on-conflict the program receives "
          "the request as one line of JSON and prints its answer. Any exit code but 0 means that "
          "the agent has no answer. The program is stopped if the request is withdrawn.",
