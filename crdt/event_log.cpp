@@ -271,18 +271,21 @@ bool EventLog::has_untyped(std::size_t place) const {
            volume.freed + volume.types.sum() + volume.mail.sum();
 }
 
-std::optional<EventLog::Stretch> EventLog::oldest_with(const Types& types,
-                                                       std::uint64_t untyped_from) const {
+std::optional<EventLog::Stretch> EventLog::oldest_with(const Types& types) const {
     const auto is_named = [&](const auto& each) { return types.contains(each.first); };
     for (std::size_t place = 0; place + 1 < volumes_.size(); ++place) {
         const Volume& volume = volumes_[place];
-        const std::uint64_t end = volumes_[place + 1].first;
-        if (std::ranges::any_of(volume.types.all(), is_named) ||
-            (end > untyped_from && has_untyped(place))) {
-            return Stretch{volume.first, end, volume.began_ms};
-        }
+        if (std::ranges::any_of(volume.types.all(), is_named))
+            return Stretch{volume.first, volumes_[place + 1].first, volume.began_ms};
     }
     return std::nullopt;
+}
+
+std::optional<EventLog::Contents> EventLog::closed_volume(std::uint64_t number) const {
+    const std::size_t place = place_of(number);
+    if (place + 1 == volumes_.size()) return std::nullopt;
+    return Contents{volume_of(number), &volumes_[place].types, has_untyped(place),
+                    place + 2 == volumes_.size()};
 }
 
 std::optional<EventLog::Stretch> EventLog::oldest_with_mail(std::uint64_t from) const {

@@ -152,11 +152,19 @@ public:
     // events before a restart.
     [[nodiscard]] std::uint64_t untyped_bytes() const { return event_bytes() - types_.sum(); }
 
-    // The oldest closed volume that has one of the types, or that has untyped bytes and ends after
-    // `untyped_from`.
-    [[nodiscard]] std::optional<Stretch> oldest_with(const Types& types,
-                                                     std::uint64_t untyped_from) const;
+    // The oldest closed volume that has one of the types.
+    [[nodiscard]] std::optional<Stretch> oldest_with(const Types& types) const;
     [[nodiscard]] bool oldest_has_only(const Types& types) const;
+
+    struct Contents {
+        Stretch volume;
+        const TypeBytes* types = nullptr;  // until the log changes
+        bool has_untyped = false;
+        bool is_newest = false;  // of the closed volumes
+    };
+
+    // Of the volume with this event; nothing: it is the current one. REQUIRES: as volume_of().
+    [[nodiscard]] std::optional<Contents> closed_volume(std::uint64_t number) const;
 
     // Counts what is left of these types in a volume as untyped, such as undecodable events.
     void forget_types(std::uint64_t number, const Types& types);

@@ -191,6 +191,7 @@ target_sources(starling_node PRIVATE
   services/groups/retention/event_losses.cpp
   services/groups/retention/event_summaries.cpp
   services/groups/retention/event_sweeper.cpp
+  services/groups/retention/kept_volumes.cpp
   services/groups/seen_by_service.cpp
   services/ladder/conflict_counts.cpp
   services/ladder/escalation.cpp

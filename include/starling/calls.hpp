@@ -89,6 +89,7 @@ inline constexpr std::chrono::nanoseconds quorum_timeout = std::chrono::seconds(
 [[nodiscard]] STARLING_EXPORT Request<Published> publish(const Publication& event,
                                                          const WriteOptions& options = {});
 [[nodiscard]] STARLING_EXPORT Request<EventPage> events(const EventQuery& query);
+// Error: event_rejected, if one of the groups has dead-lettered the event.
 [[nodiscard]] STARLING_EXPORT Request<GroupsUnseen> seen_by(const SeenQuery& query);
 
 // ---- registers, leases and decisions

@@ -157,6 +157,11 @@ bool Policy::refuses_when_full(std::string_view type) const {
     return refuses != nullptr && *refuses;
 }
 
+bool Policy::drops_when_full(std::string_view type) const {
+    const bool* refuses = rule_for(refusing_, type);
+    return refuses != nullptr && !*refuses;
+}
+
 const Duration* Policy::max_lag_of(std::string_view type) const {
     return rule_for(max_lags_, type);
 }

@@ -148,6 +148,7 @@ public:
     [[nodiscard]] const Duration* max_lag_of(std::string_view type) const;
     [[nodiscard]] const Notice* notice_of(std::string_view type) const;
     [[nodiscard]] bool refuses_when_full(std::string_view type) const;
+    [[nodiscard]] bool drops_when_full(std::string_view type) const;  // also unhandled events
 
     // The `prefer` for tasks of this skill whose offer has none.
     [[nodiscard]] std::optional<auction::Preference> preference_of(std::string_view skill) const;

@@ -429,6 +429,10 @@ class VoteSealed(Conflict):
     """The key holds a sealed vote whose electors have not finished."""
 
 
+class EventRejected(Failed):
+    """The event was published, but a consumer group that had to handle it has dead-lettered it."""
+
+
 class TaskNotFound(NotFound):
     """None of the task replicas that responded has this task."""
 
@@ -650,8 +654,8 @@ class CommitStalled(Unknown):
 
 
 class EventsFull(Overloaded):
-    """The event log is full, and the policy refuses further events of this type. Nothing
-    changed.
+    """The event log is full of events that a consumer group has not handled, or the policy refuses
+    further events of this type. Nothing changed.
     """
 
 

@@ -381,6 +381,9 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
     {"E425", "vote_sealed", Kind::conflict, Exit::precondition,
      "The key holds a sealed vote whose electors have not finished.",
      "starling decide show ID --wait"},
+    {"E426", "event_rejected", Kind::failed, Exit::failed,
+     "The event was published, but a consumer group that had to handle it has dead-lettered it.",
+     "see the reason with starling dead ls, fix the cause, and requeue the event"},
     {"E450", "limit_reached", Kind::conflict, Exit::precondition,
      "Less of the limit is free than was requested. Nothing was reserved.",
      "reserve less, or see who holds it with starling limit show"},
@@ -724,8 +727,10 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "Another node is already recovering the mesh. Nothing changed.",
      "wait for it with starling status --wait"},
     {"E723", "events_full", Kind::overloaded, Exit::failed,
-     "The event log is full, and the policy refuses further events of this type. Nothing changed.",
-     "raise storage.events in the policy, or shorten the type's keep"},
+     "The event log is full of events that a consumer group has not handled, or the policy refuses "
+     "further events of this type. Nothing changed.",
+     "let the group catch up or delete it, raise storage.events in the policy, or shorten the "
+     "type's keep"},
     {"E724", "mailbox_full", Kind::overloaded, Exit::failed,
      "Unread messages fill their space, or this recipient's share of it. Nothing changed.",
      "start the readers of the largest mailboxes, or raise storage.events in the policy"},

@@ -38,6 +38,8 @@ constexpr auto next_steps = std::to_array<Step>({
     {"disk_stalled",
      "call again in a minute; if it lasts, tell a person that the disk has stalled"},
     {"disk_low", "tell a person: the disk of this node is full"},
+    {"events_full", "tell a person: a consumer group is behind, and the event log is full"},
+    {"event_rejected", "do not publish it again: tell a person that a handler has rejected it"},
     {"memory_low", "tell a person: the memory of this node is full"},
     {"no_quorum", "too few nodes are reachable: call again in a few seconds, then tell a person"},
     {"deferred", "do something else; state_get shows when the condition no longer holds"},

@@ -14,6 +14,7 @@
 #include "node/services/events/event_values.hpp"
 #include "node/services/groups/mail/mail.hpp"
 #include "node/services/groups/records/agreed_records.hpp"
+#include "node/services/groups/records/dead_letters.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -39,6 +40,12 @@ Failed of_other_group(const std::string& what, const std::string& own, const std
     return {Error{ErrorCode::conflict, "group_differs",
                   what + " belongs to the group " + own + ", not to " + named,
                   "name the group " + own, Changed::no}};
+}
+
+Error event_rejected(const std::string& group, const std::string& why) {
+    return {ErrorCode::failed, "event_rejected",
+            "the group " + group + " has dead-lettered the event: " + why,
+            "fix the cause, and run starling dead requeue " + group + " --all", Changed::yes};
 }
 
 std::optional<Error> fault_in_types(const GroupOptions& options) {
@@ -317,14 +324,30 @@ void GroupService::on(CallId call, const GroupSeenAsk& ask, const Turn& turn) {
 
 bool GroupService::look(Seeing& seeing, const Turn& turn) {
     const Floor& place = seeing.event.place;
+    std::optional<Error> rejection;
     std::erase_if(seeing.groups, [&](const std::string& name) {
         const auto group = context_.departed.group(group_key(name), turn.out).first;
         if (!group) return false;
         const std::uint64_t subject =
             group->subject_for(seeing.event.subject, seeing.spread, place);
-        const auto slot = context_.departed.slot(slot_key(name, slot_for(subject)), turn.out).first;
-        return slot && slot->checkpoint.has(place, UINT64_MAX, subject);
+        const std::string key = slot_key(name, slot_for(subject));
+        auto slot = context_.departed.slot(key, turn.out).first.value_or(SlotRecord());
+        if (!slot.checkpoint.has(place, UINT64_MAX, subject)) {
+            seeing.pages_epochs[name] = slot.pages_epoch;
+            return false;
+        }
+        const auto known = seeing.pages_epochs.find(name);
+        if (known != seeing.pages_epochs.end() && known->second == slot.pages_epoch)
+            slot.pages.clear();
+        const auto letters = DeadLetters(store_, key, turn.out).all(slot);
+        const auto own = std::ranges::find(letters, place, &DeadEvent::place);
+        if (own != letters.end() && !own->is_requeued) rejection = event_rejected(name, own->why);
+        return own == letters.end();
     });
+    if (rejection) {
+        turn.out.answer(seeing.call, Failed{std::move(*rejection)});
+        return false;
+    }
     if (!seeing.groups.empty() && turn.now.boot_time < seeing.until) return true;
     turn.out.answer(seeing.call, Ok{GroupsUnseen{seeing.groups}});
     return false;
@@ -336,6 +359,7 @@ void GroupService::on_copy(const crdt::Change& copy, const Turn& turn) {
     const auto place = group_place(copy.key);
     if (!place) return;
     held_ids_.on_copy();
+    keeper_.on_copy(place->group);
     if (place->slot && copy.type == crdt::Type::agreed && copy.after) {
         // The store may have a later one by now, with other outputs.
         const auto record = record_in<SlotRecord>(detail::unpacked(*copy.after));
@@ -450,7 +474,7 @@ void GroupService::measure(Metrics& metrics) const {
 std::optional<BootTime> GroupService::next_deadline() const {
     std::optional<BootTime> next = earlier(outputs_.next_deadline(), changes_.next_deadline());
     next = earlier(earlier(next, liveness_.next_deadline()), mail_keeper_.next_deadline());
-    next = earlier(next, held_ids_.next_deadline());
+    next = earlier(earlier(next, held_ids_.next_deadline()), keeper_.next_deadline());
     for (const Seeing& seeing : seeing_) next = earlier(next, seeing.until);
     return earlier(earlier(next, inheritance_.next_deadline()), shares_.next_deadline());
 }

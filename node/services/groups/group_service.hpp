@@ -103,6 +103,8 @@ private:
         std::vector<std::string> groups;  // that have not
         BootTime until{};
         std::uint32_t spread = 0;
+        // Of each group's partition when it lacked the event, so these pages cannot list it.
+        std::map<std::string, std::uint64_t> pages_epochs{};
     };
 
     void on_copy(const crdt::Change& copy, const Turn& turn);

@@ -3,7 +3,7 @@
 // Invariants:
 //   I1  Once the event is published, every error says Changed::yes.
 //
-// Errors: not_seen, and those of a write. Not thread safe.
+// Errors: not_seen, event_rejected, and those of a write. Not thread safe.
 #pragma once
 
 #include "node/calls/groups.hpp"

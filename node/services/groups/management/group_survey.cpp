@@ -228,7 +228,7 @@ std::vector<EventClaim> GroupSurvey::claims(const EventFacts& event, WallTime no
                          unsettled(Loss::of(event, number), slot, record.reset) == 0)) {
             continue;
         }
-        all.push_back({&name, record.reset, number, is_dead, group.is_live(now)});
+        all.push_back({&name, record.reset, number, is_dead, group.is_live(now), &record.type});
     }
     return all;
 }

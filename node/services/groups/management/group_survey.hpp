@@ -27,8 +27,9 @@ struct EventClaim {
     const std::string* group = nullptr;  // it lives as long as the survey
     std::uint64_t reset = 0;
     std::uint32_t slot = 0;
-    bool is_dead_letter = false;  // also a requeued one; the checkpoint has passed it
-    bool is_live = false;         // the group had a member within a week
+    bool is_dead_letter = false;           // also a requeued one; the checkpoint has passed it
+    bool is_live = false;                  // the group had a member within a week
+    const std::string* pattern = nullptr;  // of the group's types
 };
 
 class GroupSurvey {

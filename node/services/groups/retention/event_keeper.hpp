@@ -2,14 +2,16 @@
 //
 //   too old ──> the oldest volume goes, and its unread messages move to the end of the log
 //   too full ──> the oldest events of the types above their fair share go, and the others stay
+//       └─ still full of protected events ──> so do the other types' ──> publishers are refused
 //
-// A live group needs the events that it has not acknowledged, and its dead letters. They stay until
-// the log is twice full.
+// A live group needs the events that it has not acknowledged, and its dead letters. They are
+// protected, unless the policy drops their type or this node is smaller than the policy's pool.
+// Unprotected ones stay until the log is twice full, or protected ones need their room.
 //
 // Invariants:
 //   I1  A message that was not read goes only when its time is over (but see mail/mail_keeper.hpp).
-//   I2  The log never has more than twice its budget for long, messages and types that refuse
-//       publishers left out.
+//   I2  Protected events stay until the log is overfull, or has too many volumes. Only events that
+//       this node cannot refuse make it overfull.
 //   I3  A log of messages that nobody read is gone through once, and again when it has grown.
 //   I4  An event that a group has not handled is deleted together with the record of its loss
 //       (event_losses.hpp). For dead letters, one node publishes a gap event afterwards.
@@ -23,12 +25,14 @@
 #include "node/kit/service.hpp"
 #include "node/services/groups/management/group_survey.hpp"
 #include "node/services/groups/retention/event_losses.hpp"
+#include "node/services/groups/retention/kept_volumes.hpp"
 
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace starling::node {
@@ -41,6 +45,10 @@ public:
     EventKeeper(const Cores& cores, EventLosses& losses);
 
     void on_tick(const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+
+    // A record of the group has changed.
+    void on_copy(const std::string& group) { kept_.on_changed(group); }
 
     // False when the tag is not of this.
     bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
@@ -60,7 +68,8 @@ public:
     // I4. Gap events, now and then: these take room, too.
     [[nodiscard]] std::vector<WriteAsk> take_gaps(BootTime now);
 
-    // events_full: the type has `when_full: refuse`, and more than its share of a full log.
+    // events_full: a group of this type needs what fills the log. Or the type has `when_full:
+    // refuse`, and more than its share of a full log.
     [[nodiscard]] std::optional<Error> refusal(std::string_view type) const;
 
     [[nodiscard]] PoolUse use() const;
@@ -69,16 +78,23 @@ public:
 private:
     enum class Reason : std::uint8_t { age, size };
 
+    // Which of the events that live groups need may go.
+    enum class Force : std::uint8_t { none, unprotected, all };
+
     struct Look {
         Reason reason{};
         crdt::EventLog::Stretch volume;
         std::uint64_t next = 0;
-        bool is_forced = false;         // also the events that live groups need go
-        crdt::EventLog::Types thins{};  // only these types go; none: the whole volume
+        Force force{};
+        std::optional<KeptVolume> thins{};  // nothing: the whole volume goes
+        crdt::EventLog::Types forced{};     // `force` applies only to these; none: to all types
+        crdt::EventLog::Types stayed{};     // of the types that it thins
+        bool is_outdated = false;           // `kept_for_` has changed meanwhile
         std::optional<GroupSurvey> survey{};
         std::vector<crdt::StoredEvent> mail{};  // that nobody read
         std::vector<EventFacts> claimed{};
         crdt::TypeNumbers last{};
+        std::uint64_t count = 0;  // of the events that go with the whole volume
         std::uint64_t drops = 0;  // of the log, when the last page was asked for
     };
 
@@ -90,12 +106,24 @@ private:
 
     void follow_budget();
     [[nodiscard]] std::uint64_t fair_share() const;
+    [[nodiscard]] std::uint64_t disk_share() const;
     [[nodiscard]] bool is_thrice_full() const;
+    [[nodiscard]] Force force_now() const;
+    [[nodiscard]] bool is_protected(std::string_view type) const;
+    [[nodiscard]] bool is_kept_by_policy(std::string_view type) const;
+    [[nodiscard]] bool stays(const Look& look, std::string_view type) const;
+    // Whether its events make this node refuse those of its pattern, once nothing else can go.
+    [[nodiscard]] bool blocks(const KeptVolume::Holder& holder, std::uint64_t bytes) const;
+    [[nodiscard]] bool is_blocked() const;  // by any holder
+    void review(const Turn& turn);
     [[nodiscard]] std::optional<Look> look_for_room(const Turn& turn);
     [[nodiscard]] std::optional<Look> look_at_oldest(Reason reason, const Turn& turn);
+    [[nodiscard]] std::optional<Look> look_to_thin(const crdt::EventLog::Types& large,
+                                                   bool takes_all_types) const;
     void read_on(const Turn& turn);
-    // These return false if a live group keeps the events.
-    [[nodiscard]] bool thin(std::span<const crdt::NumberedEvent> events, const Turn& turn);
+    [[nodiscard]] bool is_looked_for(const crdt::StoredEvent& event) const;
+    void thin(std::vector<crdt::NumberedEvent> events, const Turn& turn);
+    // Returns false if a live group keeps the events.
     [[nodiscard]] bool gather(std::span<const crdt::NumberedEvent> events, const Turn& turn);
     void conclude(const Turn& turn);
     void rest(Reason reason, BootTime until, std::uint64_t volumes);
@@ -110,7 +138,9 @@ private:
     bool follows_policy_;  // the node has no size of its own
     std::optional<Look> look_;
     std::map<Reason, Rest> rests_;
-    std::uint64_t untyped_from_ = 0;            // the untyped bytes before it have been thinned
+    KeptVolumes kept_;
+    std::pair<std::uint64_t, bool> kept_for_{};  // the policy's version, and is this node smaller
+    bool is_exhausted_ = false;  // since the log became full, a look has found nothing to delete
     std::optional<std::uint64_t> round_;        // the log's end when it became due
     std::map<std::string, LostEvents> missed_;  // not told yet
     std::optional<BootTime> told_;
