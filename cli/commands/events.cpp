@@ -37,6 +37,11 @@ Result<Exit> publish(const Invocation& call, Terminal& terminal) {
         }
         body["seen_by"] = std::move(groups);
     }
+    if (call.has("copies")) {
+        const auto copies = call.number("copies", 1, 65'535);
+        if (!copies) return tl::unexpected(copies.error());
+        body["copies"] = static_cast<std::int64_t>(*copies);
+    }
     if (call.has("wait")) body["within_ms"] = *within;
     const auto answer = client->post("/v1/events", Value(std::move(body)));
     return print(answer, terminal, [](const Value& published) { return text_at(published, "id"); });
@@ -121,6 +126,8 @@ const std::vector<Command> event_table{
           {"id", "ID",
            "idempotency key: repeating the same type and id within an hour has no effect"},
           {"reason", "TEXT", "a human-readable reason"},
+          {"copies", "K",
+           "wait until K nodes have the event on disk (default 2, if there are two)"},
           {"seen-by", "GROUP[,GROUP]",
            "wait until each of these consumer groups has handled the event"},
           {.name = "wait",

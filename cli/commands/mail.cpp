@@ -30,16 +30,21 @@ Result<Exit> send(const Invocation& call, Terminal& terminal) {
     if (!data) return tl::unexpected(data.error());
     const auto keep = duration_of(call, "keep");
     if (!keep) return tl::unexpected(keep.error());
-    const Value body = Value::Map{{"to", call.words[0]},
-                                  {"data", std::move(*data)},
-                                  {"agent", call.text("as")},
-                                  {"id", call.text("id")},
-                                  {"reply_to", call.text("reply-to")},
-                                  {"keep_ms", *keep},
-                                  {"reason", call.text("reason")},
-                                  {"trace", call.text("trace")},
-                                  {"timeout_ms", timeout_value(call)}};
-    return print(client->post("/v1/mail", body), terminal,
+    Value::Map body{{"to", call.words[0]},
+                    {"data", std::move(*data)},
+                    {"agent", call.text("as")},
+                    {"id", call.text("id")},
+                    {"reply_to", call.text("reply-to")},
+                    {"keep_ms", *keep},
+                    {"reason", call.text("reason")},
+                    {"trace", call.text("trace")},
+                    {"timeout_ms", timeout_value(call)}};
+    if (call.has("copies")) {
+        const auto copies = call.number("copies", 1, 65'535);
+        if (!copies) return tl::unexpected(copies.error());
+        body["copies"] = static_cast<std::int64_t>(*copies);
+    }
+    return print(client->post("/v1/mail", Value(std::move(body))), terminal,
                  [](const Value& sent) { return text_at(sent, "id"); });
 }
 
@@ -82,6 +87,8 @@ const std::vector<Command> mail_table{
                       {"reply-to", "ID", "the id of the message that this one replies to"},
                       {"keep", "TIME",
                        "expire the message if it is still unread after TIME, such as 7d", "30d"},
+                      {"copies", "K",
+                       "wait until K nodes have the message on disk (default 2, if there are two)"},
                       {"reason", "TEXT", "a human-readable reason"},
                       {"trace", "ID", "W3C trace id"}}),
      .examples = {"starling send reviewer 'please look at 42' --as ann"},

@@ -79,8 +79,8 @@ Result<Exit> write(const Invocation& call, Terminal& terminal, Value::Map step) 
                                  {"reason", call.text("reason")},
                                  {"trace", call.text("trace")},
                                  {"id", call.text("id")},
-                                 {"copies", static_cast<std::int64_t>(*copies)},
                                  {"timeout_ms", timeout_value(call)}};
+    if (call.has("copies")) body["copies"] = static_cast<std::int64_t>(*copies);
     if (call.has("local")) body["local"] = true;
     const auto answer = client->post("/v1/state", body);
     return print(answer, terminal, [&](const Value& written) {

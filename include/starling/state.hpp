@@ -121,8 +121,9 @@ struct WriteOptions {
     std::string trace{};   // W3C trace id, at most 256 bytes
 
     // The write is answered once it is durable on this many nodes, this one included.  With 1 a
-    // write is lost if this node's disk dies before other nodes have received it.
-    std::uint32_t copies = 1;
+    // write is lost if this node's disk dies before other nodes have received it. Zero is the
+    // default: two for events and messages if the mesh has two nodes, and otherwise one.
+    std::uint32_t copies = 0;
 
     // How long to wait for the copies.  Then the answer is copies_missing, with Changed::yes.
     std::chrono::nanoseconds within = std::chrono::seconds(4);
@@ -142,7 +143,8 @@ struct WriteOptions {
     std::string root_signature{};
 
     // For a write whose last step is its only event: the answer waits until each of these consumer
-    // groups has handled the event. After `seen_within` it is not_seen, with Changed::yes.
+    // groups has handled the event. After `seen_within` it is not_seen, and if a group dead-letters
+    // the event it is event_rejected, both with Changed::yes.
     std::vector<std::string> seen_by{};
     std::chrono::nanoseconds seen_within = std::chrono::seconds(1);
 

@@ -83,6 +83,8 @@ struct WriteAsk {
     std::vector<std::uint64_t> act_marks{};  // of the act that it begins (node/kit/act_marks.hpp)
     bool resolves = false;   // it ends the conflict of its one key, with the overwritten values
     bool adds_type = false;  // an import: the key may also have a value of another type
+    // The client has asked for exactly one copy. Clients of 0.3.0 send `copies` 1 for the default.
+    bool is_single_copy = false;
 
     Footprint footprint() const {
         // An id stays in memory for an hour. A deletion frees more than that takes.
@@ -93,7 +95,8 @@ struct WriteAsk {
     }
 
     std::string& trace_field() { return options.trace; }
-    STARLING_FIELDS_LATER((steps, options), is_transaction, act_marks, resolves, adds_type)
+    STARLING_FIELDS_LATER((steps, options), is_transaction, act_marks, resolves, adds_type,
+                          is_single_copy)
 };
 
 // Answered with an EntryPage: empty when there is no such key, by type otherwise.

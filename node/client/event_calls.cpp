@@ -39,7 +39,9 @@ Request<Published> publish(const Publication& event, const WriteOptions& options
         id == event.id
             ? WriteStep::publish(event)
             : WriteStep::publish({event.type, event.data, event.subject, id, event.attributes});
-    return detail::request_of(node::WriteAsk{{std::move(step)}, own}, [id](const Written& written) {
+    node::WriteAsk ask{{std::move(step)}, std::move(own)};
+    ask.is_single_copy = options.copies == 1;
+    return detail::request_of(std::move(ask), [id](const Written& written) {
         return Published{id.empty() ? written.version : id, written.copies, written.version};
     });
 }

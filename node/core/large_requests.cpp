@@ -216,7 +216,7 @@ std::optional<Error> LargeRequest::cut(AllAnswersAsk& ask) {
 // ------------------------------------------------------------------------------ writes that wait
 
 WriteOutline outline_of(const WriteAsk& ask) {
-    WriteOutline outline{{}, ask.options.copies};
+    WriteOutline outline{{}, ask.options.copies, false, ask.is_single_copy};
     for (const WriteStep& step : ask.steps) {
         outline.keys.push_back(step.key);
         outline.has_event = outline.has_event || step.action == WriteAction::publish;
@@ -225,7 +225,7 @@ WriteOutline outline_of(const WriteAsk& ask) {
 }
 
 WriteOutline outline_of(const MailSendAsk& ask) {
-    return {{mail_type(ask.letter.to)}, ask.options.copies, true};
+    return {{mail_type(ask.letter.to)}, ask.options.copies, true, ask.is_single_copy};
 }
 
 WriteOutline outline_of(const ImportAsk& ask) {
@@ -268,7 +268,14 @@ void hold_write(NodeCore::Parts& parts, CallId call, WriteOutline outline, const
                           "10,000 writes are waiting for large values to be copied",
                           "wait for earlier writes to finish, and retry", Changed::no}});
     }
-    const bool needs_second = outline.has_event && parts.gossip.belonging_count() > 1;
+    // A quorum commits a strict key whatever its `copies`, so its value needs the second node.
+    parts.rules.refresh(parts.store, turn.out);
+    const auto is_strict = [&](const std::string& key) {
+        return !outline.has_event && needs_voters(parts.rules.policy().storage_of(key));
+    };
+    const bool stays_here = outline.is_single_copy && std::ranges::none_of(outline.keys, is_strict);
+    const bool needs_second =
+        outline.has_event && !outline.is_single_copy && parts.gossip.belonging_count() > 1;
     const std::size_t promised = std::max<std::size_t>(outline.copies, needs_second ? 2 : 1);
     auto then = [&parts, call, promised, rights = turn.rights, run = std::move(run),
                  context = turn.context == nullptr ? CallContext() : *turn.context](
@@ -280,7 +287,7 @@ void hold_write(NodeCore::Parts& parts, CallId call, WriteOutline outline, const
             {later.links, later.neighbours, later.now, later.out, &context, rights});
     };
     BlobWrites::Write write{std::move(outline.keys), std::move(outline.blobs),
-                            std::max<std::size_t>(promised, 2), std::move(then),
+                            std::max<std::size_t>(promised, stays_here ? 1 : 2), std::move(then),
                             std::move(outline.prepare)};
     if (outline.awaits_time)
         write.is_early = [&parts](BootTime now) { return parts.clock.is_unsure(now); };

@@ -99,6 +99,7 @@ struct WriteOutline {
     std::vector<std::string> keys;  // and types of events
     std::uint32_t copies = 1;       // that the client has asked for
     bool has_event = false;
+    bool is_single_copy = false;
     std::vector<BlobRef> blobs{};
     BlobWrites::Prepare prepare{};
     bool awaits_time = false;

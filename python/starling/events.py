@@ -167,7 +167,7 @@ class Events(Session):
             timeout: How long to wait for the replicas, and then for `seen_by`. The default for
                 `seen_by` is 1 second.
             attributes: Further CloudEvents attributes.
-            copies: Wait until this many nodes have the event on disk.
+            copies: Wait until this many nodes have the event on disk. The default is two.
             agent, trace: The agent and trace id to record, instead of those of the caller.
 
         Returns:
@@ -175,6 +175,8 @@ class Events(Session):
 
         Raises:
             CopiesMissing: No other node is reachable. The event is stored, and replicates later.
+            EventRejected: A group of `seen_by` has dead-lettered the event.
+            EventsFull: The log is full of events that a group of this type has not handled.
             IdDiffers: The id was used with other data.
             NotSeen: `timeout` has passed. The error names the groups that lack the event.
         """

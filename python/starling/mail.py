@@ -244,7 +244,7 @@ class Mail(Session):
             reply_to: The id of the message that this one answers.
             keep: How many seconds the message waits for its recipient. The default is 30 days.
             reason: Why the message is sent.
-            copies: Wait until this many nodes have the message on disk.
+            copies: Wait until this many nodes have the message on disk. The default is two.
             agent, trace: The agent and trace id to record, instead of those of the caller.
             timeout: How long to wait for the replicas.
 

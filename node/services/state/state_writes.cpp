@@ -45,7 +45,7 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     if (!rounded->empty())
         return on(call,
                   WriteAsk{std::move(*rounded), ask.options, ask.is_transaction, ask.act_marks,
-                           ask.resolves, ask.adds_type},
+                           ask.resolves, ask.adds_type, ask.is_single_copy},
                   turn);
     if (ask.is_transaction) return transactions_.write(call, ask, turn);
     if (merges_policy(ask)) return merge_into_policy(calls_, call, ask);
@@ -169,7 +169,7 @@ void StateService::write_shared(CallId call, const WriteAsk& ask, const Turn& tu
     if (!unstamped && !std::ranges::all_of(ask.steps, publishes)) {
         options.id = stamped_id(options.id, ask.steps);
     }
-    if (std::ranges::any_of(ask.steps, publishes)) {
+    if (!ask.is_single_copy && std::ranges::any_of(ask.steps, publishes)) {
         options.copies = std::max(options.copies, copies_of_events());
     }
     if (store_.first_write(options.id, plain)) {  // the store returns its version, or id_differs

@@ -163,7 +163,7 @@ const std::vector<Route> mail_route_table{
       {"reason", "a human-readable reason"},
       {"trace", "W3C trace id or traceparent"},
       {"copies",
-       "respond once this many nodes have it on disk; at least 2 if the mesh has that many",
+       "respond once this many nodes have it on disk; by default 2 if the mesh has that many",
        Field::number},
       {"timeout_ms", "how long to wait for the replicas", Field::duration}},
      Answer::late},

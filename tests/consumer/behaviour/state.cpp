@@ -53,7 +53,7 @@ void use_steps() {
 }
 
 void use_defaults() {
-    check(WriteOptions{}.copies == 1 && WriteOptions{}.within == 4s, "WriteOptions' defaults");
+    check(WriteOptions{}.copies == 0 && WriteOptions{}.within == 4s, "WriteOptions' defaults");
     Entry set;
     set.type = KeyType::set;
     set.values = {1, 2};

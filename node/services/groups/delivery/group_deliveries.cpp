@@ -239,6 +239,7 @@ void GroupDeliveries::give_up_message(Works::iterator found, bool has_expired, c
         WorkReport report;
         report.end = WorkEnd::reject;
         report.reason = has_expired ? expiry_reason(queued->failure) : queued->failure;
+        if (report.reason.empty()) report.reason = endless_chain_reason(*work.events.front());
         if (report.reason.empty()) report.reason = "it has used all of its attempts";
         partition.settle(settled_by(work, report, turn.now.mesh_time()), turn.now.boot_time);
         // Until the commit, another owner could retry it, so the sender's next message must wait.
@@ -279,7 +280,8 @@ void GroupDeliveries::deliver(Works::iterator found, const Turn& turn) {
         const CloudEvent& message = given.events.front();
         const bool has_expired =
             is_undeliverable(message.attributes, message.published_ms, turn.now.mesh_time());
-        if (has_expired || (options.max_attempts > 0 && work.failures >= options.max_attempts)) {
+        const bool is_spent = options.max_attempts > 0 && work.failures >= options.max_attempts;
+        if (has_expired || is_spent || !endless_chain_reason(message).empty()) {
             take_events_back();
             return give_up_message(found, has_expired, turn);
         }

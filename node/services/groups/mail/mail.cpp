@@ -21,6 +21,8 @@ constexpr std::string_view keep_field = "keepms";
 constexpr std::string_view reply_field = "replyto";
 constexpr std::string_view message_field = "causationid";
 constexpr std::string_view failure_field = "failure";
+constexpr std::string_view chain_field = "replies";
+constexpr std::int64_t chain_max = 100;
 
 // As a part of a type and of a group's name: no slash, no star.
 std::string part_of_name(std::string_view agent) {
@@ -149,6 +151,11 @@ void apply_receipts(std::vector<Mail>& mail, const std::vector<CloudEvent>& rece
 namespace starling::node {
 namespace {
 
+std::int64_t replies_in(const CloudEvent& message) {
+    const auto* count = message.attributes[chain_field].as<std::int64_t>();
+    return count == nullptr ? 0 : std::clamp<std::int64_t>(*count, 0, chain_max + 1);
+}
+
 GroupOutput mail_output(std::string type, Value::Map contents, const CloudEvent& message,
                         const GroupOptions& options, WallTime now) {
     contents[std::string(message_field)] = message.id;
@@ -223,6 +230,7 @@ std::vector<GroupOutput> mail_outputs(const MailReport& report, const HandledEve
         if (!is_answered) continue;
         Value::Map answer{
             {"id", id}, {"subject", options.agent}, {std::string(reply_field), message->id}};
+        answer[std::string(chain_field)] = replies_in(*message) + 1;  // I3
         if (!reply->is_null()) answer["data"] = *reply;
         outputs.push_back(
             mail_output(mail_type(message->subject), std::move(answer), *message, options, now));
@@ -252,6 +260,20 @@ WriteStep delivery_of(const CloudEvent& message, std::string_view agent) {
 std::string expiry_reason(const std::string& last_failure) {
     return last_failure.empty() ? "it expired"
                                 : "it expired, and last failed with: " + last_failure;
+}
+
+std::string endless_chain_reason(const CloudEvent& message) {
+    if (replies_in(message) <= chain_max) return {};
+    return "handlers have replied to each other 100 times in a row; return nothing to end a "
+           "conversation";
+}
+
+void end_chain(CloudEvent& message) {
+    const auto* known = message.attributes.as<Value::Map>();
+    if (known == nullptr) return;
+    Value::Map attributes = *known;
+    attributes.erase(std::string(chain_field));
+    message.attributes = std::move(attributes);
 }
 
 bool is_undeliverable(const Value& contents, std::uint64_t sent_ms, WallTime now) {

@@ -6,6 +6,7 @@
 // Invariants:
 //   I1  A receipt that ends a message, the reply and the checkpoint are committed together.
 //   I2  Nobody sends in a name that is not the writer's own.
+//   I3  A handler's reply counts the replies that led to it, so an endless chain can be ended.
 //
 // Pure functions, thread safe.
 #pragma once
@@ -63,6 +64,12 @@ namespace starling::node {
 
 // The reason with which an expired message is rejected. `last_failure` may be empty.
 [[nodiscard]] std::string expiry_reason(const std::string& last_failure);
+
+// Why a message is not delivered although it has not expired; empty: it is delivered.
+[[nodiscard]] std::string endless_chain_reason(const CloudEvent& message);
+
+// Lets the reply to this message begin a new chain, because no handler makes it.
+void end_chain(CloudEvent& message);
 
 // Whether nobody read the message in time.
 [[nodiscard]] bool is_undeliverable(const Value& contents, std::uint64_t sent_ms, WallTime now);

@@ -209,8 +209,9 @@ void MailCommits::commit(const std::string& key, SlotRecord record, const std::s
     const Commit& first = partition.commits.front();
     const StoredMail& message = first.message;
     const GroupOptions box = mailbox(message.mail.to);
-    const std::vector<std::optional<CloudEvent>> events{
+    std::vector<std::optional<CloudEvent>> events{
         event_of(message.event, message.number, turn.now.mesh_time())};
+    if (first.is_by_id) end_chain(*events.front());
     const auto outputs =
         mail_outputs(first.report, {box.group, record.reset, events}, box, turn.now.mesh_time());
     if (bytes_of_outputs(outputs) > mail_outputs_bytes) {

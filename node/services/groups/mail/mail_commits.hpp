@@ -39,6 +39,7 @@ public:
         MailReport report;                   // an acknowledgement or a rejection
         bool waits_for_quorum = false;       // for as long as the call lasts
         MailIndex::Then<Result<bool>> then;  // false: it was acknowledged before
+        bool is_by_id = false;               // and not the report of a delivery
         int conflicts = 0;
         bool may_be_committed = false;  // a write ended with an unknown outcome
     };

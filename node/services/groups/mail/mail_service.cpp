@@ -125,6 +125,7 @@ void MailService::on(CallId call, const MailSendAsk& ask, const Turn& turn) {
     if (letter.id.empty()) letter.id = ask.options.id;
     if (letter.id.empty()) letter.id = new_id(turn.now.wall);
     WriteAsk write{{sending_of(letter, ask.options.agent)}, ask.options};
+    write.is_single_copy = ask.is_single_copy;
     if (const auto fault = detail::fault_in(write.steps.front().value)) {
         return turn.out.answer(call, Failed{*fault});
     }
@@ -384,7 +385,7 @@ void MailService::commit_read(CallId call, const StoredMail& message,
             mail.state = replies ? MailState::answered : MailState::read;
         turn.out.answer(call, Ok{mail});
     };
-    commits_.add({call, message, {.reply = reply}, false, then});
+    commits_.add({call, message, {.reply = reply}, false, then, true});
 }
 
 STARLING_REGISTER_SERVICE(MailService)
