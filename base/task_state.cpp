@@ -10,8 +10,9 @@ constexpr std::array states{TaskState::waiting,  TaskState::open, TaskState::awa
                             TaskState::running,  TaskState::done, TaskState::dead,
                             TaskState::cancelled};
 
-constexpr std::array<std::string_view, 9> task_cause_names{
-    "none", "attempts", "failed", "deadline", "dependency", "check", "rejected", "lost", "poison"};
+constexpr std::array<std::string_view, 10> task_cause_names{
+    "none",  "attempts", "failed", "deadline", "dependency",
+    "check", "rejected", "lost",   "poison",   "deadlock"};
 
 }  // namespace
 

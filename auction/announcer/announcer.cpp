@@ -78,6 +78,17 @@ TaskView show(const Work& work) {
     return view;
 }
 
+// A requeue orders the tasks of one key by their times, so a burst must not share a millisecond.
+std::uint64_t next_offer_ms(std::map<std::string, std::uint64_t>& last, const std::string& key,
+                            std::uint64_t now_ms) {
+    constexpr std::uint64_t burst_ms = 2000;  // beyond it, the clock was set back
+    std::erase_if(last, [&](const auto& each) {
+        return each.second < now_ms || each.second > now_ms + burst_ms;
+    });
+    std::uint64_t& own = last[key];
+    return own = std::max(now_ms, own + 1);
+}
+
 }  // namespace
 
 Announcer::Announcer(Shared shared, std::uint64_t seed)
@@ -116,6 +127,8 @@ Offered Announcer::offer(const TaskSpec& spec, CallId call, Moment now, Effects&
     ++offered_;
     const HomeTag home{1, self, boot, terms_ + 1, concluded_.life_after(task)};
     Record record{task, spec, self, wall_ms(now.wall), home, {}, {}, home.life};
+    if (!spec.order_key.empty())
+        record.offered_ms = next_offer_ms(last_ordered_ms_, spec.order_key, record.offered_ms);
     if (spec.key.empty())
         record.custodians = spec.local_key ? std::vector{self} : custodians_for(task);
     Work& work = begin(record, now);

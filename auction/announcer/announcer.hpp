@@ -329,6 +329,7 @@ private:
     std::vector<TaskId> surplus_;   // they go to the backlog in this turn's tick
     std::vector<TaskId> promoted_;  // they get their share of the awards
     BootTime last_offered_{};
+    std::map<std::string, std::uint64_t> last_ordered_ms_;  // of recent offers, by order key
     Demand demand_{shared_.members, shared_.timing, shared_.digests};
     bool has_queue_news_ = false;
     Timers<TaskId> timers_;

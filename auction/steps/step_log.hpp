@@ -253,4 +253,10 @@ struct Parent {
 [[nodiscard]] std::string subtask_key(const Parent& parent, std::string_view suffix);
 [[nodiscard]] std::optional<Parent> parent_in(std::string_view key);
 
+// Whether the voters search for a deadlock while this task waits for its turn. Any other task
+// waits only for earlier offers, and a handler that awaits it does its own search.
+[[nodiscard]] inline bool may_close_cycle(std::string_view key, const Epoch& epoch) {
+    return parent_in(key) || epoch.life() > 0;
+}
+
 }  // namespace starling::auction

@@ -103,6 +103,11 @@ Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string&
     if (path == dead_path && !skill.empty()) {
         std::erase_if(*items, [&](const Value& task) { return text_at(task, "skill") != skill; });
     }
+    if (path == dead_path) {  // so that a requeue of them all keeps each conversation's order
+        std::ranges::stable_sort(*items, {}, [](const Value& task) {
+            return ms_since_1970(text_at(task, "offered_at")).value_or(0);
+        });
+    }
     if (partial) terminal.note("some task replicas did not respond: tasks may be missing");
     Value::Map listing{{"items", std::move(*items)}, {"partial", partial}};
     if (path == dead_path && skill.empty()) {
@@ -373,7 +378,8 @@ const std::vector<Command> task_table{
      .options = {skill_option},
      .examples = {"starling dead ls", "starling dead ls -o name"},
      .notes = "With --json, events and their data are listed under `events`. Retry them with "
-              "starling dead requeue GROUP --all. -o name lists only tasks.",
+              "starling dead requeue GROUP --all. -o name lists only tasks. Formats other than the "
+              "table list the oldest task first, which is the order in which to requeue them.",
      .run = dead_ls},
     {.name = "dead show",
      .group = "work",

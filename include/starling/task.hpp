@@ -94,7 +94,7 @@ struct TaskOffer {
     // one since its last recorded step. Without `attempts`, any number of failures is allowed.
     std::chrono::nanoseconds retry_for{};
     // Tasks with the same value, of at most 256 bytes, run one at a time in the order of their
-    // offers. A requeued task goes to the end. It needs a key. Errors: needs_key, deadlock
+    // offers. A requeued task keeps that order. It needs a key. Errors: needs_key, deadlock
     // (a task that waits for this one has the value), lock_queue_full (1,000 have it).
     std::string order_key{};
 };

@@ -42,6 +42,7 @@ enum class TaskCause : std::uint8_t {
     rejected,    // its check rejected the last result
     lost,        // too many workers went away
     poison,      // nodes died while they ran it
+    deadlock,    // the task whose turn it was under its order key waited for it
 };
 
 [[nodiscard]] STARLING_EXPORT TaskCause task_cause(std::string_view why);

@@ -72,16 +72,27 @@ struct CommittedSet {
 struct OrderHook {
     using Joined = std::function<void(bool has_joined, const Turn& turn)>;
 
+    struct Place {
+        TaskId task;
+        std::uint32_t life = 0;
+        std::uint64_t offered_ms = 0;
+        bool is_requeued = false;  // it goes before the waiting tasks that were offered later
+    };
+
     // `waiters` are the tasks that will wait for this one.
     std::function<std::optional<Error>(const std::string& key, const TaskId& task,
                                        std::span<const TaskId> waiters, const Turn& turn)>
         refusal;
     // Requests for one key take effect in their order.
-    std::function<void(const std::string& key, const TaskId& task, std::uint32_t life,
-                       Joined joined, const Turn& turn)>
+    std::function<void(const std::string& key, const Place& place, Joined joined, const Turn& turn)>
         join;
     // The task whose turn it is, according to this node's replica.
     std::function<std::optional<TaskId>(const std::string& key, const Turn& turn)> first;
+    // For a voter: the cycle in which this task waits for its turn, if the task has to end. The
+    // first call begins a search, which makes the task due once it has found one.
+    std::function<std::vector<TaskId>(const TaskId& task, const std::string& key,
+                                      std::uint64_t since_ms, BootTime now)>
+        deadlock_of;
 };
 
 struct WriteHooks {

@@ -23,11 +23,11 @@ class DeadLetters(Session):
     """Reads, retries and discards dead letters."""
 
     async def dead_letters(self) -> list[TaskInfo]:
-        """Returns the dead-lettered tasks."""
+        """Returns the dead-lettered tasks, oldest offer first, as they should be requeued."""
         tasks: list[TaskInfo] = []
         async for page in self._pages("/v1/dead-letters"):
             tasks += map(TaskInfo.of, page["items"])
-        return tasks
+        return sorted(tasks, key=lambda task: task.document.get("offered_at") or "")
 
     async def dead_letter(self, id: str) -> TaskInfo:
         """Returns one dead-lettered task, with its history in `document`.

@@ -264,7 +264,10 @@ class TaskWaitInfo:
         return cls(document["name"], document["kind"], until, task or "", subject or "")
 
 
-_CAUSES = {"attempts", "failed", "deadline", "dependency", "check", "rejected", "lost", "poison"}
+_CAUSES = {
+    *("attempts", "failed", "deadline", "dependency", "check", "rejected", "lost", "poison"),
+    "deadlock",
+}
 
 
 @dataclass(slots=True, repr=False)
@@ -308,7 +311,7 @@ class TaskInfo:
     def cause(self) -> str:
         """The cause of a dead letter, and empty for other tasks.
 
-        It is attempts, failed, deadline, dependency, check, rejected, lost or poison.
+        It is attempts, failed, deadline, dependency, check, rejected, lost, poison or deadlock.
         """
         # Recorded steps have only `why`, which is stored as "CAUSE: TEXT".
         name = self.why.partition(": ")[0]

@@ -154,9 +154,10 @@ void TaskLocks::join(const std::string& key, const LockRequest& request,
     edit(key, enqueue, on_stored, turn);
 }
 
-void TaskLocks::join_once(const std::string& key, const LockRequest& request, const OwnedDone& done,
-                          const Turn& turn) {
-    const auto enqueue = [key, request](TaskLockRecord& record) -> std::optional<Error> {
+void TaskLocks::join_once(const std::string& key, const LockRequest& request, bool is_requeued,
+                          const OwnedDone& done, const Turn& turn) {
+    const auto enqueue = [key, request,
+                          is_requeued](TaskLockRecord& record) -> std::optional<Error> {
         const auto own = std::ranges::find(record.queue, request.run.task,
                                            [](const LockRequest& each) { return each.run.task; });
         if (own != record.queue.end()) {
@@ -168,7 +169,13 @@ void TaskLocks::join_once(const std::string& key, const LockRequest& request, co
             record.queue.erase(own);
         }
         if (record.queue.size() >= order_queue_max) return lock_queue_full(key);
-        record.queue.push_back(request);
+        const auto is_later = [&](const LockRequest& each) {
+            return each.offered_ms > request.offered_ms;
+        };
+        auto place = record.queue.end();
+        if (is_requeued && !record.queue.empty())
+            place = std::find_if(record.queue.begin() + 1, place, is_later);
+        record.queue.insert(place, request);
         return std::nullopt;
     };
     const auto on_stored = [done](const Result<Value>& stored, const Turn& at) {

@@ -32,9 +32,10 @@ inline constexpr std::size_t order_queue_max = lock_queue_max + lock_queue_max /
 
 struct LockRequest {
     OwningRun run{};
-    std::uint64_t ticket = 0;  // identifies the wait, and is its topic
+    std::uint64_t ticket = 0;      // identifies the wait, and is its topic
+    std::uint64_t offered_ms = 0;  // of a task in the queue of an order key; 0: unknown
 
-    STARLING_FIELDS(run, ticket)
+    STARLING_FIELDS_LATER((run, ticket), offered_ms)
 };
 
 }  // namespace starling::node
@@ -67,10 +68,11 @@ public:
               const std::vector<TaskId>& ancestors, const OwnedThen& then, const Turn& turn);
     void probe(const std::string& key, std::uint64_t ticket, const OwnedThen& then,
                const Turn& turn);
-    // Like join(), but a task has one request. That of a later life goes to the end, unless the
-    // earlier life still holds the lock, because then its handler may not have stopped.
-    void join_once(const std::string& key, const LockRequest& request, const OwnedDone& done,
-                   const Turn& turn);
+    // Like join(), but a task has one request. That of a later life joins anew, unless the earlier
+    // life still holds the lock, because then its handler may not have stopped. A requeued task
+    // goes before the first waiting one that was offered later, and any other to the end.
+    void join_once(const std::string& key, const LockRequest& request, bool is_requeued,
+                   const OwnedDone& done, const Turn& turn);
     // Takes the lock again, unless another task has held it since `outcome`.
     void resume(const std::string& key, const LockRequest& request, const Value& outcome,
                 const OwnedThen& then, const Turn& turn);

@@ -2,7 +2,9 @@
 
 #include "base/characters.hpp"
 #include "base/hash.hpp"
+#include "base/protocol.hpp"
 #include "node/calls/work.hpp"
+#include "node/kit/mesh_level.hpp"
 
 #include <algorithm>
 
@@ -30,17 +32,22 @@ bool has_task(const std::vector<LockRequest>& queue, const TaskId& task) {
 }  // namespace
 
 TaskOrders::TaskOrders(const Cores& cores, Owners& owners, std::vector<std::uint64_t>& news)
-    : calls_(cores.calls), locks_(cores, owners, news, auction::Owned::order) {
+    : calls_(cores.calls), level_(cores.level), locks_(cores, owners, news, auction::Owned::order) {
     OrderHook& hook = cores.hooks.orders;
     hook.refusal = std::bind_front(&TaskOrders::refusal, this);
-    hook.join = [this](const std::string& key, const TaskId& task, std::uint32_t life,
-                       const OrderHook::Joined& joined, const Turn& turn) {
-        locks_.join_once(lock_of_order(key), request_of_order({task, life}), joined, turn);
-    };
+    hook.join = std::bind_front(&TaskOrders::join, this);
     hook.first = [this](const std::string& key, const Turn& turn) {
         const auto queue = locks_.queue_of(lock_of_order(key), turn);
         return queue.empty() ? std::nullopt : std::optional(queue.front().run.task);
     };
+}
+
+void TaskOrders::join(const std::string& key, const OrderHook::Place& place,
+                      const OrderHook::Joined& joined, const Turn& turn) {
+    LockRequest request = request_of_order({place.task, place.life});
+    const bool has_times = level_.current() >= level_16;
+    if (has_times) request.offered_ms = place.offered_ms;
+    locks_.join_once(lock_of_order(key), request, has_times && place.is_requeued, joined, turn);
 }
 
 // The node of a running task has the replica that gave the task its turn, or a later one.
@@ -78,7 +85,7 @@ void TaskOrders::probe(const auction::Wait& wait, const Then& then, const Turn& 
         const auto joined = [then](bool /*is_done*/, const Turn& at) {
             then(unplaced_probed_again, at);
         };
-        return locks_.join_once(lock, request, joined, turn);
+        return join(wait.subject, {waiter->task, waiter->life, wait.since_ms}, joined, turn);
     }
     const auto on_probed = [then](const Result<Value>& outcome, const Turn& at) {
         if (!outcome) return then(order_probed_again, at);

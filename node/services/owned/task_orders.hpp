@@ -42,8 +42,11 @@ public:
 private:
     [[nodiscard]] std::optional<Error> refusal(const std::string& key, const TaskId& task,
                                                std::span<const TaskId> waiters, const Turn& turn);
+    void join(const std::string& key, const OrderHook::Place& place,
+              const OrderHook::Joined& joined, const Turn& turn);
 
     ServiceCalls& calls_;
+    const MeshLevel& level_;
     TaskLocks locks_;
 };
 

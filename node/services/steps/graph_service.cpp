@@ -88,6 +88,7 @@ void GraphService::search(CallId call, const std::string& after) {
                 std::ranges::count(task.after, requeuing.unsearched.front()) > 0;
             if (!is_dependent || requeuing.dependents.contains(task.id)) continue;
             requeuing.dependents[task.id].insert(task.after.begin(), task.after.end());
+            requeuing.offered_ms[task.id] = task.offered_ms;
             requeuing.unsearched.push_back(task.id);
         }
         if (page->more) return search(call, page->last);
@@ -98,23 +99,26 @@ void GraphService::search(CallId call, const std::string& after) {
     });
 }
 
-// A task that is requeued before one of its predecessors would be dead-lettered again. The root is
+// A task that is requeued before one of its predecessors would be dead-lettered again. Otherwise
+// the oldest goes first, because the first task of an order key gets the turn at once. The root is
 // left out if an earlier call has requeued it, but not all of its dependents.
 void GraphService::sort(Requeuing& requeuing) {
     std::multimap<std::string, std::string> followers;
+    std::set<std::pair<std::uint64_t, std::string>> ready;
     if (requeuing.is_root_dead || requeuing.dependents.empty()) requeuing.order = {requeuing.root};
     for (auto& [task, before] : requeuing.dependents) {
         std::erase_if(before,
                       [&](const auto& each) { return !requeuing.dependents.contains(each); });
         for (const std::string& each : before) followers.emplace(each, task);
-        if (before.empty()) requeuing.order.push_back(task);
+        if (before.empty()) ready.emplace(requeuing.offered_ms.at(task), task);
     }
-    for (std::size_t next = 0; next < requeuing.order.size(); ++next) {
-        const auto [first, end] = followers.equal_range(requeuing.order[next]);
+    while (!ready.empty()) {
+        requeuing.order.push_back(ready.extract(ready.begin()).value().second);
+        const auto [first, end] = followers.equal_range(requeuing.order.back());
         for (auto edge = first; edge != end; ++edge) {
             std::set<std::string>& before = requeuing.dependents.at(edge->second);
             before.erase(edge->first);
-            if (before.empty()) requeuing.order.push_back(edge->second);
+            if (before.empty()) ready.emplace(requeuing.offered_ms.at(edge->second), edge->second);
         }
     }
 }

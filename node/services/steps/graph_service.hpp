@@ -55,6 +55,7 @@ private:
         std::deque<std::string> order{};
         RequeuedTasks requeued{};
         DeadLetterRequeueAsk of_root{};
+        std::map<std::string, std::uint64_t> offered_ms{};  // of the dependents
     };
 
     [[nodiscard]] bool is_here_with_key(const TaskId& task) const;

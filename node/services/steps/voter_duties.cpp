@@ -1,5 +1,7 @@
 #include "node/services/steps/voter_duties.hpp"
 
+#include "auction/task/retry.hpp"
+#include "base/characters.hpp"
 #include "node/services/steps/wakeup_rules.hpp"
 #include "node/services/tasks/log_values.hpp"
 
@@ -96,6 +98,25 @@ void VoterDuties::test_waits(const LookPtr& look, const Turn& turn) {
     }
 }
 
+std::optional<auction::Wakeup> VoterDuties::end_of_deadlock(const auction::Custody& task,
+                                                            BootTime now) const {
+    const auto is_order = [](const auto& each) { return each.owned == auction::Owned::order; };
+    const auto wait = std::ranges::find_if(task.head->waits, is_order);
+    if (wait == task.head->waits.end() ||
+        !auction::may_close_cycle(task.record.spec.key, task.highest)) {
+        return std::nullopt;
+    }
+    const auto cycle = queues_.deadlock_of(task.record.id, wait->subject, wait->since_ms, now);
+    if (cycle.size() < 2) return std::nullopt;
+    const std::string why = auction::reason_for(
+        TaskCause::deadlock, "task " + cycle[1].hex() + " waits for this task in a cycle of " +
+                                 std::to_string(cycle.size()) + ", and runs first under the key '" +
+                                 printable(wait->subject) + "'");
+    return auction::Wakeup{
+        .seen = task.head,
+        .ending = auction::Outcome{auction::Ending::dead, {}, auction::cut_text(why), {}, {}}};
+}
+
 void VoterDuties::decide(const LookPtr& look, const Turn& turn) {
     const auction::Custody& task = look->task;
     // An alarm goes off only once, and this node's clock may have been ahead.
@@ -108,6 +129,7 @@ void VoterDuties::decide(const LookPtr& look, const Turn& turn) {
     if (!wakeup && task.deadline && *task.deadline <= turn.now.boot_time) {
         wakeup = auction::Wakeup{task.head, {}, task.head->waits};
     }
+    if (!wakeup) wakeup = end_of_deadlock(task, turn.now.boot_time);
     if (!wakeup) return end(*look, retry, turn);
     look->wakeup = std::move(*wakeup);
     const NodeId& writer =

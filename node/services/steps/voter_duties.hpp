@@ -14,6 +14,7 @@
 #pragma once
 
 #include "node/kit/position.hpp"
+#include "node/kit/write_hook.hpp"
 #include "node/services/steps/owned_waits.hpp"
 
 #include <memory>
@@ -28,6 +29,7 @@ public:
         : duties_(cores.auctions.duties()),
           store_(cores.store),
           calls_(cores.calls),
+          queues_(cores.hooks.orders),
           probes_(probes),
           owned_(owned),
           here_(cores.store) {}
@@ -49,6 +51,9 @@ private:
     void look_for_parent(const LookPtr& look, const Turn& turn);
     void cancel_orphan(const LookPtr& look);
     void test_waits(const LookPtr& look, const Turn& turn);
+    // Nothing, unless the task is the victim of a deadlock.
+    [[nodiscard]] std::optional<auction::Wakeup> end_of_deadlock(const auction::Custody& task,
+                                                                 BootTime now) const;
     void decide(const LookPtr& look, const Turn& turn);
     void withdraw_questions(const LookPtr& look);
     // Ends the look, and makes its task due again after `retry`.
@@ -57,6 +62,7 @@ private:
     auction::Duties& duties_;
     const crdt::Store& store_;
     ServiceCalls& calls_;
+    const OrderHook& queues_;
     WaitProbes& probes_;
     OwnedWaits& owned_;
     Position here_;

@@ -1,7 +1,7 @@
 #include "node/services/tasks/deadlock_search.hpp"
 
 #include <algorithm>
-#include <tuple>
+#include <functional>
 
 namespace starling::node {
 namespace {
@@ -14,9 +14,18 @@ constexpr std::size_t deadlock_shows_open = 64;
 
 }  // namespace
 
+DeadlockSearch::DeadlockSearch(const Cores& cores)
+    : tasks_(cores.auctions.offers()),
+      announcer_(cores.auctions.announcer()),
+      duties_(cores.auctions.duties()),
+      queues_(cores.hooks.orders),
+      calls_(cores.calls) {
+    cores.hooks.orders.deadlock_of = std::bind_front(&DeadlockSearch::deadlock_of, this);
+}
+
 void DeadlockSearch::add(CallId call, const TaskId& waiter, const auction::Wait& wait,
                          BootTime now) {
-    searches_[call] = {waiter, wait.task, wait.since_ms, deadlock_confirmed_after};
+    searches_[call] = {{true, wait.since_ms, waiter}, wait.task, {}, deadlock_confirmed_after};
     walks_.set(call, now + first_deadlock_walk);
 }
 
@@ -25,22 +34,66 @@ void DeadlockSearch::remove(CallId call) {
     walks_.clear(call);
 }
 
-void DeadlockSearch::visit(Search& search, const auction::TaskView& view) {
-    for (const auction::Wait& wait : view.waits) {
-        const bool is_full = search.reached.size() >= deadlock_tasks_walked;
-        if (wait.task.is_zero() || (is_full && wait.task != search.waiter)) continue;
-        const Edge edge{view.id, wait.kind == TaskStepKind::offer ? wait.since_ms : 0};
-        if (search.reached.emplace(wait.task, edge).second) search.unvisited.push_back(wait.task);
+std::vector<TaskId> DeadlockSearch::deadlock_of(const TaskId& task, const std::string& key,
+                                                std::uint64_t since_ms, BootTime now) {
+    const auto [call, is_new] = queued_.try_emplace(task);
+    if (!is_new) {
+        const Search& search = searches_.at(call->second);
+        if (search.own.since_ms == since_ms)
+            return search.is_victim ? search.last_cycle : std::vector<TaskId>();
+        remove(call->second);  // it was that of an earlier life
     }
+    call->second = calls_.next_id();
+    searches_[call->second] = {{false, since_ms, task}, {}, key, deadlock_confirmed_after};
+    walks_.set(call->second, now + first_deadlock_walk);
+    return {};
+}
+
+void DeadlockSearch::visit(Search& search, const auction::TaskView& view, const Turn& turn) const {
+    if (auction::is_final(view.state)) return;
+    for (const auction::Wait& wait : view.waits) {
+        if (wait.owned == auction::Owned::order) {
+            // Many tasks may wait for the first of one queue, so the walk goes on there.
+            const auto first = queues_.first(wait.subject, turn);
+            const bool may_end = auction::may_close_cycle(view.key, view.epoch);
+            const Edge edge{false, may_end ? wait.since_ms : 0, view.id};
+            if (first && search.reached.emplace(*first, edge).second)
+                search.unvisited.push_front(*first);
+        } else if (!wait.task.is_zero()) {
+            const bool is_call = wait.kind == TaskStepKind::offer;
+            const Edge edge{is_call, is_call ? wait.since_ms : 0, view.id};
+            if (search.reached.emplace(wait.task, edge).second)
+                search.unvisited.push_back(wait.task);
+        }
+    }
+}
+
+void DeadlockSearch::begin_walk(CallId call, const Turn& turn) {
+    Search& search = searches_.at(call);
+    if (!search.order_key.empty()) {
+        const TaskId task = search.own.from;
+        const auto first = queues_.first(search.order_key, turn);
+        if (first == task || !duties_.custodian().has_unfinished(task)) {
+            queued_.erase(task);
+            return remove(call);
+        }
+        if (!first) return end_walk(call, search, turn.now.boot_time);
+        search.awaited = *first;
+    }
+    search.reached = {{search.awaited, search.own}};
+    search.unvisited = {search.awaited};
+    search.visits = 0;
+    walk(call, turn);
 }
 
 void DeadlockSearch::walk(CallId call, const Turn& turn) {
     Search& search = searches_.at(call);
-    while (!search.unvisited.empty() && !search.reached.contains(search.waiter)) {
+    while (!search.unvisited.empty() && !search.reached.contains(search.own.from) &&
+           search.visits++ < deadlock_tasks_walked) {
         const TaskId task = search.unvisited.front();
         search.unvisited.pop_front();
         if (const auto view = announcer_.view(task, turn.now.boot_time)) {
-            visit(search, *view);
+            visit(search, *view, turn);
             continue;
         }
         const CallId show = calls_.next_id();
@@ -52,18 +105,21 @@ void DeadlockSearch::walk(CallId call, const Turn& turn) {
 }
 
 void DeadlockSearch::end_walk(CallId call, Search& search, BootTime now) {
+    const TaskId waiter = search.own.from;
     std::vector<TaskId> cycle;
-    bool is_youngest = search.reached.contains(search.waiter);
-    for (TaskId task = search.waiter; is_youngest && (cycle.empty() || task != search.waiter);) {
+    bool ranks_highest = search.reached.contains(waiter);
+    for (TaskId task = waiter; ranks_highest && (cycle.empty() || task != waiter);) {
         const Edge& edge = search.reached.at(task);
-        is_youngest =
-            std::tie(edge.since_ms, edge.from) <= std::tie(search.since_ms, search.waiter);
+        ranks_highest = edge <= search.own;
         task = cycle.emplace_back(edge.from);
     }
-    if (!is_youngest) cycle.clear();
+    if (!ranks_highest) cycle.clear();
     std::ranges::reverse(cycle);
     search.reached.clear();
-    if (!cycle.empty() && cycle == search.last_cycle) return victims_.push_back({call, cycle});
+    search.unvisited.clear();
+    search.is_victim = !cycle.empty() && cycle == search.last_cycle;
+    if (search.is_victim && search.own.is_call) return victims_.push_back({call, cycle});
+    if (search.is_victim) duties_.alarms().look_at(waiter, now);
     search.rest = doubled(search.rest, 1, deadlock_rest_max);
     walks_.set(call, now + (cycle.empty() ? search.rest : deadlock_confirmed_after));
     search.last_cycle = std::move(cycle);
@@ -74,7 +130,7 @@ bool DeadlockSearch::on_shown(const auction::Shown& shown, const Turn& turn) {
     if (!show) return false;
     const auto search = searches_.find(show.mapped());
     if (search == searches_.end()) return true;
-    if (shown.view) visit(search->second, *shown.view);
+    if (shown.view) visit(search->second, *shown.view, turn);
     walk(search->first, turn);
     return true;
 }
@@ -83,10 +139,7 @@ std::vector<DeadlockSearch::Victim> DeadlockSearch::on_tick(const Turn& turn) {
     while (shows_.size() < deadlock_shows_open) {
         const auto call = walks_.take_due(turn.now.boot_time);
         if (!call) break;
-        Search& search = searches_.at(*call);
-        search.reached = {{search.awaited, {search.waiter, search.since_ms}}};
-        search.unvisited = {search.awaited};
-        walk(*call, turn);
+        begin_walk(*call, turn);
     }
     return std::exchange(victims_, {});
 }

@@ -1,11 +1,14 @@
-// Finds the cycles in which local handlers wait for tasks that wait for them.
+// Finds the cycles in which tasks wait for each other's results, or for their turns under an order
+// key. It searches for local handlers, and on a voter for tasks that wait for their turn.
 //
-//   a handler has waited 2 s ──> walk: what does the awaited task wait for, and so on ──> rest
+//   a wait has lasted 2 s ──> walk: what does the awaited task wait for, and so on ──> rest
 //
 // Invariants:
-//   I1  A wait is the victim only if two walks in a row find the same cycle, and no offer in that
-//       cycle began to wait later. So the nodes of a cycle choose one victim.
+//   I1  A wait is the victim only if two walks in a row find the same cycle, and it has the highest
+//       rank in that cycle. So the nodes of a cycle choose one victim.
 //   I2  A walk visits at most 64 tasks, and the rests between walks double up to 30 s.
+//   I3  A handler's call ranks above a wait for a turn, because its end leaves all tasks alive.
+//       Otherwise the later wait ranks higher.
 //
 // Not thread safe.
 #pragma once
@@ -14,10 +17,13 @@
 #include "node/kit/service.hpp"
 #include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
+#include "node/kit/write_hook.hpp"
 
+#include <compare>
 #include <deque>
 #include <map>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -30,10 +36,8 @@ public:
         std::vector<TaskId> cycle;  // it begins with the task of the handler
     };
 
-    explicit DeadlockSearch(const Cores& cores)
-        : tasks_(cores.auctions.offers()),
-          announcer_(cores.auctions.announcer()),
-          calls_(cores.calls) {}
+    // Sets OrderHook::deadlock_of.
+    explicit DeadlockSearch(const Cores& cores);
 
     // In this call, the handler of `waiter` waits for the task of `wait`.
     void add(CallId call, const TaskId& waiter, const auction::Wait& wait, BootTime now);
@@ -48,28 +52,39 @@ public:
 private:
     // How a walk has reached a task.
     struct Edge {
+        bool is_call = false;
+        std::uint64_t since_ms = 0;  // zero for a wait that is never a victim
         TaskId from;
-        std::uint64_t since_ms = 0;  // zero unless it is an offer
+
+        friend auto operator<=>(const Edge&, const Edge&) = default;  // I3
     };
 
     struct Search {
-        TaskId waiter;
+        Edge own;
         TaskId awaited;
-        std::uint64_t since_ms = 0;
+        std::string order_key{};  // if it waits for its turn, `awaited` changes with the queue
         Duration rest{};
         std::map<TaskId, Edge> reached{};
         std::deque<TaskId> unvisited{};
+        std::size_t visits = 0;
         std::vector<TaskId> last_cycle{};
+        bool is_victim = false;
     };
 
+    [[nodiscard]] std::vector<TaskId> deadlock_of(const TaskId& task, const std::string& key,
+                                                  std::uint64_t since_ms, BootTime now);
+    void begin_walk(CallId call, const Turn& turn);
     void walk(CallId call, const Turn& turn);
-    static void visit(Search& search, const auction::TaskView& view);
+    void visit(Search& search, const auction::TaskView& view, const Turn& turn) const;
     void end_walk(CallId call, Search& search, BootTime now);
 
     auction::Offers& tasks_;
     const auction::Announcer& announcer_;
+    auction::Duties& duties_;
+    const OrderHook& queues_;
     ServiceCalls& calls_;
     std::map<CallId, Search> searches_;
+    std::map<TaskId, CallId> queued_;  // the searches of tasks that wait for their turn
     Timers<CallId> walks_;
     std::map<CallId, CallId> shows_;  // the search of each
     std::vector<Victim> victims_;

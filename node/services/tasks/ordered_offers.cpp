@@ -45,8 +45,11 @@ std::optional<Error> OrderedOffers::refusal_of_wait(const TaskInfo& task, const 
     return error;
 }
 
-void OrderedOffers::expect(CallId call, const std::string& key) {
-    if (!key.empty() && offers_.try_emplace(call, Offer{key}).second) lines_[key].push_back(call);
+void OrderedOffers::expect(CallId call, const std::string& key, bool is_requeue) {
+    if (key.empty()) return;
+    const auto [offer, is_new] = offers_.try_emplace(call, Offer{key});
+    offer->second.is_requeue = is_requeue;
+    if (is_new) lines_[key].push_back(call);
 }
 
 bool OrderedOffers::hold(const auction::Acknowledged& acknowledged, const TaskInfo& info,
@@ -63,6 +66,7 @@ bool OrderedOffers::hold(const auction::Acknowledged& acknowledged, const TaskIn
     const auction::Work* work = announcer_.work_of(acknowledged.task);
     if (work != nullptr && !acknowledged.may_have_ended) {
         offer->second.life = work->record.home.life;
+        offer->second.offered_ms = work->record.offered_ms;
         advance(std::string(offer->second.key), turn);
         return true;
     }
@@ -80,6 +84,7 @@ void OrderedOffers::on_peeked(CallId call, const Result<TaskInfo>& task, const T
     const auto epoch = detail::epoch_of(task->epoch);
     if (auction::is_final(task->state) || !epoch) return finish(call, epoch.has_value(), turn);
     offer->second.life = epoch->round / auction::Epoch::rounds_of_life;
+    offer->second.offered_ms = task->offered_ms;
     advance(std::string(offer->second.key), turn);
 }
 
@@ -95,7 +100,9 @@ void OrderedOffers::advance(const std::string& key, const Turn& turn) {
         const auto joined = [this, call = offer->first](bool has_joined, const Turn& later) {
             finish(call, has_joined, later);
         };
-        queues_.join(key, offer->second.acknowledged.task, *life, joined, turn);
+        const Offer& ready = offer->second;
+        queues_.join(key, {ready.acknowledged.task, *life, ready.offered_ms, ready.is_requeue},
+                     joined, turn);
     }
     lines_.erase(line);
 }

@@ -4,7 +4,8 @@
 //   expect() ──the replicas have the task──> hold() ──earlier offers are placed──> join ──> `tell`
 //
 // Invariants:
-//   I1  The offers of this node join a queue in the order of their arrival.
+//   I1  The offers of this node join a queue in the order of their arrival. A requeued task goes
+//       before the waiting tasks that were offered after it.
 //   I2  A queue names only stored tasks, so an interrupted offer blocks nothing. The voters add a
 //       stored task that its offer has not placed (services/owned/task_orders.hpp).
 //
@@ -41,8 +42,8 @@ public:
     [[nodiscard]] std::optional<Error> refusal_of_wait(const TaskInfo& task, const TaskId& waiter,
                                                        const Turn& turn) const;
 
-    // Does nothing if the key is empty, or the call is expected already.
-    void expect(CallId call, const std::string& key);
+    // Does nothing if the key is empty. A call that is expected already keeps its line.
+    void expect(CallId call, const std::string& key, bool is_requeue = false);
     // False: the acknowledgement need not wait.
     [[nodiscard]] bool hold(const auction::Acknowledged& acknowledged, const TaskInfo& info,
                             const Turn& turn);
@@ -63,6 +64,8 @@ private:
         auction::Acknowledged acknowledged{};
         TaskInfo info{};
         std::optional<std::uint32_t> life{};  // known once it is ready to join
+        std::uint64_t offered_ms = 0;
+        bool is_requeue = false;
     };
 
     void on_peeked(CallId call, const Result<TaskInfo>& task, const Turn& turn);

@@ -202,7 +202,7 @@ void TaskService::requeue(CallId call, const auction::DeadLetter& letter, const 
     if (auto refusal = ordered_.refusal(spec, false, turn))
         return turn.out.answer(call, Failed{std::move(*refusal)});
     offers_[call] = {spec.skill, spec.local_key.value_or(spec.key), false, false};
-    ordered_.expect(call, spec.order_key);
+    ordered_.expect(call, spec.order_key, true);
     auction::DeadLetter next = letter;
     next.record.spec.is_requeued_alone = auction::parent_in(spec.key).has_value();
     tasks_.retry(next, call, turn.now, turn.out);

@@ -154,6 +154,7 @@ private:
         Duration pause{};
         Bytes last_sent{};
         std::optional<TaskId> waiter{};  // the task whose handler waits in this call
+        bool is_listed = false;          // among the waits of that task
     };
 
     // A call that waits for the step log of its task.

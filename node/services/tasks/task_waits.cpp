@@ -135,7 +135,7 @@ void TaskService::apply_terms(CallId call, const OfferTerms& terms, const auctio
     if (action == OfferAction::refuse)
         return on_acknowledged({call, shown.task, auction::AckVerdict::other_work}, turn);
     const auction::DeadLetter letter = letter_for(terms, shown);
-    ordered_.expect(call, letter.record.spec.order_key);
+    ordered_.expect(call, letter.record.spec.order_key, action == OfferAction::requeue);
     if (action == OfferAction::requeue) {
         tasks_.retry(letter, call, turn.now, turn.out);
     } else {
@@ -215,12 +215,13 @@ void TaskService::begin_wait(CallId call, const TaskOfferAsk& ask, const TaskId&
 
 void TaskService::end_deadlocks(const Turn& turn) {
     for (const DeadlockSearch::Victim& victim : deadlocks_.on_tick(turn)) {
-        if (!offers_.contains(victim.call)) continue;
+        const bool is_offer = offers_.contains(victim.call);
+        if (!is_offer && !watches_.contains(victim.call)) continue;
         Error error{ErrorCode::conflict, "deadlock",
                     "task " + victim.cycle.front().hex() + " is one of " +
                         std::to_string(victim.cycle.size()) + " tasks that wait for each other",
                     "end this task without that result, or offer the other task without waiting",
-                    Changed::yes};
+                    is_offer ? Changed::yes : Changed::no};
         for (const TaskId& task : victim.cycle) error.cycle.push_back(task.hex());
         turn.out.answer(victim.call, Failed{std::move(error)});
         on_call_ended(victim.call);

@@ -32,8 +32,11 @@ void TaskService::on(CallId call, const TaskWatchAsk& ask, const Turn& turn) {
 }
 
 void TaskService::end_watch(CallId call) {
-    watches_.erase(call);
+    const auto watch = watches_.extract(call);
     polls_.clear(call);
+    if (!watch || !watch.mapped().is_listed) return;
+    deadlocks_.remove(call);
+    workers_.set_waits(*watch.mapped().waiter, call, {}, ticked_);
 }
 
 // After a restart, the replicas that have the task may not be back yet.
@@ -97,6 +100,16 @@ void TaskService::tell_watched(const auction::Shown& shown, const Turn& turn) {
         return answer(Failed{std::move(*refusal)});
     }
     if (is_overdue) return answer(not_ended(*shown.view, auctions_.digests().skills()));
+    // The search for deadlocks has to see a wait that may lead into the queue of an order key.
+    const bool is_ordered = info.offer && !info.offer->order_key.empty();
+    if (watch.waiter && is_ordered && !std::exchange(watch.is_listed, true)) {
+        const auction::Wait wait{.name = info.skill,
+                                 .kind = TaskStepKind::offer,
+                                 .task = shown.task,
+                                 .since_ms = wall_ms(turn.now.wall)};
+        workers_.set_waits(*watch.waiter, shown.call, {wait}, now);
+        deadlocks_.add(shown.call, *watch.waiter, wait, now);
+    }
     if (!watch.awaits_end) {
         watch.awaits_end =
             tasks_.wait(shown.call, shown.task, turn.now, turn.out) == auction::AskVerdict::asked;

@@ -3404,7 +3404,8 @@ export type Task = {
     | "check"
     | "rejected"
     | "lost"
-    | "poison";
+    | "poison"
+    | "deadlock";
   /** The ids of the task's replicas. */
   custodians: string[];
   /** The time until its deadline; 0 if it has none. */

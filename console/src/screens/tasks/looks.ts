@@ -77,6 +77,7 @@ const CAUSES: Record<NonNullable<Api.Task["cause"]>, string> = {
   rejected: "the check rejected its last result: ",
   lost: "",
   poison: "",
+  deadlock: "",
 };
 
 export function deadReason({ cause, why }: Api.Task): string {
