@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import functools
-import logging
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from logging.handlers import BufferingHandler
 from pathlib import Path
 from typing import Any
 
@@ -62,11 +60,15 @@ class Job:
 
 
 async def stopped(mesh: Mesh) -> None:
-    await asyncio.sleep(10)
+    await asyncio.sleep(15)
     task = await mesh.task("job")
     assert (task.state, task.why) == ("waiting", "diverged")
-    assert "in step 'work', and the new call may repeat it" in task.diverged
-    assert 'changed={"work": "reuse"}' in task.diverged
+    assert "step 'work' has" in task.diverged
+    assert "of an earlier try" in task.diverged
+
+
+async def accept(mesh: Mesh, **declarations: list[str]) -> None:
+    await mesh.request("POST", f"/v1/tasks/{(await mesh.task('job')).id}/accept", declarations)
 
 
 async def skip(sim: Simulation, mesh: Mesh, seconds: float = HOURS) -> None:
@@ -104,7 +106,7 @@ NEW = "def pay(paid, other):\n    assert other is None\n    return (paid or 0) +
 
 
 async def all_calls(mesh: Mesh) -> list[Any]:
-    async with mesh.act("s/account", "pay") as act:
+    async with mesh.act("s/account", "pay", id="pay") as act:
         act.set(paid=(act.record or {}).get("paid", 0) + 1)
     await mesh.commit([("set", "s/flag", 1)], events=[("committed", 1)])
     return [
@@ -200,12 +202,9 @@ async def test_an_edit_needs_no_answer_after_a_rollback_a_restart_or_with_an_id(
         pay = module(tmp_path, NEW)["pay"]
         if how == "rollback":
             await job.stops()
-            # As with a library, the edited file is no part of the build.
-            assert "a rollback needs another Agent(version=)" in (await mesh.task("job")).diverged
             pay = old
-            async with starling.connect("shop", version="rollback") as job.mesh:
-                job.mesh.skill("job")(job.handle)
-                await mesh.result("job")
+            await accept(mesh)
+            await mesh.result("job")
         else:
             await job.requeue(from_step="work" if how == "from_step" else None)
         assert await value(mesh, "s/paid") == (20 if how == "from_step" else 10)
@@ -298,15 +297,14 @@ async def test_a_receipt_gives_each_key_its_value_after_an_edit_of_the_keys(
         assert job.results == [[1, 2], [3, 2, 1]]
 
 
-@pytest.mark.parametrize("id", [None, "o-17"])
 @pytest.mark.parametrize("order", [1, -1])
 @scripted
 async def test_an_event_that_moves_into_or_out_of_a_transaction_stops_the_task(
-    sim: Simulation, tmp_path: Path, order: int, id: str | None
+    sim: Simulation, tmp_path: Path, order: int
 ) -> None:
     calls = [
         "mesh.publish('paid', 1)",
-        f"mesh.transact(['s/a'], lambda a: [1], events=[('paid', 1)], id={id!r})",
+        "mesh.transact(['s/a'], lambda a: [1], events=[('paid', 1)])",
     ]
     async with starling.connect("shop") as mesh:
         job = Job(mesh, all_calls)
@@ -318,13 +316,15 @@ async def test_an_event_that_moves_into_or_out_of_a_transaction_stops_the_task(
 
 
 @scripted
-async def test_unchanged_code_that_skips_finished_items_books_the_others(sim: Simulation) -> None:
+async def test_a_loop_with_ids_that_skips_finished_items_books_the_others(sim: Simulation) -> None:
     booked: set[int] = set()
+
+    def plus(item: int, total: int | None) -> int:
+        return (total or 0) + item
 
     async def book(mesh: Mesh) -> None:
         for item in sorted(set(range(12)) - booked)[:7]:
-            plus: Any = (lambda n, x: (x or 0) + n) if item < 7 else (lambda n, x: n + (x or 0))
-            await mesh.update("s/sum", functools.partial(plus, item))
+            await mesh.update("s/sum", functools.partial(plus, item), id=str(item))
             booked.add(item)
 
     async with starling.connect("shop") as mesh:

@@ -1,4 +1,4 @@
-"""Receipts on real nodes: the blocking client, the command line, and the header of HTTP clients."""
+"""Receipts on real nodes: the blocking client and the command line."""
 
 from __future__ import annotations
 
@@ -14,7 +14,6 @@ from conftest import PATIENCE
 
 import starling
 from starling import BlockingTask
-from starling.steps import step_ids
 from starling.testing import PrivateMesh
 
 
@@ -53,7 +52,7 @@ def test_a_blocking_transaction_returns_its_values_in_each_try(nodes: PrivateMes
         assert numbers == [[1]] * 3
 
 
-@pytest.mark.parametrize("remedy", ["reuse", "repeat"])
+@pytest.mark.parametrize("remedy", ["reuse", "drop"])
 def test_a_changed_call_stops_a_blocking_handler(nodes: PrivateMesh, remedy: Any) -> None:
     with starling.connect_sync("shop", node=nodes.address(1), timeout=PATIENCE) as mesh:
         build, caught = 1, list[Exception]()
@@ -61,8 +60,7 @@ def test_a_changed_call_stops_a_blocking_handler(nodes: PrivateMesh, remedy: Any
         @mesh.skill(remedy)
         def count(_: None, task: BlockingTask[None]) -> None:
             def add() -> None:
-                with step_ids.marked({"build": str(build)}):
-                    mesh.add(remedy, build)
+                mesh.add(remedy, build)
                 assert build > 1
 
             try:
@@ -78,10 +76,22 @@ def test_a_changed_call_stops_a_blocking_handler(nodes: PrivateMesh, remedy: Any
         while not mesh.task(remedy).diverged:
             assert time.monotonic() < until
             time.sleep(0.05)
-        assert 'changed={"add": "reuse"}' in run(nodes, "task", "show", remedy).stdout
-        mesh.skill(remedy, changed={"add": remedy})(count)
+        assert f"--{remedy} add" in run(nodes, "task", "show", remedy).stdout
+        run(nodes, "task", "accept", remedy, f"--{remedy}", "add").check_returncode()
         mesh.result(remedy)
-        assert (mesh.get(remedy).value, caught) == (1 if remedy == "reuse" else 11, [])
+        assert mesh.get(remedy).value == (1 if remedy == "reuse" else 11)
+        assert all(isinstance(error, starling.CallChanged) for error in caught)
+
+
+def test_a_second_act_with_an_id_writes_nothing(nodes: PrivateMesh) -> None:
+    for id, paid in ("a", 1), ("a", 2), ("b", 3), ("a", 4):
+        words = "act", "s/once", "pay", "--id", id, "--set", f"paid={paid}", "--", "true"
+        environment = os.environ | {"STARLING_NODE": nodes.address(1)}
+        subprocess.run([os.environ["STARLING_PROGRAM"], *words], env=environment, check=True)
+    with starling.connect_sync("shop", node=nodes.address(1), timeout=PATIENCE) as mesh:
+        with mesh.act("s/once", "pay", id="b") as act:
+            act.set(paid=5)
+        assert mesh.get("s/once", latest=True).value == {"paid": 3}
 
 
 def test_a_repeated_command_discards_steps_only_on_request(nodes: PrivateMesh) -> None:

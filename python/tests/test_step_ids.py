@@ -37,9 +37,9 @@ def executions(*failures):
 async def effects(mesh):
     for key in "sum", "strict/sum":
         await asyncio.gather(*(mesh.update(key, lambda n: (n or 0) + 1) for _ in range(2)))
-    for _ in range(2):
+    for id in "ab":
         await mesh.add("counter")
-        async with mesh.act("strict/account", "pay") as act:
+        async with mesh.act("strict/account", "pay", id=id) as act:
             act.set(paid=(act.record or {}).get("paid", 0) + 1)
     async with mesh.reserve("budget", 5) as hold:
         pass
@@ -95,7 +95,7 @@ async def test_a_step_that_another_agent_repeats_at_another_node_has_each_effect
             assert (act.record, act.unfinished) == ({"paid": 2}, [])
 
 
-async def test_a_retry_sets_again_but_adds_and_updates_once(nodes):
+async def test_a_retry_without_receipts_sets_again_but_adds_and_updates_once(nodes):
     async with nodes.connect(timeout=PATIENCE) as mesh:
         for item, context in zip("aab", executions(0, 1, 2), strict=True):
             await mesh.set("door", "closed")

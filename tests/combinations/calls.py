@@ -270,15 +270,14 @@ class ReturnAmount(Spending):
 
 
 class RegisterCas(Operation):
-    name, requests, repeat = "register-cas", "RegisterCasAsk", Repeat.AGAIN
+    name, requests, repeat = "register-cas", "RegisterCasAsk", Repeat.OVERWRITES
 
     async def do(self, site: Site) -> None:
-        """A request that is resent with its id, of at most 64 bytes, has the same arguments."""
-        if site.id or self.executions == 1:
-            await site.mesh.register_cas("counted", 1, if_version=0, id=site.id and site.id[-64:])
-            return
+        """A repetition has the same arguments, and an id has at most 64 bytes."""
         old = await site.mesh.register_get("counted")
-        await site.mesh.register_cas("counted", (old.value or 0) + 1, if_version=old.version)
+        version = old.version if site.round else 0
+        id = site.id and site.id[-64:]
+        await site.mesh.register_cas("counted", site.round + 1, if_version=version, id=id)
 
     async def read(self, mesh: starling.Mesh) -> Any:
         return (await mesh.register_get("counted")).value or 0

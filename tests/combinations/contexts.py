@@ -35,6 +35,7 @@ class Context(NamedTuple):
     drafts: int = 1  # only the last one's output remains
     has_id: bool = False  # all executions pass the same explicit id
     is_crash: bool = False  # the step did not fail, so a node may recognize any repeated call
+    loses_receipts: bool = False
     needs_spare: bool = False  # the last node must not be a voter
     ephemeral: int | None = None
 
@@ -329,12 +330,12 @@ async def lose_node(column: Column, fault: Callable[[int], None], pause: float =
             await asyncio.sleep(10)
 
 
-@context("step", 2)
+@context("step", 2, loses_receipts=True)
 async def node_cut_off(column: Column) -> None:
     await lose_node(column, column.sim.cut)
 
 
-@context("step", 2)
+@context("step", 2, loses_receipts=True)
 async def disk_stalls(column: Column) -> None:
     """The other voters may still grant the node a lock, which the next run waits out."""
     await lose_node(column, column.sim.stall, pause=40)

@@ -26,6 +26,7 @@ class Repeat(enum.Enum):
 
     ONCE = "one effect for each that the program intends, however often it executes"
     AGAIN = "one effect for each execution, unless the executions share an explicit id"
+    OVERWRITES = "as ONCE, but as AGAIN if a receipt is lost with its node"
     SETTLES = "it sets a final state, so it counts once"
     OUTPUT = "one chunk for each step that the accepted result came from"
 

@@ -45,6 +45,8 @@ async def run_column(
 def expected_counts(context: Context, operation: Operation) -> range:
     """An execution that failed at a node that was cut off may or may not have had its effect."""
     repeat = operation.repeat
+    if repeat is Repeat.OVERWRITES:
+        repeat = Repeat.AGAIN if context.loses_receipts else Repeat.ONCE
     if context.has_id and repeat in (Repeat.ONCE, Repeat.AGAIN):
         repeat = Repeat.ONCE if operation.takes_id else Repeat.AGAIN
     if repeat is Repeat.AGAIN:

@@ -86,7 +86,12 @@ class Write(Operation):
 
 
 class Set(Write):
-    verb, repeat = "set", Repeat.AGAIN
+    verb, repeat = "set", Repeat.OVERWRITES
+
+    def __init__(self, kind: Kind) -> None:
+        super().__init__(kind)
+        if "ttl" in kind.rule:
+            self.repeat = Repeat.AGAIN
 
     async def do(self, site: Site) -> None:
         value = {"count": 1, "body": self.body}
@@ -134,7 +139,7 @@ class Add(Write):
 
 
 class Insert(Write):
-    verb, repeat, begins_empty = "insert", Repeat.AGAIN, True
+    verb, repeat, begins_empty = "insert", Repeat.OVERWRITES, True
 
     async def do(self, site: Site) -> None:
         self.effects.append(("", await site.mesh.insert(self.key, self.body, id=site.id)))
@@ -153,7 +158,7 @@ class AddExpiring(Add):
 
 
 class InsertExpiring(Insert):
-    verb = "insert-expiring"
+    verb, repeat = "insert-expiring", Repeat.AGAIN
 
     async def do(self, site: Site) -> None:
         version = await site.mesh.insert(self.key, self.body, ttl=LONG_TTL, id=site.id)
@@ -205,10 +210,11 @@ class Transact(Write):
 
 
 class Act(Write):
-    verb, requests, takes_id = "act", "ActAsk ActEndAsk", False
+    verb, requests = "act", "ActAsk ActEndAsk"
 
     async def do(self, site: Site) -> None:
-        async with site.mesh.act(self.key, "count", timeout=15) as act:
+        id = site.id or (f"count-{site.round}" if site.task else None)  # its changes vary
+        async with site.mesh.act(self.key, "count", timeout=15, id=id) as act:
             act.set(count=act.record["count"] + 1)
 
 

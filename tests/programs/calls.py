@@ -67,10 +67,10 @@ class Calls:
 
     async def act(self, op):
         try:
-            async with self.mesh.act(f"file/{op.key}", op.name) as act:
+            async with self.mesh.act(f"file/{op.key}", op.name, id=op.name) as act:
                 record = act.record or {}
                 await self.sleep(op.seconds)
-                if self.task or op.name not in record:  # a client's act has no id
+                if self.task or op.name not in record:  # a client's id lasts only an hour
                     act.set(**{op.name: True, "total": record.get("total", 0) + op.amount})
         except starling.Conflict as error:
             raise InterferenceError(op.name) if error.name == "conflict" else error from None
