@@ -152,6 +152,8 @@ public:
         copying_.pause(refuse);
     }
 
+    void read_results_at_once(std::size_t count) { pickups_.read_at_once(count); }
+
     // This node does not keep up, or is about to stop.
     void refuse_work(bool refuse) {
         participant_.refuse_new(refuse);

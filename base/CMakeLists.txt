@@ -18,6 +18,7 @@ target_sources(starling_base PRIVATE
   interner.cpp
   json_numbers.cpp
   json_schema.cpp
+  memory_room.cpp
   merge_patch.cpp
   mutant.cpp
   nearest.cpp

@@ -146,7 +146,29 @@ private:
     std::size_t depth_ = 0;
 };
 
+struct ItemCounter : msgpack::null_visitor {
+    bool start_array_item() { return ++items > 0; }
+
+    bool start_map_key() { return ++items > 0; }
+
+    bool start_map_value() { return ++items > 0; }
+
+    std::size_t items = 0;
+};
+
 }  // namespace
+
+std::size_t count_items(ByteView message) {
+    ItemCounter counter;
+    std::size_t offset = 0;
+    try {
+        msgpack::parse(reinterpret_cast<const char*>(message.data()), message.size(), offset,
+                       counter);
+    } catch (const std::exception&) {
+        return counter.items;
+    }
+    return counter.items;
+}
 
 Decoder::Decoder(std::size_t items) : kept_(items) {}
 

@@ -165,6 +165,9 @@ inline bool Reader::ok() const {
     return !decoder_->failed_;
 }
 
+// The items of a message at any depth, up to its first fault. It stores none of them.
+[[nodiscard]] std::size_t count_items(ByteView message);
+
 // Encodes a message into fresh bytes.
 template <class Message>
 [[nodiscard]] Bytes encoded(const Message& message) {

@@ -69,8 +69,7 @@ bool Effects::empty() const {
            links_.empty() && trace_.empty();
 }
 
-void Effects::clear() {
-    constexpr std::size_t arena_kept = 8 * 1024 * 1024;
+void Effects::clear(std::size_t arena_kept) {
     if (arena_.capacity() > arena_kept) arena_ = Bytes();
     arena_.clear();
     outgoing_.clear();

@@ -216,8 +216,8 @@ public:
 
     [[nodiscard]] bool empty() const;
 
-    // Forgets everything, keeps the memory; but not what one long result took.
-    void clear();
+    // Forgets everything. It keeps its memory, unless that exceeds `arena_kept` bytes.
+    void clear(std::size_t arena_kept = 8 * 1024 * 1024);
 
 private:
     static Gate gate_of(Kind kind) {

@@ -110,6 +110,7 @@ inline constexpr std::size_t snapshot_part_bytes = 128 * 1024;        // and one
 inline constexpr std::size_t snapshot_part_items = 2048;
 inline constexpr std::size_t snapshots_given = 4;  // at a time
 inline constexpr std::size_t slots_joined_per_turn = 1024;
+inline constexpr std::size_t bytes_joined_per_turn = 2 * 1024 * 1024;  // of old and new values
 inline constexpr std::size_t bytes_ahead_of_disk = 64 * 1024;  // of catching up, and two steps
 inline constexpr Duration disk_look = 10ms;         // between two looks whether it keeps up again
 inline constexpr Duration snapshot_patience = 10s;  // between two parts

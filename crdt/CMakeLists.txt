@@ -33,6 +33,7 @@ target_sources(starling_crdt PRIVATE
   row_record.cpp
   serves.cpp
   snapshot.cpp
+  staged_slots.cpp
   stale_twins.cpp
   store.cpp
   store_events.cpp

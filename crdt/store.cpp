@@ -24,7 +24,7 @@ Store::Store(const Setup& setup, const Verifier& verifier, const RecordSource& r
       event_streams_(records),
       values_(records, setup.random_seed),
       given_(origins_, values_, given_ids_),
-      taken_(setup.boot, records),
+      taken_(setup.boot, records, setup.swap),
       retirement_(own_.node),
       purge_(own_, origins_, values_.tombstones()) {
     values_.tell(&given_);

@@ -69,6 +69,7 @@ struct Setup {
     Duration log_age{};                           // stored for about so long; 0: no matter
     std::uint64_t random_seed = 0;                // keeps others from choosing names that collide
     EventLog::Budget events{limits::log_bytes / limits::event_bytes_part, limits::events_kept};
+    Swap* swap = nullptr;  // for large snapshots; it outlives the store
 };
 
 struct WriteInfo {
@@ -420,7 +421,7 @@ private:
     // store_snapshots.cpp
     void keep_to_budget(Moment now, Effects& out);
     void take_over(const Step& step);
-    void join(const SlotKey& key, Effects& out);
+    std::size_t join(const SlotKey& key, Effects& out);  // returns the bytes of both slots
     void join_key(std::string_view key, Effects& out);
     void join_some(Effects& out);
     [[nodiscard]] bool can_start_snapshot() const;

@@ -112,7 +112,7 @@ void Store::take_over(const Step& step) {
     wake_released(step);
 }
 
-void Store::join(const SlotKey& key, Effects& out) {
+std::size_t Store::join(const SlotKey& key, Effects& out) {
     STARLING_PROBE(snapshot_joined);
     const Slot here = values_.slot(key);
     Slot next = taken_.join(key, here, out);
@@ -121,7 +121,8 @@ void Store::join(const SlotKey& key, Effects& out) {
             return before_snapshot_ && before_snapshot_(commit, out);
         });
     }
-    if (key.type == Type::counter ? here == next : has_same_rows(here, next)) return;
+    const std::size_t bytes = bytes_of_slot(key, here) + bytes_of_slot(key, next);
+    if (key.type == Type::counter ? here == next : has_same_rows(here, next)) return bytes;
     const auto newest = std::ranges::max_element(next, {}, &Row::time);
     const bool is_empty = newest == next.end();
     const Stamp stamp{is_empty ? HybridTime{} : newest->time,
@@ -130,6 +131,7 @@ void Store::join(const SlotKey& key, Effects& out) {
     const std::size_t before = changes_.size();
     values_.replace(key, std::move(next), stamp, out, changes_);
     if (changes_.size() > before) changes_.back().ends_batch = true;
+    return bytes;
 }
 
 void Store::join_key(std::string_view key, Effects& out) {
@@ -144,10 +146,11 @@ void Store::join_key(std::string_view key, Effects& out) {
 
 void Store::join_some(Effects& out) {
     const std::size_t records = out.stored().size();
+    std::size_t bytes = 0;
     for (std::size_t i = 0; i < limits::slots_joined_per_turn; ++i) {
-        const auto staged = taken_.first_from({});
-        if (!staged) break;
-        join(*staged, out);
+        const auto staged = taken_.next_to_join();
+        if (!staged || bytes >= limits::bytes_joined_per_turn) break;
+        bytes += join(*staged, out);
     }
     pace_.add(out, records);
 }

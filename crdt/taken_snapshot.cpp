@@ -112,8 +112,14 @@ bool is_later_than(const HeadMap& heads, const SnapshotSlot& slot) {
 
 }  // namespace
 
-TakenSnapshot::TakenSnapshot(Boot boot, const RecordSource& records)
-    : first_number_(boot.value << 16U) {
+std::size_t bytes_of_slot(const SlotKey& key, const Slot& rows) {
+    std::size_t bytes = rows.empty() ? 0 : key.element.size();
+    for (const Row& row : rows) bytes += row.value.size();
+    return bytes;
+}
+
+TakenSnapshot::TakenSnapshot(Boot boot, const RecordSource& records, Swap* swap)
+    : first_number_(boot.value << 16U), staged_(swap) {
     Decoder decoder;
     records.scan(Table::joins, [&](ByteView key, ByteView value) {
         const auto record = loaded_record<ReachRecord>(decoder, Table::joins, key, value);
@@ -125,12 +131,13 @@ TakenSnapshot::TakenSnapshot(Boot boot, const RecordSource& records)
         const std::uint64_t number = load_u64(key.first(number_bytes));
         if (is_joining() && number == number_) {
             const auto slot = loaded_record<SnapshotSlot>(decoder, Table::staged, key, value);
-            stage(slot.key, value);
+            staged_.add(packed(slot.key), value, false);
         } else if (!is_joining()) {
             number_ = std::max(number_, number);
             has_leftovers_ = true;
         }
     });
+    staged_.sort();  // the journal orders the elements of a set by their hashes
 }
 
 void TakenSnapshot::begin(const NodeId& giver, Moment now, Effects& out) {
@@ -220,37 +227,29 @@ void TakenSnapshot::take(SnapshotSlot slot, const Values& values, Effects& out) 
         STARLING_PROBE(snapshot_slot_same);
         return;
     }
-    stage(whole.key, whole.rows, out);
+    const bool shrinks = bytes_of_slot(whole.key, whole.rows) < bytes_of_slot(whole.key, here) / 2;
+    stage(whole.key, whole.rows, shrinks, out);
 }
 
 void TakenSnapshot::pass_to(const SlotKey* end, const Values& values, Effects& out) {
     const auto is_covered = [&](const Row& row) { return brings(row.dot); };
-    std::vector<SlotKey> gone;
     bool has_torn = false;
     values.each_from(next_, [&](const SlotKey& key, const Slot& slot) {
         if (end != nullptr && !(key < *end)) return false;
-        if (std::ranges::any_of(slot, is_covered)) gone.push_back(key);
         has_torn = is_torn(key, slot, heads_, {});
+        if (!has_torn && std::ranges::any_of(slot, is_covered)) {
+            STARLING_PROBE(snapshot_slot_gone);
+            stage(key, {}, true, out);
+        }
         return !has_torn;
     });
-    if (has_torn) return this->end(out);
-    for (const SlotKey& key : gone) {
-        STARLING_PROBE(snapshot_slot_gone);
-        stage(key, {}, out);
-    }
+    if (has_torn) this->end(out);
 }
 
-void TakenSnapshot::stage(const SlotKey& key, Slot rows, Effects& out) {
+void TakenSnapshot::stage(const SlotKey& key, Slot rows, bool frees_memory, Effects& out) {
     const Bytes record = encoded(SnapshotSlot{key, std::move(rows), false});
     out.persist(Table::staged, record_key(number_, key), ByteView(record));
-    stage(key, record);
-}
-
-void TakenSnapshot::stage(const SlotKey& key, ByteView record) {
-    const Bytes name = packed(key);
-    const auto place = staged_.at_least(name);
-    if (place && std::ranges::equal(place.key(), name)) return staged_.assign(place, record);
-    staged_.insert(place, name, record);
+    staged_.add(packed(key), record, frees_memory);
 }
 
 void TakenSnapshot::note_reaches(const HeadMap& here) {
@@ -296,26 +295,30 @@ HeadMap TakenSnapshot::begin_joining(const HeadMap& here, Effects& out) {
     return there;
 }
 
+std::optional<SlotKey> TakenSnapshot::key_at(std::optional<StagedSlots::Index> index) const {
+    return index ? std::optional(unpacked_key(staged_.key(*index))) : std::nullopt;
+}
+
+std::optional<SlotKey> TakenSnapshot::next_to_join() {
+    return is_joining() ? key_at(staged_.next()) : std::nullopt;
+}
+
 std::optional<SlotKey> TakenSnapshot::first_from(const SlotKey& key) const {
-    if (!is_joining()) return std::nullopt;
-    const auto first = staged_.at_least(packed(key));
-    return first ? std::optional(unpacked_key(first.key())) : std::nullopt;
+    return is_joining() ? key_at(staged_.at_least(packed(key))) : std::nullopt;
 }
 
 std::optional<SlotKey> TakenSnapshot::last_below(ByteView end) const {
-    if (!is_joining()) return std::nullopt;
-    const auto last = staged_.below(end);
-    return last ? std::optional(unpacked_key(last.key())) : std::nullopt;
+    return is_joining() ? key_at(staged_.below(end)) : std::nullopt;
 }
 
 Slot TakenSnapshot::join(const SlotKey& key, const Slot& here, Effects& out) {
     const auto staged = staged_.at_least(packed(key));
     STARLING_ASSERT(is_joining() && staged);
     Decoder decoder;
-    const auto slot = decoded<SnapshotSlot>(decoder, staged.value());
+    const auto slot = decoded<SnapshotSlot>(decoder, staged_.record(*staged));
     STARLING_ASSERT(slot && slot->key == key);
     const Slot& there = slot->rows;
-    staged_.erase(staged);
+    staged_.erase(*staged);
     if (STARLING_MUTANT(112, true, false)) out.erase(Table::staged, record_key(number_, key));
     Slot joined;
     std::ranges::copy_if(here, std::back_inserter(joined), [&](const Row& row) {
@@ -338,7 +341,7 @@ void TakenSnapshot::end(Effects& out) {
     phase_ = Phase::none;
     has_leftovers_ = false;
     heads_.clear();
-    staged_ = {};
+    staged_.clear();
     reaches_.clear();
     out.trim(Table::staged, key_of(0), end_of(number_));
     out.trim(Table::joins, key_of(0), end_of(number_));

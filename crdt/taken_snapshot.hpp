@@ -22,8 +22,8 @@
 #include "base/effects.hpp"
 #include "base/moment.hpp"
 #include "base/records.hpp"
-#include "crdt/packed_map.hpp"
 #include "crdt/snapshot.hpp"
+#include "crdt/staged_slots.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -33,9 +33,12 @@
 
 namespace starling::crdt {
 
+// The bytes of a slot's values or elements.
+[[nodiscard]] std::size_t bytes_of_slot(const SlotKey& key, const Slot& rows);
+
 class TakenSnapshot {
 public:
-    TakenSnapshot(Boot boot, const RecordSource& records);
+    TakenSnapshot(Boot boot, const RecordSource& records, Swap* swap = nullptr);
 
     [[nodiscard]] bool is_copying() const { return phase_ == Phase::copying; }
 
@@ -67,6 +70,8 @@ public:
     // every origin.
     [[nodiscard]] HeadMap begin_joining(const HeadMap& here, Effects& out);
 
+    [[nodiscard]] std::optional<SlotKey> next_to_join();
+
     // The first staged slot from this one on.
     [[nodiscard]] std::optional<SlotKey> first_from(const SlotKey& key) const;
 
@@ -90,8 +95,8 @@ private:
     void take(SnapshotSlot slot, const Values& values, Effects& out);
     // Slots here that the snapshot lacks, from the last one taken on to `end`; nothing: all.
     void pass_to(const SlotKey* end, const Values& values, Effects& out);
-    void stage(const SlotKey& key, Slot rows, Effects& out);
-    void stage(const SlotKey& key, ByteView record);
+    void stage(const SlotKey& key, Slot rows, bool frees_memory, Effects& out);
+    [[nodiscard]] std::optional<SlotKey> key_at(std::optional<StagedSlots::Index> index) const;
     void note_reaches(const HeadMap& here);
     [[nodiscard]] Reach reach_of_row(const Row& row) const;
     void end(Effects& out);
@@ -108,7 +113,7 @@ private:
     bool has_heads_ = false;             // all
     std::optional<SnapshotSlot> begun_;  // its other rows come with the next part
     SlotKey next_;                       // slots before it were compared
-    PackedMap staged_;                   // slot -> SnapshotSlot
+    StagedSlots staged_;                 // slot -> SnapshotSlot
     std::map<Origin, Reach> reaches_;
 };
 

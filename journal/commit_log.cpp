@@ -137,9 +137,9 @@ Result<std::unique_ptr<CommitLog>> CommitLog::open(sqlite3* database, const Opti
     return log;
 }
 
-bool CommitLog::is_full() const {
-    const std::uint64_t percent =
-        100 * file_lengths_free + (file_lengths_max - file_lengths_free) * percent_of_pass_;
+bool CommitLog::is_full(bool is_tight) const {
+    const std::uint64_t growth = is_tight ? 0 : file_lengths_max - file_lengths_free;
+    const std::uint64_t percent = 100 * file_lengths_free + growth * percent_of_pass_;
     return end_ > options_.log_file_bytes * percent / 100 && released_ < newest_in_other_;
 }
 

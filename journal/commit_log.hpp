@@ -73,7 +73,8 @@ public:
 
     // Whether folding is so far behind that append() should wait for release(). The room grows
     // with the progress of the pass, because a wait for a whole pass would take seconds.
-    [[nodiscard]] bool is_full() const;
+    // Unfolded commits take memory and disk space, so `is_tight` prevents that growth.
+    [[nodiscard]] bool is_full(bool is_tight = false) const;
 
     // The commits up to this number are durable in the tables, and so is a part of the next pass.
     void release(std::uint64_t number, std::uint64_t percent_of_pass) {

@@ -50,6 +50,7 @@ target_sources(starling_node PRIVATE
   core/admission.cpp
   core/call_steps.cpp
   core/core.cpp
+  core/core_health.cpp
   core/core_levels.cpp
   core/core_metrics.cpp
   core/core_removals.cpp

@@ -59,9 +59,11 @@ target_sources(starling_runtime PRIVATE
   driver/journal_thread.cpp
   driver/log_causes.cpp
   driver/log_record.cpp
+  driver/memory_budget.cpp
   driver/own_address.cpp
   driver/peer_file.cpp
   driver/startup.cpp
+  driver/swap_file.cpp
   driver/trace_log.cpp
   driver/watchdog.cpp
   identity/checked_word.cpp

@@ -21,6 +21,7 @@ target_sources(starling_server PRIVATE
   http/client_sockets.cpp
   http/exchange.cpp
   http/headers.cpp
+  http/json_meter.cpp
   http/lasting.cpp
   http/message.cpp
   http/paged_stream.cpp
@@ -30,6 +31,7 @@ target_sources(starling_server PRIVATE
   http/remote_mesh.cpp
   http/remote_peer.cpp
   http/server.cpp
+  http/server_memory.cpp
   http/tls.cpp
   http/traceparent.cpp
   local/announcement.cpp

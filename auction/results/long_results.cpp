@@ -78,7 +78,7 @@ Bytes LongResults::cut(const TaskId& task, Bytes result, Effects& out) {
     STARLING_PROBE(result_cut);
     const std::size_t most = std::min(limits::result_piece_bytes, result.size() / 3 + 1);
     const std::uint64_t count = (result.size() + most - 1) / most;
-    const Writing writing{std::move(result), most};
+    Writing writing{std::move(result), most};
     PieceList list{writing.result.size(), {}};
     for (std::uint64_t i = 0; i < count; ++i)
         list.pieces.push_back(hash_of_piece(writing.piece(i)));
@@ -86,9 +86,15 @@ Bytes LongResults::cut(const TaskId& task, Bytes result, Effects& out) {
     const ContentsKey key = ContentsKey::of(task, told);
     kept_[key].count = count;
     kept_[key].needs |= bit_of(Need::report);
-    writing_.insert_or_assign(key, writing);
+    writing_.insert_or_assign(key, std::move(writing));
     write_on(key, out);
     return told;
+}
+
+std::uint64_t LongResults::writing_bytes() const {
+    std::uint64_t bytes = 0;
+    for (const auto& [key, writing] : writing_) bytes += writing.result.size();
+    return bytes;
 }
 
 ByteView LongResults::Writing::piece(std::uint64_t number) const {

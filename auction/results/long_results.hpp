@@ -101,6 +101,9 @@ public:
     // REQUIRES: the tag is of Fetcher::long_results.
     void on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Effects& out);
 
+    // The size of the new results that are not on the disk yet.
+    [[nodiscard]] std::uint64_t writing_bytes() const;
+
     // There is no room on the disk: nothing more is collected until there is.
     void pause(bool pauses) { pauses_ = pauses; }
 

@@ -1,7 +1,6 @@
 #include "auction/results/pickups.hpp"
 
 #include "base/fetch_tags.hpp"
-#include "base/limits.hpp"
 
 #include <algorithm>
 
@@ -90,7 +89,7 @@ void Pickups::on_collected(const ContentsKey& key, bool whole, Effects& out) {
 }
 
 void Pickups::begin_next(Effects& out) {
-    while (!in_turn_.empty() && under_way_.size() < limits::results_read) {  // I3
+    while (!in_turn_.empty() && under_way_.size() < read_at_once_) {  // I3
         const ContentsKey key = in_turn_.front();
         in_turn_.pop_front();
         read_on(key, out);

@@ -7,13 +7,14 @@
 // Invariants:
 //   I1  Nobody is given a list of pieces.
 //   I2  What is read has the hashes of the list; else the result is lost.
-//   I3  limits::results_read results are in memory at a time; the others wait in turn.
+//   I3  At most limits::results_read results are in memory at a time; the others wait in turn.
 //
 // Not thread safe.
 #pragma once
 
 #include "auction/news.hpp"
 #include "auction/results/long_results.hpp"
+#include "base/limits.hpp"
 
 #include <cstdint>
 #include <deque>
@@ -37,6 +38,9 @@ public:
     // REQUIRES: the tag is of Fetcher::pickups.
     void on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Effects& out);
     void forget(CallId call);
+
+    // REQUIRES: 1 to limits::results_read.
+    void read_at_once(std::size_t count) { read_at_once_ = count; }
 
     // The news of one sort, in the order in which they were complete.
     template <class Sort>
@@ -63,6 +67,7 @@ private:
     std::deque<ContentsKey> in_turn_;                 // their pieces are here
     std::map<std::uint64_t, ContentsKey> under_way_;  // by tag
     std::uint64_t last_tag_ = 0;
+    std::size_t read_at_once_ = limits::results_read;
     std::tuple<std::vector<Finished>, std::vector<CancelAnswer>, std::vector<Shown>> ready_;
 };
 

@@ -305,6 +305,7 @@ Result<Exit> serve(const Invocation& call, Node& node, const NodeSurroundings& a
         });
     if (!server) return tl::unexpected(server.error());
     server->admit_web_pages();
+    server->stay_within(memory_of(node));
     if (auto shared = group->share(*path); !shared) return tl::unexpected(shared.error());
     const auto port = open_port(call, *server, directory, terminal);
     if (!port) return tl::unexpected(port.error());

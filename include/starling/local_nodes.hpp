@@ -15,6 +15,9 @@
 #include <starling/error.hpp>
 #include <starling/export.hpp>
 
+#include <chrono>
+#include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -85,6 +88,15 @@ STARLING_EXPORT void forget_killed_nodes();
 [[nodiscard]] STARLING_EXPORT Node node_for_server(Node& node);
 
 [[nodiscard]] STARLING_EXPORT bool has_closed(Node& node);
+
+// The memory that an embedded node may use, in bytes. 0: there is no limit.
+[[nodiscard]] STARLING_EXPORT std::uint64_t memory_limit(Node& node);
+
+// Reserves memory of an embedded node for a large request, until the last copy of the pointer ends.
+// Null: ask again soon. `stood` is how long the request has waited while no other one began.
+// Error: memory_low.
+[[nodiscard]] STARLING_EXPORT Result<std::shared_ptr<void>> claim_memory(
+    Node& node, std::uint64_t cost, std::chrono::nanoseconds stood);
 
 // Closes an embedded node as if it had failed, so that its program learns the reason.
 STARLING_EXPORT void close_because(Node& node, const Error& why);

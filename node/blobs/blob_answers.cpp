@@ -36,6 +36,23 @@ Error too_many_large_values(std::size_t bytes) {
             "write the key again to replace its concurrent values", Changed::no};
 }
 
+// With those of the encoded values in its fields.
+// NOLINTNEXTLINE(misc-no-recursion): the decoder bounds the depth
+std::uint64_t items_of_response(Reader& fields) {
+    std::uint64_t items = fields.remaining();
+    while (fields.remaining() > 0) {
+        if (fields.shape() == Shape::list) {
+            Reader inner = fields.list(limits::codec_items);
+            items += items_of_response(inner);
+        } else if (fields.shape() == Shape::bytes) {
+            items += count_items(fields.bytes());
+        } else {
+            fields.skip();
+        }
+    }
+    return items;
+}
+
 }  // namespace
 
 std::size_t BlobAnswers::Held::blob_bytes() const {
@@ -47,6 +64,7 @@ std::size_t BlobAnswers::Held::blob_bytes() const {
 void BlobAnswers::Held::fail(const Error& error) {
     body = encoded(Failed{error});
     gaps.clear();
+    omit = nullptr;
 }
 
 // A Value is a field of bytes (base/fields.hpp), and lists do not store their size in bytes. So
@@ -73,6 +91,21 @@ bool BlobAnswers::holds(CallId call) const {
     return first != held_.end() && first->first.first == call;
 }
 
+MemoryUse BlobAnswers::memory_use() const {
+    return {memory_.limit, memory_.used + promised_memory() + sent_cost_};
+}
+
+// I3. A task's result or a large set is in memory already, so it would gain nothing by waiting.
+std::optional<Error> BlobAnswers::refusal_of_size(ByteView body) {
+    if (body.size() <= limits::frame_bytes || memory_.limit == 0) return std::nullopt;
+    Reader fields = decoder_.parse(body);
+    // The first copy of the body exists, and the server converts one response at a time.
+    const std::uint64_t cost = transfer_cost(body.size(), items_of_response(fields)) - body.size();
+    if (!fits_alone(memory_use(), cost)) return no_memory_for_response(memory_use(), cost);
+    sent_cost_ += 2 * body.size();
+    return std::nullopt;
+}
+
 bool BlobAnswers::takes(const Answer& answer, ByteView body, BootTime now) {
     if (answer.is_released) return false;
     if (answer.last && lanes_.contains(answer.call)) on_call_ended(answer.call);
@@ -82,14 +115,16 @@ bool BlobAnswers::takes(const Answer& answer, ByteView body, BootTime now) {
         find_gaps(fields, body, gaps);
     }
     const auto failure = failures_.extract(answer.call);
-    const bool is_ready = gaps.empty() && !failure;
+    const auto refusal = lanes_.contains(answer.call) ? std::nullopt : refusal_of_size(body);
+    const bool is_ready = gaps.empty() && !failure && !refusal;
     if (is_ready && !holds(answer.call)) return false;
     const auto lanes = lanes_.find(answer.call);
     const std::pair lane(answer.call, lanes == lanes_.end() ? std::string() : lanes->second(body));
     if (is_ready && !held_.contains(lane)) return false;  // I1
-    Held held{answer, copy_of(body), std::move(gaps), ++last_number_, now};
+    Held held{answer, refusal ? Bytes() : copy_of(body), std::move(gaps), ++last_number_, now};
     if (const auto listing = listings_.find(answer.call); listing != listings_.end())
         held.omit = listing->second;
+    if (refusal) held.fail(*refusal);
     if (failure && decoder_.parse(body).boolean()) held.fail(failure.mapped());
     if (held.blob_bytes() + body.size() > limits::codec_bytes) {
         held.fail(too_many_large_values(held.blob_bytes()));
@@ -123,7 +158,37 @@ bool BlobAnswers::withdraw(CallId call, const std::string& lane) {
     return true;
 }
 
-bool BlobAnswers::send(const Held& held, Effects& out) {
+// I3. A response that has memory may ask for more out of turn, or the older ones would wait for it.
+bool BlobAnswers::has_memory(Held& held, BootTime now) {
+    const std::uint64_t cost = transfer_cost(held.blob_bytes(), held.items.value_or(0));
+    const bool is_covered = cost <= held.cost + held.cost / 16;
+    if (held.blob_bytes() <= limits::frame_bytes || memory_.limit == 0 || is_covered) return true;
+    if (!held.awaits_memory_since) held.awaits_memory_since = now;
+    if (awaits_memory_ && held.cost == 0) return false;
+    MemoryUse memory = memory_use();
+    memory.used -= held.cost;
+    const Headroom headroom =
+        headroom_for(memory, cost, now - std::max(*held.awaits_memory_since, admitted_at_));
+    if (headroom == Headroom::later) {
+        awaits_memory_ = true;
+        return false;
+    }
+    if (headroom == Headroom::none) {
+        if (lanes_.contains(held.answer.call)) {
+            dropped_.emplace_back(held.answer.call, std::move(held.body));
+            held.is_dropped = true;
+        }
+        held.fail(no_memory_for_response(memory, cost));
+        return true;
+    }
+    read_cost_ += cost - std::exchange(held.cost, cost);
+    held.awaits_memory_since.reset();
+    admitted_at_ = now;
+    return true;
+}
+
+bool BlobAnswers::send(Held& held, const Turn& turn) {
+    Effects& out = turn.out;
     std::vector<std::shared_ptr<const Bytes>> values;
     std::vector<LongBinHeader> headers;
     for (const Gap& gap : held.gaps) {
@@ -135,9 +200,17 @@ bool BlobAnswers::send(const Held& held, Effects& out) {
         is_due_ = true;
         return false;
     }
+    if (!held.items && held.cost > 0) {
+        held.items = 0;
+        for (const auto& value : values) *held.items += count_items(*value);
+    }
+    if (!has_memory(held, turn.now.boot_time)) return false;
+    read_cost_ -= held.cost;
+    if (held.is_dropped) return true;
+    sent_cost_ += held.cost;
     std::vector<ByteView> parts;
     std::size_t from = 0;
-    for (std::size_t i = 0; i < values.size(); ++i) {
+    for (std::size_t i = 0; i < held.gaps.size(); ++i) {
         const Gap& gap = held.gaps[i];
         parts.push_back(ByteView(held.body).subspan(from, gap.offset - from));
         parts.emplace_back(headers[i]);
@@ -192,27 +265,29 @@ bool BlobAnswers::advance(Held& held, std::size_t queued, const Turn& turn) {
         return true;
     }
     if (lost) held.fail(large_value_unavailable(*lost));
-    if (held.gaps.empty()) return send(held, turn.out);
+    if (held.gaps.empty()) return send(held, turn);
     if (!is_here) return false;
     if (!held.is_read) {
         const bool fits = read_bytes_ + held.blob_bytes() <= limits::response_bytes;
-        if (read_bytes_ > 0 && !fits) return false;  // I2
+        if ((read_bytes_ > 0 && !fits) || !has_memory(held, now)) return false;  // I2, I3
         held.is_read = true;
         read_bytes_ += held.blob_bytes();
     }
-    if (!send(held, turn.out)) return false;
+    if (!send(held, turn)) return false;
     is_due_ = true;  // there is room for another read
     return true;
 }
 
 void BlobAnswers::on_tick(const Turn& turn) {
-    is_due_ = false;
+    is_due_ = awaits_memory_ = false;
+    read_cost_ = 0;
     if (held_.empty()) return;
     std::map<std::uint64_t, std::deque<Held>*> oldest_first;
     read_bytes_ = 0;
     for (auto& [lane, queue] : held_) {
         if (queue.empty()) continue;
         oldest_first[queue.front().number] = &queue;
+        read_cost_ += queue.front().cost;
         if (queue.front().is_read) read_bytes_ += queue.front().blob_bytes();
     }
     std::set<BlobRef> wanted;

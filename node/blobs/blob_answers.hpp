@@ -10,16 +10,21 @@
 // Invariants:
 //   I1  The items of a stream stay in order. If it has lanes, only those of one lane do.
 //   I2  Blobs of at most limits::response_bytes are being read at a time, the oldest first.
+//   I3  A response above limits::frame_bytes leaves only if its cost fits into the memory
+//       (base/memory_room.hpp). One with blobs waits its turn. If there is no room, it becomes the
+//       error memory_low, which an item of a stream does too, unless the stream has lanes.
 //
 // Not thread safe.
 #pragma once
 
+#include "base/memory_room.hpp"
 #include "node/blobs/blob_downloads.hpp"
 #include <starling/error.hpp>
 
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -58,6 +63,16 @@ public:
     // Takes those responses out of a turn that must wait. Call it once, at the end of the turn.
     void hold(BootTime now, Effects& out);
 
+    // A new measurement, which includes the responses that have left.
+    void set_memory(MemoryUse memory) {
+        memory_ = memory;
+        sent_cost_ = 0;
+    }
+
+    [[nodiscard]] std::uint64_t promised_memory() const { return held_.empty() ? 0 : read_cost_; }
+
+    [[nodiscard]] bool awaits_memory() const { return awaits_memory_ && !held_.empty(); }
+
     void on_call_ended(CallId call);
     void on_tick(const Turn& turn);
 
@@ -80,9 +95,13 @@ private:
         std::vector<Gap> gaps{};
         std::uint64_t number = 0;
         BootTime since{};
-        bool is_read = false;  // I2: it counts against the limit
+        bool is_read = false;     // I2: it counts against the limit
+        bool is_dropped = false;  // I3
         Omit omit = nullptr;
-        std::size_t arrived = 0;  // of a listing: the gaps whose blobs are here
+        std::size_t arrived = 0;               // of a listing: the gaps whose blobs are here
+        std::uint64_t cost = 0;                // I3: the memory that it was promised
+        std::optional<std::uint64_t> items{};  // of its blobs, once they are read
+        std::optional<BootTime> awaits_memory_since{};
 
         [[nodiscard]] std::size_t blob_bytes() const;
         void fail(const Error& error);
@@ -94,7 +113,11 @@ private:
     // Returns whether the response has left or was dropped.
     [[nodiscard]] bool advance(Held& held, std::size_t queued, const Turn& turn);
     void omit_lost(Held& held, BootTime now);
-    [[nodiscard]] bool send(const Held& held, Effects& out);
+    // Returns whether the response may go on. It may have become an error.
+    [[nodiscard]] bool has_memory(Held& held, BootTime now);
+    [[nodiscard]] std::optional<Error> refusal_of_size(ByteView body);
+    [[nodiscard]] MemoryUse memory_use() const;
+    [[nodiscard]] bool send(Held& held, const Turn& turn);
 
     BlobStore& store_;
     BlobDownloads& downloads_;
@@ -108,6 +131,11 @@ private:
     std::uint64_t last_number_ = 0;
     std::size_t read_bytes_ = 0;
     std::size_t sent_bytes_ = 0;  // in this turn
+    MemoryUse memory_;
+    std::uint64_t read_cost_ = 0;  // of the held responses
+    std::uint64_t sent_cost_ = 0;  // of those that have left since the measurement
+    BootTime admitted_at_{};
+    bool awaits_memory_ = false;
     bool is_due_ = false;
 };
 

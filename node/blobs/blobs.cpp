@@ -12,6 +12,7 @@ namespace {
 constexpr std::size_t frames_held_for_blobs_max = 16'384;  // senders repeat those that are dropped
 constexpr Duration blob_refusal_shown = std::chrono::minutes{1};
 constexpr Duration blob_poll_period = std::chrono::milliseconds{250};
+constexpr Duration blob_memory_poll = std::chrono::milliseconds{10};
 
 }  // namespace
 
@@ -109,7 +110,7 @@ std::optional<BootTime> Blobs::next_deadline() const {
     if (answers.is_due()) return BootTime{};
     const auto next = earlier(store.next_deadline(), downloads.next_deadline());
     if (frames_.empty() && writes.is_idle() && answers.is_idle()) return next;  // I3
-    return earlier(next, ticked_ + blob_poll_period);
+    return earlier(next, ticked_ + (answers.awaits_memory() ? blob_memory_poll : blob_poll_period));
 }
 
 }  // namespace starling::node

@@ -66,6 +66,40 @@ Error refusal_on_low_memory(const DriverHealth& health, std::uint64_t setting) {
             "delete keys or tasks, or give the node more memory: starling doctor", Changed::no};
 }
 
+// The driver knows only what the journal has got. Less than a mebibyte is ignored, so that small
+// requests are refused exactly while the node reports a low disk.
+bool fits_on_disk(NodeCore::Parts& parts, std::size_t size) {
+    constexpr std::uint64_t mib = 1024 * 1024;
+    const std::uint64_t writing =
+        parts.blobs.store.writing_bytes() + parts.auctions.long_results().writing_bytes();
+    const std::uint64_t owed = (parts.health.admitted_bytes + writing + size) / mib * mib;
+    return !parts.health.is_disk_low() && parts.health.free_bytes - limits::disk_low_bytes >= owed;
+}
+
+// Refuses the request, or counts its cost until the driver's next report.
+std::optional<Error> refusal_of_cost(NodeCore::Parts& parts, const Call& call,
+                                     const Footprint& footprint, std::size_t size) {
+    DriverHealth& health = parts.health;
+    const bool is_large = size > limits::frame_bytes;
+    const bool needs_room = call.effect == Effect::kept || is_large;
+    if (needs_room && !fits_on_disk(parts, size)) {
+        if (auto refusal = refusal_on_low_disk(health, footprint.growth == Growth::shrinks))
+            return refusal;
+    }
+    const bool grows =
+        footprint.growth == Growth::memory && !writes_only_settings(footprint.target);
+    if (grows || is_large) {
+        const std::uint64_t setting = parts.rules.policy().storage().memory;
+        if (grows && health.is_memory_low(setting)) return refusal_on_low_memory(health, setting);
+        const std::uint64_t cost = 2 * size;  // the stored data, and the journal's copy of it
+        const MemoryUse memory{health.memory_size(setting), health.memory_used};
+        if (is_large && !fits_alone(memory, cost)) return no_memory_for_request(memory, cost);
+        health.memory_used += cost;
+    }
+    if (needs_room && !is_large) health.admitted_bytes += size;  // a large one counts as `writing`
+    return std::nullopt;
+}
+
 // Nothing if the request names no agent, or reports on work that this node does not have.
 std::optional<std::string_view> name_of_actor(const NodeCore::Parts& parts, const Actor& actor) {
     const std::string* found = nullptr;
@@ -99,18 +133,7 @@ std::optional<Error> refusal_at_entry(const Serving& request, const Call& call,
     }
     if (needs_peer(call, parts.store) && parts.may_reuse_boot(request.turn))
         return refusal_on_lost_journal();
-    const bool needs_room = call.effect == Effect::kept || size > limits::frame_bytes;
-    if (needs_room && parts.health.is_disk_low()) {
-        if (auto refusal = refusal_on_low_disk(parts.health, footprint.growth == Growth::shrinks))
-            return refusal;
-    }
-    if (footprint.growth != Growth::memory || writes_only_settings(footprint.target))
-        return std::nullopt;
-    const std::uint64_t setting = parts.rules.policy().storage().memory;
-    if (parts.health.is_memory_low(setting)) return refusal_on_low_memory(parts.health, setting);
-    // Until the next sample, this stands for the stored data and the journal's copy of it.
-    parts.health.memory_used += 2 * size;
-    return std::nullopt;
+    return refusal_of_cost(parts, call, footprint, size);
 }
 
 void adopt_agent(const Serving& request, WriteOptions& options) {

@@ -83,7 +83,8 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
              .log_bytes = setup.history_bytes,
              .log_age = setup.history_age,
              .random_seed = setup.random_seed,
-             .events = {setup.own_events_bytes().value_or(limits::events_bytes), setup.events_age}},
+             .events = {setup.own_events_bytes().value_or(limits::events_bytes), setup.events_age},
+             .swap = setup.swap},
             verifier, records, now),
       rules(gossip),
       quorum({.self = {setup.key.id(), setup.journal},
@@ -436,20 +437,6 @@ void NodeCore::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> reco
     parts_->settle(now, out);
 }
 
-void NodeCore::on_health(const DriverHealth& health, Effects& out) {
-    parts_->trace_health(health, out);
-    parts_->health = health;
-    const std::uint64_t memory = parts_->rules.policy().storage().memory;
-    const bool was_low = std::exchange(parts_->is_memory_low, health.is_memory_low(memory));
-    if (parts_->is_memory_low && !was_low)
-        out.trace(Event::memory_low, health.memory_used, health.memory_size(memory));
-    parts_->causes.set_disk_low(health.is_disk_low());
-    parts_->blobs.downloads.set_disk_low(health.is_disk_low());
-    parts_->settle_refusals();
-    parts_->gossip.set_health(health.oldest_batch, health.last_turn);
-    if (parts_->store.on_disk(health.handed, health.durable)) parts_->touch();
-}
-
 const NodeId& NodeCore::id() const {
     return parts_->self();
 }
@@ -479,10 +466,6 @@ ValueDeadlines NodeCore::sibling_deadlines(const std::string& key) const {
         }
     }
     return deadlines;
-}
-
-bool NodeCore::is_memory_low() const {
-    return parts_->is_memory_low;
 }
 
 bool NodeCore::ready() const {

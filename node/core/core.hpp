@@ -121,8 +121,14 @@ public:
     // Joined (or alone by choice) and able to serve: /readyz.
     [[nodiscard]] bool ready() const;
 
-    // The node refuses new data, because it is near its memory limit.
-    [[nodiscard]] bool is_memory_low() const;
+    struct Memory {
+        std::uint64_t limit = 0;          // 0: there is none
+        std::uint64_t for_responses = 0;  // promised to those whose large values are being read
+        bool is_low = false;              // the node refuses new data
+        bool is_awaited = false;          // by a response, so the driver must measure it often
+    };
+
+    [[nodiscard]] Memory memory() const;
 
     // The values in memory, including expired ones that have not been removed yet.
     [[nodiscard]] std::size_t stored_values() const;

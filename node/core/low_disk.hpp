@@ -8,10 +8,11 @@
 #include <starling/error.hpp>
 
 #include <optional>
+#include <string>
 
 namespace starling::node {
 
-// REQUIRES: health.is_disk_low().
+// REQUIRES: the disk is low, or the request would make it so.
 [[nodiscard]] inline std::optional<Error> refusal_on_low_disk(const DriverHealth& health,
                                                               bool deletes) {
     if (health.is_journal_deleted) {
@@ -22,7 +23,8 @@ namespace starling::node {
     const bool may_delete = health.free_bytes >= limits::disk_floor_bytes;
     if (deletes && may_delete) return std::nullopt;
     return Error{ErrorCode::overloaded, "disk_low",
-                 "the disk of the data directory has less than 64 MiB free",
+                 std::string("the disk of the data directory ") +
+                     (health.is_disk_low() ? "has" : "would have") + " less than 64 MiB free",
                  may_delete
                      ? "delete keys, or free some disk space; the node resumes writes automatically"
                      : "free some disk space; the node resumes writes automatically",

@@ -7,8 +7,10 @@
 #include "base/crypto.hpp"
 #include "base/ids.hpp"
 #include "base/limits.hpp"
+#include "base/memory_room.hpp"
 #include "base/moment.hpp"
 #include "base/protocol.hpp"
+#include "base/swap.hpp"
 #include "gossip/authority.hpp"
 #include "gossip/certificate.hpp"
 #include "gossip/genesis.hpp"
@@ -59,6 +61,7 @@ struct Setup {
     Duration ephemeral{};                  // see Options; the node then declines to vote
     std::size_t origins_kept = 32;         // see crdt::Membership
     std::vector<std::string> peer_list{};  // the entries of --peers, in lower case
+    Swap* swap = nullptr;                  // see crdt::Setup
 
     [[nodiscard]] bool is_ephemeral() const { return ephemeral > Duration{}; }
 
@@ -92,17 +95,23 @@ struct LinkEvent {
 struct DriverHealth {
     Duration oldest_batch{};  // age of the oldest batch not yet durable
     Duration last_turn{};
-    std::uint64_t free_bytes = ~0ULL;
+    std::uint64_t free_bytes = ~0ULL;  // once the journal has written all that it got
     std::uint64_t handed = 0;          // number of the last batch that the journal got
     std::uint64_t durable = 0;         // and of the last one that it made durable
     bool is_journal_deleted = false;   // its file is still open, but a restart would not find it
     std::uint64_t memory_used = 0;     // by the process
     std::uint64_t memory_allowed = 0;  // by its control group; 0: there is no limit
+    std::uint64_t memory_claimed = 0;  // for large requests that are being received
+    std::uint64_t admitted_bytes = 0;  // of the requests since this report; the node counts them
 
     // The lower one of that limit and the policy's. 0: there is none.
     [[nodiscard]] std::uint64_t memory_size(std::uint64_t setting) const {
         if (setting == 0 || memory_allowed == 0) return std::max(setting, memory_allowed);
         return std::min(setting, memory_allowed);
+    }
+
+    [[nodiscard]] MemoryUse memory(std::uint64_t setting) const {
+        return {memory_size(setting), memory_used + memory_claimed};
     }
 
     // The rest is for reads, for running work, and for what other nodes have already written.

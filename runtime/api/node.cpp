@@ -220,6 +220,15 @@ bool detail::has_closed(Node& node) {
     return NodeAccess::backend_of(node)->closed();
 }
 
+std::uint64_t detail::memory_limit(Node& node) {
+    return NodeAccess::backend_of(node)->driver()->memory()->limit();
+}
+
+Result<std::shared_ptr<void>> detail::claim_memory(Node& node, std::uint64_t cost,
+                                                   std::chrono::nanoseconds stood) {
+    return NodeAccess::backend_of(node)->driver()->memory()->claim(cost, stood);
+}
+
 void detail::close_because(Node& node, const Error& why) {
     NodeAccess::backend_of(node)->driver()->fail(why);
 }

@@ -7,6 +7,7 @@
 
 #include "node/calls/call.hpp"
 #include "node/calls/members.hpp"
+#include "node/calls/state.hpp"
 #include "node/client/questions.hpp"
 #include "runtime/api/act_scope.hpp"
 #include "runtime/api/inbox.hpp"
@@ -14,6 +15,7 @@
 #include "runtime/api/subscription.hpp"
 #include "runtime/backend/backend.hpp"
 #include "runtime/backend/relay.hpp"
+#include "runtime/driver/memory_budget.hpp"
 #include "runtime/os/clocks.hpp"
 #include <starling/calls.hpp>
 #include <starling/node.hpp>
@@ -192,6 +194,13 @@ private:
     detail::Line line_of(Bytes request, Hear hear) {
         const bool restarts = detail::restarts_after_lag(request);
         const bool lists_keys = detail::lists_keys(request);
+        std::function<std::uint64_t()> backlog_max;
+        if (node::is_call<node::WatchAsk>(request)) {
+            const io::Driver* driver = backend_->driver();
+            backlog_max = [memory = driver == nullptr ? nullptr : driver->memory()] {
+                return stream_backlog_max(memory ? memory->limit() : 0);
+            };
+        }
         return {[self = weak_from_this(), request = std::move(request),
                  hear = std::move(hear)](detail::Line::Sink sink) {
                     const auto inside = self.lock();
@@ -210,7 +219,9 @@ private:
                     const auto inside = self.lock();
                     return !inside || inside->backend_->closed();
                 },
-                restarts, lists_keys};
+                restarts,
+                lists_keys,
+                std::move(backlog_max)};
     }
 
     std::shared_ptr<io::Backend> backend_;

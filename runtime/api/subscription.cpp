@@ -32,6 +32,19 @@ Line::Sink as_one_transaction(Line::Sink sink) {
     };
 }
 
+// A response is a short list that begins with whether it is a success.
+bool is_failed_item(ByteView body) {
+    constexpr std::uint8_t msgpack_false = 0xc2;
+    return body.size() > 1 && body[1] == msgpack_false;
+}
+
+// It reads only the phase, because a whole entry may be large.
+bool ends_listing(ByteView body) {
+    Decoder decoder;
+    Reader in = decoder.parse(body);
+    return in.boolean() && in.list().uint() == static_cast<std::uint64_t>(Phase::caught_up);
+}
+
 }  // namespace
 
 bool lists_keys(ByteView request) {
@@ -56,6 +69,8 @@ bool Subscription::open() {
         const std::scoped_lock held(lock_);
         if (ended_) return false;
         round = ++round_;
+        is_listing_ = line_.lists_keys;
+        listed_waiting_ = backlog_ = 0;
         is_relisting = has_lagged_ && line_.lists_keys;
     }
     const Line::Sink sink = [self = weak_from_this(), round](ByteView body, bool last) {
@@ -86,14 +101,27 @@ void Subscription::end() {
     if (call.value != 0) line_.end(call);
 }
 
+// Counts an item, with the lock held. I1, I5.
+bool Subscription::overflows(ByteView body, bool last) {
+    if (++waiting_ > limits::events_undelivered) return true;
+    if (!line_.backlog_max) return false;
+    if (!last && is_failed_item(body)) return true;
+    if (is_listing_) {
+        ++listed_waiting_;
+        is_listing_ = !ends_listing(body);
+        return false;
+    }
+    return std::exchange(backlog_, backlog_ + body.size()) > line_.backlog_max();
+}
+
 // On the driver's thread.
-void Subscription::take(std::uint64_t round, ByteView body, bool) {
+void Subscription::take(std::uint64_t round, ByteView body, bool last) {
     if (body.empty()) return;  // the node is closed: nothing follows
     CallId call;
     {
         std::unique_lock held(lock_);
         if (round != round_) return;
-        if (++waiting_ <= limits::events_undelivered) {
+        if (!overflows(body, last)) {
             held.unlock();  // or the woken thread would wait for the lock
             return put(round, copy_of(body));
         }
@@ -122,6 +150,11 @@ std::optional<NodeEvent> Subscription::arrive(std::uint64_t round, const Bytes& 
         const std::scoped_lock held(lock_);
         --waiting_;
         if (ended_ || round != round_) return std::nullopt;
+        if (listed_waiting_ > 0) {
+            --listed_waiting_;
+        } else if (line_.backlog_max) {
+            backlog_ -= body.size();
+        }
     }
     if (body.empty()) return lag();
     auto event = read_(body);

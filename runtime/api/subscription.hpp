@@ -8,6 +8,8 @@
 //   I3  A stream that could not begin anew tries again whenever the program polls.
 //   I4  A lag may fall inside any transaction, so `lagged` and the entries that follow it count as
 //       one: all but the last are `partial`.
+//   I5  A watch of keys also lags if its waiting changes exceed Line::backlog_max, or if the node
+//       has no memory for an item. Its listing does not count, or it might never complete.
 //
 // Thread safe.
 #pragma once
@@ -35,6 +37,7 @@ struct Line {
     std::function<bool()> closed = [] { return false; };  // open() will never succeed again
     bool restarts = true;     // after a lag; otherwise the lag is the last thing delivered
     bool lists_keys = false;  // it begins with current entries, each time (I4)
+    std::function<std::uint64_t()> backlog_max{};  // in bytes; only a watch of keys has it (I5)
 };
 
 // Whether the request is that of a watch of keys that begins with the current entries.
@@ -58,6 +61,7 @@ public:
 
 private:
     void take(std::uint64_t round, ByteView body, bool last);
+    [[nodiscard]] bool overflows(ByteView body, bool last);
     void put(std::uint64_t round, Bytes body);
     [[nodiscard]] std::optional<NodeEvent> arrive(std::uint64_t round, const Bytes& body);
     [[nodiscard]] std::optional<NodeEvent> lag();
@@ -73,6 +77,9 @@ private:
     CallId call_;
     std::uint64_t round_ = 0;  // items of earlier rounds are dropped
     std::size_t waiting_ = 0;
+    std::size_t listed_waiting_ = 0;  // I5: the waiting items before the first change
+    std::uint64_t backlog_ = 0;       // the bytes of the others
+    bool is_listing_ = false;
     bool ended_ = false;
     bool has_lagged_ = false;
 };

@@ -3,6 +3,7 @@
 #include "node/calls/addresses.hpp"
 #include "node/calls/members.hpp"
 #include "runtime/backend/frame_socket.hpp"
+#include "runtime/driver/memory_budget.hpp"
 #include "runtime/os/clocks.hpp"
 
 #include <atomic>
@@ -67,10 +68,27 @@ private:
         if (const auto own = forget(call)) backend_.end_call(*own);
     }
 
+    // While a large request waits for memory, this thread reads nothing more of its client.
+    Result<std::shared_ptr<void>> await_memory(ByteView request) const {
+        const Driver* driver = backend_.driver();
+        const bool is_large = request.size() > limits::frame_bytes;
+        if (!is_large || driver == nullptr || driver->memory()->limit() == 0)
+            return std::shared_ptr<void>();
+        for (const BootTime began = read_clocks().boot_time;;) {
+            auto claim = driver->memory()->claim(transfer_cost(request.size()) - request.size(),
+                                                 read_clocks().boot_time - began);
+            if (!claim || *claim || is_dismissed_) return claim;
+            std::this_thread::sleep_for(std::chrono::milliseconds(10));
+        }
+    }
+
     void start(CallId call, ByteView request) {
         if (const auto refusal = refusal_of_client_call(request)) {
             return socket.send(LocalFrame::last, call, encoded(node::Failed{*refusal}));
         }
+        const auto claim = await_memory(request);
+        if (!claim)
+            return socket.send(LocalFrame::last, call, encoded(node::Failed{claim.error()}));
         {
             const std::scoped_lock held(lock_);
             if (!calls_.emplace(call, CallId{}).second) return;

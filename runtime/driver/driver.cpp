@@ -316,6 +316,10 @@ std::vector<std::uint64_t> Driver::event_counts() const {
     return parts_->log->counts();
 }
 
+const std::shared_ptr<MemoryBudget>& Driver::memory() const {
+    return parts_->loop->memory();
+}
+
 DriverGauges Driver::gauges() const {
     const DriverLoop& loop = *parts_->loop;
     const LoopNumbers numbers = loop.numbers();

@@ -37,6 +37,8 @@
 
 namespace starling::io {
 
+class MemoryBudget;
+
 // What the driver measures of itself, for /metrics.
 struct DriverGauges {
     Duration oldest_batch{};  // age of the oldest batch that is not yet durable
@@ -112,6 +114,7 @@ public:
     // How often each event of all_events() happened since open(), in its order.
     [[nodiscard]] std::vector<std::uint64_t> event_counts() const;
     [[nodiscard]] DriverGauges gauges() const;
+    [[nodiscard]] const std::shared_ptr<MemoryBudget>& memory() const;
     [[nodiscard]] LogHandler log_writer() const;  // see TraceLog::writer
 
 private:

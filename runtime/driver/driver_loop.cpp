@@ -21,6 +21,7 @@ namespace {
 constexpr Duration idle_max = std::chrono::milliseconds{500};
 
 constexpr Duration watch_round = std::chrono::seconds{1};
+constexpr Duration low_memory_doubted_for = 3 * watch_round;  // then the watchdog takes over
 
 Error stalled(Duration within) {
     return {
@@ -33,6 +34,15 @@ Error stalled(Duration within) {
 Error values_deleted() {
     return {ErrorCode::failed, "journal_damaged", "journal.db-values has been deleted or moved",
             journal::lost_values_hint, Changed::unknown};
+}
+
+// With less free memory or disk space than this, the buffers for bursts stay small.
+constexpr std::uint64_t tight_below_bytes = 256 * 1024 * 1024;
+
+std::uint64_t stored_bytes_of(const Effects& turn) {
+    std::uint64_t bytes = 0;
+    for (const Stored& record : turn.stored()) bytes += record.key.size + record.value.size;
+    return bytes;
 }
 
 LogRecord stall_record(Duration waited) {
@@ -50,8 +60,10 @@ DriverLoop::DriverLoop(Parts parts, node::Setup setup)
       log_(*parts.log),
       address_(std::move(parts.address)),
       peer_file_(std::move(parts.peer_file)),
+      swap_(parts.directory),
       on_failure_(std::move(parts.on_failure)),
       on_superseded_(std::move(parts.on_superseded)) {
+    setup.swap = &swap_;
     const Moment now = read_clocks();
     TurnStore::Turn first = turns_.next();
     core_ =
@@ -205,6 +217,9 @@ void DriverLoop::turn() {
     transport_->set_level(core_->level());
     ready_ = core_->ready() && !failed_;
     return_memory();
+    swap_.page_out();
+    const node::NodeCore::Memory memory = core_->memory();
+    memory_->follow(memory.limit, memory.for_responses);
     if (const auto boot = core_->superseded()) return give_way(*boot);
     release(now);
     carry_out(std::move(turn), now);
@@ -240,7 +255,7 @@ node::Backlog DriverLoop::take_calls(Moment now, Effects& out) {
         const PostedCall call = std::move(waiting_calls_.front());
         waiting_calls_.pop_front();
         take_call(call, now, out);
-        watchdog_->took_input(call.request.size());
+        watchdog_->on_traffic(call.request.size());
     }
     return waiting_calls_.empty() ? node::Backlog::drained : node::Backlog::left;
 }
@@ -262,23 +277,42 @@ void DriverLoop::take_fetched(Moment now, Effects& out) {
     }
 }
 
+// Freed memory counts until the allocator returns it, and a sample may be that of a brief peak.
+// Neither may hold up a response, or begin the refusal of writes.
+std::uint64_t DriverLoop::measure_memory(BootTime now) {
+    const node::NodeCore::Memory memory = core_->memory();
+    node::DriverHealth sampled;
+    sampled.memory_used = watchdog_->memory_used();
+    const bool is_low = sampled.is_memory_low(memory.limit);
+    if (!memory.is_low) calm_at_ = now;
+    const bool is_new = is_low && now < calm_at_ + low_memory_doubted_for;
+    if ((memory.is_awaited || is_new) && memory_->reclaim()) watchdog_->sample_memory();
+    return watchdog_->memory_used();
+}
+
 void DriverLoop::tell_health(Moment now, Effects& out) {
     node::DriverHealth health;
     if (const auto oldest = turns_.oldest()) health.oldest_batch = now.boot_time - *oldest;
     health.last_turn = last_turn_;
     health.free_bytes = watchdog_->free_bytes();
+    const bool is_disk_tight = health.free_bytes < tight_below_bytes;
     // Deleted data leaves its space in the file, but the journal's logs need some outside of it.
     if (health.free_bytes >= limits::disk_floor_bytes &&
         health.free_bytes != journal::free_bytes_unknown) {
         health.free_bytes += journal_->unused_bytes();
     }
     health.is_journal_deleted = watchdog_->is_journal_deleted();
-    health.memory_used = watchdog_->memory_used();
+    health.memory_used = measure_memory(now.boot_time);
+    health.memory_claimed = memory_->claimed();
     health.memory_allowed = watchdog_->memory_allowed();
     health.handed = handed_;
     health.durable = journal_->durable();
     core_->on_health(health, out);
-    watchdog_->set_memory_low(core_->is_memory_low());
+    const node::NodeCore::Memory memory = core_->memory();
+    watchdog_->set_memory_low(memory.is_low);
+    const bool is_tight = memory.limit > 0 && health.memory_used + tight_below_bytes > memory.limit;
+    turns_.set_tight(is_tight);
+    journal_->set_tight(is_tight || is_disk_tight);
 }
 
 void DriverLoop::carry_out(TurnStore::Turn turn, Moment now) {
@@ -295,11 +329,13 @@ void DriverLoop::carry_out(TurnStore::Turn turn, Moment now) {
     const bool promises = std::ranges::any_of(wanted.outgoing(), waits) ||
                           std::ranges::any_of(wanted.answers(), waits);
     if (!wanted.stored().empty()) {
+        watchdog_->on_handed(stored_bytes_of(wanted));
         journal_->hand(wanted, ++handed_, promises);
     } else if (promises) {
         journal_->hurry();
     }
     order_fetches(wanted);
+    for (const Answer& each : wanted.answers()) watchdog_->on_traffic(each.body.size);
     log_.write(transport_->take_traced());
     if (promises || !wanted.stored().empty()) {
         turns_.hold(std::move(turn), handed_, now.boot_time);
@@ -347,6 +383,7 @@ void DriverLoop::release(Moment now) {
     while (TurnStore::Turn due = turns_.take_due(durable)) {
         send(*due, Gate::durable, now);
         answer(*due, Gate::durable);
+        watchdog_->on_durable(stored_bytes_of(*due));
         turns_.recycle(std::move(due));
     }
     transport_->flush();

@@ -23,8 +23,10 @@
 #include "node/core/stall_guard.hpp"
 #include "runtime/driver/call_queue.hpp"
 #include "runtime/driver/journal_thread.hpp"
+#include "runtime/driver/memory_budget.hpp"
 #include "runtime/driver/own_address.hpp"
 #include "runtime/driver/peer_file.hpp"
+#include "runtime/driver/swap_file.hpp"
 #include "runtime/driver/trace_log.hpp"
 #include "runtime/driver/turn_store.hpp"
 #include "runtime/driver/watchdog.hpp"
@@ -104,6 +106,8 @@ public:
 
     [[nodiscard]] const JournalThread& journal() const { return *journal_; }
 
+    [[nodiscard]] const std::shared_ptr<MemoryBudget>& memory() const { return memory_; }
+
     // See JournalThread::copy_to().
     void copy_journal(std::string path, JournalThread::OnCopied done, Bytes mark) {
         journal_->copy_to(std::move(path), std::move(done), std::move(mark));
@@ -121,6 +125,7 @@ private:
     void take_call(const PostedCall& call, Moment now, Effects& out);
     void end_call(CallId call);
     void tell_health(Moment now, Effects& out);
+    [[nodiscard]] std::uint64_t measure_memory(BootTime now);
 
     void carry_out(TurnStore::Turn turn, Moment now);
     void order_fetches(const Effects& turn);
@@ -145,6 +150,8 @@ private:
     Verifier verifier_;
     TurnStore turns_;
     std::optional<Error> read_failure_;
+    std::shared_ptr<MemoryBudget> memory_ = std::make_shared<MemoryBudget>();
+    SwapFile swap_;  // the core uses it
     std::unique_ptr<node::NodeCore> core_;
     CallQueue calls_;
     std::atomic<bool> stopping_{false};
@@ -165,6 +172,7 @@ private:
     std::uint64_t handed_ = 0;       // number of the last batch
     node::Backlog backlog_ = node::Backlog::drained;
     Duration last_turn_{};
+    BootTime calm_at_{};  // when the memory was last not low
 
     std::atomic<Duration> stop_within_{Duration{0}};
     mutable std::mutex numbers_mutex_;

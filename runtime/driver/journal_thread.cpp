@@ -101,7 +101,7 @@ std::optional<JournalThread::Work> JournalThread::await_work() {
     if (waiting_.empty()) end_work();
     changed_.wait(lock, [this] { return closing_ || failed_ || !waiting_.empty(); });
     changed_.wait_for(lock, lingers, [this] { return !may_linger(); });
-    changed_.wait(lock, [this] { return failed_ || !journal_->log().is_full(); });  // I6
+    changed_.wait(lock, [this] { return failed_ || !journal_->log().is_full(is_tight_); });  // I6
     if (failed_ || waiting_.empty()) return std::nullopt;
     return std::exchange(waiting_, {.last = waiting_.last});
 }

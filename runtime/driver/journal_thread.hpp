@@ -57,6 +57,9 @@ public:
     void hurry();
     void fetch(FetchOrder order);
 
+    // See CommitLog::is_full().
+    void set_tight(bool is_tight) { is_tight_.store(is_tight, std::memory_order_relaxed); }
+
     [[nodiscard]] bool has_value_files() const { return folding_.has_value_files(); }
 
     // Copies the journal while it is written; any thread may ask.  `done` hears once, on the
@@ -116,6 +119,7 @@ private:
     std::atomic<std::uint64_t> durable_{0};
     std::atomic<std::uint64_t> commits_{0};
     std::atomic<std::int64_t> busy_ns_{0};
+    std::atomic<bool> is_tight_{false};
 
     std::mutex mutex_;
     std::condition_variable changed_;

@@ -49,9 +49,12 @@ public:
 
     void recycle(Turn turn) {
         if (spare_.size() >= spare_max) return;
-        turn->clear();
+        is_tight_ ? turn->clear(1024 * 1024) : turn->clear();
         spare_.push_back(std::move(turn));
     }
+
+    // While memory is scarce, a turn gives back what a large value took.
+    void set_tight(bool is_tight) { is_tight_ = is_tight; }
 
     [[nodiscard]] bool empty() const { return held_.empty(); }
 
@@ -74,6 +77,7 @@ private:
 
     std::deque<Held> held_;
     std::vector<Turn> spare_;
+    bool is_tight_ = false;
 };
 
 }  // namespace starling::io

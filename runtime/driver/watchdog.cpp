@@ -7,16 +7,23 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <utility>
 
 namespace starling::io {
+namespace {
+
+// Overwritten data counts against the free space until the next sample.
+constexpr std::uint64_t bytes_per_disk_sample = 1024 * 1024;
+
+}  // namespace
 
 Watchdog::Watchdog(WatchdogOptions options)
     : options_(std::move(options)),
       directory_(::open(options_.directory.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)),
-      had_journal_(!lacks(options_.journal)),
-      free_bytes_(journal::free_bytes_at(options_.directory)) {
+      had_journal_(!lacks(options_.journal)) {
+    look_at_disk();
     look_at_memory(0);
     thread_ = start_thread("starling-watch", [this] { run(); });
 }
@@ -47,14 +54,50 @@ void Watchdog::look_at_memory(std::uint64_t round) {
     age_free_memory();
     if (is_memory_low_ && round % rounds_per_trim == 0) return_free_memory();
     if (round % rounds_per_limit == 0) memory_allowed_ = io::memory_allowed();
+    sample_memory();
+}
+
+void Watchdog::sample_memory() {
     memory_used_ = io::memory_used();
 }
 
-void Watchdog::took_input(std::size_t bytes) {
+void Watchdog::on_traffic(std::size_t bytes) {
     constexpr std::size_t bytes_per_sample = 256 * 1024;
     if ((unsampled_bytes_ += bytes) < bytes_per_sample) return;
     unsampled_bytes_ = 0;
-    memory_used_ = io::memory_used();
+    sample_memory();
+}
+
+void Watchdog::look_at_disk() {
+    const std::uint64_t durable = disk_sampled_at_ = durable_bytes_.load();
+    const std::uint64_t free = journal::free_bytes_at(options_.directory);
+    disk_full_at_ = free == journal::free_bytes_unknown ? free : durable + free;
+}
+
+// The driver must not wait for the mutex. A signal that is lost only delays a sample.
+void Watchdog::on_durable(std::uint64_t bytes) {
+    if (bytes == 0) return;
+    if ((durable_bytes_ += bytes) >= disk_sampled_at_ + bytes_per_disk_sample)
+        changed_.notify_one();
+}
+
+std::uint64_t Watchdog::free_bytes() const {
+    const std::uint64_t full_at = disk_full_at_;
+    if (full_at == journal::free_bytes_unknown) return full_at;
+    return full_at - std::min(full_at, handed_bytes_);
+}
+
+// Returns false at the end.
+bool Watchdog::await_round(std::unique_lock<std::mutex>& lock) {
+    const auto end = std::chrono::steady_clock::now() + options_.round;
+    const auto is_due = [&] {
+        return ended_ || durable_bytes_ >= disk_sampled_at_ + bytes_per_disk_sample;
+    };
+    while (changed_.wait_until(lock, end, is_due) && !ended_) {
+        if (std::chrono::steady_clock::now() >= end) break;
+        look_at_disk();
+    }
+    return !ended_;
 }
 
 void Watchdog::run() {
@@ -64,8 +107,8 @@ void Watchdog::run() {
     const std::string values = options_.journal + journal::values_suffix;
     bool had_values = had_journal_ && !lacks(values);
     std::unique_lock lock(mutex_);
-    while (!changed_.wait_for(lock, options_.round, [&] { return ended_; })) {
-        free_bytes_ = journal::free_bytes_at(options_.directory);
+    while (await_round(lock)) {
+        look_at_disk();
         is_journal_deleted_ = had_journal_ && lacks(options_.journal);
         const bool has_values = had_journal_ && !lacks(values);
         rounds_without_values_ = had_values && !has_values ? rounds_without_values_ + 1 : 0;

@@ -38,7 +38,13 @@ public:
     // The driver turned.  It must do so at least once in each round.
     void turned() { turns_.fetch_add(1, std::memory_order_relaxed); }
 
-    [[nodiscard]] std::uint64_t free_bytes() const { return free_bytes_.load(); }
+    // The journal got so many more bytes, or has made them durable. Only the driver calls these.
+    void on_handed(std::uint64_t bytes) { handed_bytes_ += bytes; }
+
+    void on_durable(std::uint64_t bytes);
+
+    // The last sample, less all that the journal had not written by then. Only the driver calls it.
+    [[nodiscard]] std::uint64_t free_bytes() const;
 
     [[nodiscard]] bool is_journal_deleted() const { return is_journal_deleted_.load(); }
 
@@ -49,15 +55,19 @@ public:
 
     [[nodiscard]] std::uint64_t memory_allowed() const { return memory_allowed_.load(); }
 
-    // Samples the memory again after enough input, because a burst can fill it within one round.
-    // Only the driver calls it.
-    void took_input(std::size_t bytes);
+    // Samples the memory again after enough requests and responses, because a burst can fill it
+    // within one round. Only the driver calls it.
+    void on_traffic(std::size_t bytes);
+
+    void sample_memory();
 
     // While it is, the allocator must return what deletions have freed.
     void set_memory_low(bool is_low) { is_memory_low_.store(is_low, std::memory_order_relaxed); }
 
 private:
     void run();
+    [[nodiscard]] bool await_round(std::unique_lock<std::mutex>& lock);
+    void look_at_disk();
     void look_at_memory(std::uint64_t round);
     [[nodiscard]] bool lacks(const std::string& name) const;
 
@@ -67,7 +77,10 @@ private:
     std::atomic<bool> is_journal_deleted_{false};
     std::atomic<unsigned> rounds_without_values_{0};
     std::atomic<std::uint64_t> turns_{0};
-    std::atomic<std::uint64_t> free_bytes_;
+    std::uint64_t handed_bytes_ = 0;
+    std::atomic<std::uint64_t> durable_bytes_{0};
+    std::atomic<std::uint64_t> disk_sampled_at_{0};  // the durable bytes then
+    std::atomic<std::uint64_t> disk_full_at_{0};     // the durable bytes that would fill it
     std::atomic<std::uint64_t> memory_used_{0};
     std::atomic<std::uint64_t> memory_allowed_{0};
     std::atomic<bool> is_memory_low_{false};

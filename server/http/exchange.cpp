@@ -67,16 +67,17 @@ void Exchange::begin_stream(std::function<void()> ended, StreamUse use) const {
     auto* client = server_->client(connection_, request_);
     if (client == nullptr || client->state != HttpServer::State::handling) return ended();
     const bool works = use == StreamUse::working;
-    client->stream_seat = works ? HttpServer::Seat::working : HttpServer::Seat::reading;
-    if (!server_->is_free(client->stream_seat, client->place)) {
+    const auto seat = works ? HttpServer::Seat::working : HttpServer::Seat::reading;
+    if (!server_->is_free(seat, client->place)) {
         fail(HttpServer::full(works ? "1024 streams are open for workers and holders"
                                     : "all seats for readers of streams are taken"));
         return ended();
     }
     client->state = HttpServer::State::streaming;
+    client->stream_seat = seat;
     client->output += http_stream_head();
     client->ended = std::move(ended);
-    client->since = HttpServer::Clock::now();
+    client->since = client->behind_since = HttpServer::Clock::now();
 }
 
 void Exchange::push(std::string_view event, std::string_view text, std::string_view id) const {

@@ -1,7 +1,10 @@
 #include "server/http/message.hpp"
 
 #include "base/bytes.hpp"
+#include "base/limits.hpp"
+#include "base/memory_room.hpp"
 #include "server/common/words.hpp"
+#include "server/http/json_meter.hpp"
 #include "server/http/traceparent.hpp"
 
 #include <boost/asio/buffer.hpp>
@@ -18,6 +21,7 @@
 #include <charconv>
 #include <functional>
 #include <optional>
+#include <utility>
 
 namespace starling::cli {
 namespace {
@@ -139,6 +143,17 @@ bool takes_large_values(std::string_view target) {
            std::ranges::find(paths, path) != paths.end();
 }
 
+bool takes_batch(std::string_view target) {
+    const std::string_view path = without_host(target.substr(0, target.find('?')));
+    return path == "/v1/state" || path == "/v1/import";
+}
+
+// Only the data of a CloudEvent in binary mode may be something else.
+bool is_json_body(const http::request_header<>& head) {
+    return head.find("ce-specversion") == head.end() ||
+           head[http::field::content_type].find("json") != boost::beast::string_view::npos;
+}
+
 // A header that a client sends twice stands here once, with a comma between.
 template <class Headers>
 void read_headers(const Headers& fields, HttpRequest& request) {
@@ -166,11 +181,28 @@ struct RequestReader::Parser : http::request_parser<http::string_body> {
     // Most requests have a lower limit than the parser, which has to know it before it reads them.
     [[nodiscard]] bool is_too_large() const {
         const auto target = get().target();
-        const std::uint64_t told = content_length().value_or(0);
-        return std::max<std::uint64_t>(told, get().body().size()) > http_body_bytes &&
-               !takes_large_values({target.data(), target.size()});
+        return length() > http_body_bytes && !takes_large_values({target.data(), target.size()});
     }
 
+    [[nodiscard]] std::uint64_t length() const {
+        return std::max<std::uint64_t>(content_length().value_or(0),
+                                       discarded + get().body().size());
+    }
+
+    void measure_body() {
+        if (length() <= limits::value_bytes) return;
+        std::string& body = get().body();
+        const auto target = get().target();
+        if (!meter) meter.emplace(takes_batch({target.data(), target.size()}));
+        if (is_json_body(get())) meter->feed(std::string_view(body).substr(measured));
+        if (is_discarding) discarded += std::exchange(body, {}).size();
+        measured = body.size();
+    }
+
+    std::optional<JsonMeter> meter;  // of a large body
+    std::size_t measured = 0;
+    std::uint64_t discarded = 0;
+    bool is_discarding = false;
     std::size_t headers = 0;
     // The parser adds the fields of a trailer to the headers, which RFC 9110 forbids.
     std::optional<http::request_header<>> head_without_trailer;
@@ -189,14 +221,31 @@ RequestReader::~RequestReader() = default;
 Reading RequestReader::feed(std::string& input) {
     const Reading reading = put(*parser_, parser_->headers, input);
     const bool is_read = reading == Reading::more || reading == Reading::complete;
-    const bool has_head = is_read && parser_->is_header_done();
-    return has_head && parser_->is_too_large() ? Reading::body_too_large : reading;
+    if (!is_read || !parser_->is_header_done()) return reading;
+    if (parser_->is_too_large()) return Reading::body_too_large;
+    parser_->measure_body();
+    return parser_->meter && parser_->meter->is_too_long() ? Reading::value_too_long : reading;
+}
+
+// Items take memory only when the whole body is parsed.
+std::uint64_t RequestReader::cost() const {
+    if (!parser_->meter) return 0;
+    return transfer_cost(parser_->length(), parser_->is_done() ? parser_->meter->items() : 0);
+}
+
+std::size_t RequestReader::body_bytes() const {
+    return parser_->get().body().size();
+}
+
+void RequestReader::discard_body() {
+    parser_->is_discarding = true;
 }
 
 bool RequestReader::is_asked_to_go_ahead(const std::string& input) const {
     if (!parser_->is_header_done() || parser_->is_done()) return false;
     const auto& head = parser_->get();
     return head.version() == http_1_1 && input.empty() && head.body().empty() &&
+           parser_->discarded == 0 &&
            boost::beast::iequals(head[http::field::expect], "100-continue");
 }
 
@@ -261,10 +310,13 @@ std::string http_text(const HttpResponse& response, Connection connection, Body 
     const bool is_usual = response.status == static_cast<unsigned>(http::status::ok) &&
                           response.headers.empty() && connection == Connection::keep;
     if (is_usual && body != Body::none) {  // the serializer is several times slower
-        return fmt::format(
+        const bool is_long = response.body.size() > http_read_bytes;  // fmt would copy it twice
+        std::string text = fmt::format(
             "HTTP/1.1 200 OK\r\nContent-Type: {}\r\nCache-Control: no-store\r\n"
             "Content-Length: {}\r\n\r\n{}",
-            response.type, response.body.size(), response.body);
+            response.type, response.body.size(), is_long ? std::string_view() : response.body);
+        if (is_long) text += response.body;
+        return text;
     }
     http::response<http::span_body<const char>> message(static_cast<http::status>(response.status),
                                                         http_1_1);

@@ -7,6 +7,7 @@
 //   I1  A reader never holds more than its limits: 16 KiB of headers, 1 MiB of a request's body; of
 //       one with a large value http_result_bytes, as JSON may take six bytes for one.
 //   I2  Hostile bytes end in a Reading that says why; nothing of such a message is handed out.
+//   I3  A body with a value that is far too long ends as soon as that shows (json_meter.hpp).
 //
 // Not thread safe.
 #pragma once
@@ -50,6 +51,7 @@ struct HttpRequest {
     bool is_from_port = false;            // it came over TCP: whoever handles it judges who asks
     bool is_remote = false;               // that port is the one with TLS
     std::optional<Result<Value>> json{};  // of `body`, if it has been parsed
+    std::shared_ptr<void> claim{};        // of the memory for a large body, while it is handled
 };
 
 struct HttpResponse {
@@ -95,7 +97,14 @@ inline constexpr std::string_view http_heartbeat = ":\n";
 // The decoded header Starling-Step, or an empty string.
 [[nodiscard]] std::string step_header_in(const HttpRequest& request);
 
-enum class Reading : std::uint8_t { more, complete, malformed, headers_too_large, body_too_large };
+enum class Reading : std::uint8_t {
+    more,
+    complete,
+    malformed,
+    headers_too_large,
+    body_too_large,
+    value_too_long
+};
 
 class RequestReader {
 public:
@@ -109,6 +118,14 @@ public:
 
     // After Reading::more: the client waits for http_go_ahead.
     [[nodiscard]] bool is_asked_to_go_ahead(const std::string& input) const;
+
+    // The memory that handling this request takes, as far as that is known. 0: it is small.
+    [[nodiscard]] std::uint64_t cost() const;
+
+    [[nodiscard]] std::size_t body_bytes() const;
+
+    // From now on the body is only measured, and not kept.
+    void discard_body();
 
     // The complete request; the reader begins anew.
     [[nodiscard]] HttpRequest take();

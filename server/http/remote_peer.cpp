@@ -117,7 +117,6 @@ void HttpServer::read_encrypted(std::uint64_t id, Client& client) {
         return read_request(id, client);
     }
     peer.request_bytes = 0;  // I3
-    client.reader = RequestReader();
     client.input = std::string();
     turn_away(client, full("it is receiving 256 MiB of requests"));
 }
@@ -174,7 +173,8 @@ std::shared_ptr<RemoteSession> HttpServer::session_named(const std::string& head
 // I1, I4
 void HttpServer::drop_if_overdue(Client& client, Clock::time_point now) {
     RemotePeer& peer = *client.remote;
-    if (!peer.has_asked && now - peer.accepted > patience_.request) {
+    if (!peer.has_asked && client.state != State::queued &&
+        now - peer.accepted > patience_.request) {
         if (is_shaking_hands(client)) ++remote_port_.handshakes_failed;
         client.gone = true;
     }

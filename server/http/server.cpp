@@ -16,6 +16,7 @@ using namespace std::chrono_literals;
 
 constexpr auto silent_after = 200ms;  // a request follows its connection sooner than that
 constexpr auto accept_pause = 200ms;
+constexpr std::chrono::milliseconds memory_poll = 5ms;
 constexpr std::chrono::milliseconds sweep_every = 1s;  // for heartbeats and stalled connections
 
 Error http_error(ErrorCode code, std::string name, std::string message) {
@@ -33,6 +34,12 @@ Error error_of(Reading why) {
         return http_error(ErrorCode::invalid, "body_too_large",
                           "the body is larger than 1 MiB; only requests that write keys, events, "
                           "messages and tasks may have up to 97 MiB");
+    }
+    if (why == Reading::value_too_long) {
+        return {ErrorCode::invalid, "value_too_long",
+                "the request has a value of more than 16777216 bytes or 2097151 items",
+                "store long lists of numbers as bytes, or save a reference to the data",
+                Changed::no};
     }
     if (why == Reading::headers_too_large) {
         return http_error(ErrorCode::invalid, "http_malformed",
@@ -164,6 +171,7 @@ void HttpServer::run_due() {
 
 void HttpServer::turn(std::chrono::milliseconds timeout, const std::vector<Pollable*>& others) {
     read_waiting();
+    admit_queued();
     std::vector<pollfd> fds = polled();
     const std::size_t own = fds.size();
     for (const Pollable* each : others) fds.push_back({each->fd(), each->events(), 0});
@@ -172,6 +180,7 @@ void HttpServer::turn(std::chrono::milliseconds timeout, const std::vector<Polla
     });
     auto wait = more ? 0ms : clients_.empty() ? timeout : std::min(timeout, sweep_every);
     if (fds.front().fd < 0) wait = std::min<std::chrono::milliseconds>(wait, accept_pause);
+    if (!memory_queue_.empty()) wait = std::min(wait, memory_poll);
     if (::poll(fds.data(), fds.size(), static_cast<int>(until_due(wait).count())) > 0) {
         auto fd = fds.begin() + static_cast<std::ptrdiff_t>(doors_.size() + watched_.size());
         QuietSockets::Ready ready;
@@ -192,6 +201,7 @@ void HttpServer::turn(std::chrono::milliseconds timeout, const std::vector<Polla
             if (fds[i].revents != 0 && other.fd() == fds[i].fd) other.on_ready();
         }
     }
+    admit_queued();
     run_due();
     sweep_streams();
     drop_stalled();
@@ -329,6 +339,8 @@ void HttpServer::read_request(std::uint64_t id, Client& client) {
     if (!client.in_request) client.since = Clock::now();
     client.in_request = true;
     const Reading reading = client.reader.feed(client.input);
+    const bool is_valid = reading == Reading::more || reading == Reading::complete;
+    if (is_valid && queues_body(id, client)) return;
     if (reading == Reading::more && client.reader.is_asked_to_go_ahead(client.input)) {
         client.output += http_go_ahead;
         write_to(client);
@@ -337,7 +349,10 @@ void HttpServer::read_request(std::uint64_t id, Client& client) {
     client.in_request = false;
     client.since = Clock::now();
     if (reading != Reading::complete) return turn_away(client, error_of(reading));
+    if (client.refusal) return turn_away(client, *client.refusal);
     HttpRequest request = client.reader.take();
+    request.claim = std::move(client.claim);
+    client.covered = 0;
     request.is_from_port = client.place != Place::unix_socket;
     request.is_remote = client.place == Place::tls_port;
     if (const auto error = take_remote_request(client, request)) return turn_away(client, *error);
@@ -354,6 +369,8 @@ void HttpServer::read_request(std::uint64_t id, Client& client) {
 }
 
 void HttpServer::turn_away(Client& client, const Error& why) {
+    client.reader = RequestReader();
+    client.claim = nullptr;
     client.body = Body::whole;
     client.keep_alive = false;
     client.is_writing = is_free(Seat::parting, client.place);
@@ -368,34 +385,13 @@ void HttpServer::send(Client& client, const HttpResponse& response) {
     client.since = Clock::now();
 }
 
-void HttpServer::push(Client& client, std::string event, bool is_exempt) {
-    if (client.state != State::streaming) return;
-    if (client.output.empty()) client.since = Clock::now();  // it was quiet, not stalled
-    if (client.output.empty()) client.large_bytes = 0;
-    if (is_exempt && queued_bytes() + event.size() <= http_all_queued_bytes) {
-        client.large_bytes += event.size();
-    }
-    const std::size_t room =
-        std::min(http_queued_bytes + client.large_bytes, http_all_queued_bytes);
-    if (client.output.empty() || client.output.size() - client.sent + event.size() <= room) {
-        return append_output(client.output, std::move(event));
-    }
-    client.output += http_event("lagged", "{}");  // I2
-    client.state = State::last_words;
-}
-
-std::size_t HttpServer::queued_bytes() const {
-    std::size_t bytes = 0;
-    for (const auto& [id, client] : active_) bytes += client->output.size() - client->sent;
-    return bytes;
-}
-
 // A heartbeat that does not fit into the socket is skipped, so that it never stalls a stream.
 // TLS cannot take back a record that it has begun to send.
 void HttpServer::sweep_streams() {
     const auto now = Clock::now();
     if (now < swept_ + std::min(sweep_every, patience_.heartbeat) / 4) return;
     swept_ = now;
+    shed_slow_readers(now);
     for (auto& [id, client] : clients_) {
         if (client.gone || client.state != State::streaming || !client.output.empty()) continue;
         if (now - client.since < patience_.heartbeat) {
@@ -444,6 +440,8 @@ bool HttpServer::is_stalled(const Client& client, Clock::time_point now) const {
     switch (client.state) {
         case State::reading:
             return stands > (client.in_request ? patience_.request : patience_.idle);
+        case State::queued:
+            return false;
         case State::handling:
             return !client.patient && stands > patience_.stalled;
         case State::streaming:

@@ -11,8 +11,8 @@
 //       Others of this machine can dial a port: one beside a Unix socket has 64 connections in all,
 //       and so never takes the seats of the socket.
 //   I2  At most 1 MiB, or one event, waits for a reader of a stream; past that it gets the event
-//       `lagged` and the end. Assignments and events with large values do not count, as long as at
-//       most 1 GiB waits for all clients together.
+//       `lagged` and the end. Assignments and events with large values do not count, as long as
+//       all clients together stay within stream_backlog_max(), or 1 GiB for a worker.
 //   I3  A request is handled after the one before it on its connection was answered.
 //   I4  A connection that stalls is closed: 10 s for a request, 60 s idle, 30 s for handling or
 //       writing.  Whoever is refused while it writes has 10 s to read why, if there are not more
@@ -23,6 +23,10 @@
 //   I7  A request of a web page (it has an Origin) reaches no handler of a Unix socket, except
 //       after admit_web_pages(). Then, and on a TCP port, the handler checks Origin and Host.
 //   I8  A local stream that has been quiet for a second costs a turn nothing.
+//   I9  Under a memory limit, a body above 64 KiB is read and handled only while it has a claim for
+//       its cost. Such requests wait their turn, unread, and get memory_low if no room appears.
+//   I10 Readers of streams that are behind for a second hold stream_backlog_max() together. Past
+//       that, the connections with the largest backlogs are closed.
 //
 // Not thread safe: one thread turns it and replies.
 #pragma once
@@ -37,6 +41,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -46,8 +51,9 @@
 struct pollfd;
 
 namespace starling {
+class Node;
 struct Metrics;
-}
+}  // namespace starling
 
 namespace starling::cli {
 
@@ -57,8 +63,7 @@ inline constexpr std::size_t http_streams = 1024;         // of each StreamUse
 inline constexpr std::size_t http_port_connections = 64;  // of a port beside a Unix socket
 inline constexpr std::size_t http_parting = 64;           // that were refused and still write
 inline constexpr std::size_t http_queued_bytes = 1024 * 1024;
-inline constexpr std::size_t http_large_event_bytes = 72 * 1024;  // and more
-inline constexpr std::size_t http_all_queued_bytes = 1024 * 1024 * 1024;
+inline constexpr std::size_t http_large_event_bytes = 72 * 1024;       // and more
 inline constexpr std::size_t http_room_below = http_queued_bytes / 4;  // has_room() of a stream
 
 class HttpServer;
@@ -144,6 +149,15 @@ struct HttpPatience {
     std::chrono::milliseconds heartbeat = std::chrono::seconds{15};  // of an idle stream
 };
 
+// See detail::memory_limit() and detail::claim_memory().
+struct HttpMemory {
+    std::function<std::uint64_t()> limit = [] { return std::uint64_t{0}; };
+    std::function<Result<std::shared_ptr<void>>(std::uint64_t, std::chrono::nanoseconds)> claim{};
+};
+
+// The node is embedded, and outlives the result.
+[[nodiscard]] HttpMemory memory_of(Node& node);
+
 class HttpServer {
 public:
     using Handler = std::function<void(const HttpRequest& request, const Exchange& exchange)>;
@@ -163,6 +177,8 @@ public:
     void listen_tls(Descriptor listener, const ServerCertificate& certificate);
 
     void admit_web_pages() { admits_web_pages_ = true; }  // I7
+
+    void stay_within(HttpMemory memory) { memory_ = std::move(memory); }  // I9, I10
 
     HttpServer(HttpServer&&) noexcept = default;
     HttpServer& operator=(HttpServer&&) = delete;
@@ -193,7 +209,8 @@ private:
     friend class Exchange;
     using Clock = std::chrono::steady_clock;
     // Parting: it was refused and may not have read that yet; what it still writes is dropped.
-    enum class State : std::uint8_t { reading, handling, streaming, last_words, parting };
+    // Queued: its request waits for memory.
+    enum class State : std::uint8_t { reading, queued, handling, streaming, last_words, parting };
     // Each has its bound, once for local clients and once for remote ones.
     enum class Seat : std::uint8_t { greeting, asking, waiting, reading, working, parting };
     enum class Place : std::uint8_t { unix_socket, tcp_port, tls_port };
@@ -210,9 +227,9 @@ private:
         std::string input{};
         std::string output{};
         std::size_t sent = 0;         // of a long output, which is not moved after each send
-        std::size_t large_bytes = 0;  // of the exempt events since the output was last empty
+        std::size_t large_bytes = 0;  // of the exempt events in the output, at most
         State state = State::reading;
-        Seat stream_seat = Seat::reading;
+        Seat stream_seat = Seat::asking;  // until its stream begins
         bool keep_alive = true;
         Body body = Body::whole;  // what it gets of an answer
         std::string remark{};     // see Exchange::remark_when_empty
@@ -225,6 +242,10 @@ private:
         std::function<void()> ended{};
         std::function<void()> drained{};
         std::unique_ptr<RemotePeer> remote{};  // on the TLS port, or behind a proxy
+        std::shared_ptr<void> claim{};         // I9
+        std::uint64_t covered = 0;             // the cost for which the claim suffices
+        std::unique_ptr<Error> refusal{};      // for when the body has been read
+        Clock::time_point behind_since{};      // its stream's output was last empty
     };
 
     HttpServer(Place place, std::string path, Descriptor listener, Handler handler,
@@ -246,8 +267,6 @@ private:
     static void part_from(Client& client);
     [[nodiscard]] static Error full(std::string_view what);
     void send(Client& client, const HttpResponse& response);
-    void push(Client& client, std::string event, bool is_exempt);  // from the 1 MiB of I2
-    [[nodiscard]] std::size_t queued_bytes() const;
     void sweep_streams();
     [[nodiscard]] bool is_stalled(const Client& client, Clock::time_point now) const;
     void drop_stalled();
@@ -259,6 +278,14 @@ private:
     Client& wake(std::uint64_t id);  // I8
     [[nodiscard]] static bool may_read(const Client& client);
     [[nodiscard]] std::vector<pollfd> polled() const;
+
+    // In server_memory.cpp.
+    [[nodiscard]] bool queues_body(std::uint64_t id, Client& client);
+    void admit_queued();
+    [[nodiscard]] static bool is_reader(const Client& client);
+    void push(Client& client, std::string event, bool is_large);
+    [[nodiscard]] std::size_t queued_bytes() const;
+    void shed_slow_readers(Clock::time_point now);
 
     // In remote_peer.cpp.
     void admit_remote(Descriptor fd);
@@ -284,6 +311,9 @@ private:
     std::map<std::uint64_t, Client> clients_;  // by a number that is never used again
     std::map<std::uint64_t, Client*> active_;  // all but the quiet streams
     QuietSockets quiet_;
+    HttpMemory memory_;
+    std::list<std::uint64_t> memory_queue_;
+    Clock::time_point admitted_at_{};  // when a body last left that queue with a claim
     Clock::time_point swept_{};
     std::uint64_t next_ = 1;
     int descriptors_max_;               // those from here on are not for clients

@@ -68,6 +68,7 @@ public:
         if (!server) return tl::unexpected(server.error());
         server_ = std::make_unique<HttpServer>(std::move(*server));
         server_->admit_web_pages();
+        server_->stay_within(memory_of(node_));
         server_->watch(node_.event_fd(), [this] { node_.poll({}); });
         door_ = std::make_unique<Door>(*server_, LocalNode{status->name, status->id, path},
                                        [this](const std::string& message) { warn(message); });

@@ -1,0 +1,46 @@
+#include "base/memory_room.hpp"
+
+#include <chrono>
+#include <string>
+
+namespace starling {
+namespace {
+
+constexpr Duration transfer_goes_alone_after = std::chrono::milliseconds{500};
+constexpr Duration transfer_refused_after = std::chrono::seconds{5};
+
+Error no_memory_for(const std::string& transfer, MemoryUse memory, std::uint64_t cost,
+                    Changed changed) {
+    const auto mib = [](std::uint64_t bytes) { return std::to_string(bytes >> 20U) + " MiB"; };
+    return {ErrorCode::overloaded, "memory_low",
+            "the " + transfer + " needs " + mib(cost) + " of memory, but the node uses " +
+                mib(memory.used) + " of its " + mib(memory.limit),
+            "retry later, use smaller values, or give the node more memory", changed};
+}
+
+}  // namespace
+
+bool fits_alone(MemoryUse memory, std::uint64_t cost) {
+    return memory.limit == 0 || memory.used + cost <= memory.limit / 100 * 97;
+}
+
+// Large transfers together stay below the 90% at which the node refuses small writes. One may pass
+// that mark for a moment, or a node that is half full could never move its largest values.
+Headroom headroom_for(MemoryUse memory, std::uint64_t cost, Duration stood) {
+    if (memory.used + cost <= memory.limit / 100 * 85 || memory.limit == 0) return Headroom::enough;
+    const bool may_go_alone = cost <= memory.limit / 32 || stood >= transfer_goes_alone_after;
+    if (may_go_alone && fits_alone(memory, cost)) return Headroom::enough;
+    const bool is_hopeless = cost > memory.limit || stood >= transfer_refused_after;
+    return is_hopeless ? Headroom::none : Headroom::later;
+}
+
+Error no_memory_for_request(MemoryUse memory, std::uint64_t cost) {
+    return no_memory_for("request", memory, cost, Changed::no);
+}
+
+// The request may have had an effect, such as a task whose result is too large.
+Error no_memory_for_response(MemoryUse memory, std::uint64_t cost) {
+    return no_memory_for("response", memory, cost, Changed::unknown);
+}
+
+}  // namespace starling

@@ -1,0 +1,125 @@
+// The part of HttpServer that keeps large requests and slow streams within the node's memory.
+#include "base/memory_room.hpp"
+#include "server/http/server.hpp"
+#include <starling/local_nodes.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+// A quick reader takes the largest event sooner.
+constexpr std::chrono::seconds stream_is_slow_after{1};
+
+}  // namespace
+
+HttpMemory memory_of(Node& node) {
+    return {[&node] { return detail::memory_limit(node); },
+            [&node](std::uint64_t cost, std::chrono::nanoseconds stood) {
+                return detail::claim_memory(node, cost, stood);
+            }};
+}
+
+// ------------------------------------------------------------------------------------- requests
+
+// I9. A body without a length, or with many items, costs more than was claimed at first. It gives
+// up its claim while it waits for a larger one, so that two such bodies cannot block each other.
+bool HttpServer::queues_body(std::uint64_t id, Client& client) {
+    if (client.reader.cost() <= client.covered || client.refusal || memory_.limit() == 0)
+        return false;
+    if (std::exchange(client.claim, nullptr)) {
+        memory_queue_.push_front(id);
+    } else {
+        memory_queue_.push_back(id);
+    }
+    client.state = State::queued;
+    client.since = Clock::now();
+    return true;
+}
+
+void HttpServer::admit_queued() {
+    constexpr std::uint64_t cost_ignored = 1024 * 1024;
+    while (!memory_queue_.empty()) {
+        const std::uint64_t id = memory_queue_.front();
+        const auto found = clients_.find(id);
+        if (found == clients_.end() || found->second.gone) {
+            memory_queue_.pop_front();
+            continue;
+        }
+        Client& client = found->second;
+        const auto now = Clock::now();
+        const std::uint64_t cost = client.reader.cost();
+        // The measured memory includes what has been read.
+        auto claim = memory_.claim(cost - client.reader.body_bytes(),
+                                   now - std::max(client.since, admitted_at_));
+        if (claim && !*claim) return;
+        memory_queue_.pop_front();
+        if (claim) {
+            client.claim = std::move(*claim);
+            client.covered = cost + cost / 16 + cost_ignored;
+            admitted_at_ = now;
+        } else {
+            // The rest may show that the request is invalid, in which case a retry is pointless.
+            client.refusal = std::make_unique<Error>(std::move(claim.error()));
+            client.reader.discard_body();
+        }
+        if (client.remote) client.remote->accepted += now - client.since;
+        client.state = State::reading;
+        client.since = now;
+        read_request(id, client);
+    }
+}
+
+// -------------------------------------------------------------------------------------- streams
+
+bool HttpServer::is_reader(const Client& client) {
+    return client.stream_seat == Seat::reading;
+}
+
+// I2
+void HttpServer::push(Client& client, std::string event, bool is_large) {
+    if (client.state != State::streaming) return;
+    const std::size_t backlog = client.output.size() - client.sent;
+    if (backlog == 0) client.since = client.behind_since = Clock::now();  // quiet, not stalled
+    client.large_bytes = std::min(client.large_bytes, backlog);
+    if (is_large) {
+        const std::uint64_t most = stream_backlog_max(is_reader(client) ? memory_.limit() : 0);
+        if (backlog < http_room_below || queued_bytes() + event.size() <= most)
+            client.large_bytes += event.size();
+    }
+    if (backlog == 0) return client.output.swap(event);  // a large event needs no copy
+    if (backlog + event.size() <= http_queued_bytes + client.large_bytes) {
+        client.output += event;
+        return;
+    }
+    client.output += http_event("lagged", "{}");
+    client.state = State::last_words;
+}
+
+std::size_t HttpServer::queued_bytes() const {
+    std::size_t bytes = 0;
+    for (const auto& [id, client] : active_) bytes += client->output.size() - client->sent;
+    return bytes;
+}
+
+// I10. The smallest backlog always stays, so a slow reader still gets a value of any size.
+void HttpServer::shed_slow_readers(Clock::time_point now) {
+    std::vector<Client*> slow;
+    std::uint64_t bytes = 0;
+    for (const auto& [id, client] : active_) {
+        const bool is_slow = !client->output.empty() && !client->gone && is_reader(*client) &&
+                             now - client->behind_since >= stream_is_slow_after;
+        if (!is_slow) continue;
+        slow.push_back(client);
+        bytes += client->output.size();
+    }
+    if (slow.size() < 2) return;
+    std::ranges::sort(slow, {}, [](const Client* client) { return client->output.size(); });
+    for (; slow.size() > 1 && bytes > stream_backlog_max(memory_.limit()); slow.pop_back()) {
+        bytes -= slow.back()->output.size();
+        slow.back()->gone = true;
+    }
+}
+
+}  // namespace starling::cli
