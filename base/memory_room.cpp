@@ -20,6 +20,16 @@ Error no_memory_for(const std::string& transfer, MemoryUse memory, std::uint64_t
 
 }  // namespace
 
+// The bytes are copied four times, and each item becomes a Value in a list that grows by doubling.
+std::uint64_t transfer_cost(std::uint64_t bytes, std::uint64_t items) {
+    return 5 * bytes + 200 * items;
+}
+
+// The buffers may take three times as much.
+std::uint64_t stream_backlog_max(std::uint64_t memory_limit) {
+    return memory_limit == 0 ? 1ULL << 30U : memory_limit / 16;
+}
+
 bool fits_alone(MemoryUse memory, std::uint64_t cost) {
     return memory.limit == 0 || memory.used + cost <= memory.limit / 100 * 97;
 }

@@ -16,16 +16,11 @@ struct MemoryUse {
     std::uint64_t used = 0;   // measured, and promised to transfers under way
 };
 
-// The most memory that a transfer takes on its way between a socket and the disk. Its bytes are
-// copied four times, and each item becomes a Value in a list that grows by doubling.
-[[nodiscard]] constexpr std::uint64_t transfer_cost(std::uint64_t bytes, std::uint64_t items = 0) {
-    return 5 * bytes + 200 * items;
-}
+// The most memory that a transfer takes on its way between a socket and the disk.
+[[nodiscard]] std::uint64_t transfer_cost(std::uint64_t bytes, std::uint64_t items = 0);
 
-// The bytes that may wait for slow readers of streams. Their buffers may take three times as much.
-[[nodiscard]] constexpr std::uint64_t stream_backlog_max(std::uint64_t memory_limit) {
-    return memory_limit == 0 ? 1ULL << 30U : memory_limit / 16;
-}
+// The bytes that may wait for slow readers of streams.
+[[nodiscard]] std::uint64_t stream_backlog_max(std::uint64_t memory_limit);
 
 enum class Headroom : std::uint8_t { enough, later, none };
 

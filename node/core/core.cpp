@@ -355,8 +355,9 @@ FrameVerdict NodeCore::open(const NodeId& from, const FrameHeader& header, ByteV
         asks_for_memory(header.kind) &&
         (!STARLING_MUTANT(64, parts_->marks.request_vouching(), true) || parts_->is_put_back);
     if (early) STARLING_PROBE(asked_before_vouched_for);
+    const bool is_dropped = early || !parts_->has_disk_for(header.kind, body.size());
     const FrameVerdict verdict =
-        early ? FrameVerdict::handled : row->handle(*parts_, {from, header, now}, reader, out);
+        is_dropped ? FrameVerdict::handled : row->handle(*parts_, {from, header, now}, reader, out);
     if (verdict != FrameVerdict::handled || from == id()) return verdict;
     parts_->gossip.on_heard(from, now, out);
     if (is_exchange(header.kind)) parts_->gossip.on_exchange(from, now.boot_time, out);

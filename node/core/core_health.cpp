@@ -9,6 +9,9 @@
 namespace starling::node {
 namespace {
 
+constexpr std::uint64_t replication_pauses_below = limits::disk_low_bytes / 2;
+constexpr std::uint64_t replicated_on_full_disk_max = 1024 * 1024;
+
 // So many results of the largest size fit into the free memory.
 std::size_t results_fitting(MemoryUse memory) {
     std::size_t count = limits::results_read;
@@ -18,6 +21,15 @@ std::size_t results_fitting(MemoryUse memory) {
 }
 
 }  // namespace
+
+// Writers at other nodes do not know this disk, and a node that fills it cannot start again. It
+// takes a little more, so that the policy and revocations still arrive in a quiet mesh.
+bool NodeCore::Parts::has_disk_for(Kind kind, std::size_t bytes) {
+    if (kind != Kind::batches && kind != Kind::snapshot) return true;
+    const bool is_full = health.free_bytes < replication_pauses_below;
+    replicated_on_full_disk = is_full ? replicated_on_full_disk + bytes : 0;
+    return replicated_on_full_disk <= replicated_on_full_disk_max;
+}
 
 void NodeCore::on_health(const DriverHealth& health, Effects& out) {
     parts_->trace_health(health, out);

@@ -141,6 +141,8 @@ struct NodeCore::Parts final : AddressBook {
     [[nodiscard]] bool is_busy() const;
     [[nodiscard]] bool is_stopping() const;
     void settle_refusals();
+    // Counts the frame. If there is no room, it must be treated as lost.
+    [[nodiscard]] bool has_disk_for(Kind kind, std::size_t bytes);
     void tell_even(BootTime now, Effects& out);
     void collect_garbage(Moment now, Effects& out);
     [[nodiscard]] bool are_services_due(BootTime now) const;
@@ -184,6 +186,7 @@ struct NodeCore::Parts final : AddressBook {
     DepartedFloors departed{store, gossip, calls, hooks};
     DriverHealth health;
     bool is_memory_low = false;
+    std::uint64_t replicated_on_full_disk = 0;  // bytes
     Wakeups wakeups;
     PartTicks ticks{*this, wakeups, hooks.changes.size()};
     Services services;

@@ -227,6 +227,38 @@ TEST_CASE("a watch of keys reports a lag as an item and restarts", "[api][watch]
     CHECK(stream.read({}, {})->phase == Phase::lagged);
 }
 
+TEST_CASE("a watch of keys lags when its changes take too much memory", "[api][watch]") {
+    Feed feed;
+    Line line = feed.line();
+    line.lists_keys = true;
+    line.backlog_max = [] { return std::uint64_t{2500}; };
+    const auto inbox = std::make_shared<Inbox>();
+    const auto watch =
+        std::make_shared<Subscription>(5, inbox, line, event_of, [](const NodeEvent&) {});
+    const auto send = [&](Phase phase, int count) {
+        StateChange item;
+        item.phase = phase;
+        item.entry.values = {std::string(1000, 'x')};
+        for (int i = 0; i < count; ++i) feed.sink(encoded(node::Ok{item}), false);
+    };
+    REQUIRE(watch->open());
+    send(Phase::current, 10);
+    send(Phase::caught_up, 1);
+    send(Phase::change, 3);
+    inbox->run(0ms);
+    send(Phase::change, 3);
+    CHECK(feed.ended == 0);
+    if (GENERATE(true, false)) {
+        send(Phase::change, 1);
+    } else {
+        inbox->run(0ms);
+        feed.sink(encoded(node::Failed{{ErrorCode::overloaded, "memory_low", "", ""}}), false);
+    }
+    CHECK(feed.ended == 1);
+    inbox->run(0ms);
+    CHECK(feed.opened == 2);
+}
+
 TEST_CASE("a lag of a watch of keys and the entries after it are one transaction", "[api][watch]") {
     const auto stream = calls::watch("account/");
     CHECK_FALSE(lists_keys(calls::watch("account/", WatchFrom::now).call->bytes));

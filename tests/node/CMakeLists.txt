@@ -2,7 +2,7 @@ starling_test_world(village village.cpp)
 
 starling_test(node_capacity PROGRAM node_test
   SOURCES departure_test.cpp disk_values_test.cpp event_losses_test.cpp mail_room_test.cpp
-    pools_test.cpp task_queues_test.cpp task_retention_test.cpp year_test.cpp
+    pools_test.cpp room_test.cpp task_queues_test.cpp task_retention_test.cpp year_test.cpp
     departed_floors_test.cpp long_backlog_test.cpp held_values_test.cpp)
 
 starling_test(node_fleets PROGRAM node_test

@@ -148,7 +148,7 @@ TEST_CASE("concurrent changes of a value on disk merge, unless memory is short",
     must(mesh.write(0, WriteStep::set("doc/1", document)));
     mesh.run(1s);
     const bool is_short = GENERATE(false, true);
-    if (is_short) mesh.set_health(0, {.memory_used = 80, .memory_allowed = 100});
+    if (is_short) mesh.set_health(0, {.memory_used = 80 << 20, .memory_allowed = 100 << 20});
     mesh.cut_off(leaver);
     must(mesh.write(0, WriteStep::patch("doc/1", Map{{"tagged", true}})));
     document["approved"] = true;

@@ -31,4 +31,13 @@ TEST_CASE("the watchdog knows the free bytes of the data directory", "[io][watch
     CHECK(watchdog.free_bytes() > 0);
 }
 
+TEST_CASE("what the journal has not written yet is not free space", "[io][watchdog]") {
+    Watchdog watchdog({1s, 30, [] {}, "."});
+    constexpr std::uint64_t more_than_any_disk = 1ULL << 60U;
+    watchdog.on_handed(more_than_any_disk);
+    CHECK(watchdog.free_bytes() == 0);
+    watchdog.on_durable(more_than_any_disk);
+    while (watchdog.free_bytes() == 0) std::this_thread::sleep_for(1ms);
+}
+
 }  // namespace starling::io::watchdog_test
