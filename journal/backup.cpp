@@ -3,6 +3,7 @@
 #include "base/limits.hpp"
 
 #include "journal/cursor.hpp"
+#include "journal/files.hpp"
 #include "journal/journal.hpp"
 #include "journal/reads.hpp"
 #include <fcntl.h>
@@ -46,15 +47,6 @@ std::string immutable_uri(const std::string& path) {
 }
 
 }  // namespace
-
-void sync_directory_of(const std::string& path) {
-    const std::size_t slash = path.rfind('/');
-    const std::string directory = slash == std::string::npos ? "." : path.substr(0, slash + 1);
-    const int fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) return;
-    ::fsync(fd);
-    ::close(fd);
-}
 
 Result<std::optional<Bytes>> read_mark(const std::string& path, ByteView key) {
     const CheckedVfs vfs("");
@@ -141,7 +133,7 @@ bool Backup::is_copied(Table table, ByteView key) const {
 
 // I1
 void Backup::follow(ByteView row) {
-    while (!row.empty()) {
+    while (!row.empty() && table_ < tables_end) {
         const auto [table, kind, key, value] = take_record(row);
         const bool is_inlined = table == value_references && !keeps_log_;
         committed_bytes_ +=
@@ -164,7 +156,12 @@ Result<bool> Backup::step() {
         if (!copied) return tl::unexpected<Error>(copied.error());
         budget -= std::min(budget, *copied);
     }
-    if (table_ == tables_end) return finish();
+    is_resting_ = false;
+    if (table_ == tables_end) {
+        const auto mark = mark_ ? mark_->second(*this) : std::nullopt;
+        if (mark) put(Table::meta, mark_->first, *mark);
+        if (mark || !mark_) return finish();
+    }
     run("COMMIT; BEGIN");
     if (failure_) return tl::unexpected<Error>(*failure_);
     return false;
@@ -189,20 +186,23 @@ Result<std::size_t> Backup::copy_page(std::size_t bytes) {
 }
 
 Result<bool> Backup::finish() {
-    if (mark_) put(Table::meta, mark_->first, mark_->second(lacks_values_));
     if (keeps_log_) run(source_.log_position().sql().c_str());
     if (has_references_) run(Journal::format_sql(Journal::format_with_files).c_str());
     run("COMMIT");
     close();
     if (failure_) return tl::unexpected<Error>(*failure_);
+    const Descriptor directory = open_directory_of(path_);
+    if (!directory.is_open()) return unwritable(path_, std::generic_category().message(errno));
     // A link refuses to take the place of a file, a rename does not.
     if (::link(part_.c_str(), path_.c_str()) != 0 &&
         (errno == EEXIST || std::rename(part_.c_str(), path_.c_str()) != 0)) {
         return unwritable(path_, std::generic_category().message(errno));
     }
     ::unlink(part_.c_str());
-    sync_directory_of(path_);
-    return true;
+    if (sync_directory(directory)) return true;
+    const int cause = errno;
+    ::unlink(path_.c_str());
+    return unwritable(path_, std::generic_category().message(cause));
 }
 
 std::size_t Backup::put(Table table, ByteView key, ByteView value) {
@@ -214,7 +214,6 @@ std::size_t Backup::put(Table table, ByteView key, ByteView value) {
     // A backup is one file, so it gets the piece instead of its reference.
     const auto piece = source_.values_->read(key, value);
     if (!piece && !failure_) failure_ = piece.error();
-    lacks_values_ = lacks_values_ || !piece || !*piece;
     if (!piece || !*piece) return 0;
     change(put_bulk_, Table::blob_pieces, key, **piece);
     return (*piece)->size();
@@ -222,6 +221,48 @@ std::size_t Backup::put(Table table, ByteView key, ByteView value) {
 
 void Backup::erase(Table table, ByteView first, ByteView last) {
     change(is_bulk(table) ? erase_bulk_ : erase_, table, first, last);
+}
+
+Backup::Statement Backup::select(const char* columns, Table table, const char* range) {
+    const std::string sql = std::string("SELECT ") + columns + " FROM " +
+                            (is_bulk(table) ? "bulk" : "records") + " WHERE place = ?1 AND " +
+                            range;
+    sqlite3_stmt* statement = nullptr;
+    if (sqlite3_prepare_v2(copy_, sql.c_str(), -1, &statement, nullptr) != SQLITE_OK)
+        note_failure();
+    return {statement, sqlite3_finalize};
+}
+
+std::vector<std::pair<Bytes, Bytes>> Backup::records(Table table, ByteView first,
+                                                     std::size_t bytes) {
+    std::vector<std::pair<Bytes, Bytes>> found;
+    const Statement statement = select("key, value", table, "key >= ?2 ORDER BY key");
+    if (!statement) return found;
+    Cursor cursor(statement.get(), table);
+    cursor.with(2, first);
+    for (std::size_t total = 0; cursor.next();) {
+        found.emplace_back(copy_of(cursor.field(0)), copy_of(cursor.field(1)));
+        total += found.back().second.size() + bytes_per_record;
+        if (total >= bytes) return found;
+    }
+    if (!cursor.done()) note_failure();
+    return found;
+}
+
+std::uint64_t Backup::value_bytes(Table table, ByteView first, ByteView last) {
+    const Statement statement = select("sum(length(value))", table, "key BETWEEN ?2 AND ?3");
+    if (!statement) return 0;
+    Cursor cursor(statement.get(), table);
+    if (cursor.with(2, first).with(3, last).next()) return cursor.number(0);
+    note_failure();
+    return 0;
+}
+
+void Backup::copy_again(Table table, ByteView key) {
+    const auto value = Reads(source_).read(table, key);
+    if (!value && !failure_) failure_ = value.error();
+    if (!value || !*value) return erase(table, key, key);
+    put(table, key, **value);
 }
 
 void Backup::change(sqlite3_stmt* statement, Table table, ByteView key, ByteView other) {

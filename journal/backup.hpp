@@ -5,7 +5,8 @@
 //              └ records in the order of their keys; a commit also changes those that were copied
 //
 // Invariants:
-//   I1  The copy is as the journal was when the last step began: commits made meanwhile are in it.
+//   I1  The copy is as the journal was when its last record was copied: commits made meanwhile are
+//       in it. After that it is frozen, and only its Mark changes it.
 //   I2  An existing file is never touched, and nothing is at the path before the copy is complete.
 //   I3  The copy has its own checksums: a node opens it as its journal.
 //   I4  The copy has only live records, and no free pages to speak of.
@@ -27,6 +28,8 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 struct sqlite3;
 struct sqlite3_stmt;
@@ -43,9 +46,9 @@ public:
     Backup& operator=(const Backup&) = delete;
     ~Backup();
 
-    // Adds a record to Table::meta of the copy alone. The last step asks for its value, and says
-    // whether value files were lacking.
-    using Mark = std::function<Bytes(bool lacks_values)>;
+    // Adds a record to Table::meta of the copy alone. Once the copy is frozen, each step asks for
+    // the value until it gets one.
+    using Mark = std::function<std::optional<Bytes>(Backup& copy)>;
 
     void add_mark(ByteView key, Mark value) { mark_.emplace(copy_of(key), std::move(value)); }
 
@@ -58,7 +61,28 @@ public:
     // The journal has applied this row.
     void follow(ByteView row);
 
+    // ---- for the Mark. An error shows in the result of the step.
+
+    // Records of the copy from this key on: about so many bytes, and one at least.
+    [[nodiscard]] std::vector<std::pair<Bytes, Bytes>> records(Table table, ByteView first,
+                                                               std::size_t bytes);
+
+    // The total size of the copy's values in this range.
+    [[nodiscard]] std::uint64_t value_bytes(Table table, ByteView first, ByteView last);
+
+    void erase(Table table, ByteView first, ByteView last);
+
+    // Makes the record what it is in the journal now.
+    void copy_again(Table table, ByteView key);
+
+    // The Mark waits for something, so the next step is not urgent.
+    void rest() { is_resting_ = true; }
+
+    [[nodiscard]] bool is_resting() const { return is_resting_; }
+
 private:
+    using Statement = std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)>;
+
     Backup(Journal& source, std::string path);
 
     [[nodiscard]] Result<void> connect();
@@ -66,7 +90,7 @@ private:
     [[nodiscard]] Result<bool> finish();
     [[nodiscard]] bool is_copied(Table table, ByteView key) const;
     std::size_t put(Table table, ByteView key, ByteView value);  // returns the bytes of the value
-    void erase(Table table, ByteView first, ByteView last);
+    [[nodiscard]] Statement select(const char* columns, Table table, const char* range);
     void change(sqlite3_stmt* statement, Table table, ByteView key, ByteView other);
     void run(const char* sql);
     void note_failure();
@@ -85,7 +109,7 @@ private:
     Bytes next_;
     std::size_t committed_bytes_ = 0;  // by the journal, since the last step
     std::optional<std::pair<Bytes, Mark>> mark_;
-    bool lacks_values_ = false;
+    bool is_resting_ = false;
     bool keeps_log_ = false;
     bool has_references_ = false;
     std::optional<Error> failure_;
@@ -94,8 +118,5 @@ private:
 // Reads that record of Table::meta from a backup, which it does not change. Nothing: the file has
 // none. Errors: journal_damaged, if the file is not a journal.
 [[nodiscard]] Result<std::optional<Bytes>> read_mark(const std::string& path, ByteView key);
-
-// Makes the name of a file durable.
-void sync_directory_of(const std::string& path);
 
 }  // namespace starling::journal

@@ -1,6 +1,5 @@
 #include "journal/files.hpp"
 
-#include "journal/backup.hpp"
 #include "journal/options.hpp"
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -23,6 +22,32 @@ std::error_code sync_path(const std::string& path) {
     const int code = fd < 0 || ::fsync(fd) != 0 ? errno : 0;
     if (fd >= 0) ::close(fd);
     return {code, std::generic_category()};
+}
+
+// Another volume may have no room for the values, so they stay on theirs.
+std::error_code move_values(const std::string& from, const std::string& to) {
+    namespace fs = std::filesystem;
+    std::error_code error;
+    if (!fs::exists(from, error)) return error;
+    if (!fs::is_symlink(from, error)) {
+        fs::rename(from, to, error);
+        if (error != std::errc::device_or_resource_busy) return error;
+    }
+    std::vector<fs::path> files;
+    for (fs::directory_iterator each(from, error), end; !error && each != end;
+         each.increment(error)) {
+        std::error_code ignored;
+        if (each->is_regular_file(ignored)) files.push_back(each->path());
+    }
+    if (error || files.empty()) return error;
+    const fs::path inner = fs::path(from) / fs::path(to).filename();
+    make_private_directory(inner);
+    fs::create_directory_symlink(fs::path(from).filename() / inner.filename(), to, error);
+    for (const fs::path& file : files) {
+        if (!error) fs::rename(file, inner / file.filename(), error);
+    }
+    if (!error) error = sync_path(inner);
+    return error ? error : sync_path(from);
 }
 
 }  // namespace
@@ -49,7 +74,8 @@ bool is_absent(const std::string& path) {
 std::string unused_path(const std::string& path, const char* ending) {
     std::string unused = path + ending;
     const auto exists = [&](const char* suffix) {
-        return ::access((unused + suffix).c_str(), F_OK) == 0;
+        std::error_code ignored;
+        return std::filesystem::exists(std::filesystem::symlink_status(unused + suffix, ignored));
     };
     for (int number = 2; exists("") || std::ranges::any_of(side_suffixes, exists); ++number) {
         unused = path + ending + '.' + std::to_string(number);
@@ -59,11 +85,11 @@ std::string unused_path(const std::string& path, const char* ending) {
 
 std::error_code move_logs(const std::string& path, const std::string& to) {
     std::error_code error;
-    for (const char* suffix : side_suffixes) {
+    for (const char* suffix : log_suffixes) {
         if (error || !std::filesystem::exists(path + suffix, error)) continue;
         std::filesystem::rename(path + suffix, to + suffix, error);
     }
-    return error;
+    return error ? error : move_values(path + values_suffix, to + values_suffix);
 }
 
 std::error_code copy_values(const std::string& path, const std::string& to) {
@@ -73,10 +99,9 @@ std::error_code copy_values(const std::string& path, const std::string& to) {
     make_private_directory(directory);
     std::filesystem::copy(path + values_suffix, directory, error);
     for (const std::string& file : files_in(directory)) {
-        if (!error) error = sync_path(file);
+        if (!error && std::filesystem::is_regular_file(file, error)) error = sync_path(file);
     }
-    sync_directory_of(directory + '/');
-    return error;
+    return error ? error : sync_path(directory);
 }
 
 std::vector<std::string> files_in(const std::string& directory) {
@@ -90,7 +115,20 @@ std::vector<std::string> files_in(const std::string& directory) {
 }
 
 void make_private_directory(const std::string& path) {
-    if (::mkdir(path.c_str(), 0700) == 0) sync_directory_of(path);
+    const Descriptor parent = open_directory_of(path);
+    if (!parent.is_open() || ::mkdir(path.c_str(), 0700) != 0) return;
+    if (!sync_directory(parent)) ::rmdir(path.c_str());
+}
+
+Descriptor open_directory_of(const std::string& path) {
+    const std::size_t slash = path.rfind('/');
+    const std::string directory = slash == std::string::npos ? "." : path.substr(0, slash + 1);
+    return Descriptor(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+}
+
+// Some network file systems cannot sync a directory, and change names synchronously.
+bool sync_directory(const Descriptor& directory) {
+    return ::fsync(directory.get()) == 0 || errno == EINVAL;
 }
 
 Medium medium_of_type(std::uint32_t type) {

@@ -3,6 +3,8 @@
 // Thread safe: functions of the file system.
 #pragma once
 
+#include "base/descriptor.hpp"
+
 #include <cstdint>
 #include <string>
 #include <system_error>
@@ -21,7 +23,8 @@ namespace starling::journal {
 [[nodiscard]] std::string unused_path(const std::string& path, const char* ending);
 
 // Renames the logs and the large values that exist beside `path` to those of `to`. It stops at the
-// first error.
+// first error. A directory of values that is a mount point or a link stays: its files move into a
+// subdirectory, to which that of `to` links.
 [[nodiscard]] std::error_code move_logs(const std::string& path, const std::string& to);
 
 // Copies the large values beside `path`, if it has any, to those of `to`, and syncs them.
@@ -33,6 +36,12 @@ namespace starling::journal {
 // Creates a directory with mode 0700 if there is none, and makes its name durable. A failure shows
 // when a file is created in it.
 void make_private_directory(const std::string& path);
+
+// Open it before a name is created or changed: the process may have no descriptor left afterwards.
+[[nodiscard]] Descriptor open_directory_of(const std::string& path);
+
+// Makes the names in it durable. False: errno says why not.
+[[nodiscard]] bool sync_directory(const Descriptor& directory);
 
 enum class Medium : std::uint8_t { disk, memory, network };
 

@@ -94,8 +94,13 @@ Result<void> Journal::open_file() {
 // The copy has the recent records too, so folding them again changes nothing.
 Result<bool> Journal::replace_file(const std::string& path) {
     if (auto emptied = empty_log(); !emptied) return tl::unexpected<Error>(emptied.error());
-    if (std::rename(path.c_str(), options_.path.c_str()) != 0) return false;
-    sync_directory_of(options_.path);
+    Descriptor directory = open_directory_of(path);
+    if (!directory.is_open() || std::rename(path.c_str(), options_.path.c_str()) != 0) return false;
+    if (!sync_directory(std::exchange(directory, {}))) {
+        is_broken_ = true;
+        return error_of(options_, "sync its directory",
+                        {SQLITE_IOERR_DIR_FSYNC, errno, "I/O error"});
+    }
     records_ = {};
     bulk_ = {};
     chore_ = {};

@@ -53,6 +53,12 @@ void follow_references(ByteView row, ValueFiles::References& references) {
 
 }  // namespace
 
+// SQLite also syncs the directory of a new file, but silently skips that without a descriptor.
+struct ValueFiles::OpenFiles {
+    std::map<std::string, LogFile> by_path;
+    Descriptor directory;  // open if a file is new
+};
+
 ValueFiles::ValueFiles(sqlite3* database, Options options)
     : options_(std::move(options)), main_path_(sqlite3_db_filename(database, "main")) {}
 
@@ -124,9 +130,13 @@ Result<Bytes> ValueFiles::row_for(std::span<const Effects* const> turns) const {
         }
     }
     // The pieces must be durable before the commit that refers to them.
-    for (auto& [path, file] : files) {
+    for (auto& [path, file] : files.by_path) {
         if (const int code = file.sync(); code != SQLITE_OK)
             return error_of(options_, "write a large value", file.cause_of(code));
+    }
+    if (files.directory.is_open() && !sync_directory(files.directory)) {
+        return error_of(options_, "write a large value",
+                        {SQLITE_IOERR_DIR_FSYNC, errno, "its directory cannot be synced"});
     }
     return row_of(std::array<const Effects*, 1>{&records});
 }
@@ -157,13 +167,18 @@ Result<void> ValueFiles::store(const Effects& turn, const Stored& stored, OpenFi
 // deleted one would keep its space.
 LogFile* ValueFiles::file_for(ByteView key, OpenFiles& files) const {
     const std::string path = path_of(key);
-    if (const auto open = files.find(path); open != files.end()) return &open->second;
+    if (const auto open = files.by_path.find(path); open != files.by_path.end())
+        return &open->second;
     if (free_bytes_beside(options_) < limits::disk_low_bytes) return nullptr;
-    LogFile& file = files.try_emplace(path, options_, path).first->second;
-    const bool is_new = file.is_missing();
-    if (is_new && !options_.files_in) make_private_directory(main_path_ + values_suffix);
+    const bool is_new = LogFile(options_, path).is_missing();
+    if (is_new && !options_.files_in && !files.directory.is_open()) {
+        make_private_directory(main_path_ + values_suffix);
+        files.directory = open_directory_of(path);
+        if (!files.directory.is_open()) return nullptr;
+    }
+    LogFile& file = files.by_path.try_emplace(path, options_, path).first->second;
     if (file.open(is_new ? LogFile::Mode::create : LogFile::Mode::write) == SQLITE_OK) return &file;
-    files.erase(path);
+    files.by_path.erase(path);
     return nullptr;
 }
 

@@ -12,8 +12,8 @@
 //   I1  A piece and the name of its file are durable before the commit that refers to it begins.
 //   I2  A file is deleted only when the trim of its place is durable. A crash may thus leave files
 //       without references, which the next start deletes.
-//   I3  A piece stays in its commit if its file cannot be opened or the disk is low, because the
-//       main file may still have unused pages.
+//   I3  A piece stays in its commit if its file or directory cannot be opened, or if the disk is
+//       low, because the main file may still have unused pages.
 //
 // Errors: journal_damaged, journal_failed. One thread may call enable() and row_for() while another
 // one does everything else.
@@ -85,7 +85,7 @@ public:
     [[nodiscard]] std::string path_of(ByteView key) const;
 
 private:
-    using OpenFiles = std::map<std::string, LogFile>;
+    struct OpenFiles;
 
     [[nodiscard]] LogFile* file_for(ByteView key, OpenFiles& files) const;
     [[nodiscard]] Result<void> store(const Effects& turn, const Stored& stored, OpenFiles& files,

@@ -49,6 +49,7 @@ target_sources(starling_runtime PRIVATE
   cluster/petition.cpp
   cluster/placement.cpp
   cluster/slurm.cpp
+  driver/backup_check.cpp
   driver/backups.cpp
   driver/driver.cpp
   driver/driver_loop.cpp

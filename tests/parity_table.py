@@ -115,7 +115,7 @@ TABLE = [
         BY_SIGNAL, "node --drain", BY_SIGNAL, NOT_FOR_MODELS),
     Row("Get the mesh file", "MeshAsk", "Node::mesh_file", NO_FILES,
         "GET /v1/mesh", "mesh admit, invite", OPERATOR, NOT_FOR_MODELS),
-    Row("Back up the node", "BackupPrepareAsk", "Node::backup", NO_FILES,
+    Row("Back up the node", "BackupPrepareAsk BackupFetchAsk", "Node::backup", NO_FILES,
         "POST /v1/backup", "backup", OPERATOR, NOT_FOR_MODELS),
     row("Recover from a lost majority", "RecoverAsk", "recover",
         "POST /v1/recover", "mesh recover", OPERATOR, NOT_FOR_MODELS),

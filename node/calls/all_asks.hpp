@@ -75,6 +75,7 @@ using AllAsks = AskList<
     WaitsAwaitAsk, TaskSuspendAsk, CallsBeginAsk, TaskLocksAsk, GraphRequeueAsk, DiagnoseAsk,
     ApiCertificateAsk, ClusterOptionsAsk, OverviewAsk, FeedAsk, EscalationsAsk, ConflictResolveAsk,
     TraceBeginAsk, WhyAsk, CauseMapAsk, AuditAsk, UpgradeStatusAsk, UpgradeFinishAsk,
-    UpgradeCancelAsk, OwnAddressesAsk, PeerHintAsk, EmitAsk, OutputAsk, TaskWakeAsk>;
+    UpgradeCancelAsk, OwnAddressesAsk, PeerHintAsk, EmitAsk, OutputAsk, TaskWakeAsk,
+    BackupFetchAsk>;
 
 }  // namespace starling::node

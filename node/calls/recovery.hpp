@@ -3,10 +3,12 @@
 // Values, thread safe.
 #pragma once
 
+#include "base/blob_ref.hpp"
 #include "node/calls/call.hpp"
 #include <starling/recovery.hpp>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -45,6 +47,32 @@ struct BackupPrepareAsk {
     Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
 
     STARLING_NO_FIELDS
+};
+
+// The result of a task that is stored in pieces.
+struct BackupResult {
+    Bytes key;  // in Table::contents and Table::long_results
+    std::uint64_t pieces = 0;
+    std::uint64_t bytes = 0;
+
+    [[nodiscard]] Bytes piece_key(std::uint64_t number) const;
+
+    STARLING_FIELDS(key, pieces, bytes)
+};
+
+// Nothing: this record of Table::contents holds its value itself.
+[[nodiscard]] std::optional<BackupResult> backup_result_in(ByteView key, ByteView value);
+
+// Answered when each of these values is in the journal, or has turned out to be unavailable.
+struct BackupFetchAsk {
+    static constexpr Call call{322, Effect::some, Repeat::shutdown, Values::small, Causes::none};
+    using Answer = Done;
+
+    std::vector<BlobRef> blobs;
+    std::vector<BackupResult> results;
+
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
+    STARLING_FIELDS(blobs, results)
 };
 
 // A file of the data directory.

@@ -258,12 +258,15 @@ Result<void> replace_journal(const std::string& staged, const std::string& path)
         if (error) std::filesystem::rename(path, replaced, error);
     }
     if (!error) error = journal::move_logs(path, replaced);
-    if (!error && io::file_exists(staged + journal::values_suffix)) {
+    if (!error && io::file_exists(path + journal::values_suffix)) {  // a mount point or a link
+        error = journal::copy_values(staged, path);
+    } else if (!error && io::file_exists(staged + journal::values_suffix)) {
         std::filesystem::rename(staged + journal::values_suffix, path + journal::values_suffix,
                                 error);
     }
     if (!error) std::filesystem::rename(staged, path, error);
-    journal::sync_directory_of(path);
+    if (!error && !journal::sync_directory(journal::open_directory_of(path)))
+        error = {errno, std::generic_category()};
     if (!error) return {};
     return failure(ErrorCode::failed, "file_unwritable",
                    "cannot replace " + path + ": " + error.message(),

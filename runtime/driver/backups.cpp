@@ -2,6 +2,7 @@
 
 #include "node/calls/recovery.hpp"
 #include "node/client/questions.hpp"
+#include "runtime/driver/backup_check.hpp"
 #include "runtime/identity/identity.hpp"
 #include "runtime/identity/key_file.hpp"
 #include "runtime/os/clocks.hpp"
@@ -41,6 +42,21 @@ struct BackupJob {
     }
 };
 
+// It runs on the journal's thread, which ends before the loop does.
+journal::Backup::Mark verified_mark(DriverLoop& loop, node::BackupMark mark) {
+    BackupCheck check([&loop](const node::BackupFetchAsk& ask, const std::function<void()>& ended) {
+        const auto on_answer = [ended](ByteView /*body*/, bool /*last*/) { ended(); };
+        if (loop.calls().post(node::request_bytes(ask), on_answer) == CallId{}) ended();
+    });
+    return [check = std::move(check),
+            mark = std::move(mark)](journal::Backup& copy) mutable -> std::optional<Bytes> {
+        const auto has_values = check.step(copy);
+        if (!has_values) return std::nullopt;
+        mark.is_complete = mark.is_complete && *has_values;
+        return encoded(mark);
+    };
+}
+
 void copy_prepared(DriverLoop& loop, const std::shared_ptr<BackupJob>& job, ByteView body) {
     if (std::exchange(job->is_copying, true)) return;  // the node closes, and the copy says so
     if (body.empty()) return job->order.done(tl::unexpected<Error>(detail::node_closed()));
@@ -52,7 +68,7 @@ void copy_prepared(DriverLoop& loop, const std::shared_ptr<BackupJob>& job, Byte
         loop.calls().post_end(job->call_id());
         job->order.done(result);
     };
-    loop.copy_journal(job->order.path, copied, encoded(job->mark));
+    loop.copy_journal(job->order.path, copied, verified_mark(loop, job->mark));
 }
 
 }  // namespace

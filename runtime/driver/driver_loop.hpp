@@ -109,7 +109,7 @@ public:
     [[nodiscard]] const std::shared_ptr<MemoryBudget>& memory() const { return memory_; }
 
     // See JournalThread::copy_to().
-    void copy_journal(std::string path, JournalThread::OnCopied done, Bytes mark) {
+    void copy_journal(std::string path, JournalThread::OnCopied done, journal::Backup::Mark mark) {
         journal_->copy_to(std::move(path), std::move(done), std::move(mark));
     }
 

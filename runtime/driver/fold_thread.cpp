@@ -1,6 +1,5 @@
 #include "runtime/driver/fold_thread.hpp"
 
-#include "base/codec.hpp"
 #include "base/limits.hpp"
 #include "node/calls/recovery.hpp"
 #include "runtime/os/thread.hpp"
@@ -17,13 +16,7 @@ constexpr std::size_t collected_bytes_max = 64 * 1024;
 constexpr std::chrono::seconds idle_before_pass{1};
 constexpr std::chrono::seconds rest_after_pass{1};
 constexpr std::chrono::milliseconds descriptor_awaited{20};
-
-Bytes marked_incomplete(ByteView bytes) {
-    Decoder decoder;
-    auto mark = decoded<node::BackupMark>(decoder, bytes).value_or(node::BackupMark());
-    mark.is_complete = false;
-    return encoded(mark);
-}
+constexpr std::chrono::milliseconds copy_rests{10};
 
 tl::unexpected<Error> closed_before_backup() {
     return failure(ErrorCode::failed, "node_closed",
@@ -76,7 +69,7 @@ void FoldThread::add_fetched(Fetched fetched) {
     handlers_.on_fetched();
 }
 
-void FoldThread::copy_to(std::string path, OnCopied done, Bytes mark) {
+void FoldThread::copy_to(std::string path, OnCopied done, journal::Backup::Mark mark) {
     {
         const std::scoped_lock lock(mutex_);
         if (!closing_) {
@@ -109,6 +102,10 @@ bool FoldThread::is_chore_due() const {
 }
 
 void FoldThread::await_work(std::unique_lock<std::mutex>& lock) {
+    if (copying_ && copying_->is_resting()) {
+        changed_.wait_for(lock, copy_rests, [this] { return closing_ || waiting_.is_urgent; });
+        return;
+    }
     const auto is_urgent = [this] { return closing_ || waiting_.is_urgent || !copies_.empty(); };
     const auto has_work = [&] { return is_urgent() || !waiting_.commits.empty(); };
     if (journal_.has_chores()) {
@@ -229,10 +226,7 @@ void FoldThread::copy_some(const Copy& copy) {
         auto begun = journal_.begin_backup(copy.path);
         if (!begun) return end_copy(tl::unexpected<Error>(std::move(begun.error())));
         copying_ = std::move(*begun);
-        const auto mark = [bytes = copy.mark](bool lacks_values) {
-            return lacks_values ? marked_incomplete(bytes) : bytes;
-        };
-        if (!copy.mark.empty()) copying_->add_mark(view_of(node::backup_mark_key), mark);
+        if (copy.mark) copying_->add_mark(view_of(node::backup_mark_key), copy.mark);
     }
     const auto done = copying_->step();
     if (done && !*done) return;

@@ -17,6 +17,7 @@
 #include "node/core/core.hpp"
 #include <starling/error.hpp>
 
+#include "journal/backup.hpp"
 #include "journal/journal.hpp"
 #include "journal/shrinking.hpp"
 
@@ -72,7 +73,7 @@ public:
     void add_fetched(Fetched fetched);
 
     // `done` is called once. `mark`, unless empty, is stored in the copy alone.
-    void copy_to(std::string path, OnCopied done, Bytes mark);
+    void copy_to(std::string path, OnCopied done, journal::Backup::Mark mark);
 
     [[nodiscard]] std::vector<Fetched> take_fetched();
 
@@ -98,7 +99,7 @@ private:
     struct Copy {
         std::string path;
         OnCopied done;
-        Bytes mark;
+        journal::Backup::Mark mark;
     };
 
     void run();

@@ -66,7 +66,7 @@ public:
     // journal's thread.  `mark`, unless empty, is stored in the copy alone: see node::BackupMark.
     using OnCopied = FoldThread::OnCopied;
 
-    void copy_to(std::string path, OnCopied done, Bytes mark = {}) {
+    void copy_to(std::string path, OnCopied done, journal::Backup::Mark mark = {}) {
         folding_.copy_to(std::move(path), std::move(done), std::move(mark));
     }
 

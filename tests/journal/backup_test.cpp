@@ -113,7 +113,7 @@ TEST_CASE("a backup has its mark, and follows erasures in its copied part", "[jo
     for (int i = 0; i < first_records; ++i) REQUIRE(commit(*journal, i));
     const auto backup = journal->begin_backup(copy);
     REQUIRE(backup);
-    (*backup)->add_mark(view_of("backup"), [](bool) { return bytes_of("monday"); });
+    (*backup)->add_mark(view_of("backup"), [](Backup&) { return bytes_of("monday"); });
     REQUIRE_FALSE((*backup)->step().value());
     REQUIRE(erase(*journal, first_records - 10));
     REQUIRE((*backup)->step().value());

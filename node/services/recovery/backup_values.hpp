@@ -1,5 +1,6 @@
 // Fetches the large values that a backup would lack: the pieces of salvaged results, and the blobs
-// of steps, payloads, keys and events that this node has not downloaded yet.
+// of steps, payloads, keys and events that this node has not downloaded yet. Values that arrive
+// while the journal is copied follow by fetch() (runtime/driver/backup_check.hpp).
 //
 // Invariants:
 //   I1  It ends under any load, because it waits only for what was missing at its start.
@@ -10,6 +11,7 @@
 
 #include "auction/results/long_results.hpp"
 #include "node/blobs/blob_walk.hpp"
+#include "node/calls/recovery.hpp"
 #include "node/kit/service.hpp"
 
 #include <deque>
@@ -34,6 +36,11 @@ public:
     [[nodiscard]] std::optional<bool> advance(const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline(BootTime ticked) const;
 
+    void fetch(CallId call, const BackupFetchAsk& ask, BootTime now);
+    void advance_fetches(const Turn& turn);
+
+    void on_call_ended(CallId call) { fetches_.erase(call); }
+
 private:
     struct LongResult {
         TaskId task;
@@ -52,6 +59,7 @@ private:
     Blobs& blobs_;
     std::deque<LongResult> wanted_results_;
     BlobWalk wanted_blobs_;
+    std::map<CallId, BackupFetchAsk> fetches_;  // with the values that are still awaited
     std::optional<BootTime> began_;
     bool has_listed_blobs_ = false;
     bool is_complete_ = false;

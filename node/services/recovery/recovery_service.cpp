@@ -118,7 +118,12 @@ void RecoveryService::on(CallId call, const BackupPrepareAsk& /*ask*/, const Tur
     backups_waiting_.insert(call);
 }
 
+void RecoveryService::on(CallId call, const BackupFetchAsk& ask, const Turn& turn) {
+    backup_values_.fetch(call, ask, turn.now.boot_time);
+}
+
 void RecoveryService::on_call_ended(CallId call) {
+    backup_values_.on_call_ended(call);
     recoverers_.erase(call);
     backups_waiting_.erase(call);
     backups_gathering_.erase(call);
@@ -263,6 +268,7 @@ void RecoveryService::on_tick(const Turn& turn) {
     ticked_ = turn.now.boot_time;
     if (!awaits_peer(turn)) end_restore(turn.out);
     prepare_backups(turn);
+    backup_values_.advance_fetches(turn);
     recover(turn);
     look_for_quorum(turn);
     if (ticked_ >= report_at_ && must_report_loss()) {
@@ -275,7 +281,7 @@ void RecoveryService::on_tick(const Turn& turn) {
 
 std::optional<BootTime> RecoveryService::next_deadline() const {
     std::optional<BootTime> next = backup_values_.next_deadline(ticked_);
-    if (backup_) next = backup_->next_deadline();
+    if (backup_) next = earlier(next, backup_->next_deadline());
     if (backups_gathering_.empty() && !backups_waiting_.empty()) next = ticked_;
     if (recovery_) next = earlier(next, recovery_->next_deadline());
     if (recovery_ || is_pending_) next = earlier(next, ticked_ + Gathering::repeat_after);

@@ -34,7 +34,7 @@ namespace starling::node {
 
 class RecoveryService final : public Service {
 public:
-    using Asks = std::tuple<RecoverAsk, BackupPrepareAsk>;
+    using Asks = std::tuple<RecoverAsk, BackupPrepareAsk, BackupFetchAsk>;
     using Frames = std::tuple<SalvageWanted, SalvageGiven>;
 
     explicit RecoveryService(const Cores& cores);
@@ -54,6 +54,7 @@ public:
 
     void on(CallId call, const RecoverAsk& ask, const Turn& turn);
     void on(CallId call, const BackupPrepareAsk& ask, const Turn& turn);
+    void on(CallId call, const BackupFetchAsk& ask, const Turn& turn);
     void on_call_ended(CallId call) override;
 
     void on(const NodeId& from, const SalvageWanted& wanted, const Turn& turn);
