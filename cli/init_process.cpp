@@ -27,7 +27,8 @@ void reap_or_exit(pid_t command) {
 }
 
 [[noreturn]] void serve_as_init(pid_t command, const sigset_t& signals) {
-    // A signal for the caller's process group must reach the command only once.
+    // A signal for the caller's process group then reaches the command only once. The leader of a
+    // session cannot leave its group, and the command ignores the copy of its SIGTERM.
     ::setpgid(0, 0);
     while (true) {
         siginfo_t signal{};
