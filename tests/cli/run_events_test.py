@@ -18,8 +18,12 @@ from place import PROGRAM, Place
 
 # Answers each event with its data. Some data trigger a fault the first time that they are seen.
 HANDLER = r"""
-import json, os, sys, time
+import json, os, sys, threading, time
 log = sys.argv[1]
+def print_later():
+    while not os.path.exists(log + ".go"):
+        time.sleep(0.02)
+    print("stray", flush=True)
 if log.endswith("banner"):
     print("ready", flush=True)
 for line in sys.stdin:
@@ -38,23 +42,20 @@ for line in sys.stdin:
     sys.stdout.write("x" * sizes.get(data, 0) + data + "\n" + ("extra\n" if data == "two" else ""))
     sys.stdout.flush()
     if data == "late":
-        while not os.path.exists(log + ".go"):
-            time.sleep(0.02)
-        print("stray", flush=True)
-        time.sleep(3600)
-    if data == "last":
-        sys.exit(3)
+        threading.Thread(target=print_later).start()
+    if data in ("last", "crash"):
+        sys.exit(0 if data == "last" else 3)
 """
 
 
 class Consumer(contextlib.AbstractContextManager):
     """A `starling run` whose group, event type and log are all called `name`."""
 
-    def __init__(self, place, name, *options):
+    def __init__(self, place, name, *options, program=()):
         self.place, self.name, self.log = place, name, f"{place.path}/{name}"
         open(self.log, "w", encoding="utf-8").close()
         words = place.words("run", "--on", name, "--group", name, "--out", name + ".out", *options,
-                            "--", sys.executable, "-c", HANDLER, self.log)
+                            "--", *(program or (sys.executable, "-c", HANDLER, self.log)))
         with open(self.log + ".err", "w", encoding="utf-8") as errors:
             self.process = subprocess.Popen(words, env=place.env, stdout=subprocess.DEVNULL,
                                             stderr=errors)
@@ -138,21 +139,28 @@ def output_without_an_event_restarts_the_program(place):
         assert consumer.outputs("after") == ["late", "after"]
 
 
-def output_before_the_event_is_read_is_not_its_answer(place):
-    with Consumer(place, "early", "--keep") as consumer:
-        consumer.publish("late", "after")
-        consumer.outputs("late")
-        open(consumer.log + ".go", "w", encoding="utf-8").close()
-        assert consumer.outputs("after") == ["late", "after"]
-        assert consumer.has_warned("restarting it")
+def line_before_a_crash_is_no_answer(place):
+    with Consumer(place, "crash", "--keep") as consumer:
+        consumer.publish("crash", "after")
+        assert consumer.outputs("after") == ["after"]
 
 
-def stray_line_does_not_shift_later_results(place):
+def stray_line_is_no_answer_and_shifts_no_later_result(place):
     with Consumer(place, "shift", "--keep") as consumer:
         consumer.publish("block", "noisy", "next", "after")
         open(consumer.log + ".go", "w", encoding="utf-8").close()
-        assert consumer.outputs("after") == ["block", "debug", "next", "after"]
+        assert consumer.outputs("after") == ["block", "next", "after"]
         assert consumer.has_warned("restarting it")
+    assert not consumer.has_warned("Traceback")  # it has not seen the first byte as a line
+
+
+def filter_that_echoes_each_byte_answers(place):
+    with Consumer(place, "echo", "--keep", program=["cat"]) as consumer:
+        consumer.publish("first", "second")
+        words = "echo.out", "--from", "start"
+        consumer.until("both outputs", lambda: len(listed(place, *words)) == 2)
+        assert [each["data"]["data"] for each in listed(place, *words)] == ["first", "second"]
+        assert not consumer.has_warned("warning")
 
 
 def lines_before_the_first_read_are_ignored(place):
@@ -206,8 +214,9 @@ def sigkill_also_ends_what_the_program_started(place):
 PARTS = (redelivery_waits_for_a_busy_program, program_over_its_limit_is_killed_and_retried,
          kept_program_that_exits_between_events_fails_none, extra_line_is_not_the_next_answer,
          output_without_an_event_restarts_the_program,
-         output_before_the_event_is_read_is_not_its_answer,
-         stray_line_does_not_shift_later_results, lines_before_the_first_read_are_ignored,
+         line_before_a_crash_is_no_answer, filter_that_echoes_each_byte_answers,
+         stray_line_is_no_answer_and_shifts_no_later_result,
+         lines_before_the_first_read_are_ignored,
          oversized_output_is_dead_lettered, node_is_not_asked_to_time_out_a_slow_program,
          sigkill_also_ends_what_the_program_started)
 

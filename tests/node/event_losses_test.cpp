@@ -311,5 +311,131 @@ TEST_CASE("a type that refuses when full keeps its events, and other types go on
     shop.send("order", 1);
 }
 
+// Every node has the policy's pool, which about 64 events fill.
+struct FullShop : Shop {
+    explicit FullShop(std::size_t nodes = 1, const Value::Map& rules = {})
+        : Shop(std::vector(nodes, limits::log_bytes)) {
+        apply({{"storage", Value::Map{{"events", "256K"}}}, {"events", rules}});
+        create_group();
+    }
+
+    Error fill() {
+        Result<Written> written;
+        while (written && orders < 20 * full) written = try_publish("order");
+        REQUIRE_FALSE(written);
+        --orders;
+        return written.error();
+    }
+};
+
+TEST_CASE("a full log refuses a group's type until the group has caught up", "[node][losses]") {
+    FullShop shop;
+    shop.send("log", 3 * full);
+    const Error error = shop.fill();
+    CHECK(error.name == "events_full");
+    CHECK(error.changed == Changed::no);
+    CHECK_THAT(error.message, Catch::Contains("billing"));
+    CHECK(shop.orders > 3 * full);
+    CHECK(shop.page_after("0", "log").events.empty());
+    CHECK(shop.troubles() == Names{"events_full"});
+    const std::string offset = shop.page_after("", "log").last;
+    shop.send("log", 2);
+    CHECK(shop.page_after(offset, "log").events.size() == 2);
+    shop.send("log", 12 * full);
+    shop.restart(0);
+    shop.run(1s);
+    CHECK(shop.fill().name == "events_full");
+    CHECK(shop.orders < 6 * full);
+    const std::size_t reads = shop.fetched;
+    shop.run(65s);
+    CHECK(shop.fetched == reads);
+    shop.consume(0);
+    CHECK(std::ssize(shop.got) == shop.orders);
+    CHECK(shop.gaps.empty());
+    shop.send("order", 2 * full);
+}
+
+TEST_CASE("a full log takes events again once the group is deleted or long absent",
+          "[node][losses]") {
+    FullShop shop;
+    shop.fill();
+    if (GENERATE(false, true)) {
+        REQUIRE(shop.ask<GroupChanged>(0, GroupRemoveAsk{"billing"}));
+    } else {
+        shop.skip(8 * 24h);
+    }
+    shop.run(1s);
+    shop.send("order", 12 * full);
+}
+
+TEST_CASE("a full log drops unhandled events if the policy says so", "[node][losses]") {
+    FullShop shop(1, {{"order", Value::Map{{"when_full", "drop"}}}});
+    shop.send("order", 16 * full);
+    shop.consume(0);
+    CHECK(shop.counted() > 0);
+    CHECK(std::ssize(shop.got) + shop.counted() == shop.orders);
+}
+
+TEST_CASE("a full log refuses new types of a group's pattern", "[node][losses]") {
+    FullShop shop;
+    shop.end_call(0, shop.join(0, {.group = "audit", .type = "user.*"}).call);
+    Result<Written> written;
+    for (int number = 0; written && number < 20 * full; ++number)
+        written = shop.try_publish("user." + std::to_string(number));
+    REQUIRE_FALSE(written);
+    CHECK_THAT(written.error().message, Catch::Contains("audit"));
+    CHECK(shop.info(0, "audit").lost == 0);
+}
+
+TEST_CASE("a full log keeps dead letters, and refuses their type only if they are many",
+          "[node][losses]") {
+    FullShop shop;
+    const int rejected = GENERATE(1, 20 * full);
+    Program program = shop.consumer(0);
+    int published = 0;
+    for (; published < 12 * full && shop.try_publish("order"); ++published) {
+        const WorkEnd end = published < rejected ? WorkEnd::reject : WorkEnd::done;
+        shop.report(0, {.id = shop.next(program).id, .end = end, .agreed = true});
+    }
+    CHECK((published == 12 * full) == (rejected == 1));
+    const RejectedPage dead = shop.ask<RejectedPage>(0, DeadEventsAsk{}).value();
+    CHECK(dead.events.at(0).event.data["n"] == Value(0));
+}
+
+TEST_CASE("the outputs of a group are neither refused nor dropped", "[node][losses]") {
+    FullShop shop;
+    Program first = shop.join(0, {.group = "first", .type = "cart", .out = "order"});
+    for (; shop.orders < 16 * full; ++shop.orders) {
+        shop.publish(0, "one", shop.orders, "cart");
+        const Value::Map order{{"n", shop.orders}, {"text", std::string(4000, 'x')}};
+        shop.report(0, {.id = shop.next(first).id, .output = Value(order), .agreed = true});
+    }
+    shop.consume(0);
+    CHECK(std::ssize(shop.got) == shop.orders);
+}
+
+TEST_CASE("every accepted event is handled, whatever restarts while the log is full",
+          "[node][losses][bulk]") {
+    Rng rng(GENERATE(range<std::uint64_t>(1, 5)), 0);
+    FullShop shop(3);
+    for (int round = 0; round < 6; ++round) {
+        Program program = shop.consumer(rng.below(3));
+        const bool works = rng.chance(1, 3);
+        for (std::uint64_t left = rng.below(8 * full); left > 0; --left) {
+            const bool is_order = rng.chance(3, 4);
+            if (!shop.try_publish(is_order ? "order" : "log", rng.below(3))) {
+                REQUIRE(is_order);
+                --shop.orders;
+            }
+            if (works && rng.chance(1, 3)) shop.handle(program);
+        }
+        shop.end_call(program.node, program.call);
+        if (rng.chance(1, 3)) shop.restart(rng.below(3));
+        shop.run(100ms);
+    }
+    shop.consume(rng.below(3));
+    CHECK(std::ssize(shop.got) == shop.orders);
+}
+
 }  // namespace
 }  // namespace starling::node::event_losses_test

@@ -124,7 +124,8 @@ TEST_CASE("the lag is exact for events of many types", "[node][groups][bulk]") {
 
 TEST_CASE("events that have left a full log do not count as lag", "[node][groups][bulk]") {
     LongLog mesh;
-    mesh.apply({{"storage", Value::Map{{"events", "2M"}}}});
+    mesh.apply({{"storage", Value::Map{{"events", "2M"}}},
+                {"events", Value::Map{{"raw", Value::Map{{"when_full", "drop"}}}}}});
     mesh.run(1s);
     mesh.publish_many(8 * range);
     mesh.run(30s);

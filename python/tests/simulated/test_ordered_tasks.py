@@ -84,19 +84,90 @@ async def test_a_task_keeps_its_turn_while_it_waits_for_a_person(sim: Simulation
 
 
 @simulate(seeds=0, faults=())
-async def test_a_dead_letter_frees_its_turn_and_is_requeued_at_the_end(sim: Simulation) -> None:
+async def test_a_dead_letter_frees_its_turn_and_is_requeued_before_later_tasks(
+    sim: Simulation,
+) -> None:
     turns = start(sim)
     async with starling.connect("web") as mesh:
         for message in "bad", "nested", "ask":
             await send(mesh, message)
         while not (questions := await mesh.questions()):
             await asyncio.sleep(0.1)
-        await mesh.requeue_dead_letter("bad")
+        await send(mesh, "early")
+        await send(mesh, "expired", within=5)
         await send(mesh, "last")
-        await asyncio.sleep(20)
+        await asyncio.sleep(10)
+        await mesh.requeue_dead_letter("expired")
+        await mesh.requeue_dead_letter("bad")
         await mesh.answer_question(questions[0].id, "yes")
         await mesh.result("last")
-        assert turns == ["bad", "nested", "ask", "bad", "last"]
+        assert turns == ["bad", "nested", "ask", "bad", "early", "expired", "last"]
+
+
+@simulate(seeds=0, faults=())
+async def test_requeuing_all_dead_letters_keeps_their_order(sim: Simulation) -> None:
+    handled: list[int] = []
+    async with starling.connect("web") as mesh:
+
+        @mesh.skill(slots=4)
+        async def fragile(number: int, task: starling.Task) -> None:
+            if task.attempt == 1:
+                raise starling.Reject("an outage")
+            handled.append(number)
+
+        await asyncio.gather(
+            *(mesh.offer("fragile", n, id=f"m{n}", order_key="chat", wait=False) for n in range(9))
+        )
+        await asyncio.sleep(10)
+        for letter in await mesh.dead_letters():
+            await mesh.requeue_dead_letter(letter.id)
+        await asyncio.sleep(10)
+        assert handled == list(range(9))
+
+
+@pytest.mark.parametrize("how", ["subtask", "suspended", "offer", "result"])
+@simulate(seeds=0, faults=())
+async def test_one_of_two_tasks_that_await_each_others_order_keys_fails(
+    sim: Simulation, how: str
+) -> None:
+    async with starling.connect("bank") as mesh:
+        mesh.skill("credit", slots=4)(lambda account: "credited")
+
+        @mesh.skill(slots=4, suspend_after=1 if how == "suspended" else 600)
+        async def transfer(to: str, task: starling.Task) -> object:
+            await task.sleep("debit", 0.5)
+            try:
+                if how == "offer":
+                    return await mesh.offer("credit", to, id=f"to-{to}", order_key=to)
+                if how == "result":
+                    await mesh.offer("credit", to, id=f"to-{to}", order_key=to, wait=False)
+                    return await mesh.result(f"to-{to}")
+                return await task.offer("credit", to, name="credit", order_key=to)
+            except starling.Deadlock:
+                return "deadlock"
+            except starling.DeadLettered as error:
+                return error.why.partition(":")[0]
+
+        for own, to in ("a", "b"), ("b", "a"):
+            await mesh.offer("transfer", to, id=own, order_key=own, wait=False)
+        results = [await mesh.result(own, timeout=60) for own in "ab"]
+        assert sorted(results) == ["credited", "deadlock"]
+
+
+@simulate(seeds=0, faults=())
+async def test_a_subtask_that_waits_long_for_its_turn_is_no_deadlock(sim: Simulation) -> None:
+    start(sim)
+    async with starling.connect("web") as mesh:
+
+        @mesh.skill
+        async def forward(message: str, task: starling.Task) -> object:
+            return await task.offer("reply", message, order_key="chat")
+
+        await send(mesh, "ask")
+        await mesh.offer("forward", "later", id="forward", order_key="other", wait=False)
+        await asyncio.sleep(120)
+        await mesh.answer_question((await mesh.questions())[0].id, "yes")
+        assert await mesh.result("forward") == "later"
 
 
 @simulate(seeds=0, faults=())
