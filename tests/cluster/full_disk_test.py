@@ -7,6 +7,7 @@ import os
 import sys
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 import sandbox
@@ -117,6 +118,29 @@ class LowDisk(unittest.TestCase):
                     self.fill_and_free(node, expiry)
                     node.kill()
 
+    def test_a_burst_of_uploads_leaves_room_to_start_again(self):
+        for size, count in ((8_000_000, 24), (60_000, 3000)):
+            with self.subTest(size=size), Mesh(1, started=False) as mesh:
+                node = mesh.nodes[0]
+                with sandbox.small_disk(os.path.join(mesh.root, "disk"), 150 << 20) as disk:
+                    sandbox.do("cp", "-a", node.directory, os.path.join(disk, node.name))
+                    node.directory = os.path.join(disk, node.name)
+                    node.start().wait_ready()
+                    self.upload_at_once(node, size, count)
+                    node.kill()
+                    node.start().wait_ready()
+                    self.assertEqual(ask(node.socket, "/v1/state/0", "DELETE")[0], 200)
+                    node.kill()
+
+    def upload_at_once(self, node, size, count):
+        def upload(number):
+            body = json.dumps({"value": str(number) + "x" * size})
+            status, text = ask(node.socket, f"/v1/state/{number}", "PUT", body)
+            return "ok" if status == 200 else json.loads(text)["name"]
+
+        with ThreadPoolExecutor(24) as pool:
+            self.assertEqual(set(pool.map(upload, range(count))), {"ok", "disk_low"})
+
     def fill_and_free(self, node, expiry):
         def store(key):
             body = json.dumps({"value": "x" * 60_000, **expiry})
@@ -125,7 +149,6 @@ class LowDisk(unittest.TestCase):
         stored = 0
         while stored < 3000 and store(f"page-{stored}"):
             stored += 1
-            time.sleep(0.004)    # the node measures its disk only once a second
         say(check="low_disk", stored=stored, expiry=expiry)
         if not expiry:
             self.assertLess(stored, 3000)
