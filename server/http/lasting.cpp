@@ -13,10 +13,10 @@
 namespace starling::cli {
 
 bool passes(const Error& error) {
-    constexpr std::array<std::string_view, 11> names{
-        "node_unreachable", "connection_lost", "timed_out",     "too_many_connections",
-        "calls_waiting",    "overloaded",      "node_closed",   "not_ready",
-        "disk_low",         "disk_stalled",    "commit_stalled"};
+    constexpr std::array<std::string_view, 12> names{
+        "node_unreachable", "connection_lost", "timed_out",      "too_many_connections",
+        "calls_waiting",    "overloaded",      "node_closed",    "not_ready",
+        "disk_low",         "disk_stalled",    "commit_stalled", "memory_low"};
     return std::ranges::find(names, error.name) != names.end();
 }
 

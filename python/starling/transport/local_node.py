@@ -470,6 +470,7 @@ _PASSING_ERRORS = (
     "connection_lost",
     "disk_low",
     "disk_stalled",
+    "memory_low",
     "node_closed",
     "node_unreachable",
     "not_ready",
