@@ -59,10 +59,14 @@ void FrameSocket::start(std::shared_ptr<Listener> listener) {
 void FrameSocket::send(LocalFrame kind, CallId call, ByteView body) {
     const std::scoped_lock held(lock_);
     const bool was_idle = output_.empty();
-    append_little_endian(output_, body.size(), local_size_bytes);
-    output_.push_back(static_cast<std::uint8_t>(kind));
-    append_little_endian(output_, call.value, local_call_bytes);
-    append(output_, body);
+    const auto is_long = [](const Bytes& bytes) { return bytes.size() >= limits::frame_bytes; };
+    if (is_long(backlog_.empty() ? output_ : backlog_.back())) backlog_.emplace_back();
+    Bytes& last = backlog_.empty() ? output_ : backlog_.back();
+    append_little_endian(last, body.size(), local_size_bytes);
+    last.push_back(static_cast<std::uint8_t>(kind));
+    append_little_endian(last, call.value, local_call_bytes);
+    append(last, body);
+    if (!backlog_.empty()) backlog_bytes_ += local_head_bytes + body.size();
     if (!was_idle) return;
     flush();
     if (!output_.empty()) wake_.ring();
@@ -74,14 +78,32 @@ void FrameSocket::flush() {
             ::send(socket_->get(), output_.data() + sent_, output_.size() - sent_, MSG_NOSIGNAL);
         if (count < 0 && errno == EAGAIN) break;
         // After an error nobody will read the rest. The reading side notices the end (I2).
-        sent_ = count < 0 ? output_.size() : sent_ + static_cast<std::size_t>(count);
+        const auto sent = count < 0 ? output_.size() - sent_ : static_cast<std::size_t>(count);
+        sent_ += sent;
+        all_sent_ += sent;
+        if (sent_ < output_.size() || backlog_.empty()) continue;
+        output_ = std::move(backlog_.front());
+        backlog_.pop_front();
+        backlog_bytes_ -= output_.size();
+        sent_ = 0;
     }
     if (2 * sent_ >= output_.size()) drop_front(output_, std::exchange(sent_, 0));
 }
 
 std::size_t FrameSocket::queued_bytes() const {
     const std::scoped_lock held(lock_);
-    return output_.size() - sent_;
+    return output_.size() - sent_ + backlog_bytes_;
+}
+
+std::uint64_t FrameSocket::sent_bytes() const {
+    const std::scoped_lock held(lock_);
+    return all_sent_;
+}
+
+void FrameSocket::drop_backlog() {
+    const std::scoped_lock held(lock_);
+    backlog_.clear();
+    backlog_bytes_ = 0;
 }
 
 void FrameSocket::finish(BootTime deadline) {

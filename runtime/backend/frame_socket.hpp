@@ -18,6 +18,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -72,6 +73,10 @@ public:
 
     void send(LocalFrame kind, CallId call, ByteView body);
     [[nodiscard]] std::size_t queued_bytes() const;
+    [[nodiscard]] std::uint64_t sent_bytes() const;
+
+    // Frees the queue, except for the frames that are about to leave.
+    void drop_backlog();
 
     // Ends the connection once the queue is sent, or at the deadline.
     void finish(BootTime deadline);
@@ -90,7 +95,10 @@ private:
 
     mutable std::mutex lock_;
     Bytes output_;
-    std::size_t sent_ = 0;  // of output_
+    std::size_t sent_ = 0;       // of output_
+    std::deque<Bytes> backlog_;  // whole frames behind a long output_, which must not be moved
+    std::size_t backlog_bytes_ = 0;
+    std::uint64_t all_sent_ = 0;
     std::optional<BootTime> finish_by_;
 
     std::mutex join_lock_;

@@ -54,8 +54,10 @@ public:
     }
 
     // The connection stays open until the client has read the reason, or has gone.
-    void dismiss(const Error& why) {
+    void dismiss(const Error& why, bool drops_backlog = false) {
+        const std::scoped_lock held(lock_);  // no response may follow the dropped ones
         if (is_dismissed_.exchange(true)) return;
+        if (drops_backlog) socket.drop_backlog();
         socket.send(LocalFrame::goodbye, {}, encoded(node::Failed{why}));
     }
 
@@ -68,15 +70,18 @@ private:
         if (const auto own = forget(call)) backend_.end_call(*own);
     }
 
+    [[nodiscard]] std::uint64_t memory_limit() const {
+        return backend_.driver() == nullptr ? 0 : backend_.driver()->memory()->limit();
+    }
+
     // While a large request waits for memory, this thread reads nothing more of its client.
     Result<std::shared_ptr<void>> await_memory(ByteView request) const {
-        const Driver* driver = backend_.driver();
-        const bool is_large = request.size() > limits::frame_bytes;
-        if (!is_large || driver == nullptr || driver->memory()->limit() == 0)
+        if (request.size() <= limits::frame_bytes || memory_limit() == 0)
             return std::shared_ptr<void>();
+        MemoryBudget& memory = *backend_.driver()->memory();
         for (const BootTime began = read_clocks().boot_time;;) {
-            auto claim = driver->memory()->claim(transfer_cost(request.size()) - request.size(),
-                                                 read_clocks().boot_time - began);
+            auto claim = memory.claim(transfer_cost(request.size()) - request.size(),
+                                      read_clocks().boot_time - began);
             if (!claim || *claim || is_dismissed_) return claim;
             std::this_thread::sleep_for(std::chrono::milliseconds(10));
         }
@@ -108,7 +113,8 @@ private:
 
     // On the driver's thread. An empty body means that the node closed, and a goodbye follows.
     void respond(CallId call, ByteView body, bool last) {
-        if (last) static_cast<void>(forget(call));
+        const std::scoped_lock held(lock_);
+        if (last) calls_.erase(call);
         if (body.empty() || is_dismissed_) return;
         socket.send(last ? LocalFrame::last : LocalFrame::item, call, body);
     }
@@ -122,11 +128,16 @@ private:
     void on_second() override {
         const std::size_t queued = socket.queued_bytes();
         const bool was_behind = std::exchange(is_behind_, queued > queue_bytes_);
-        if (was_behind && is_behind_) {
+        // A paused process must not hold the memory that other clients need.
+        const std::uint64_t sent = socket.sent_bytes();
+        const bool is_paused = std::exchange(sent_, sent) == sent;
+        const bool is_in_the_way = is_paused && queued > stream_backlog_max(memory_limit());
+        if ((was_behind && is_behind_) || is_in_the_way) {
             dismiss({ErrorCode::overloaded, "lagged",
                      "this process stopped reading while " + std::to_string(queued) +
                          " bytes of responses were queued",
-                     "connect again", Changed::no});
+                     "connect again", Changed::no},
+                    true);
         }
         if (backend_.closed()) dismiss(node_was_stopped());
         if (is_dismissed_) return end_calls();
@@ -150,6 +161,7 @@ private:
     const std::size_t queue_bytes_;
     std::atomic<bool> is_dismissed_{false};
     bool is_behind_ = false;
+    std::uint64_t sent_ = 0;  // a second ago
     std::mutex lock_;
     std::map<CallId, CallId> calls_;  // the backend's id by the client's
 };

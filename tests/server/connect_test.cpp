@@ -256,6 +256,7 @@ struct PausedClient final : io::FrameSocket::Listener {
     explicit PausedClient(int fd) : socket(std::make_shared<Descriptor>(fd)) {}
 
     void on_frame(io::LocalFrame kind, CallId /*call*/, ByteView body) override {
+        if (kind == io::LocalFrame::item) ++items;
         if (kind != io::LocalFrame::goodbye) return;
         goodbye = error_name(detail::decoded_answer<node::Done>(body));
         socket.finish({});
@@ -265,6 +266,7 @@ struct PausedClient final : io::FrameSocket::Listener {
 
     io::FrameSocket socket;
     std::string goodbye;
+    int items = 0;
 };
 
 TEST_CASE("a client that stops reading loses its calls and learns why", "[connect]") {
@@ -275,11 +277,13 @@ TEST_CASE("a client that stops reading loses its calls and learns why", "[connec
     relay.serve(Descriptor(ends[0]));
     const auto client = std::make_shared<PausedClient>(ends[1]);
     client->socket.send(io::LocalFrame::call, CallId{1}, calls::watch("").call->bytes);
-    backend.sink.get_future().get()(Bytes(4 * 1024 * 1024), false);
+    const io::AnswerSink sink = backend.sink.get_future().get();
+    for (int i = 0; i < 3; ++i) sink(Bytes(4 * 1024 * 1024), false);
     CHECK(backend.ended.get_future().get() == CallId{7});
     client->socket.start(client);
     client->socket.join();
     CHECK(client->goodbye == "lagged");
+    CHECK(client->items == 1);  // the node has freed the others
 }
 
 }  // namespace
