@@ -1,6 +1,7 @@
 """scripts/layout without llvm-bolt. The stage `layout` of scripts/nightly runs the real tool."""
 
 import os
+import platform
 import runpy
 import shutil
 import subprocess
@@ -43,3 +44,19 @@ def test_the_training_load_runs_on_this_program(program, monkeypatch):
     monkeypatch.setenv("STARLING_PROGRAM", str(program))  # the script sets it too
     with runpy.run_path(str(LAYOUT))["busy_mesh"](program, 24) as nodes:
         assert nodes.run("get", "stock/0", "--latest").stdout == "2\n"
+
+
+def test_a_program_without_its_stack_entry_starts_under_the_unit_only_once_protected(
+    program, tmp_path
+):
+    if shutil.which("systemd-analyze") is None:
+        pytest.skip("systemd is not installed")
+    script, copy = runpy.run_path(str(LAYOUT)), tmp_path / "starling"
+    entry = script["PT_GNU_STACK"].to_bytes(4, "little")
+    copy.write_bytes(program.read_bytes().replace(entry, bytes(4), 1))  # PT_NULL
+    copy.chmod(0o755)
+    check = [LAYOUT.with_name("check_unit"), copy]
+    if platform.machine() == "x86_64":  # stacks on ARM are not executable by default
+        assert subprocess.run(check, capture_output=True, check=False).returncode == 1
+    script["protect_stacks"](copy)
+    subprocess.run(check, check=True)

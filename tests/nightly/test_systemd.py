@@ -2,22 +2,15 @@
 
 import contextlib
 import re
+import runpy
 import socket
 from pathlib import Path
 
-from clean_root import PACKAGING, output_of, packages
+from clean_root import PACKAGING, ROOT, packages
 from hosts import PATIENCE, Network, wait_for
 from network import require
 
 UNIT = PACKAGING / "systemd/starling.service"
-
-
-def system_calls_of(name: str) -> set[str]:
-    if not name.startswith("@"):
-        return {name}
-    lines = output_of("systemd-analyze", "syscall-filter", name).splitlines()[1:]
-    members = [line.strip() for line in lines if line.strip() and "#" not in line]
-    return {call for member in members for call in system_calls_of(member)}
 
 
 def test_systemd_accepts_the_unit_and_rates_it_as_hardened(network: Network, program: Path) -> None:
@@ -33,10 +26,7 @@ def test_systemd_accepts_the_unit_and_rates_it_as_hardened(network: Network, pro
 
 def test_the_unit_permits_every_system_call_of_a_node(network: Network) -> None:
     require("systemd-analyze", "strace")
-    allowed: set[str] = set()
-    for line in re.findall(r"^SystemCallFilter=(.*)", UNIT.read_text(), re.M):
-        calls = system_calls_of(line.lstrip("~"))
-        allowed = allowed - calls if line.startswith("~") else allowed | calls
+    allowed = runpy.run_path(str(ROOT / "scripts/check_unit"))["allowed_calls"]()
     a, b = network.add("a", "b")
     secret = a.run("starling", "cluster", "secret").stdout
     node = ["starling", "node", "--secret-file=secret", "--peers=a,b", "--api=0.0.0.0:7900"]
