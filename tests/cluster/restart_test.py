@@ -213,6 +213,7 @@ class Restart(unittest.TestCase):
             await_true(lambda: os.path.exists(self.dev.root + "/pid"), "the program to run")
             worker.process.send_signal(signal.SIGTERM)
             worker.await_said("takes no more tasks", worker.err)
+            time.sleep(1)  # an earlier signal would count as a copy of the first
             worker.process.send_signal(signal.SIGTERM)
             self.assertEqual(worker.await_end(), 130)
 

@@ -180,7 +180,9 @@ class Stage:
                 self.process.send_signal({"close": signal.SIGINT, "killed": signal.SIGKILL}
                                          .get(way, signal.SIGTERM))
             if way in ("sigterm", "twice"):
-                await asyncio.sleep(0.5)  # two signals that are pending together count as one
+                await asyncio.sleep(0.01)  # two signals that are pending together count as one
+                self.process.send_signal(signal.SIGTERM)  # as a parent forwards it
+                await asyncio.sleep(1)
                 assert self.process.returncode is None, "the worker did not drain"
             if way == "twice":
                 self.process.send_signal(signal.SIGTERM)

@@ -16,6 +16,8 @@ import { Serving } from "./workers/serving.js";
 import { type SkillOptions, SkillWorker } from "./workers/skill.js";
 
 const EXIT_AFTER = 1000;
+// A SIGTERM for a process group also comes through each parent that forwards it, such as npm.
+const SIGTERM_COPIES_WITHIN = 250; // milliseconds
 
 type Handler = Pick<Serving, "name" | "isIdle" | "serve" | "drain" | "close">;
 
@@ -113,8 +115,14 @@ export class Agent {
    * because another worker may already have that work.
    */
   async run(): Promise<void> {
-    const onSignal = (signal: string): void =>
+    let terminated = -Infinity;
+    const onSignal = (signal: string): void => {
+      if (signal === "SIGTERM") {
+        if (performance.now() - terminated < SIGTERM_COPIES_WITHIN) return;
+        terminated = performance.now();
+      }
       void this.stop(signal === "SIGINT" || this.#stopping ? { grace: 0 } : {});
+    };
     process.on("SIGTERM", onSignal).on("SIGINT", onSignal);
     try {
       await this.start();

@@ -25,6 +25,7 @@ import warnings
 from contextlib import suppress
 
 from ..transport.session import GRACE
+from .sigterm import SigtermCopies
 from .watched_imports import stamp_of
 
 CHANNEL_OPTION = "--reloader-channel"
@@ -110,12 +111,17 @@ class Reloader:
     def __init__(self, command: list[str]) -> None:
         self._command = command
         self._signals: list[int] = []
+        self._copies = SigtermCopies()
+
+    def _on_signal(self, number: int, _: object) -> None:
+        if not self._copies.is_copy(number):
+            self._signals.append(number)
 
     def run(self) -> int:
         """Returns the exit code of the last child if a signal ended its run, and otherwise 0."""
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             if number != signal.SIGHUP or signal.getsignal(number) != signal.SIG_IGN:  # nohup
-                signal.signal(number, lambda number, _: self._signals.append(number))
+                signal.signal(number, self._on_signal)
         while True:
             child = _Child(self._command)
             try:

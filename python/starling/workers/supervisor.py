@@ -26,6 +26,7 @@ from ..transport.session import Session
 from .handlers import name_of
 from .runs import current_run, exit_now
 from .serving import Serving
+from .sigterm import SigtermCopies
 
 LOOK = 0.02  # seconds between two checks whether a drain is complete
 CLEANUP = 2.0  # seconds that a cancelled coroutine gets after a drain
@@ -56,9 +57,12 @@ def stop_signals(listener: Callable[[int], None]) -> Iterator[None]:
         yield
         return
     seen = 0
+    copies = SigtermCopies()
 
     def on_signal(number: int, _: object) -> None:
         nonlocal seen
+        if copies.is_copy(number):
+            return
         seen += 1
         if seen > 2:  # a handler blocks the event loop, which has not heard the others
             exit_now(128 + number)
