@@ -94,3 +94,7 @@ def dev() -> Iterator[PrivateMesh]:
     """The mesh; the package finds it by the environment."""
     with PrivateMesh() as mesh, mesh.as_default():
         yield mesh
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--backups", type=int, default=2, help="how many to take under load")

@@ -139,6 +139,21 @@ def test_a_node_without_free_descriptors_reads_a_value_file_once_it_has_one(node
     assert is_whole
 
 
+def test_a_value_gets_no_file_whose_directory_cannot_be_synced(node):
+    store_large(node)
+    pid, values = node.process.pid, node.directory / "journal.db-values"
+    limits, before = resource.prlimit(pid, resource.RLIMIT_NOFILE), set(values.iterdir())
+    with node.connect() as mesh:
+        mesh.get("small")  # the connection is open from here on
+        used = set(map(int, os.listdir(f"/proc/{pid}/fd")))
+        first_free = next(number for number in itertools.count() if number not in used)
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, (first_free + 1, limits[1]))
+        mesh.set("other", "other" + LARGE)
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
+        assert set(values.iterdir()) == before
+        assert mesh.get("other").value == "other" + LARGE
+
+
 def test_a_node_does_not_start_without_its_value_files(node):
     store_large(node)
     stop(node)
@@ -294,3 +309,41 @@ def test_a_node_warns_if_its_journal_is_on_tmpfs(node):
     kind = subprocess.check_output(["stat", "-f", "-c", "%T", node.directory], text=True)
     log = node.directory.with_suffix(".log").read_text()
     assert ("warn node.journal_on_tmpfs" in log) == (kind.strip() in ("tmpfs", "ramfs"))
+
+
+@pytest.mark.parametrize("kind", ["link", "mount"])
+def test_a_restore_keeps_a_directory_of_values_on_another_volume(node, kind):
+    backup, values = node.directory.parent / "b.db", node.directory / "journal.db-values"
+    stop(node)
+    volume = node.directory.parent / "volume"
+    volume.mkdir()
+    if kind == "link":
+        values.symlink_to(volume)
+    else:
+        values.mkdir()
+        mounted = subprocess.run(["mount", "--bind", volume, values], check=False)
+        if mounted.returncode != 0:
+            pytest.skip("mounting is not permitted")
+
+    def visit(then):
+        node.start()
+        node.wait_for(ready=True)
+        with node.connect() as mesh:
+            found = mesh.get("large").value
+            mesh.set("large", then + LARGE)
+        if not backup.exists():
+            node.must("backup", backup)
+        stop(node)
+        return found and found.removesuffix(LARGE)
+
+    try:
+        assert [visit("backed up"), visit("replaced")] == [None, "backed up"]
+        must("restore", backup, "--dir", node.directory)
+        assert visit("restored") == "backed up"
+        must("restore", node.directory / "journal.db.replaced", "--dir", node.directory)
+        assert visit("last") == "replaced"
+        assert values.samefile(volume)
+    finally:
+        node.kill()
+        if kind == "mount":
+            subprocess.run(["umount", values], check=True)
