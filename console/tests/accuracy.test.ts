@@ -314,7 +314,7 @@ group("the screens agree with the mesh", async (context) => {
   const tab = await open(mesh.link);
   await tab.shows("Overview");
   writeFileSync(`${mesh.directory}/policy.json`, JSON.stringify(POLICY));
-  await until("the policy", () => mesh.run("apply", "policy.json"));
+  await until("the policy", () => mesh.run("apply", "--force", "policy.json"));
   await checkEvents(context, tab);
   await checkGroups(context, tab);
   await checkWrites(context, tab);

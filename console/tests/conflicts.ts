@@ -67,7 +67,7 @@ export async function checkConflicts(context: Group, tab: Tab): Promise<void> {
   const { mesh, check } = context;
   const policy = { records: { "badge/": { conflicts: { escalate: "human" } } } };
   writeFileSync(`${mesh.directory}/policy.json`, JSON.stringify(policy));
-  await until("the policy", () => mesh.run("apply", "policy.json"));
+  await until("the policy", () => mesh.run("apply", "--force", "policy.json"));
   const deleted = ["c/lost", "c/back", "badge/7"];
   for (const key of deleted) await mesh.ask(`PUT /v1/state/${key}`, { value: 0, copies: 5 });
   await apart(mesh, async () => {

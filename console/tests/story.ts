@@ -98,7 +98,7 @@ export async function runStory(mesh: Mesh, named: Named = (text) => text): Promi
     skills: { [named(HANGING)]: { stuck_after: "1s" } },
   };
   writeFileSync(`${mesh.directory}/policy.json`, JSON.stringify(policy));
-  await until("the policy", () => mesh.run("apply", "policy.json"));
+  await until("the policy", () => mesh.run("apply", "--force", "policy.json"));
   const { traceparent: trace } = await mesh.ask<{ traceparent: string }>("POST /v1/traces", {
     agent: named("shop"),
     reason: named("Ann ordered a kettle"),

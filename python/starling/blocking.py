@@ -186,6 +186,7 @@ class SyncMesh(SyncOffers):
     policy = _blocking(Mesh.policy)
     check_policy = _blocking(Mesh.check_policy)
     apply_policy = _blocking(Mesh.apply_policy)
+    merge_policy = _blocking(Mesh.merge_policy)
 
     push_contract = _blocking(Mesh.push_contract)
     contract = _blocking(Mesh.contract)

@@ -7,6 +7,7 @@ import os
 from .named_errors import PolicyMalformed
 from .records import Document, Record
 from .state import State
+from .transport.wire import path_of
 
 POLICY_KEY = "starling/policy"
 
@@ -18,6 +19,15 @@ def _check_type(method: str, policy: object) -> None:
             "parse a file first: json.loads(pathlib.Path(name).read_text())",
             code="E328",
         )
+
+
+def _change_of(value: Document, if_version: str | None, force: bool) -> Document:
+    fields: Document = {"value": value}
+    if if_version is not None:
+        fields["if_version"] = if_version
+    if force:
+        fields["force"] = True
+    return fields
 
 
 class Policy(State):
@@ -37,7 +47,8 @@ class Policy(State):
             Its warnings.
 
         Raises:
-            PolicyMalformed: The policy is invalid. Other errors of apply_policy() are raised too.
+            PolicyMalformed: The policy is invalid. Other errors of apply_policy() are raised too,
+                except RuleDropped.
         """
         _check_type("check_policy", policy)
         fields = {"policy": policy, "agent": self.agent}
@@ -45,13 +56,19 @@ class Policy(State):
         return [f"{each['field']}: {each['message']}" for each in answer["warnings"]]
 
     async def apply_policy(
-        self, policy: Document, *, if_version: str | None = None, reason: str | None = None
+        self,
+        policy: Document,
+        *,
+        if_version: str | None = None,
+        force: bool = False,
+        reason: str | None = None,
     ) -> str:
-        """Replaces the whole policy.
+        """Replaces the whole policy. To add rules and keep the others, use merge_policy().
 
         Args:
             policy: The policy as a dict.
             if_version: Apply it only if the policy has this version. "" means no policy.
+            force: Allow it to drop rules, as `if_version` does.
             reason: Why the change is made. It is stored with the change.
 
         Returns:
@@ -59,10 +76,40 @@ class Policy(State):
 
         Raises:
             PolicyMalformed: The policy is invalid.
+            RuleDropped: It lacks a rule that is in effect, or hides one behind a longer prefix.
             Conflict: The version differs.
         """
         _check_type("apply_policy", policy)
-        return await self.set(POLICY_KEY, policy, reason=reason, if_version=if_version)
+        fields = self._signed(reason, _change_of(policy, if_version, force))
+        return await self._write("PUT", path_of("state", POLICY_KEY), fields)
+
+    async def merge_policy(
+        self,
+        rules: Document,
+        *,
+        if_version: str | None = None,
+        force: bool = False,
+        reason: str | None = None,
+    ) -> str:
+        """Adds rules to the policy, and keeps the others. Concurrent merges all take effect.
+
+        A merge that changes nothing writes nothing, so an agent can call it at every start.
+
+        Args:
+            rules: A JSON merge patch: dicts are merged, other values are replaced, and None
+                removes a field.
+            if_version, force, reason: As for apply_policy().
+
+        Returns:
+            The version of the policy.
+
+        Raises:
+            RuleDropped: It removes a field or an element of a list, or hides a rule behind a
+                longer prefix. See apply_policy() for other errors.
+        """
+        _check_type("merge_policy", rules)
+        fields = self._signed(reason, _change_of(rules, if_version, force))
+        return await self._write("PATCH", path_of("state", POLICY_KEY), fields)
 
     async def conflicts(self, prefix: str = "") -> dict[str, list[Record]]:
         """Returns the shared keys that have concurrent values, each with all of them.

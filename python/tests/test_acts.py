@@ -37,7 +37,7 @@ async def two_agents() -> AsyncIterator[tuple[starling.Mesh, starling.Mesh]]:
                 with suppress(starling.KeyMissing):
                     await sales.delete(record.key)
             with suppress(starling.PrefixInUse):
-                await sales.set("starling/policy", before.value or {})
+                await sales.apply_policy(before.value or {}, force=True)
                 return
 
 
@@ -102,7 +102,7 @@ def test_a_blocking_act_and_claim(dev: PrivateMesh) -> None:
         with mesh.claim("py/c"):
             pass
         mesh.delete("customer/c")
-        mesh.set("starling/policy", before)
+        mesh.apply_policy(before, force=True)
 
 
 async def test_an_act_does_not_overwrite_another_agents_change(dev: PrivateMesh) -> None:

@@ -28,6 +28,12 @@ def test_the_policy_is_checked_applied_and_read() -> None:
             assert (record.value, record.version, record.agent) == (policy, version, "ann")
             with pytest.raises(starling.Conflict):
                 mesh.apply_policy({}, if_version="")
+            with pytest.raises(starling.RuleDropped):
+                mesh.apply_policy({})
+            merged = mesh.merge_policy({"voters": {"count": 1}})
+            assert mesh.policy().value == {**policy, "voters": {"count": 1}}
+            assert mesh.merge_policy(policy) == merged
+            mesh.apply_policy({}, force=True)
             assert "starling_" in mesh.metrics()
 
 

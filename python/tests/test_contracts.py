@@ -27,12 +27,12 @@ async def governed(mesh: starling.Mesh, **sections: dict[str, Any]) -> AsyncIter
     before = await mesh.get("starling/policy")
     rules = before.value or {}
     added = {name: {**rules.get(name, {}), **part} for name, part in sections.items()}
-    await mesh.set("starling/policy", {**rules, **added})
+    await mesh.apply_policy({**rules, **added}, force=True)
     yield
     for prefix in sections.get("records", {}):
         for record in await mesh.ls(prefix):
             await mesh.delete(record.key)
-    await mesh.set("starling/policy", rules)
+    await mesh.apply_policy(rules, force=True)
 
 
 async def test_a_version_follows_the_last_one_at_its_level(dev: PrivateMesh) -> None:

@@ -211,6 +211,6 @@ def test_invalid_filter_is_refused_even_without_items(mesh: Any, prefix: str, fi
 def test_query_restores_the_rule_that_another_policy_removed(mesh: Any, prefix: str) -> None:
     store = Store(mesh, index=INDEX, prefix=prefix)
     store.put(("u",), "before", {"text": "a"})
-    mesh.apply_policy({})
+    mesh.apply_policy({}, force=True)
     store.put(("u",), "after", {"text": "ab"})
     assert [item.key for item in store.search(("u",), query="a")] == ["before", "after"]

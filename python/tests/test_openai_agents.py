@@ -37,7 +37,7 @@ def node() -> Iterator[PrivateMesh]:
 async def test_skill_is_a_tool_with_its_contract(node: PrivateMesh) -> None:
     async with node.connect() as mesh:
         await mesh.push_contract("order", ORDER)
-        await mesh.apply_policy({"skills": {"shop.price": {"contract": "order/1"}}})
+        await mesh.merge_policy({"skills": {"shop.price": {"contract": "order/1"}}})
 
         @mesh.skill("shop.price", description="Returns the price of an article.")
         async def price(order: dict[str, str]) -> int:

@@ -102,7 +102,7 @@ async def test_the_tool_of_a_skill_has_the_schema_of_its_handler(own: PrivateMes
         assert not any(each["schema"] for agent in listed for each in agent["workers"])
 
         await mesh.push_contract("cents", {"type": "object", "required": ["cents", "why"]})
-        await mesh.set("starling/policy", {"skills": {"refund": {"contract": "cents/1"}}})
+        await mesh.merge_policy({"skills": {"refund": {"contract": "cents/1"}}})
         assert (await served_tools(mesh, "refund"))[0].input_schema["required"] == ["cents", "why"]
 
 

@@ -42,7 +42,7 @@ async def test_every_argument_names_a_type(node):
 
 async def test_act_end_decodes_an_object_and_rejects_other_values(node):
     async with starling.connect("ann", node=node) as mesh:
-        await mesh.set("starling/policy", POLICY)
+        await mesh.merge_policy(POLICY)
         await mesh.set("account/acme", RECORD)
         while "handle" not in (act := await use(mesh, "act_begin", key="account/acme", action="x")):
             assert act["error"] == "overloaded"  # the session is not attached yet

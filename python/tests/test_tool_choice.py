@@ -95,7 +95,7 @@ async def test_a_contract_that_is_no_object_becomes_the_argument_data(own: Priva
     skills = ["search", "größe.of"]
     async with own.connect(timeout=50) as mesh:
         await mesh.push_contract("words", words)
-        await mesh.set("starling/policy", {"skills": {"search": {"contract": "words/1"}}})
+        await mesh.merge_policy({"skills": {"search": {"contract": "words/1"}}})
         search, other, *rest = definitions(mesh, skills=skills)  # no worker is connected yet
         assert (search.name, other.name) == ("skill_search", "gr____e_of")
         assert [tool.name for tool in rest] == ["task_show", "result_read"]
@@ -115,7 +115,7 @@ async def test_a_skill_takes_arguments_as_clients_send_them(own: PrivateMesh) ->
     tree = {"type": "object", "properties": {"size": {"type": "integer"}, "children": children}}
     async with own.connect(timeout=50) as mesh:
         await mesh.push_contract("tree", {"$ref": "#/$defs/Tree", "$defs": {"Tree": tree}})
-        await mesh.set("starling/policy", {"skills": {"grow": {"contract": "tree/1"}}})
+        await mesh.merge_policy({"skills": {"grow": {"contract": "tree/1"}}})
 
         @mesh.skill("grow")
         async def grow(data: object, task: starling.Task) -> object:
@@ -138,7 +138,7 @@ async def test_optional_and_referenced_arguments_are_decoded_too(own: PrivateMes
     order = {"type": "object", "properties": properties, "$defs": {"Line": {"type": "object"}}}
     async with own.connect(timeout=50) as mesh:
         await mesh.push_contract("order", order)
-        await mesh.set("starling/policy", {"skills": {"order": {"contract": "order/1"}}})
+        await mesh.merge_policy({"skills": {"order": {"contract": "order/1"}}})
         mesh.skill("order")(lambda data: data)
         given = {"line": "{}", "gift": '{"n": 1}', "tags": '["a"]', "note": "{}", "more": None}
         task = (await use(mesh, "order", given, skills=["order"]))["task"]

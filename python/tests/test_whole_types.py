@@ -302,7 +302,7 @@ async def test_the_ttl_of_a_policy_spares_existing_counters_and_sets(sim: Simula
             await ann.write([("add", f"day/{age}-sum", 1), ("insert", f"day/{age}-tags", 1)])
 
         await change("old")
-        await ann.apply_policy({"records": {"day/": {"ttl": "1m"}}})
+        await ann.merge_policy({"records": {"day/": {"ttl": "1m"}}})
         for _ in range(2):
             await change("old")
             await change("new")

@@ -137,7 +137,7 @@ class Access(unittest.TestCase):
             self.place.refused(2, "bad_address", "mcp", "config", "claude", "--http", address)
 
     def test_no_tool_changes_reserved_names(self):
-        self.place.json("apply", given=json.dumps(POLICY))
+        self.place.json("apply", "--force", given=json.dumps(POLICY))
         before = self.place.run("ls", "starling/", "-o", "name").stdout
         names = ("starling/policy", "starling/contract/c/1", "starling/group/g", "starling/claims")
         with Stdio(self.place, "--as", "model") as model:
@@ -162,7 +162,7 @@ class Access(unittest.TestCase):
         self.assertEqual(self.place.run("ls", "starling/", "-o", "name").stdout, before)
 
     def test_allow_policy_opens_the_policy_and_nothing_else(self):
-        policy = {"records": {"order/": {"strict": True}}}
+        policy = {"records": {**POLICY["records"], "order/": {"strict": True}}}
         with Stdio(self.place, "--allow-policy") as model:
             self.assertFalse(model.use("state_set", key="starling/policy", value=policy)[1])
             self.assertTrue(model.use("state_set", key="starling/claims", value={})[1])
@@ -171,6 +171,7 @@ class Access(unittest.TestCase):
                    "the new policy")
 
     def test_allow_policy_applies_over_http(self):
+        self.place.json("apply", "--force", given=json.dumps(POLICY))
         asked = {"name": "state_set", "_meta": META,
                  "arguments": {"key": "starling/policy", "value": POLICY}}
         for flags, is_error in (((), True), (("--allow-policy",), False)):

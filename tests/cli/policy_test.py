@@ -103,7 +103,7 @@ def escalate_is_accepted_with_a_warning(place):
     for words in (["policy", "diff"], ["apply"], ["policy", "show"]):
         assert "escalate: has no effect: strict keys" in place.run(*words, given=text).stderr, words
     assert "2 warnings" in rules_line(place)
-    place.json("apply", given=json.dumps(STRICT))
+    place.json("apply", "--force", given=json.dumps(STRICT))
 
 
 def apply_lists_the_rules_it_removes(place):
@@ -114,15 +114,32 @@ def apply_lists_the_rules_it_removes(place):
                {"field": "records.a/.owners", "before": "ann"},
                {"field": "records.a/open/", "before": {}}]
     assert place.json("apply", given=json.dumps(full))["removed"] == []
-    assert place.json("policy", "diff", given=less)["removed"] == removed
-    assert place.json("apply", given=less)["removed"] == removed
+    shown = place.json("policy", "diff", given=less)
+    assert shown["removed"] == removed
+    assert place.refused(5, "rule_dropped", "apply", given=less)["field"] == "events.e.notify"
+    place.refused(5, "conflict", "apply", "--if-version", "", given=less)
+    assert place.json("apply", "--if-version", shown["version"], given=less)["removed"] == removed
     place.json("apply", given=json.dumps(full))
-    assert place.run("apply", given=less).stdout.splitlines()[1:] == [
+    assert place.run("apply", "--force", given=less).stdout.splitlines()[1:] == [
         'removed events.e.notify: ["h"]', 'removed records.a/.owners: "ann"',
         "removed records.a/open/: {}", 'changed events.e.keep: "1h" -> "2h"',
         'changed events.e.notify: ["g","h"] -> ["g"]']
     shown = place.run("policy", "show", "--json").stdout
     assert place.json("apply", given=shown)["changes"] == []
+
+
+def merge_keeps_other_rules_and_lifts_no_owner(place):
+    place.json("apply", "--merge", given=json.dumps(record("pay/", owners="clerk")))
+    assert place.json("policy", "show")["records"].keys() == {*STRICT["records"], "pay/"}
+    drafts = json.dumps(record("pay/drafts/", ttl="7d"))
+    assert "pay/drafts/.owners" in place.run("policy", "diff", "--merge", given=drafts).stderr
+    place.refused(5, "rule_dropped", "apply", "--merge", given=drafts)
+    signed = ("--root-key", place.path + "/node/root.key")
+    assert place.json("apply", "--merge", "--force", *signed, given=drafts)["removed"]
+    assert place.http("PUT", "/v1/state/starling/policy", {"value": STRICT})[0] == 409
+    assert place.http("PUT", "/v1/state/other", {"value": 1, "force": True})[0] == 400
+    forced = {"value": STRICT, "force": True}
+    assert place.http("PUT", "/v1/state/starling/policy", forced)[0] == 200
 
 
 def locked_out(place):
@@ -140,7 +157,7 @@ def locked_out(place):
                      other.path + "/node/root.key")
     assert place.json("policy", "diff", "--root-key", place.path + "/node/root.key", given=text)
     assert json.loads(place.run("policy", "show").stdout) == locked
-    place.json("apply", "--root-key", place.path + "/node/root.key", given=text)
+    place.json("apply", "--force", "--root-key", place.path + "/node/root.key", given=text)
     assert json.loads(place.run("policy", "show").stdout) == STRICT
 
 
@@ -148,6 +165,6 @@ if __name__ == "__main__":
     with Place() as one:
         for part in (everybody, ineffective_rules_are_rejected, diff_rejects_what_apply_rejects,
                      escalate_is_accepted_with_a_warning, apply_lists_the_rules_it_removes,
-                     locked_out):
+                     merge_keeps_other_rules_and_lifts_no_owner, locked_out):
             part(one)
     print("policy: all parts passed")

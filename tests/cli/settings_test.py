@@ -116,7 +116,7 @@ def apply_says_when_a_key_overrides_may_apply(place):
     key = next(Path(place.path, "node").glob("*root*"))
     for agent, owner, is_told in ("admin", "a", False), ("admin", "b", False), ("bob", "c", True):
         policy = json.dumps({"may_apply": ["admin"], "records": {"price/": {"owners": owner}}})
-        done = run(place, f"apply --as {agent}", policy, STARLING_ROOT_KEY=str(key))
+        done = run(place, f"apply --force --as {agent}", policy, STARLING_ROOT_KEY=str(key))
         assert done.returncode == 0, done.stderr
         assert ("overrides may_apply" in done.stderr) == is_told, done.stderr
 

@@ -62,7 +62,7 @@ def test_five_hosts_serve_and_then_all_vote(network: Network) -> None:
         host.write("/etc/hosts", f"127.0.1.1 {host.name}\n{others}")
     began = time.monotonic()
     for host in reversed(hosts):
-        start(host, "a,b,c,d")
+        start(host, "a,b,c,d,e")
     one_mesh(hosts)
     hosts[4].run("starling", "register", "cas", "first", "1", "--if-version", "0")
     print(f"five hosts served after {time.monotonic() - began:.1f} s")

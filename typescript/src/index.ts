@@ -6,7 +6,7 @@ export {
 } from "./client/decisions.js";
 export type { Event, EventsOptions, From } from "./client/events.js";
 export type {
-  Change, Entry, ReadOptions, SetOptions, Transaction, UpdateOptions,
+  Change, Entry, PolicyOptions, ReadOptions, SetOptions, Transaction, UpdateOptions,
 } from "./client/keys.js";
 export type { OfferOptions, ResultOptions, Skill, SubmitOptions } from "./client/offers.js";
 export type { CallOptions, PlainRoute, RouteRequest } from "./client/routes.js";

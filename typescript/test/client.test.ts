@@ -24,6 +24,14 @@ before(async () => {
 });
 after(() => nodes.stop());
 
+test("a merge keeps the other rules of the policy, and dropping one needs force", async () => {
+  const before = await mesh.get<object>("starling/policy") ?? {};
+  await mesh.mergePolicy({ records: { "pay/": { owners: "clerk" } } });
+  await assert.rejects(mesh.applyPolicy(before), /would drop records\.pay\/\.owners/);
+  await mesh.applyPolicy(before, { force: true });
+  assert.deepEqual(await mesh.get("starling/policy"), before);
+});
+
 test("a key with any name is set, patched, listed and deleted", async () => {
   const key = "odd/a b?c=%2F#é";
   const { version } = await mesh.set(key, { left: 2 }, { reason: "stock", ifVersion: "" });

@@ -18,7 +18,7 @@ let mesh: Mesh;
 before(async () => {
   nodes = await startNodes();
   mesh = await connect("ann", { node: nodes.address(), timeout: "30s" });
-  await mesh.set("starling/policy", { records: { "strict/": { strict: true } } });
+  await mesh.mergePolicy({ records: { "strict/": { strict: true } } });
 });
 after(() => nodes.stop());
 

@@ -15,6 +15,8 @@ import { type Session, WRITE_OPTIONS, type WriteOptions } from "./session.js";
 const NEVER = ". and . == null"; // a condition that no value meets
 const RACES = ["conflict", "condition_false"];
 const SET_OPTIONS = [...WRITE_OPTIONS, "ttl", "ifVersion", "local"];
+const POLICY_OPTIONS = [...WRITE_OPTIONS, "ifVersion", "force"];
+const POLICY_PATH = pathOf("state", "starling/policy");
 
 /** A key with its value, version and author. */
 export type Entry<T = unknown> = Omit<api.Entry, "value"> & { value: T };
@@ -40,6 +42,9 @@ export interface SetOptions extends WriteOptions {
   /** Tests a shared key on this node alone, so the write may conflict with one of another. */
   local?: boolean;
 }
+
+/** A change that drops a rule needs `ifVersion` or `force`. Otherwise it throws `RuleDropped`. */
+export type PolicyOptions = WriteOptions & Pick<SetOptions, "ifVersion"> & { force?: boolean };
 
 export type UpdateOptions<T> = WriteOptions & Returns<T> & Pick<SetOptions, "ttl" | "local">;
 
@@ -154,6 +159,18 @@ export class Keys {
   async set(key: string, value: unknown, options: SetOptions = {}): Promise<api.Written> {
     const fields = { ...fieldsOf("mesh.set", options, SET_OPTIONS), value: value ?? null };
     return this.session.write("PUT", pathOf("state", key), fields, options);
+  }
+
+  /** Replaces the whole policy. */
+  async applyPolicy(policy: object, options: PolicyOptions = {}): Promise<api.Written> {
+    const fields = { ...fieldsOf("mesh.applyPolicy", options, POLICY_OPTIONS), value: policy };
+    return this.session.write("PUT", POLICY_PATH, fields, options);
+  }
+
+  /** Adds rules to the policy as a JSON merge patch, and keeps the others. */
+  async mergePolicy(rules: object, options: PolicyOptions = {}): Promise<api.Written> {
+    const fields = { ...fieldsOf("mesh.mergePolicy", options, POLICY_OPTIONS), value: rules };
+    return this.session.write("PATCH", POLICY_PATH, fields, options);
   }
 
   /** Deletes a key. It throws `KeyMissing` if the key has no value. */
