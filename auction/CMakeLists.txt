@@ -78,6 +78,8 @@ target_sources(starling_auction PRIVATE
   retention/kept_payloads.cpp
   retention/retention.cpp
   retention/task_archive.cpp
+  steps/builds.cpp
+  steps/call_pattern.cpp
   steps/closing_logs.cpp
   steps/log_reads.cpp
   steps/log_writer.cpp

@@ -179,6 +179,19 @@ void Auctions::on_seats(Seats seats, Moment now, Effects& out) {
     });
 }
 
+void Auctions::set_acceptances(Acceptances acceptances, Moment now, Effects& out) {
+    std::set<TaskId> tasks;
+    for (const AcceptanceEntry& entry : acceptances.entries) {
+        if (!entry.task.is_zero()) tasks.insert(entry.task);
+    }
+    step(now, out, [&] {
+        const std::string skill = acceptances.skill;
+        participant_.set_acceptances(std::move(acceptances), now.boot_time);
+        announcer_.set_accepted(skill, std::move(tasks), now, out);
+        announcer_.start_quote_rounds(now, out);
+    });
+}
+
 void Auctions::set_gated(const std::string& skill, bool is_gated, Moment now, Effects& out) {
     step(now, out, [&] {
         announcer_.set_gated(skill, is_gated, now, out);

@@ -163,6 +163,9 @@ public:
     // About to leave: no bids, what runs is handed back.
     void drain(Moment now, Effects& out);
 
+    // This node's replica of a skill's record has changed.
+    void set_acceptances(Acceptances acceptances, Moment now, Effects& out);
+
     // ---- limits and pauses. A task of a gated skill is awarded only with Permit::granted.
     // All tasks of the skill lose their permits.
     void set_gated(const std::string& skill, bool is_gated, Moment now, Effects& out);
@@ -184,6 +187,10 @@ public:
     [[nodiscard]] const Custodian& custodian() const { return custodian_; }
 
     [[nodiscard]] const Announcer& announcer() const { return announcer_; }
+
+    [[nodiscard]] const Acceptances& acceptances_of(const std::string& skill) const {
+        return participant_.roster().acceptances_of(skill);
+    }
 
     [[nodiscard]] const Counters& counters() const { return counters_; }
 

@@ -30,4 +30,12 @@ STARLING_DESCRIBE_LATER(TaskChoice, (number, how, name), kind, inside, value, op
                         retries, failures, before_save)
 STARLING_DESCRIBE(FailureTrace, escaped, step, traceback)
 
+template <>
+inline constexpr std::size_t most_listed<CallAlias> = limits::task_choices;
+
+STARLING_DESCRIBE(WorkerCode, build, agent, revision)
+STARLING_DESCRIBE(CallRename, from, to)
+STARLING_DESCRIBE(Differences, add, drop, reuse, rename)
+STARLING_DESCRIBE(CallAlias, name, recorded)
+
 }  // namespace starling

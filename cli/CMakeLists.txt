@@ -19,6 +19,7 @@ target_sources(starling_cli PRIVATE
   client/remote.cpp
   client/values.cpp
   commands.cpp
+  commands/accept.cpp
   commands/about.cpp
   commands/acts.cpp
   commands/admission.cpp

@@ -45,6 +45,7 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> owned_commands();        // task_steps/owned_commands.cpp
 [[nodiscard]] std::span<const Command> listing_commands();      // cli/commands/listings.cpp
 [[nodiscard]] std::span<const Command> wake_commands();         // cli/commands/wake.cpp
+[[nodiscard]] std::span<const Command> accept_commands();       // cli/commands/accept.cpp
 [[nodiscard]] std::span<const Command> pause_commands();        // cli/commands/pauses.cpp
 [[nodiscard]] std::span<const Command> sql_commands();          // cli/commands/sql.cpp
 [[nodiscard]] std::span<const Command> search_commands();       // cli/commands/search.cpp

@@ -121,6 +121,10 @@ target_sources(starling_node PRIVATE
   services/asking/ask_reasons.cpp
   services/asking/ask_service.cpp
   services/asking/merging.cpp
+  services/builds/acceptance_rules.cpp
+  services/builds/build_service.cpp
+  services/builds/build_survey.cpp
+  services/builds/held_calls.cpp
   services/causes/audit.cpp
   services/causes/cause_service.cpp
   services/causes/gathered_steps.cpp
@@ -228,6 +232,7 @@ target_sources(starling_node PRIVATE
   services/members/name_findings.cpp
   services/members/removal_service.cpp
   services/members/storage_service.cpp
+  services/members/task_findings.cpp
   services/members/upgrade_service.cpp
   services/members/value_audit.cpp
   services/members/value_handover.cpp
@@ -319,8 +324,10 @@ target_sources(starling_node PRIVATE
   services/steps/wake_service.cpp
   services/steps/wakeup_rules.cpp
   services/tasks/call_history.cpp
+  services/tasks/call_path.cpp
   services/tasks/deadline_service.cpp
   services/tasks/deadlock_search.cpp
+  services/tasks/declarations.cpp
   services/tasks/divergence.cpp
   services/tasks/log_values.cpp
   services/tasks/offer_rules.cpp

@@ -408,6 +408,13 @@ TABLE = [
     row("Wake suspended tasks", "TaskWakeAsk", "wake_task, wake_skill",
         "POST /v1/tasks/{task}/wake, POST /v1/skills/{skill}/wake", "task wake", "wake",
         NOT_FOR_MODELS),
+    row("Let another build continue tasks", "TasksAcceptAsk", "accept_tasks",
+        "POST /v1/tasks/{task}/accept, POST /v1/skills/{skill}/accept", "task accept",
+        "accept_tasks", NOT_FOR_MODELS),
+    row("Count the tasks that need an acceptance", "StrandedTasksAsk", "stranded_tasks",
+        "GET /v1/stranded", "task stranded", "stranded_tasks", NOT_FOR_MODELS),
+    row("Admit the new calls of a run", "CallsAdmitAsk", "admit_calls",
+        "POST /v1/tasks/{task}/admit", "task step", "Task.step", NO_REPLAY),
     row("Read the assignment of a task's next run", "TaskReplayAsk", "task_replay",
         "GET /v1/tasks/{task}/replay", ONLY_PYTHON_MARKS, BY_REPLAY, NO_REPLAY),
 ]

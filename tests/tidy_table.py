@@ -41,7 +41,7 @@ LAYERS = {
              ["services/consults", "services/questions"],
              ["services/votes", "services/limits", "services/asking", "services/features"],
              ["services/search", "services/owned"],
-             ["services/listings", "services/schedules", "services/steps"],
+             ["services/builds", "services/listings", "services/schedules", "services/steps"],
              ["services/ladder", "services/tokens", "services/output"],
              ["services/overview"], ["core"]],
     "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["cluster"],

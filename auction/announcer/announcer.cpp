@@ -72,6 +72,8 @@ TaskView show(const Work& work) {
     if (attempt != nullptr) view.worker = attempt->worker.agent;
     view.permille = work.permille;
     view.text = work.note;
+    // A listing by owners gets an unfinished task only from its runner.
+    if (work.is_bound() && !talks_to_ledger(work.stage)) view.log = work.head->tip();
     if (work.stage != Stage::running) return view;
     view.is_stuck = work.is_stuck;
     view.waits = work.handler_waits;

@@ -100,6 +100,9 @@ public:
         return market_.take_collected();
     }
 
+    // The tasks of the skill that have an acceptance of their own.
+    void set_accepted(const std::string& skill, std::set<TaskId> tasks, Moment now, Effects& out);
+
     // Skills with a limit or a pause: see Auctions.
     void set_gated(const std::string& skill, bool is_gated, Moment now, Effects& out);
     void set_permit(const TaskId& task, Permit permit, Moment now, Effects& out);
@@ -179,7 +182,7 @@ public:
 
     [[nodiscard]] std::size_t woken_count() const { return works_.size() - open_.size(); }
 
-    [[nodiscard]] std::size_t stopped_count() const { return lines_.stopped_count(); }
+    [[nodiscard]] std::size_t diverged_count() const;
 
     [[nodiscard]] const OpenTasks& open_tasks() const { return open_; }
 
@@ -337,6 +340,7 @@ private:
     std::map<std::string, std::set<std::pair<Rank, TaskId>>, std::less<>> queues_;
     std::map<std::string, std::size_t, std::less<>> collecting_;  // rounds under way, by skill
     std::set<std::string, std::less<>> gated_;                    // skills
+    std::map<std::string, std::set<TaskId>> accepted_;            // by skill
     std::vector<TaskId> gate_news_;
     bool look_everywhere_ = false;
     std::optional<BootTime> look_at_;

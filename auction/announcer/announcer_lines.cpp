@@ -79,7 +79,7 @@ bool Announcer::may_load(const std::string& skill) const {
 LineKey Announcer::line_key_of(const Work& work) const {
     const TaskSpec& spec = work.record.spec;
     return {spec.skill, spec.priority, spec.require, tenant_of_ ? tenant_of_(spec) : 0,
-            work.stopped_by()};
+            work.takers()};
 }
 
 // Returns false if the task has to be stored. That waits for the tick, as callers still use it.
@@ -127,7 +127,8 @@ void Announcer::tend_lines(Moment now, Effects& out) {
             continue;
         }
         TaskView shown = view_of(work->record, work->epoch(), work->attempts);
-        shown.reason = work->stopped_by().empty() ? work->reason : WaitReason::diverged;
+        const bool is_stopped = work->head != nullptr && !work->head->stopped_by.empty();
+        shown.reason = is_stopped ? WaitReason::diverged : work->reason;
         if (work->head != nullptr) shown.log = work->head->tip();
         backlog_.store(*work, shown, *work->line);
         erase(task);
@@ -186,6 +187,34 @@ TaskView Announcer::stored_view(const TaskId& task, BootTime now) const {
     market_.describe(shown);
     if (ahead.stage == Stage::open && shown.reason != WaitReason::none) view.reason = shown.reason;
     return view;
+}
+
+std::size_t Announcer::diverged_count() const {
+    std::size_t count = 0;
+    for (const auto& [key, line] : lines_.all()) {
+        TaskView last;
+        if (key.takers.binding.has_owner() && !line.present.empty()) {
+            last.id = line.present.rbegin()->second;
+            market_.describe(last);
+        }
+        if (last.reason == WaitReason::diverged || !key.takers.binding.stopped_by.empty())
+            count += line.present.size() + line.stored.size() + line.coming;
+    }
+    return count;
+}
+
+// Such a task leaves its line and its lane, whose first tasks may find no worker.
+void Announcer::set_accepted(const std::string& skill, std::set<TaskId> tasks, Moment now,
+                             Effects& out) {
+    const std::set<TaskId> before = std::exchange(accepted_[skill], tasks);
+    for (const TaskId& task : tasks) {
+        if (before.contains(task)) continue;
+        backlog_.load(task);
+        Work* work = find(task);
+        if (work == nullptr || work->stage != Stage::open) continue;
+        leave_line(*work);
+        open(*work, now, out);
+    }
 }
 
 std::vector<std::pair<CallId, TaskId>> Announcer::take_handed_over() {

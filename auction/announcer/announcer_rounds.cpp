@@ -59,6 +59,8 @@ void Announcer::open(Work& work, Moment now, Effects& out) {
         return;
     }
     work.rest_until.reset();
+    const auto accepted = accepted_.find(work.record.spec.skill);
+    work.is_accepted = accepted != accepted_.end() && accepted->second.contains(work.record.id);
     if (!join_line(work, now.boot_time)) return;
     // An adopted task may be running already, which needs no new permit.
     const bool may_look = work.intent == Intent::resume || work.permit == Permit::waived;
@@ -348,7 +350,7 @@ void Announcer::close_round(Work& work) {
 bool Announcer::needs_quotes(const Work& work, Moment now) const {
     const TaskSpec& spec = work.record.spec;
     if (STARLING_MUTANT(270, spec.has_terms(), true)) return true;
-    return shared_.digests.asks_for_quotes(spec.skill) || !work.stopped_by().empty() ||
+    return shared_.digests.asks_for_quotes(spec.skill) || work.is_bound() ||
            !PastAttempts::of(work.record, work.attempts, now).empty();
 }
 

@@ -15,6 +15,12 @@ constexpr std::uint32_t rounds_spared = 512;
 // A head is sent so often, over about 3 s, before its missing segments cost a round.
 constexpr std::size_t lacking_repetitions = 4;
 
+// A parent also resumes a subtask that it has only given up, which accepts no build.
+bool is_requeued_by_client(const TaskSpec& spec) {
+    const auto parent = parent_in(spec.key);
+    return !parent || spec.is_requeued_alone || spec.parent_life > parent->life;
+}
+
 // The head with which a life begins, from that of the life before if there was one.
 LogHead first_head_of(const Work& work) {
     if (work.head == nullptr) {
@@ -23,6 +29,9 @@ LogHead first_head_of(const Work& work) {
     LogHead head = *work.head;
     head.rejections = 0;
     head.stopped_by.clear();
+    head.ownership.stopped_at = 0;
+    head.ownership.is_requeued =
+        !head.ownership.owner.build.empty() && is_requeued_by_client(work.record.spec);
     if (head.has_started) head.waits.clear();
     for (Wait& wait : head.waits) wait.has_failed = false;
     return head;

@@ -46,15 +46,6 @@ void WaitingLines::remove_stored(Line line, const Place& place) {
     review(line);
 }
 
-std::size_t WaitingLines::stopped_count() const {
-    std::size_t count = 0;
-    for (const auto& [key, line] : lines_) {
-        if (!key.stopped_by.empty())
-            count += line.present.size() + line.stored.size() + line.coming;
-    }
-    return count;
-}
-
 void WaitingLines::remove_coming(Line line) {
     --line->second.coming;
     review(line);

@@ -4,7 +4,7 @@
 //    └──> stored ──room──> coming ──┘
 //
 // A line holds the tasks that are interchangeable for the order: those with one skill, priority,
-// `require` and tenant, which the same builds have stopped. Its first tasks are present, which
+// `require` and tenant, which the same builds may take. Its first tasks are present, which
 // means that they look for a worker.
 //
 // Invariants:
@@ -32,12 +32,20 @@
 
 namespace starling::auction {
 
+// The same builds may take all tasks that have equal ones.
+struct Takers {
+    Binding binding{};
+    TaskId accepted{};  // a task that has an acceptance of its own is like no other
+
+    friend auto operator<=>(const Takers&, const Takers&) = default;
+};
+
 struct LineKey {
     std::string skill;
     std::uint8_t priority = 0;
     std::string require{};
     std::uint64_t tenant = 0;  // 0: the skill has no `per`
-    Builds stopped_by{};
+    Takers takers{};
 
     friend auto operator<=>(const LineKey&, const LineKey&) = default;
 };
@@ -88,8 +96,6 @@ public:
 
     // Makes the next refill() look at the lines that `may_load` has held back.
     void retry() { has_news_ = !short_.empty(); }
-
-    [[nodiscard]] std::size_t stopped_count() const;
 
     // Returns a task of a lower priority if it is time for its share of the awards.
     [[nodiscard]] std::optional<TaskId> on_award(const LineKey& key, std::uint64_t turn);

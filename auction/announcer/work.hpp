@@ -92,6 +92,7 @@ struct Work {
     std::optional<OpenTasks::Ticket> ticket;  // nothing: it was woken
     bool is_out_of_attempts = false;  // unless the grants show a step that this node has not seen
     bool is_awaited = false;          // by other tasks
+    bool is_accepted = false;         // by its id
 
     // The auction
     std::optional<Round> round;
@@ -128,9 +129,14 @@ struct Work {
 
     [[nodiscard]] const Epoch& epoch() const { return proposer.epoch(); }
 
-    // The task goes to no worker of these.
-    [[nodiscard]] Builds stopped_by() const {
-        return head == nullptr ? Builds() : head->stopped_by;
+    [[nodiscard]] Takers takers() const {
+        return {head == nullptr ? Binding() : head->binding(), is_accepted ? record.id : TaskId()};
+    }
+
+    // Only some builds may take it.
+    [[nodiscard]] bool is_bound() const {
+        return head != nullptr &&
+               !(head->ownership.owner.build.empty() && head->stopped_by.empty());
     }
 
     [[nodiscard]] bool awaits_permit() const {

@@ -18,8 +18,8 @@ Market::LaneId Market::lane_for(const Work& work) {
     const auto [skill, is_new_skill] = skills_.try_emplace(spec.skill);
     if (is_new_skill) skill->second.version = shared_.digests.marks(spec.skill).version;
     const auto [lane, is_new] =
-        skill->second.by_require.try_emplace({spec.require, work.stopped_by()}, last_lane_ + 1);
-    if (is_new) lanes_.emplace(++last_lane_, Lane{spec.skill, spec.require, work.stopped_by()});
+        skill->second.by_require.try_emplace({spec.require, work.takers()}, last_lane_ + 1);
+    if (is_new) lanes_.emplace(++last_lane_, Lane{spec.skill, spec.require, work.takers()});
     return lane->second;
 }
 
@@ -28,8 +28,8 @@ void Market::add(const Work& work, Moment now, Effects& out) {
     lanes_.at(entry.lane).queue.insert(entry.place());
     startable_.insert(entry.lane);
     // A busy worker may be running this task already, so it does not wait for a free slot.
-    const bool may_run =
-        work.awarded_before && (work.intent == Intent::resume || work.stopped_by().empty());
+    const bool is_stopped = !lanes_.at(entry.lane).takers.binding.stopped_by.empty();
+    const bool may_run = work.awarded_before && (work.intent == Intent::resume || !is_stopped);
     if (!may_run || !rounds_.has_room()) return;
     if (!window_of_(work.record.spec.skill)) {
         ask_for(entry, RoundUse::single, now, out);
@@ -51,7 +51,7 @@ void Market::withdraw(const TaskId& task) {
     startable_.insert(id);
     if (!lane.queue.empty() || !lane.parked.empty() || lane.asking > 0) return;
     const auto skill = skills_.find(lane.skill);
-    skill->second.by_require.erase({lane.require, lane.stopped_by});
+    skill->second.by_require.erase({lane.require, lane.takers});
     if (skill->second.by_require.empty()) skills_.erase(skill);
     startable_.erase(id);
     probes_.clear(id);
@@ -231,7 +231,7 @@ void Market::describe(TaskView& view) const {
     }
     const bool has_none =
         view.reason == WaitReason::no_match || view.reason == WaitReason::no_agent;
-    if (has_none && !lane.stopped_by.empty()) view.reason = WaitReason::diverged;
+    if (has_none && !lane.takers.binding.stopped_by.empty()) view.reason = WaitReason::diverged;
 }
 
 }  // namespace starling::auction

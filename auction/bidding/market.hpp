@@ -4,7 +4,7 @@
 //            ^          ├─ all matching workers are busy, or none matches: queued again
 //            └─ parked <┘  free workers refused this task
 //
-// Tasks with the same skill, `require` and stopping builds share a lane, because the same workers
+// Tasks with the same skill, `require` and possible builds share a lane, because the same workers
 // match them. A lane remembers their free slots, and runs at most that many rounds at a time.
 //
 // Invariants:
@@ -106,7 +106,7 @@ private:
     struct Lane {
         std::string skill;
         std::string require;
-        Builds stopped_by;
+        Takers takers;
         std::set<Place> queue{};
         std::set<Place> parked{};
         std::map<WorkerKey, std::set<Place>> parked_for{};  // by a worker that was busy
@@ -136,7 +136,7 @@ private:
 
     struct SkillLanes {
         std::uint64_t version = 0;
-        std::map<std::pair<std::string, Builds>, LaneId> by_require;
+        std::map<std::pair<std::string, Takers>, LaneId> by_require;
         std::set<Request> joint;  // the parts of its joint round, most urgent first
         BootTime joint_since{};
         std::size_t joint_size = joint_tasks_max;  // I7

@@ -34,7 +34,11 @@ WaitReason reason_for(const std::vector<Quote>& rows) {
     if (any([](BidOutcome each) { return each <= BidOutcome::busy; })) return WaitReason::no_worker;
     if (any([](BidOutcome each) { return each >= BidOutcome::late; })) return WaitReason::no_bid;
     const bool refused = any([](BidOutcome each) { return each == BidOutcome::declined; });
-    return refused ? WaitReason::all_declined : WaitReason::no_match;
+    if (refused) return WaitReason::all_declined;
+    const bool has_other_build = std::ranges::any_of(rows, [](const Quote& row) {
+        return row.price.reason.find(other_build_reason) != std::string::npos;
+    });
+    return has_other_build ? WaitReason::diverged : WaitReason::no_match;
 }
 
 }  // namespace
@@ -43,7 +47,8 @@ bool Market::ask_for(Entry& entry, RoundUse use, Moment now, Effects& out) {
     const Record& record = entry.work->record;
     Lane& lane = lanes_.at(entry.lane);
     QuoteWanted wanted{.task = record.id, .epoch = entry.work->epoch(), .spec = record.spec};
-    wanted.stopped_by = lane.stopped_by;
+    wanted.stopped_by = lane.takers.binding.stopped_by;
+    wanted.ownership = lane.takers.binding.ownership;
     wanted.spec.priority = entry.work->rank.priority();
     const auto request =
         rounds_.ask(std::move(wanted), record.spec.has_terms(), now.boot_time, out);

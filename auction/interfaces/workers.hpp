@@ -51,6 +51,7 @@ public:
     using Participant::set_retries;
     using Participant::set_waits;
     using Participant::standing_of;
+    using Participant::takeover_of;
     using Participant::write_log;
 
     // ---- news since the last take

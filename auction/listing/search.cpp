@@ -31,6 +31,7 @@ struct TaskFacts {
     const NodeId* winner = nullptr;
     bool is_stuck = false;
     bool is_diverged = false;
+    const WorkerCode* owner = nullptr;  // null: the task has no log
 };
 
 TaskFacts facts_of(const TaskView& view) {
@@ -45,7 +46,8 @@ TaskFacts facts_of(const TaskView& view) {
             view.worker,
             &view.winner,
             view.is_stuck,
-            view.reason == WaitReason::diverged};
+            view.reason == WaitReason::diverged,
+            view.log != LogTip{} ? &view.log.binding.ownership.owner : nullptr};
 }
 
 TaskFacts facts_of(const Custody& entry) {
@@ -54,6 +56,7 @@ TaskFacts facts_of(const Custody& entry) {
     TaskFacts facts{record.id,  spec.skill,       spec.key,  spec.agent,
                     spec.trace, record.announcer, spec.after};
     if (spec.local_key) facts.key = *spec.local_key;
+    if (entry.head != nullptr) facts.owner = &entry.head->ownership.owner;
     if (!entry.accepted || !entry.held) return facts;
     const Outcome& outcome = entry.held->outcome;
     facts.worker = outcome.worker;
@@ -108,6 +111,11 @@ bool follows_task(const TaskFacts& task, const TaskId& earlier) {
            std::ranges::find(task.after, earlier, &Predecessor::task) != task.after.end();
 }
 
+bool has_other_owner(const TaskFacts& task, const std::vector<std::uint64_t>& excepted) {
+    return task.owner != nullptr &&
+           std::ranges::count(excepted, hash_of_owner(task.skill, *task.owner)) == 0;
+}
+
 bool matches_but_for_state(const TaskFacts& task, const TaskFilter& filter) {
     return (filter.skill.empty() || filter.skill == task.skill) &&
            (filter.agent.empty() || filter.agent == task.agent || filter.agent == task.worker) &&
@@ -115,13 +123,14 @@ bool matches_but_for_state(const TaskFacts& task, const TaskFilter& filter) {
            (filter.nodes.empty() || is_at_one_of(task, filter.nodes)) &&
            (filter.text.empty() || has_searched_text(task, filter)) &&
            (!filter.is_stuck || task.is_stuck) && (!filter.is_diverged || task.is_diverged) &&
+           (!filter.except_owners || has_other_owner(task, *filter.except_owners)) &&
            (filter.follows.is_zero() || follows_task(task, filter.follows));
 }
 
 bool has_filter_by_names(const TaskFilter& filter) {
     return !filter.skill.empty() || !filter.agent.empty() || !filter.trace.empty() ||
            !filter.nodes.empty() || !filter.text.empty() || filter.is_stuck || filter.is_diverged ||
-           !filter.follows.is_zero();
+           !filter.follows.is_zero() || filter.except_owners;
 }
 
 class TaskScan {
@@ -299,7 +308,8 @@ SearchResult Auctions::search(const SearchRequest& request, BootTime now) const 
     };
     if (request.filter.is_diverged) {  // only its runner knows that of a task
         for (const auto& [task, row] : announcer_.stored().rows()) {
-            if (row.reason != WaitReason::diverged || run_here.contains(task)) continue;
+            const bool may_be_diverged = row.reason == WaitReason::diverged || row.binding != 0;
+            if (!may_be_diverged || run_here.contains(task)) continue;
             scan.add(TaskRows::brief_of(task, row), *announcer_.view(task, now));
         }
         return scan.result(view_of_task);

@@ -53,6 +53,8 @@ struct TaskFilter {
     bool is_stuck = false;
     TaskId follows{};  // their parent, or one of their predecessors
     bool is_diverged = false;
+    // With a value: only tasks that have a log, and whose hash_of_owner() is not listed.
+    std::optional<std::vector<std::uint64_t>> except_owners{};
 
     [[nodiscard]] static std::uint8_t bit_of(TaskState state) {
         return static_cast<std::uint8_t>(1U << static_cast<unsigned>(state));
@@ -64,7 +66,7 @@ struct TaskFilter {
     }
 
     STARLING_FIELDS_LATER((states, skill, agent, trace, nodes, text, text_nodes, is_stuck, follows),
-                          is_diverged)
+                          is_diverged, except_owners)
 };
 
 struct SearchRequest {

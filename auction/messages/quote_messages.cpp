@@ -7,13 +7,16 @@
 namespace starling::auction {
 
 void QuoteWanted::encode(Writer& out) const {
-    out.list(stopped_by.empty() ? 5 : 6);
+    const bool is_owned = ownership != Ownership{};
+    const bool is_bound = is_owned || !stopped_by.empty();
+    out.list(5U + (is_bound ? 1U : 0U) + (is_owned ? 1U : 0U));
     out.uint(request);
     out.id(task);
     epoch.encode(out);
     spec.encode(out);
     out.duration(within);
-    if (!stopped_by.empty()) write_field(out, stopped_by);
+    if (is_bound) write_field(out, stopped_by);
+    if (is_owned) write_field(out, ownership);
 }
 
 bool QuoteWanted::decode(Reader& in, QuoteWanted& message) {
@@ -23,6 +26,7 @@ bool QuoteWanted::decode(Reader& in, QuoteWanted& message) {
     take(in, message.spec);
     message.within = in.duration();
     if (in.remaining() > 0) read_field(in, message.stopped_by);
+    if (in.remaining() > 0) read_field(in, message.ownership);
     const bool in_range = message.within >= Duration{0} && message.within <= limits::bid_within_max;
     if (message.request == 0 || !in_range) in.fail();
     return in.ok();

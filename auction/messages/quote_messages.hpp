@@ -14,6 +14,9 @@
 
 namespace starling::auction {
 
+// The reason in the quote of a worker that may not continue a task. Its own build follows.
+inline constexpr std::string_view other_build_reason = "the task is not accepted for its build ";
+
 // How long a bid function may take for this task.
 [[nodiscard]] inline Duration bid_time(const TaskSpec& spec) {
     return spec.bid_within > Duration{0} ? spec.bid_within : limits::bid_within_default;
@@ -28,6 +31,7 @@ struct QuoteWanted {
     TaskSpec spec;        // without the payload if the runner knows of no bids
     Duration within{};    // for bid functions; zero: none is asked
     Builds stopped_by{};  // workers of these builds do not match
+    Ownership ownership{};
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, QuoteWanted& message);

@@ -257,7 +257,9 @@ Verdict Participant::take_award(const AcceptProposal& message, bool has_waited, 
 // The worker of the bid that was accepted, whose hold ends (I2).
 std::optional<WorkerId> Participant::worker_for(const AcceptProposal& message, BootTime now) {
     if (message.chosen) return chosen_slot(message, now);
-    if (message.record.spec.has_terms()) return std::nullopt;  // its run here has ended meanwhile
+    // Such an award is for a run here, which has ended meanwhile.
+    const bool is_owned = message.head != nullptr && !message.head->ownership.owner.build.empty();
+    if (message.record.spec.has_terms() || is_owned) return std::nullopt;
     const std::string& skill = message.record.spec.skill;
     const auto hold = holds_.find(message.bid);
     const bool is_his = hold != holds_.end() && hold->second.epoch.granter == message.epoch.granter;

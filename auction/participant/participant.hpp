@@ -118,6 +118,8 @@ public:
     // The log as it was assigned, which may be null. Nothing: the run is over.
     [[nodiscard]] std::optional<std::shared_ptr<const LogEntries>> log_of(const Award& award);
     [[nodiscard]] std::optional<DurableRun> durable_run_of(const TaskId& task) const;
+    // Null: the run is over. It is valid until the next call of the auctions.
+    [[nodiscard]] Takeover* takeover_of(const Award& award);
     void note_activity(const Award& award);  // the handler is not stuck
     [[nodiscard]] bool has_check(const Award& award) const;
     // Returns the number of the change, for LogNews. Zero: the run is over, or its task has no key.
@@ -158,6 +160,8 @@ public:
     void drain_agent(AgentId id, BootTime now);
     bool on_bid(const BidTicket& ticket, BidOutcome outcome, const Price& price, BootTime now,
                 Effects& out);
+
+    void set_acceptances(Acceptances acceptances, BootTime now);
 
     [[nodiscard]] const Roster& roster() const { return roster_; }
 
@@ -273,6 +277,7 @@ private:
         std::uint64_t read = 0;
         std::shared_ptr<const LogEntries> log;
         std::optional<LogWriter> writer;
+        Takeover takeover;
         std::optional<BootTime> stale_since;  // a voter has refused the pending head
         bool is_followed = false;             // the node wants LogNews
         bool is_suspending = false;

@@ -94,6 +94,11 @@ std::optional<DurableRun> Participant::durable_run_of(const TaskId& task) const 
     return DurableRun{{task, job.given}, job.log, job.run_until};
 }
 
+Takeover* Participant::takeover_of(const Award& award) {
+    Job* job = running(award);
+    return job == nullptr ? nullptr : &job->takeover;
+}
+
 void Participant::note_activity(const Award& award) {
     if (Job* job = running(award)) job->is_active = true;
 }
@@ -109,6 +114,15 @@ std::uint64_t Participant::write_log(const Award& award, LogChange change, BootT
     if (!job->writer) job->writer.emplace(award.task, job->epoch, nullptr);
     if (!job->writer->has_pending()) write_timers_.set(award.task, now);
     job->is_active = true;
+    if (change.binds) {
+        change.owner = job->takeover.worker;
+        for (LogEntry& entry : std::exchange(job->takeover.unwritten, {})) {
+            job->writer->add({.position = {},
+                              .entry = std::move(entry),
+                              .is_progress = false,
+                              .owner = change.owner});
+        }
+    }
     return job->writer->add(std::move(change));
 }
 
@@ -129,6 +143,7 @@ ReportVerdict Participant::suspend(const Award& award, LogChange change, Afterwa
                         .reason = {},
                         .run = job->run,
                         .worker = job->name}};
+    change.stopped_at = job->takeover.accepted;
     write_log(award, std::move(change), now.boot_time);
     free_worker(award, afterwards, now.boot_time);
     job->is_suspending = true;

@@ -42,6 +42,12 @@ void Participant::drain_agent(AgentId id, BootTime now) {
     show_workers(roster_.drain(id), now);
 }
 
+void Participant::set_acceptances(Acceptances acceptances, BootTime now) {
+    const std::string skill = acceptances.skill;
+    roster_.set_acceptances(std::move(acceptances));
+    if (roster_.has(skill)) show_skill(skill, now);
+}
+
 bool Participant::has_handlers(const TaskId& task, BootTime now) const {
     if (closing_.is_writing_under(task)) return true;
     return std::ranges::any_of(workers_, [&](const auto& each) {
@@ -60,7 +66,7 @@ std::vector<TaskId> Participant::ancestors_under(const TaskId& parent) const {
     return ancestors;
 }
 
-// The worker must still be there and free, and must still meet `require`.
+// The worker must still be there and free, must still meet `require`, and may continue the task.
 std::optional<WorkerId> Participant::chosen_slot(const AcceptProposal& message,
                                                  BootTime now) const {
     const TaskSpec& spec = message.record.spec;
@@ -72,6 +78,9 @@ std::optional<WorkerId> Participant::chosen_slot(const AcceptProposal& message,
     if (Requirement(spec.require, members_.self()).unmet(entry->profile, chosen.price)) {
         return std::nullopt;
     }
+    const Binding binding = message.head == nullptr ? Binding() : message.head->binding();
+    if (roster_.objection_to(entry->profile, spec.skill, message.record.id, binding))
+        return std::nullopt;
     for (const auto& [id, worker] : workers_) {
         const bool is_free = worker.state == WorkerState::waiting && !worker.held_for &&
                              !isolating_.contains(worker.process);

@@ -69,14 +69,16 @@ void Quoter::on_wanted(const NodeId& from, const QuoteWanted& message, const Quo
     if (workers == nullptr) return send(request, out);
     const std::uint64_t number = ++last_number_;
     const bool may_ask = message.within > Duration{0} && requests_.size() < limits::quote_rounds;
+    const Binding binding{message.ownership, message.stopped_by};
     std::shared_ptr<const QuoteWanted> shared;
     for (auto& [id, worker] : *workers) {
         if (worker.is_draining) continue;
         std::vector<Quote>& quotes = request.answer.quotes;
         quotes.push_back(quote_of(id, worker, request.requirement, room, now));
-        if (std::ranges::count(message.stopped_by, worker.profile.build) > 0) {
+        auto objection = roster_.objection_to(worker.profile, spec.skill, message.task, binding);
+        if (objection && quotes.back().is_candidate) {
             quotes.back().outcome = BidOutcome::unmatched;
-            quotes.back().price.reason = "its build has stopped this task";
+            quotes.back().price.reason = std::move(*objection);
             quotes.back().is_candidate = false;
         }
         if (quotes.back().is_candidate && !message.task.is_zero()) note_asker(worker, from);

@@ -1,8 +1,11 @@
 #include "auction/participant/roster.hpp"
 
 #include "auction/bidding/bid_values.hpp"
+#include "auction/messages/quote_messages.hpp"
 #include "auction/task/task.hpp"
 #include "base/mutant.hpp"
+
+#include <algorithm>
 
 namespace starling::auction {
 
@@ -96,6 +99,30 @@ Roster::Workers* Roster::workers_of(const std::string& skill) {
 WorkerMarks Roster::marks_of(const std::string& skill) const {
     const auto known = skills_.find(skill);
     return known == skills_.end() ? WorkerMarks{} : known->second.marks;
+}
+
+void Roster::set_acceptances(Acceptances acceptances) {
+    const std::string skill = acceptances.skill;
+    acceptances_[skill] = std::move(acceptances);
+    if (has(skill)) mark_changed(skill);
+}
+
+const Acceptances& Roster::acceptances_of(const std::string& skill) const {
+    static const Acceptances none;
+    const auto known = acceptances_.find(skill);
+    return known == acceptances_.end() ? none : known->second;
+}
+
+std::optional<std::string> Roster::objection_to(const Profile& worker, const std::string& skill,
+                                                const TaskId& task, const Binding& binding) const {
+    if (binding.is_open_to_all()) return std::nullopt;
+    const Acceptances& accepted = acceptances_of(skill);
+    if (!accepted.allows(task, binding.ownership, worker.code))
+        return cut_text(std::string(other_build_reason) + worker.code.build);
+    const bool has_stopped = std::ranges::count(binding.stopped_by, worker.build) > 0;
+    if (!has_stopped || accepted.lifts_stop(task, binding.ownership, worker.code))
+        return std::nullopt;
+    return "its build has stopped this task";
 }
 
 }  // namespace starling::auction

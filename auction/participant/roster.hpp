@@ -5,13 +5,14 @@
 //   I1  A worker that bids, or whose breaker is not closed, gets tasks only through quotes, and
 //       the marks of its skill say so.
 //   I2  The version of a skill changes when a worker joins, drains or leaves, when a breaker opens
-//       or closes, and when a worker that was not waited for bids in time again.
+//       or closes, when a worker that was not waited for bids in time again, and at an acceptance.
 //
 // Not thread safe.
 #pragma once
 
 #include "auction/bidding/bids.hpp"
 #include "auction/participant/track_record.hpp"
+#include "auction/steps/builds.hpp"
 #include "base/condition.hpp"
 #include <starling/value.hpp>
 
@@ -33,6 +34,10 @@ struct Profile {
     std::optional<Price> fixed_bid{};
     bool has_bid_function = false;
     std::uint64_t build = 0;  // workers with the same code have the same number
+    WorkerCode code{};
+    bool owns_tasks = false;  // it has named its build; otherwise that of `code` is a substitute
+    Differences changed{};
+    std::uint64_t attached_ms = 0;
 
     [[nodiscard]] bool bids() const { return fixed_bid || has_bid_function; }
 };
@@ -99,6 +104,14 @@ public:
     [[nodiscard]] Workers* workers_of(const std::string& skill);
     [[nodiscard]] WorkerMarks marks_of(const std::string& skill) const;
 
+    void set_acceptances(Acceptances acceptances);
+    [[nodiscard]] const Acceptances& acceptances_of(const std::string& skill) const;
+    // Why the worker's code may not take the task.
+    [[nodiscard]] std::optional<std::string> objection_to(const Profile& worker,
+                                                          const std::string& skill,
+                                                          const TaskId& task,
+                                                          const Binding& binding) const;
+
 private:
     struct Skill {
         Workers workers;
@@ -106,6 +119,7 @@ private:
     };
 
     std::map<std::string, Skill, std::less<>> skills_;
+    std::map<std::string, Acceptances> acceptances_;  // by skill
     std::uint64_t last_version_ = 0;
 };
 

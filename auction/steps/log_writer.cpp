@@ -8,11 +8,17 @@
 namespace starling::auction {
 namespace {
 
-// A task that gets ahead is open to every build again.
-void update_stops(LogHead& head, const std::optional<std::uint64_t>& build) {
+// A task that gets ahead is open to every build again. So is one that has had an acceptance since
+// the earlier stops, which may have been for one of their builds.
+void update_stops(LogHead& head, const std::optional<std::uint64_t>& build, std::uint64_t at) {
     Builds& builds = head.stopped_by;
-    if (head.progress == head.epoch || (!build && !head.waits.empty())) builds.clear();
-    if (!build || std::ranges::find(builds, *build) != builds.end()) return;
+    std::uint64_t& stopped_at = head.ownership.stopped_at;
+    const bool is_ahead = head.progress == head.epoch || (!build && !head.waits.empty());
+    if (is_ahead || (build && at > stopped_at)) builds.clear();
+    if (builds.empty()) stopped_at = 0;
+    if (!build) return;
+    stopped_at = builds.empty() ? at : stopped_at;
+    if (std::ranges::find(builds, *build) != builds.end()) return;
     if (builds.size() == stopping_builds_max) builds.erase(builds.begin());
     builds.push_back(*build);
 }
@@ -41,6 +47,7 @@ LogWriter::Pending LogWriter::next_write(Moment now) {
     const Epoch progress = head.progress;
     bool is_progress = false;
     std::optional<std::uint64_t> stopped_by;
+    std::uint64_t stopped_at = 0;
     LogEntries entries;
     for (SegmentRoom room; !queue_.empty(); queue_.pop_front(), ++write.changes) {
         LogChange& change = queue_.front();
@@ -52,13 +59,16 @@ LogWriter::Pending LogWriter::next_write(Moment now) {
         if (!change.position.empty()) head.position = std::move(change.position);
         head.waits = std::move(change.waits);
         stopped_by = change.stopped_by;
+        stopped_at = change.stopped_at;
+        if (change.owner)
+            head.ownership = {std::move(*change.owner), false, head.ownership.stopped_at};
         write.message.attempts = std::move(change.attempts);
     }
     // The run after a rejection is a new attempt, and the run after any other wait is not.
     if (!head.waits.empty() && head.waits.front().kind != TaskStepKind::check) ++head.suspensions;
     if (!entries.empty()) write.message.segment = head.append(entries);
     if (!is_progress) head.progress = progress;
-    update_stops(head, stopped_by);
+    update_stops(head, stopped_by, stopped_at);
     write.message.head = std::make_shared<const LogHead>(std::move(head));
     return write;
 }

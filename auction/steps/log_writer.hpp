@@ -31,6 +31,9 @@ struct LogChange {
     bool is_progress = true;    // false: its step does not reset the count of attempts
     bool awaits_disk = false;   // it leaves only when this node's earlier writes are durable
     std::optional<std::uint64_t> stopped_by{};  // with `waits`: the run of this build has diverged
+    std::uint64_t stopped_at = 0;               // see Ownership
+    bool binds = false;                         // it makes the run's build the owner of the task
+    std::optional<WorkerCode> owner{};          // that build, which the participant fills in
 };
 
 class LogWriter {

@@ -18,7 +18,7 @@ constexpr std::size_t log_entry_overhead = 64;
 constexpr std::uint64_t question_topic_key = 1;
 constexpr std::uint64_t event_topic_key = 2;
 constexpr std::size_t log_head_bytes_max =
-    limits::saved_in_head + limits::waits_in_head_bytes + 2048;
+    limits::saved_in_head + limits::waits_in_head_bytes + 3072;
 
 std::uint32_t take_count(Reader& in) {
     return static_cast<std::uint32_t>(in.uint(UINT32_MAX - 1));
@@ -123,7 +123,8 @@ bool LogHead::outranks(const LogHead* other) const {
 Bytes LogHead::append(const LogEntries& entries) {
     Bytes segment = encoded(Segment{hash, entries});
     previous = std::exchange(hash, hash_of_segment(segment));
-    has_only_choices = !tip().has_calls() && std::ranges::all_of(entries, &LogEntry::is_choices);
+    has_only_choices =
+        (segments == 0 || has_only_choices) && std::ranges::all_of(entries, &LogEntry::is_choices);
     ++segments;
     for (const LogEntry& entry : entries) {
         bytes += entry.whole_bytes();
@@ -138,10 +139,11 @@ Bytes LogHead::append(const LogEntries& entries) {
 
 void LogHead::encode(Writer& out) const {
     const unsigned unset = has_only_choices ? 1U : 2U;
-    const unsigned omitted = !stopped_by.empty() ? 0U : 1U + (has_output ? 0U : unset);
+    const unsigned unowned = !stopped_by.empty() ? 1U : 2U + (has_output ? 0U : unset);
+    const unsigned omitted = ownership == Ownership{} ? unowned : 0U;
     write_all_but(omitted, out, epoch, version, segments, hash, previous, steps, bytes, saved,
                   waits, position, written_ms, progress, suspensions, wakeups, rejections,
-                  has_started, has_questions, has_only_choices, has_output, stopped_by);
+                  has_started, has_questions, has_only_choices, has_output, stopped_by, ownership);
 }
 
 bool LogHead::decode(Reader& in, LogHead& head) {
@@ -158,6 +160,7 @@ bool LogHead::decode(Reader& in, LogHead& head) {
     if (in.remaining() > 0) read_field(in, head.has_only_choices);
     if (in.remaining() > 0) read_field(in, head.has_output);
     if (in.remaining() > 0) read_field(in, head.stopped_by);
+    if (in.remaining() > 0) read_field(in, head.ownership);
     if (head.stopped_by.size() > stopping_builds_max) in.fail();
     // A head is sent on in other frames, which must have room for it.
     const bool may_be_long = !head.waits.empty() || head.saved.size() > limits::saved_in_head;

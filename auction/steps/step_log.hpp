@@ -73,9 +73,10 @@ struct LoggedChoices {
     std::string gap{};        // the key of a step that lacked receipts; a requeue accepts that
     std::uint32_t rules = 0;  // TaskReplay::rules, with the first choice of the task
     Bytes diverged{};         // an encoded Divergence
+    Bytes declared{};         // an encoded Declared (builds.hpp)
 
     STARLING_FIELDS_LATER((life, freed, choices), has_saved, struck, failure, restart, receipts,
-                          gap, rules, diverged)
+                          gap, rules, diverged, declared)
 
     [[nodiscard]] LogEntry entry(std::uint64_t now_ms) const;
 };
@@ -123,6 +124,35 @@ struct Wait {
 // Appends as many as a view of a task shows, without their long fields.
 void add_shown(std::vector<Wait>& shown, std::span<const Wait> waits);
 
+// Hashes that stand for the code of workers (Profile::build).
+using Builds = std::vector<std::uint64_t>;
+inline constexpr std::size_t stopping_builds_max = 64;
+
+// builds.hpp has the rules.
+struct Ownership {
+    WorkerCode owner{};            // it has last recorded for the task; no build: none has
+    bool is_requeued = false;      // since then
+    std::uint64_t stopped_at = 0;  // the newest acceptance that the stopping builds have known
+
+    friend auto operator<=>(const Ownership&, const Ownership&) = default;
+
+    STARLING_FIELDS(owner, is_requeued, stopped_at)
+};
+
+// The part of a head that decides which workers may take the task.
+struct Binding {
+    Ownership ownership{};
+    Builds stopped_by{};
+
+    [[nodiscard]] bool has_owner() const { return !ownership.owner.build.empty(); }
+
+    [[nodiscard]] bool is_open_to_all() const { return !has_owner() && stopped_by.empty(); }
+
+    friend auto operator<=>(const Binding&, const Binding&) = default;
+
+    STARLING_FIELDS(ownership, stopped_by)
+};
+
 // Where a log ends, as a view of a task tells it.
 struct LogTip {
     std::uint32_t round = 0;
@@ -131,18 +161,15 @@ struct LogTip {
     std::uint64_t hash = 0;
     std::uint32_t steps = 0;
     bool has_only_choices = false;
+    Binding binding{};  // only of a task that has an owner
 
     // Whether the task has recorded a step or opened a wait.
     [[nodiscard]] bool has_calls() const { return segments > 0 && !has_only_choices; }
 
     friend auto operator<=>(const LogTip&, const LogTip&) = default;
 
-    STARLING_FIELDS_LATER((round, version, segments, hash, steps), has_only_choices)
+    STARLING_FIELDS_LATER((round, version, segments, hash, steps), has_only_choices, binding)
 };
-
-// Hashes that stand for the code of workers (Profile::build).
-using Builds = std::vector<std::uint64_t>;
-inline constexpr std::size_t stopping_builds_max = 64;
 
 struct LogHead {
     Epoch epoch;
@@ -165,15 +192,24 @@ struct LogHead {
     bool has_only_choices = false;  // it has segments, but no step or wait
     bool has_output = false;        // so voters copy the log even after the task has ended
     // Runs of these builds have stopped the task since it last got ahead, so it waits for
-    // a worker of another one.
+    // a worker of another one, or for an acceptance.
     Builds stopped_by{};
+    Ownership ownership{};
 
     // Custodians keep the greatest head, and a coordinator continues from it.
     [[nodiscard]] bool outranks(const LogHead* other) const;
 
     [[nodiscard]] LogTip tip() const {
-        return {epoch.round, version, segments, hash, steps, has_only_choices};
+        return {epoch.round,
+                version,
+                segments,
+                hash,
+                steps,
+                has_only_choices,
+                ownership.owner.build.empty() ? Binding() : binding()};
     }
+
+    [[nodiscard]] Binding binding() const { return {ownership, stopped_by}; }
 
     // Makes a segment of these entries the last one, and returns it.
     [[nodiscard]] Bytes append(const LogEntries& entries);

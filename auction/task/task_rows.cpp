@@ -19,6 +19,13 @@ std::uint32_t TaskRows::number_of(const std::vector<NodeId>& custodians) {
     return known->second;
 }
 
+std::uint32_t TaskRows::number_of(const Binding& binding) {
+    if (!binding.has_owner()) return 0;
+    const auto [known, is_new] = binding_numbers_.try_emplace(binding, bindings_.size());
+    if (is_new) bindings_.push_back(binding);
+    return known->second;
+}
+
 TaskRows::Row& TaskRows::put(const TaskView& view, bool is_suspended,
                              std::optional<BootTime> deadline) {
     STARLING_ASSERT(!contains(view.id));
@@ -36,6 +43,7 @@ TaskRows::Row& TaskRows::put(const TaskView& view, bool is_suspended,
     row.version = view.log.version;
     row.segments = view.log.segments;
     row.steps = view.log.steps;
+    row.binding = number_of(view.log.binding);
     row.group = tally_group_of(view.custodians, row.has_key());
     row.executions = static_cast<std::uint16_t>(std::min<std::uint32_t>(view.executions, 65'535));
     row.priority = view.priority;
@@ -62,6 +70,8 @@ void TaskRows::erase(const TaskId& task) {
     node_numbers_.clear();
     lists_.resize(1);
     list_numbers_.clear();
+    bindings_.resize(1);
+    binding_numbers_.clear();
 }
 
 const TaskRows::Row* TaskRows::find(const TaskId& task) const {
@@ -95,7 +105,8 @@ TaskView TaskRows::view(const TaskId& task, BootTime now) const {
     view.epoch = epoch_of(row);
     view.executions = row.executions;
     view.custodians = lists_[row.custodians];
-    view.log = {row.log_round, row.version, row.segments, 0, row.steps};
+    view.log = {row.log_round, row.version, row.segments,          0,
+                row.steps,     false,       bindings_[row.binding]};
     if (row.deadline != BootTime{}) view.deadline_left = std::max(Duration{1}, row.deadline - now);
     return view;
 }

@@ -1,7 +1,7 @@
 // Short rows in memory for unfinished tasks whose records are only on a disk. They serve listings.
 //
 // Invariants:
-//   I1  A row names nodes, lists of custodians and its skill by reference, and has no payload.
+//   I1  A row names nodes, custodians, its owner and its skill by reference, and has no payload.
 //
 // Not thread safe.
 #pragma once
@@ -35,8 +35,9 @@ public:
         std::uint32_t version = 0;
         std::uint32_t segments = 0;
         std::uint32_t steps = 0;
-        std::uint32_t bytes = 0;  // of its payload and its head
-        std::uint32_t group = 0;  // listing/tally.hpp
+        std::uint32_t bytes = 0;    // of its payload and its head
+        std::uint32_t group = 0;    // listing/tally.hpp
+        std::uint32_t binding = 0;  // its number; 0: the task has no owner
         std::uint16_t executions = 0;
         std::uint8_t priority = 0;
         WaitReason reason{};
@@ -76,6 +77,7 @@ public:
 private:
     [[nodiscard]] std::uint32_t number_of(const NodeId& node);
     [[nodiscard]] std::uint32_t number_of(const std::vector<NodeId>& custodians);
+    [[nodiscard]] std::uint32_t number_of(const Binding& binding);
 
     Rows rows_;
     OpenTasks skills_;
@@ -84,6 +86,8 @@ private:
     std::map<NodeId, std::uint32_t> node_numbers_;
     std::vector<std::vector<NodeId>> lists_{1};
     std::map<std::vector<NodeId>, std::uint32_t> list_numbers_;
+    std::vector<Binding> bindings_{1};
+    std::map<Binding, std::uint32_t> binding_numbers_;
     mutable Decoder decoder_;
 };
 

@@ -45,7 +45,7 @@ enum class WaitReason : std::uint8_t {
     reservation,
     vote,
     order,
-    diverged,  // every worker has a build that has stopped the task
+    diverged,  // no worker has a build that may continue the task
 };
 [[nodiscard]] std::string_view name_of(WaitReason reason);
 

@@ -433,7 +433,7 @@ std::vector<Option> task_filters_and(std::vector<Option> options) {
          filter("trace", "ID", "only tasks of this trace"),
          filter("match", "TEXT", "only tasks with this text in their skill, key, agents or nodes"),
          filter("stuck", "", "only tasks that hang, or wait for a lock, longer than stuck_after"),
-         filter("diverged", "", "only tasks that new code has stopped"),
+         filter("diverged", "", "only tasks that wait for an acceptance"),
          filter("follows", "ID", "only the subtasks and dependents of this task")});
     return options;
 }

@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <sstream>
 #include <vector>
 
 namespace starling::cli {
@@ -122,9 +123,17 @@ std::string task_waits_text(const Value& task) {
     }
     const std::string check = printable(text_at(offer, "check"));
     if (!check.empty()) text += "  checked by " + check + '\n';
+    if (const Value& owner = at(task, "owner"); !owner.is_null()) {
+        const std::string revision = printable(text_at(owner, "revision"));
+        text += fmt::format("  build {} of {}{}\n", printable(text_at(owner, "build")),
+                            printable(text_at(owner, "agent")),
+                            revision.empty() ? "" : ", revision " + revision);
+    }
     if (const Value& stop = at(task, "diverged"); !stop.is_null()) {
         text += "  stopped: " + printable(text_at(stop, "reason")) + '\n';
-        text += "  next: " + printable(text_at(stop, "next")) + '\n';
+        std::istringstream commands(text_at(stop, "next"));
+        for (std::string line; std::getline(commands, line);)
+            text += "  next: " + printable(line) + '\n';
     }
     if (flag_at(task, "stuck")) text += "  stuck: no step, progress or lock within stuck_after\n";
     for (const Value& wait : list_at(task, "waits")) {

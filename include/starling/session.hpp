@@ -29,7 +29,10 @@ struct WorkerInfo {
     // The contracts that the policy sets for payloads and results, such as "order/4"; empty: none.
     std::string contract{};
     std::string result_contract{};
-    Value schema{};  // ServeOptions::schema; only calls::agents_of_skill returns it
+    Value schema{};       // ServeOptions::schema; only calls::agents_of_skill returns it
+    std::string build{};  // this and the next as in ServeOptions
+    std::string revision{};
+    std::uint64_t attached_ms = 0;  // milliseconds since 1970; 0: it drains, or has no build
 };
 
 struct AttachedAgent {

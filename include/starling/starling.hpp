@@ -60,6 +60,7 @@
 #include <starling/state.hpp>
 #include <starling/status.hpp>
 #include <starling/task.hpp>
+#include <starling/task_build.hpp>
 #include <starling/task_choice.hpp>
 #include <starling/task_output.hpp>
 #include <starling/task_retry.hpp>

@@ -22,6 +22,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -160,8 +161,10 @@ struct STARLING_EXPORT TaskInfo {
     // In the response to an offer with a `source`: it has restarted a dead letter, and so has
     // discarded this many recorded steps.
     std::uint64_t discarded_steps = 0;
-    // Why a run has stopped the task, while `why` is "diverged". Only Node::task has it.
+    // The reason and the command, while `why` is "diverged". Only Node::task has it.
     std::optional<Divergence> diverged{};
+    std::optional<WorkerCode> owner{};  // the build that last recorded for it, until it is done
+    bool requeued = false;              // since then, so any build of that agent name may take it
 };
 
 struct TaskQuery {
@@ -182,7 +185,7 @@ struct TaskQuery {
     std::string text{};
     bool stuck = false;     // only tasks that are stuck
     std::string follows{};  // the id or key of a task: only its subtasks and its dependents
-    bool diverged = false;  // only stopped tasks, which wait for a worker of another build
+    bool diverged = false;  // only tasks that wait for an acceptance or for their build
 };
 
 // The tasks that pass all filters of a query except its states.
@@ -244,6 +247,14 @@ struct ServeOptions {
     // The JSON Schema of the payloads, a map of at most 32 KiB. It describes the tool of a skill
     // that has no contract. The node checks no payload against it.
     Value schema{};
+    // The next three say which tasks the worker may continue (task_build.hpp). Each text has at
+    // most 256 bytes. Without a value, the build is the hash of the executable. A worker with an
+    // empty build owns no task, and is never stopped by an unreached record.
+    std::optional<std::string> build{};
+    std::string revision{};  // builds with the same agent name and revision need no acceptance
+    // From a pattern (Differences) to "add", "repeat" or "reuse". It accepts nothing.
+    std::map<std::string, std::string> changed{};
+    bool exact = false;  // fail with upgrade_needed while the mesh cannot apply these rules
 };
 
 // One award of a task, as text that can be handed to another thread or process.

@@ -16,6 +16,7 @@
 #include <starling/value.hpp>
 
 #include <chrono>
+#include <compare>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -52,16 +53,46 @@ struct TaskChoice {
     bool before_save = false;    // a run that reads Task::saved skips this choice
 };
 
-// How a run has left the path that earlier runs recorded. The node keeps 256 bytes of each text,
+// The code of a worker (task_build.hpp).
+struct WorkerCode {
+    std::string build{};
+    std::string agent{};
+    std::string revision{};
+
+    friend auto operator<=>(const WorkerCode&, const WorkerCode&) = default;
+};
+
+// The stars of `to` stand for the texts that those of `from` have matched.
+struct CallRename {
+    std::string from{};
+    std::string to{};
+};
+
+// How new code differs from the records of tasks. Each list has at most 256 patterns, in which *
+// stands for any text and a backslash escapes. A pattern also matches the skill of an unnamed call.
+struct Differences {
+    std::vector<std::string> add{};    // these new calls may begin while records are unreached
+    std::vector<std::string> drop{};   // no run owes these records; a step's new writes take effect
+    std::vector<std::string> reuse{};  // these records answer a changed call, question or write
+    std::vector<CallRename> rename{};
+};
+
+// A call that the handler names `name` uses `recorded` in its choices, requests and step key.
+struct CallAlias {
+    std::string name{};
+    std::string recorded{};
+};
+
+// Why a task waits as "diverged". The node keeps 2 KiB of `next`, 256 bytes of each other text,
 // and 32 names of each list.
 struct Divergence {
-    std::string reason{};                 // only of a stop
-    std::string build{};                  // of the worker
-    std::string call{};                   // the new call before which the run has stopped
-    std::vector<std::string> recorded{};  // the calls that it would repeat
-    std::vector<std::string> unused{};    // recorded calls that the run has not made
-    std::vector<std::string> changed{};   // recorded calls whose work is different now
-    std::string next{};                   // in TaskInfo: how to continue the task
+    std::string reason{};
+    std::string build{};                  // of the worker that has stopped the task
+    std::string call{};                   // the call before which its run has stopped
+    std::vector<std::string> recorded{};  // the calls that the run has not reached
+    std::vector<std::string> unused{};    // only tasks from release 0.3.0 have this and the next
+    std::vector<std::string> changed{};
+    std::string next{};  // the commands that continue the task, one on each line
 };
 
 // Each request of a run carries the choices that the node has not acknowledged.
@@ -70,8 +101,7 @@ struct RunChoices {
     // The run has replayed a call or read Task::saved. Otherwise its new steps reset the count of
     // attempts only if the task had no steps.
     bool replayed = false;
-    // A finish or a suspension reports this. A decline stops the task with it, until a worker of
-    // another build serves the skill. The build of a worker is its label `starling_build`.
+    // A decline stops the task with this, until an acceptance or a worker with other code.
     std::optional<Divergence> diverged{};
 };
 
@@ -93,8 +123,10 @@ struct RecordedCall {
     bool before_save = false;  // it is not left for a run that reads Task::saved
     bool newest = false;       // the last left call that is inside no step
     bool has_result = false;
-    bool failed = false;    // a replay delivers the failure of its last try
-    bool built_on = false;  // a later call depends on that failure
+    bool failed = false;        // a replay delivers the failure of its last try
+    bool built_on = false;      // a later call depends on that failure
+    bool owed = false;          // the run must reach it before it begins a new call or returns
+    bool unless_saved = false;  // a run that has read Task::saved does not owe it
 };
 
 // A run uses this part of its assignment to repeat the choices of earlier runs.
@@ -117,6 +149,8 @@ struct TaskReplay {
     std::string build{};         // the last one that a mark has named
     // In the order in which they began, and without those inside a step that will not run again.
     std::vector<RecordedCall> path{};
+    std::vector<CallAlias> aliases{};
+    std::optional<WorkerCode> owner{};
 };
 
 // Where an attempt has failed.

@@ -8,6 +8,7 @@
 #include "node/calls/agreement.hpp"
 #include "node/calls/api_certificate.hpp"
 #include "node/calls/asking.hpp"
+#include "node/calls/builds.hpp"
 #include "node/calls/causes.hpp"
 #include "node/calls/cluster_options.hpp"
 #include "node/calls/conflicts.hpp"
@@ -75,7 +76,7 @@ using AllAsks = AskList<
     WaitsAwaitAsk, TaskSuspendAsk, CallsBeginAsk, TaskLocksAsk, GraphRequeueAsk, DiagnoseAsk,
     ApiCertificateAsk, ClusterOptionsAsk, OverviewAsk, FeedAsk, EscalationsAsk, ConflictResolveAsk,
     TraceBeginAsk, WhyAsk, CauseMapAsk, AuditAsk, UpgradeStatusAsk, UpgradeFinishAsk,
-    UpgradeCancelAsk, OwnAddressesAsk, PeerHintAsk, EmitAsk, OutputAsk, TaskWakeAsk,
-    BackupFetchAsk>;
+    UpgradeCancelAsk, OwnAddressesAsk, PeerHintAsk, EmitAsk, OutputAsk, TaskWakeAsk, BackupFetchAsk,
+    TasksAcceptAsk, StrandedTasksAsk, CallsAdmitAsk>;
 
 }  // namespace starling::node

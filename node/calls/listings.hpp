@@ -33,8 +33,9 @@ struct TaskSearchAsk {
     using Answer = TaskPage;
 
     TaskQuery query{};
+    std::optional<std::vector<std::uint64_t>> except_owners{};  // see auction::TaskFilter
 
-    STARLING_FIELDS(query)
+    STARLING_FIELDS_LATER((query), except_owners)
 };
 
 struct PrefixesAsk {

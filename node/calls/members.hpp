@@ -50,7 +50,7 @@ STARLING_DESCRIBE(Bid, cost, seconds, confidence, reason, declined)
 STARLING_DESCRIBE_LATER(WorkerInfo,
                         (skill, description, labels, bid, has_bidder, slots, running, reliability,
                          breaker, contract, result_contract),
-                        schema)
+                        schema, build, revision, attached_ms)
 STARLING_DESCRIBE(AttachedAgent, agent, node, skills, session, workers)
 STARLING_DESCRIBE(AgentPage, agents, last, more, partial)
 

@@ -10,6 +10,7 @@
 #include "base/step_kinds.hpp"
 #include "node/calls/call.hpp"
 #include "node/calls/members.hpp"
+#include "node/calls/worker_options.hpp"
 #include <starling/agent.hpp>
 #include <starling/task.hpp>
 
@@ -39,13 +40,15 @@ template <>
 inline constexpr std::size_t most_listed<RecordedCall> = limits::task_choices;
 
 STARLING_DESCRIBE(Divergence, reason, build, call, recorded, unused, changed, next)
-STARLING_DESCRIBE(RecordedCall, name, kind, owned, inside, mark, build, left, before_save, newest,
-                  has_result, failed, built_on)
+STARLING_DESCRIBE_LATER(RecordedCall,
+                        (name, kind, owned, inside, mark, build, left, before_save, newest,
+                         has_result, failed, built_on),
+                        owed, unless_saved)
 STARLING_DESCRIBE_LATER(RunChoices, (choices, replayed), diverged)
 STARLING_DESCRIBE(StepKey, name, key, failures)
 STARLING_DESCRIBE_LATER(TaskReplay,
                         (choices, next_choice, key_suffix, keys, unfit, sent_ms, predates_choices),
-                        mesh, rules, saved_at, build, path)
+                        mesh, rules, saved_at, build, path, aliases, owner)
 STARLING_DESCRIBE_LATER(TaskStep, (name, kind, value, details), at_ms)
 STARLING_DESCRIBE_LATER(TaskStepInfo, (name, kind, recorded_ms, bytes, summary, task), took,
                         failures, error, owned)
@@ -55,7 +58,6 @@ STARLING_DESCRIBE_LATER(TaskOffer,
                          agent, trace, backoff_min, backoff_max, within, require, prefer,
                          bid_within, at_ms, after, when, check),
                         if_dead, source, quorum, retry_for, order_key)
-STARLING_DESCRIBE(TaskRetries, attempts, retry_for, backoff_min, backoff_max)
 STARLING_DESCRIBE(TaskAttempt, epoch, node, outcome, reason, executed, awarded_ms, took, worker)
 STARLING_DESCRIBE(BidRequest, id, skill, payload, task, key, agent, trace, within, traceparent)
 STARLING_DESCRIBE(BidEntry, agent, node, cost, seconds, confidence, reliability, score, reason,
@@ -70,7 +72,8 @@ STARLING_DESCRIBE_LATER(TaskInfo,
                          agent, trace, deadline_left, offer, behind, worker, note, bids,
                          bids_omitted, finished_ms, payload_gone, stuck, waits, steps, step_count,
                          parent, after),
-                        failed_step, traceback, resumable, discarded_steps, diverged)
+                        failed_step, traceback, resumable, discarded_steps, diverged, owner,
+                        requeued)
 STARLING_DESCRIBE_LATER(TaskQuery,
                         (after, max, state, newest, counts, states, skill, agent, node, trace, text,
                          stuck, follows),
@@ -154,47 +157,6 @@ struct AssignmentNews {
     std::optional<BidRequest> bid_request{};  // if set, the other fields are empty
 
     STARLING_FIELDS(assignment, stop, bid_request)
-};
-
-// ServeOptions without its functions, which stay in the program.
-struct WorkerOptions {
-    WorkerOptions() = default;
-
-    // NOLINTNEXTLINE(google-explicit-constructor)
-    WorkerOptions(const ServeOptions& options)
-        : skills(options.skills),
-          slots(options.slots),
-          agent(options.agent),
-          session(options.session),
-          description(options.description),
-          labels(options.labels),
-          bid(options.bid),
-          bidders((options.bidder ? 1U : 0U) + (options.on_bid_request ? 1U : 0U)),
-          grace(options.grace),
-          retries(options.retries),
-          schema(options.schema) {}
-
-    WorkerOptions(std::vector<std::string> served, std::uint32_t count, std::string name = {},
-                  std::string of_session = {})
-        : skills(std::move(served)),
-          slots(count),
-          agent(std::move(name)),
-          session(std::move(of_session)) {}
-
-    std::vector<std::string> skills;
-    std::uint32_t slots = 1;
-    std::string agent{};
-    std::string session{};
-    std::string description{};
-    Value labels{};
-    std::optional<Bid> bid{};
-    std::uint32_t bidders = 0;  // bid functions
-    Duration grace{};
-    TaskRetries retries{};
-    Value schema{};
-
-    STARLING_FIELDS_LATER((skills, slots, agent, session, description, labels, bid, bidders), grace,
-                          retries, schema)
 };
 
 // Makes this program a worker: up to `slots` assignments at a time come as a stream of

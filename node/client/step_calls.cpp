@@ -1,4 +1,5 @@
 // The requests for the steps and waits of tasks, and the names of their enumerations.
+#include "node/calls/builds.hpp"
 #include "node/calls/steps.hpp"
 #include "node/client/questions.hpp"
 
@@ -124,6 +125,18 @@ Request<TaskInfo> requeue_from_step(const std::string& id, const std::string& na
 
 Request<Assignment> task_replay(const std::string& id) {
     return detail::request_of(node::TaskReplayAsk{id});
+}
+
+Request<AcceptedTasks> accept_tasks(const Acceptance& acceptance) {
+    return detail::request_of(node::TasksAcceptAsk{acceptance});
+}
+
+Request<StrandedTasks> stranded_tasks(const std::string& skill, const WorkerCode& worker) {
+    return detail::request_of(node::StrandedTasksAsk{skill, worker});
+}
+
+Request<AdmitReport> admit_calls(const Award& award, const HeldCalls& held) {
+    return detail::request_of(node::CallsAdmitAsk{award, held});
 }
 
 Request<WokenTasks> wake_task(const std::string& id) {

@@ -1,5 +1,6 @@
 #include "node/core/admission.hpp"
 
+#include "node/calls/builds.hpp"
 #include "node/core/low_disk.hpp"
 #include "node/kit/pools.hpp"
 #include "node/kit/reserved.hpp"
@@ -149,8 +150,8 @@ void adopt_agent(const Serving& request, WriteOptions& options) {
 void count_action(const Serving& request, const Call& call, const Actor& actor) {
     Activity& activity = request.parts.decisions.activity();
     if (is_one_of_calls<TaskProgressAsk, DeadLetterRequeueAsk, DeadLetterDropAsk, StepRecordAsk,
-                        WaitOpenAsk, CallsBeginAsk, TaskSuspendAsk, GraphRequeueAsk, TaskWakeAsk>(
-            call)) {
+                        WaitOpenAsk, CallsBeginAsk, TaskSuspendAsk, GraphRequeueAsk, TaskWakeAsk,
+                        TasksAcceptAsk>(call)) {
         ++activity.changes.tasks;
     } else if (is_one_of_calls<ReserveAsk, SettleAsk>(call)) {
         ++activity.changes.limits;

@@ -41,7 +41,7 @@ void NodeCore::Parts::fill_metrics(Metrics& answer) const {
     answer.gauges.insert(answer.gauges.end(),
                          {{"tasks_open", work.auctions_open},
                           {"tasks_waiting", work.tasks_waiting},
-                          {"tasks_diverged", auctions.announcer().stopped_count()},
+                          {"tasks_diverged", auctions.announcer().diverged_count()},
                           {"tasks_running", work.tasks_running},
                           {"results_offered", work.results_offered},
                           {"tasks_in_custody", work.custody_unfinished},

@@ -25,7 +25,7 @@
         MarkService, QuestionService, ConsultService, HandlerService, VoteService, LimitService,   \
         ScheduleService, DeadlineService, StepService, GraphService, DoctorService,                \
         OverviewService, FeedService, LadderService, CauseService, UpgradeService, StorageService, \
-        AddressService, EphemeralService, EmitService, OutputService, WakeService
+        AddressService, EphemeralService, EmitService, OutputService, WakeService, BuildService
 
 namespace starling::node {
 

@@ -51,21 +51,22 @@ void write_receipts(const Serving& request, const Award& named) {
         request.parts.the<StepService>().receipts().write(award->task, request.turn);
 }
 
-void report_divergence(const Serving& request, const Award& named, Divergence given) {
+void note_stop(const Serving& request, const Award& named, Divergence stop) {
     const auto award = award_of(named);
     RunSteps* run = award ? request.parts.the<StepService>().run_of(*award, request.turn) : nullptr;
     if (run == nullptr) return;
-    const Divergence kept = trimmed_divergence(std::move(given));
+    const auction::Takeover* takeover = request.parts.auctions.workers().takeover_of(*award);
+    if (takeover != nullptr && takeover->is_exact()) {
+        stop.build = takeover->worker.build;
+        const std::string& name = stop.recorded.empty() ? stop.call : stop.recorded.front();
+        if (stop.next.empty() && name.empty())
+            stop.next = accept_command(named.task, "", "to run the task again");
+        if (stop.next.empty())
+            stop.next = accept_command(named.task, "--drop", name, "to go on without its record");
+    }
+    const Divergence kept = trimmed_divergence(std::move(stop));
     if (run->note_divergence(stored_divergence(kept)))
         request.parts.the<WorkerService>().publish_diverged(*award, kept);
-}
-
-template <class Ask>
-void report_divergence_in(const Serving& request, const Ask& ask) {
-    if (!ask.choices || !ask.choices->diverged) return;
-    Divergence report = *ask.choices->diverged;
-    report.reason.clear();
-    report_divergence(request, ask.award, std::move(report));
 }
 
 // A stop is a suspension that ends at once, after which the task avoids the build of its worker.
@@ -76,7 +77,7 @@ void stop_run(const Serving& request, const Award& named, const std::optional<Ru
     WorkerService& workers = parts.the<WorkerService>();
     write_receipts(request, named);
     steps.prepare_end(named, choices, std::nullopt, turn);
-    report_divergence(request, named, stop);
+    note_stop(request, named, stop);
     const auto award = award_of(named);
     if (!award || steps.run_of(*award, turn) == nullptr)
         return workers.on(call, TaskDeclineAsk{named, stop.reason}, turn);
@@ -142,6 +143,13 @@ bool ends_in_doubt(const Serving& request, const Ask& ask) {
                 stop.reason = ask.reason;
             }
         }
+        const auction::Takeover* takeover = request.parts.auctions.workers().takeover_of(*award);
+        if (takeover != nullptr && takeover->is_exact()) {
+            const std::string& task = ask.award.task;
+            stop.next =
+                accept_command(task, "--reuse", stop.call, "to keep its earlier writes") + '\n' +
+                accept_command(task, "--drop", stop.call, "to let new writes take effect too");
+        }
         stop_run(request, ask.award, ask.choices, stop);
         return true;
     }
@@ -186,7 +194,6 @@ void on(const Serving& request, const TaskOfferAsk& ask) {
 // A wait that came with the call and is refused ends the attempt, because its caller has left it.
 void on(const Serving& request, const TaskSuspendAsk& ask) {
     if (ends_in_doubt(request, ask)) return;
-    report_divergence_in(request, ask);
     write_receipts(request, ask.award);
     const auto suspend = [parts = &request.parts, call = request.call,
                           opens = ask.wait.has_value()](const auction::Award& award,
@@ -245,6 +252,10 @@ void on(const Serving& request, const TaskHandBackAsk& ask) {
 }
 
 void on(const Serving& request, const TaskServeAsk& ask) {
+    if (ask.options.exact) {
+        if (const auto refusal = request.parts.level.refusal(level_16, request.parts.gossip))
+            return refuse_with(request, *refusal);
+    }
     WorkerService& workers = request.parts.the<WorkerService>();
     workers.on(request.call, ask, request.turn);
     if (!workers.is_serving(request.call)) return;  // refused
@@ -287,7 +298,6 @@ void offer_again(const Serving& request, const TaskOfferAsk& ask) {
 
 void serve_report(const Serving& request, TaskFinishAsk ask) {
     if (ends_in_doubt(request, ask)) return;
-    report_divergence_in(request, ask);
     report_when_settled(request, std::move(ask));
 }
 

@@ -110,6 +110,8 @@ Value::Map document_of(const TaskInfo& task) {
     Value::Map document = all_fields(task);
     if (!task.result) document.erase("result");
     if (!task.diverged) document.erase("diverged");
+    if (!task.owner) document.erase("owner");
+    if (!task.requeued) document.erase("requeued");
     if (!task.offer) document.erase("offer");
     if (task.discarded_steps == 0) document.erase("discarded_steps");
     const TaskCause cause = task.state == TaskState::dead ? task_cause(task.why) : TaskCause::none;

@@ -125,7 +125,7 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"tasks_reassigned", "Tasks reassigned to another worker."},
     {"tasks_retried", "Task attempts that followed a failure."},
     {"tasks_running", "Tasks running on this node."},
-    {"tasks_diverged", "Tasks that new code has stopped, and that wait for another build."},
+    {"tasks_diverged", "Tasks that wait for their build, or for starling task accept."},
     {"tasks_suspended", "Suspended tasks that this replica keeps only on its disk."},
     {"tasks_waiting", "Tasks that no worker can currently accept."},
     {"task_tombstones", "Expired tasks with a key whose end not all voters have confirmed."},

@@ -419,7 +419,7 @@ const std::vector<Tool> task_tool_table{
      "items:[(" + task_members + ")] more_after? partial?:bool",
      {one_of("state", "filter; dead means dead-lettered",
              "{waiting,open,awarded,running,done,dead,cancelled}"),
-      {"diverged", "only tasks that new code has stopped", Field::flag},
+      {"diverged", "only tasks that wait for an acceptance", Field::flag},
       {"stuck", "only tasks that hang or wait long for a lock", Field::flag},
       {"follows", "only subtasks and dependents of this task"},
       ranged("max", "page size", {1, 100}, 20),

@@ -62,6 +62,8 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
     task.result.emplace();
     task.offer.emplace();
     task.diverged.emplace();
+    task.owner.emplace();
+    task.requeued = true;
     task.state = TaskState::dead;
     task.why = "deadline: no result in time";
     task.discarded_steps = 1;

@@ -115,8 +115,9 @@ Result<auction::SearchRequest> TaskSearchService::request_for(const TaskQuery& q
 }
 
 void TaskSearchService::on(CallId call, const TaskSearchAsk& ask, const Turn& turn) {
-    const auto request = request_for(ask.query);
+    auto request = request_for(ask.query);
     if (!request) return turn.out.answer(call, Failed{request.error()});
+    request->filter.except_owners = ask.except_owners;
     if (searches_.size() >= searches_max) return turn.out.answer(call, too_many_calls());
     begin_round(
         {.call = call, .request = *request, .max = request->limit, .has_counts = request->counts},

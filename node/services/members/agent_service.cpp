@@ -3,6 +3,7 @@
 #include "auction/auctions.hpp"
 #include "auction/bidding/bid_values.hpp"
 #include "base/limits.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/policy/standing_rules.hpp"
 
@@ -62,7 +63,10 @@ bool AgentsTold::decode(Reader& in, AgentsTold& told) {
 }
 
 AgentService::AgentService(const Cores& cores)
-    : gossip_(cores.gossip), roster_(cores.auctions.workers().roster()), rules_(cores.rules) {
+    : gossip_(cores.gossip),
+      roster_(cores.auctions.workers().roster()),
+      rules_(cores.rules),
+      level_(cores.level) {
     cores.decisions.activity().list_presence_with([this](auto& all) { list_presence(all); });
 }
 
@@ -115,6 +119,11 @@ void AgentService::add_workers(AttachedAgent& agent, CallId call, const Attached
              auction::from_millionths(worker->record.reliability(now)),
              std::string(name_of(worker->record.breaker(now))), contract(Governed::tasks, skill),
              contract(Governed::results, skill)});
+        if (!profile.owns_tasks || level_.current() < level_16) continue;
+        WorkerInfo& info = agent.workers.back();
+        info.build = profile.code.build;
+        info.revision = profile.code.revision;
+        info.attached_ms = worker->is_draining ? 0 : profile.attached_ms;
     }
 }
 

@@ -87,6 +87,13 @@ void DoctorService::diagnose(CallId call, const ProtocolRefusals& refusals,
     };
     count({.max = 1, .counts = true, .stuck = true}, &Round::stuck_tasks);
     count({.max = 1, .counts = true, .diverged = true}, &Round::diverged_tasks);
+    calls_.ask(StrandedTasksAsk{},
+               [this, number = last_round_](const Result<StrandedTasks>& found, const Turn& later) {
+                   const auto open = rounds_.find(number);
+                   if (open == rounds_.end()) return;
+                   open->second.stranded = found.value_or(StrandedTasks{});
+                   advance(number, open->second, later);
+               });
 }
 
 // The pin is the last word of the claim's attributes (kit/api_endpoint.hpp).
@@ -159,7 +166,8 @@ void DoctorService::on_tick(const Turn& turn) {
 void DoctorService::advance(std::uint64_t number, Round& round, const Turn& turn) {
     round.is_probed = round.is_probed || round.survey.is_over(turn.now.boot_time);
     if (!round.is_probed) return round.survey.send_due(Checkup{number, boot_ms_of(turn.now)}, turn);
-    if (!round.stuck_tasks || !round.diverged_tasks || std::exchange(round.is_over, true)) return;
+    const bool has_counts = round.stuck_tasks && round.diverged_tasks && round.stranded;
+    if (!has_counts || std::exchange(round.is_over, true)) return;
     calls_.ask(StatusAsk{}, [this, number](const auto& status, const Turn& later) {
         conclude(number, status.value_or(Status{}), later);
     });
@@ -191,6 +199,7 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
             .push_back(std::move(finding));
     examination.stuck_tasks = round.stuck_tasks.value_or(0);
     examination.diverged_tasks = round.diverged_tasks.value_or(0);
+    examination.stranded = round.stranded.value_or(StrandedTasks{}).items;
     examination.certificate = certificate_;
     examination.is_journal_deleted = health_.is_journal_deleted;
     examination.cluster = cluster_;

@@ -6,13 +6,14 @@
 //
 // Invariants:
 //   I1  A call is answered once: when every probed member has responded, or at its deadline. It
-//       also waits for the count of stuck tasks, which has the same deadline.
+//       also waits for the counts of tasks, which have about the same deadline.
 //   I2  The service sends and writes nothing while no call is open.
 //
 // Not thread safe.
 #pragma once
 
 #include "base/kinds.hpp"
+#include "node/calls/builds.hpp"
 #include "node/calls/diagnosis.hpp"
 #include "node/kit/member_survey.hpp"
 #include "node/kit/mesh_level.hpp"
@@ -93,6 +94,7 @@ private:
         std::size_t unprobed = 0;
         std::optional<std::uint64_t> stuck_tasks{};  // nothing: they are being counted
         std::optional<std::uint64_t> diverged_tasks{};
+        std::optional<StrandedTasks> stranded{};
         bool is_probed = false;
         bool is_over = false;  // it waits only for this node's status
     };

@@ -5,6 +5,7 @@
 #include "base/limits.hpp"
 #include "base/via_address.hpp"
 #include "node/services/members/name_findings.hpp"
+#include "node/services/members/task_findings.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -403,25 +404,6 @@ Findings check_versions(const Examination& exam) {
                      "version " + exam.own.version + " runs on " + respondents_text(exam));
 }
 
-Findings check_tasks(const Examination& exam) {
-    Findings found;
-    if (exam.diverged_tasks > 0) {
-        found.push_back(finding_about(
-            {}, Severity::warning, "tasks_diverged",
-            "new code has stopped " + std::to_string(exam.diverged_tasks) +
-                (exam.diverged_tasks == 1 ? " task" : " tasks"),
-            "see starling task ls --diverged and task show; roll back, or deploy changed="));
-    }
-    if (exam.stuck_tasks == 0) return found;
-    found.push_back(finding_about(
-        {}, Severity::warning, "tasks_stuck",
-        std::to_string(exam.stuck_tasks) + (exam.stuck_tasks == 1 ? " task has" : " tasks have") +
-            " made no progress, or waited for a lock or a reservation, for longer than stuck_after",
-        "list them with starling task ls --stuck, and the holders of locks with starling task "
-        "locks; if tasks wait for each other, cancel one of them"));
-    return found;
-}
-
 // Tools renew a certificate when a third of its lifetime is left, which may be only hours.
 Findings check_certificate(const Examination& exam, const ApiCertificateAsk& served) {
     constexpr std::uint64_t hour_ms = 3'600'000;
@@ -490,7 +472,7 @@ Diagnosis diagnosis_of(const Examination& examination) {
     if (examination.certificate) {
         add("certificate", check_certificate(examination, *examination.certificate));
     }
-    add("tasks", check_tasks(examination));
+    add("tasks", task_findings(examination));
     for (const Finding& finding : examination.others) add(finding.check.c_str(), {finding});
     return diagnosis;
 }

@@ -15,6 +15,7 @@
 #include <starling/diagnosis.hpp>
 #include <starling/member.hpp>
 #include <starling/status.hpp>
+#include <starling/task_build.hpp>
 
 #include <cstdint>
 #include <optional>
@@ -67,6 +68,7 @@ struct Examination {
     std::set<std::string> unresolved{};  // the HOST:PORT of such names
     std::uint64_t stuck_tasks = 0;
     std::uint64_t diverged_tasks = 0;
+    std::vector<StrandedGroup> stranded{};
     std::vector<Finding> others{};  // complete ones, which other services have made
 };
 

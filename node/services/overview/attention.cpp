@@ -242,11 +242,12 @@ void add_attention(Overview& overview, const MeshSurvey& survey, std::uint64_t d
     }
     if (const std::uint64_t count = survey.diverged.counts.value_or(TaskCounts{}).total;
         count > 0) {
-        items.push_back({"tasks_diverged", Severity::warning, "tasks", "diverged",
-                         "New code has stopped " + plural_of(count, "task"),
-                         "A stopped task could repeat recorded work. It continues after a "
-                         "rollback, or after a deploy with changed=.",
-                         "starling task ls --diverged"});
+        items.push_back(
+            {"tasks_diverged", Severity::warning, "tasks", "diverged",
+             plural_of(count, "task") + (count == 1 ? " waits" : " wait") + " for an acceptance",
+             "No attached build may continue such a task. It goes on after a rollback, "
+             "or after the starling task accept that its page shows.",
+             "starling task ls --diverged"});
     }
     attend_to_gauges(items, overview);
     const std::uint64_t listed = std::min<std::uint64_t>(survey.questions.open, questions.size());

@@ -5,6 +5,7 @@
 #include "node/kit/public_values.hpp"
 #include "node/services/events/event_values.hpp"
 #include "node/services/steps/choice_rules.hpp"
+#include "node/services/tasks/declarations.hpp"
 #include "node/services/tasks/log_values.hpp"
 
 #include <algorithm>
@@ -167,8 +168,16 @@ std::optional<Error> RunSteps::choose(const TaskChoice& choice) {
     if (std::exchange(is_first, false)) unwritten.rules = history.rules();
     may_strike =
         may_strike || choice.how == ChoiceKind::failed || choice.how == ChoiceKind::gave_up;
+    const bool is_new = choice.how == ChoiceKind::began && history.find(choice.name) == nullptr;
+    if (is_new && (choice.kind != TaskStepKind::step || history.has_failures()))
+        has_binding_choice_ = has_binding_choice_ || binds_task(choice.name, choice.kind);
     history.add(choice);
     return std::nullopt;
+}
+
+bool RunSteps::take_binding(const auction::LogChange& change) {
+    return std::exchange(has_binding_choice_, false) || change.saved ||
+           (change.entry && binds_task(change.entry->name, change.entry->kind));
 }
 
 bool RunSteps::note_divergence(Bytes stored) {

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "auction/news.hpp"
+#include "auction/steps/log_writer.hpp"
 #include "base/invariants.hpp"
 #include "node/calls/steps.hpp"
 #include "node/kit/turn.hpp"
@@ -80,7 +81,9 @@ public:
     [[nodiscard]] std::optional<Error> choose(const TaskChoice& choice);
     // Returns the entry for `unwritten` unless that is empty, and counts its bytes.
     [[nodiscard]] std::optional<auction::LogEntry> take_unwritten(std::uint64_t now_ms);
-    // Keeps a stop or a report for the next write. Returns false if it is the task's last one.
+    // Whether the next write, which has this change, gives the task to the run's build.
+    [[nodiscard]] bool take_binding(const auction::LogChange& change);
+    // Keeps a stop for the next write. Returns false if it is the task's last one.
     bool note_divergence(Bytes stored);
     [[nodiscard]] bool has_unwritten() const;
     [[nodiscard]] bool has_room(std::size_t bytes) const;
@@ -141,6 +144,7 @@ private:
     std::size_t bytes_ = 0;  // of the payload and the entries
     std::size_t saved_bytes_ = 0;
     std::size_t unwritten_bytes_ = 0;
+    bool has_binding_choice_ = false;  // among the unwritten ones: a new wait, or a fallback
     std::map<std::uint64_t, std::pair<std::string, std::string>> taken_;  // type and subject
     std::set<std::string> locks_;  // the waits that have acquired one
 };

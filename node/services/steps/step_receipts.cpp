@@ -48,8 +48,9 @@ bool StepReceipts::compares_writes() const {
     return level_.current() >= level_16;
 }
 
-std::optional<bool> StepReceipts::declared(const Run& /*run*/, const std::string& /*name*/) const {
-    return std::nullopt;
+std::optional<bool> StepReceipts::declared(const Run& run, const std::string& name) const {
+    const auction::Takeover* takeover = workers_.takeover_of(run.award);
+    return takeover == nullptr ? std::nullopt : takeover->reuses_writes(name);
 }
 
 StepReceipts::Step& StepReceipts::step_of(Run& run, const std::string& key) {
@@ -420,7 +421,8 @@ void StepReceipts::write(Run& run, const std::string& key, Step& step, const Byt
                            {.position = position,
                             .entry = std::move(entry),
                             .is_progress = false,
-                            .awaits_disk = true},  // I2
+                            .awaits_disk = true,  // I2
+                            .binds = true},
                            now_.boot_time);
     }
 }

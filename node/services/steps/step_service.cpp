@@ -84,6 +84,7 @@ std::uint64_t StepService::write(RunSteps& run, auction::LogChange change, const
     const BootTime now = turn.now.boot_time;
     change.position = here_.here(turn);
     change.is_progress = run.makes_progress;
+    change.binds = run.take_binding(change);
     if (auto choices = run.take_unwritten(wall_ms(turn.now.wall))) {
         workers_.write_log(
             run.award,

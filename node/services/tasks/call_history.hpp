@@ -114,8 +114,15 @@ public:
 
     [[nodiscard]] const FailureTrace& last_failure() const { return last_failure_; }
 
-    // The last one that a run has reported, encoded.
+    // The last stop, encoded.
     [[nodiscard]] const Bytes& divergence() const { return divergence_; }
+
+    [[nodiscard]] const std::vector<Bytes>& declared() const { return declared_; }
+
+    // For each struck outcome, its place and the last place before the strike.
+    [[nodiscard]] const auto& struck_spans() const { return struck_spans_; }
+
+    [[nodiscard]] bool has_failures() const { return !failed_.empty(); }
 
     [[nodiscard]] std::uint32_t rules() const { return rules_; }
 
@@ -155,6 +162,8 @@ private:
     std::multimap<std::uint32_t, TaskChoice> struck_;  // by the number of the step's choice
     std::string build_;
     Bytes divergence_;
+    std::vector<Bytes> declared_;
+    std::vector<std::pair<std::size_t, std::size_t>> struck_spans_;
     std::size_t place_ = 0;
     std::size_t last_began_ = 0;
     std::size_t last_setback_ = 0;

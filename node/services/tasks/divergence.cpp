@@ -1,6 +1,8 @@
 #include "node/services/tasks/divergence.hpp"
 
-#include "base/hash.hpp"
+#include "auction/messages/quote_messages.hpp"
+#include "auction/steps/call_pattern.hpp"
+#include "base/characters.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -9,30 +11,13 @@ namespace starling::node {
 namespace {
 
 constexpr std::size_t diverged_names_max = 32;
+constexpr std::size_t diverged_next_bytes = 2048;
 
 Value list_of_names(const std::vector<std::string>& names) {
     return Value::List(names.begin(), names.end());
 }
 
-}  // namespace
-
-Divergence trimmed_divergence(Divergence given) {
-    for (std::string* text : {&given.reason, &given.build, &given.call, &given.next})
-        *text = auction::cut_text(std::move(*text));
-    for (auto* names : {&given.recorded, &given.unused, &given.changed}) {
-        names->resize(std::min(names->size(), diverged_names_max));
-        for (std::string& name : *names) name = auction::cut_text(std::move(name));
-    }
-    return given;
-}
-
-Bytes stored_divergence(const Divergence& trimmed) {
-    Bytes bytes;
-    Writer out(bytes);
-    write_field(out, trimmed);
-    return bytes;
-}
-
+// A worker of release 0.3.0 may have left the advice to the node.
 std::optional<Divergence> shown_stop(const Bytes& stored) {
     if (stored.empty()) return std::nullopt;
     Decoder decoder;
@@ -49,26 +34,73 @@ std::optional<Divergence> shown_stop(const Bytes& stored) {
     return stop;
 }
 
+// The option for a build that the task does not pass to by default. Its quote has named it.
+std::string option_for_other_agent(const TaskInfo& task) {
+    std::string option;
+    for (const BidEntry& bid : task.bids) {
+        const std::size_t at = bid.reason.find(auction::other_build_reason);
+        if (at == std::string::npos) continue;
+        if (bid.agent == task.owner->agent) return {};
+        option = " --to " + shell_word(bid.reason.substr(at + auction::other_build_reason.size()));
+    }
+    return option;
+}
+
+}  // namespace
+
+Divergence trimmed_divergence(Divergence given) {
+    for (std::string* text : {&given.reason, &given.build, &given.call})
+        *text = auction::cut_text(std::move(*text));
+    given.next = std::string(text_start(given.next, diverged_next_bytes));
+    given.recorded.resize(std::min(given.recorded.size(), diverged_names_max));
+    for (std::string& name : given.recorded) name = auction::cut_text(std::move(name));
+    return given;
+}
+
+Bytes stored_divergence(const Divergence& trimmed) {
+    Bytes bytes;
+    Writer out(bytes);
+    write_field(out, trimmed);
+    return bytes;
+}
+
+std::string accept_command(const std::string& task, const std::string& options,
+                           const std::string& when) {
+    return "starling task accept " + task + (options.empty() ? "" : " ") + options + "  # " + when;
+}
+
+std::string accept_command(const std::string& task, const std::string& option,
+                           const std::string& name, const std::string& when) {
+    return accept_command(task, option + ' ' + shell_word(auction::pattern_for_call(name)), when);
+}
+
+std::optional<Divergence> shown_divergence(const TaskInfo& task, const auction::Binding& binding,
+                                           const Bytes& stop) {
+    if (task.state != TaskState::waiting || task.why != name_of(auction::WaitReason::diverged))
+        return std::nullopt;
+    if (!task.owner || !binding.stopped_by.empty()) return shown_stop(stop);
+    const std::string to = option_for_other_agent(task);
+    const std::string from = to.empty() ? "" : " --from " + shell_word(task.owner->build);
+    return Divergence{.reason = "it belongs to the build " + task.owner->build + " of the agent '" +
+                                task.owner->agent + "', and no attached build is accepted for it",
+                      .next = accept_command(task.id + to, "", "if the new code fits this task") +
+                              '\n' +
+                              accept_command("--skill " + shell_word(task.skill) + from + to, "",
+                                             "if it fits all such tasks")};
+}
+
 Value diverged_event_data(const auction::Record& task, const std::string& worker,
                           const Divergence& divergence) {
     return Value::Map{{"task", task.id.hex()},
                       {"key", task.spec.key},
                       {"skill", task.spec.skill},
                       {"worker", worker},
-                      {"stopped", !divergence.reason.empty()},
+                      {"stopped", true},
                       {"reason", divergence.reason},
                       {"build", divergence.build},
                       {"call", divergence.call},
                       {"recorded", list_of_names(divergence.recorded)},
-                      {"unused", list_of_names(divergence.unused)},
-                      {"changed", list_of_names(divergence.changed)}};
-}
-
-std::uint64_t build_of_worker(const Value::Map& labels, const std::string& stream) {
-    const auto label = labels.find("starling_build");
-    const auto* build = label == labels.end() ? nullptr : label->second.as<std::string>();
-    if (build == nullptr) return Hasher("starling/v1/own-build").add(stream).finish64();
-    return Hasher("starling/v1/build").add(*build).finish64();
+                      {"next", divergence.next}};
 }
 
 }  // namespace starling::node

@@ -1,9 +1,9 @@
-// Stops and reports of runs that have left the recorded path (starling/task_choice.hpp).
+// Why a task waits as "diverged", and the commands that continue it (starling/task_build.hpp).
 //
 // Pure functions, thread safe.
 #pragma once
 
-#include "auction/task/task.hpp"
+#include "auction/steps/step_log.hpp"
 #include "node/calls/work.hpp"
 
 #include <optional>
@@ -15,13 +15,19 @@ namespace starling::node {
 [[nodiscard]] Divergence trimmed_divergence(Divergence given);
 [[nodiscard]] Bytes stored_divergence(const Divergence& trimmed);
 
-// Decodes a stored stop, and adds the next step. Returns nothing for a report.
-[[nodiscard]] std::optional<Divergence> shown_stop(const Bytes& stored);
+// One line of Divergence::next. `task` is an id, and `when` says when the command is right.
+[[nodiscard]] std::string accept_command(const std::string& task, const std::string& options,
+                                         const std::string& when);
+// The same with one option and the name of a call.
+[[nodiscard]] std::string accept_command(const std::string& task, const std::string& option,
+                                         const std::string& name, const std::string& when);
+
+// `stop` is the last one in the task's log, and `task` has its owner and its bids.
+[[nodiscard]] std::optional<Divergence> shown_divergence(const TaskInfo& task,
+                                                         const auction::Binding& binding,
+                                                         const Bytes& stop);
 
 [[nodiscard]] Value diverged_event_data(const auction::Record& task, const std::string& worker,
                                         const Divergence& divergence);
-
-// The Profile::build of a worker. Without the label `starling_build`, it depends on `stream`.
-[[nodiscard]] std::uint64_t build_of_worker(const Value::Map& labels, const std::string& stream);
 
 }  // namespace starling::node

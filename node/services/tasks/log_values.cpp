@@ -4,6 +4,7 @@
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/receipt.hpp"
+#include "node/services/tasks/declarations.hpp"
 #include "node/services/tasks/divergence.hpp"
 #include "node/services/tasks/task_values.hpp"
 
@@ -212,7 +213,8 @@ Assignment plain_assignment(const auction::Assignment& awarded) {
             awarded.deadline_left};
 }
 
-Assignment next_assignment(const auction::Shown& shown, auction::LogEntries entries) {
+Assignment next_assignment(const auction::Shown& shown, auction::LogEntries entries,
+                           const auction::Acceptances& acceptances) {
     const auction::TaskView& view = *shown.view;
     const auction::Record& task = *shown.record;
     auction::Assignment awarded{.worker = {},
@@ -238,6 +240,7 @@ Assignment next_assignment(const auction::Shown& shown, auction::LogEntries entr
     next.award.epoch.clear();
     if (!task.spec.key.empty()) next.replay = history.replay(task.id, task.key_scope());
     add_log(next, awarded, history);
+    if (next.replay) static_cast<void>(take_over(*next.replay, awarded, history, {acceptances}));
     return next;
 }
 
@@ -266,7 +269,7 @@ const Bytes& position_for(const auction::Record& task, const auction::HeadPtr& h
     return head == nullptr || head->position.empty() ? task.spec.position : head->position;
 }
 
-void show_log(TaskInfo& info, const auction::LogEntries& entries) {
+void show_log(TaskInfo& info, const auction::LogEntries& entries, const auction::Binding& binding) {
     const CallHistory history(entries, 0);
     std::vector<std::pair<const auction::LogEntry*, std::string>> shown;
     for (const auction::LogEntry& entry : entries) {
@@ -300,8 +303,7 @@ void show_log(TaskInfo& info, const auction::LogEntries& entries) {
         info.steps.push_back(is_call ? shown_call(history, name) : shown_step(*entry));
     }
     if (info.state == TaskState::done) return;
-    if (info.state == TaskState::waiting && info.why == name_of(auction::WaitReason::diverged))
-        info.diverged = shown_stop(history.divergence());
+    info.diverged = shown_divergence(info, binding, history.divergence());
     info.failed_step = history.last_failure().step;
     info.traceback = history.last_failure().traceback;
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "auction/news.hpp"
+#include "auction/steps/builds.hpp"
 #include "node/blobs/blobs.hpp"
 #include "node/calls/work.hpp"
 #include "node/services/tasks/call_history.hpp"
@@ -30,7 +31,8 @@ namespace starling::node {
 
 // The assignment of the next run, without an epoch. `entries` is the log of `shown.head`.
 // REQUIRES: `shown` has a view and a record.
-[[nodiscard]] Assignment next_assignment(const auction::Shown& shown, auction::LogEntries entries);
+[[nodiscard]] Assignment next_assignment(const auction::Shown& shown, auction::LogEntries entries,
+                                         const auction::Acceptances& acceptances);
 
 // Fills in the steps, the saved value, the inputs and the feedback. `history` is that of the award.
 void add_log(Assignment& assignment, const auction::Assignment& awarded,
@@ -40,7 +42,7 @@ void add_log(Assignment& assignment, const auction::Assignment& awarded,
 [[nodiscard]] const Bytes& position_for(const auction::Record& task, const auction::HeadPtr& head);
 
 // Fills in the last steps, and where the task has failed. `entries` may be only the end of its log.
-void show_log(TaskInfo& info, const auction::LogEntries& entries);
+void show_log(TaskInfo& info, const auction::LogEntries& entries, const auction::Binding& binding);
 
 // The last result under this name, unless the task has forgotten it.
 [[nodiscard]] std::optional<TaskStep> step_named(const auction::LogEntries& entries,

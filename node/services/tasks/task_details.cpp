@@ -71,7 +71,7 @@ void TaskService::tell_details(const Details& details, const auction::LogEntries
     const bool is_unread = entries.empty() && shown.view->log.segments > 0;
     if (wanted == Wanted::task || wanted == Wanted::dead_letter) {
         TaskInfo info = shown_info(shown);
-        show_log(info, entries);
+        show_log(info, entries, shown.view->log.binding);
         ordered_.describe(info, turn);
         info.partial = info.partial || is_unread;
         return turn.out.answer(shown.call, Ok{std::move(info)});
@@ -83,7 +83,8 @@ void TaskService::tell_details(const Details& details, const auction::LogEntries
                                      "check starling members, and retry later"));
     }
     if (wanted == Wanted::replay) {
-        Assignment next = next_assignment(shown, entries);
+        Assignment next =
+            next_assignment(shown, entries, auctions_.acceptances_of(shown.record->spec.skill));
         if (next.replay) next.replay->mesh = mesh_;
         return turn.out.answer(shown.call, Ok{std::move(next)});
     }

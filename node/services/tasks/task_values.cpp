@@ -91,7 +91,7 @@ std::string reason_text(const auction::TaskView& view, const std::vector<std::st
         case auction::WaitReason::order:
             return "it waits for the earlier tasks with its order key";
         case auction::WaitReason::diverged:
-            return "new code has stopped it; starling task show gives the reason";
+            return "no attached build may continue it; starling task show gives the command";
         case auction::WaitReason::vote:
             return "it waits for a vote";
         case auction::WaitReason::backoff:
@@ -349,6 +349,10 @@ TaskInfo info_of(const auction::TaskView& view) {
                               is_task ? "" : wait.subject, std::string(name_of(wait.owned))});
     }
     info.step_count = view.log.steps;
+    if (view.log.binding.has_owner() && view.state != TaskState::done) {
+        info.owner = view.log.binding.ownership.owner;
+        info.requeued = view.log.binding.ownership.is_requeued;
+    }
     if (const auto parent = auction::parent_in(view.key)) info.parent = parent->task.hex();
     for (const auction::Predecessor& each : view.after) info.after.push_back(each.task.hex());
     return info;

@@ -2,7 +2,9 @@
 
 #include "auction/bidding/bid_values.hpp"
 #include "auction/task/retry.hpp"
+#include "base/characters.hpp"
 #include "base/field_error.hpp"
+#include "base/hash.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
@@ -42,6 +44,57 @@ Result<Value::Map> labels_in(const Value& given) {
     return *labels;
 }
 
+Result<Differences> changed_in(const Value& given) {
+    constexpr std::size_t entries_max = 256;
+    Differences changed;
+    if (given.is_null()) return changed;
+    const auto* entries = given.as<Value::Map>();
+    for (const auto& [pattern, how] : entries == nullptr ? Value::Map() : *entries) {
+        if (pattern.empty() || pattern.size() > limits::name_bytes) continue;
+        if (how == Value("add")) changed.add.push_back(pattern);
+        if (how == Value("repeat")) changed.drop.push_back(pattern);
+        if (how == Value("reuse")) changed.reuse.push_back(pattern);
+    }
+    const std::size_t count = changed.add.size() + changed.drop.size() + changed.reuse.size();
+    if (entries != nullptr && count == entries->size() && count <= entries_max) return changed;
+    return refused_worker("changed", "the worker's `changed` has an invalid entry, or too many",
+                          R"(map at most 256 names of calls to "add", "repeat" or "reuse")");
+}
+
+// A stop holds for one build with one set of declarations. Code that is not hashed may be another
+// in each stream. Workers of release 0.3.0 have their build in a label.
+Result<auction::Profile> with_code(auction::Profile profile, const WorkerOptions& options,
+                                   const std::string& stream) {
+    const std::string& build = options.build;
+    if (build.size() > limits::name_bytes || printable(build) != build) {
+        return refused_worker("build", "the worker's build is too long, or has control characters",
+                              "use at most 256 bytes of text, such as a hash");
+    }
+    if (options.revision.size() > limits::name_bytes)
+        return refused_worker("revision", "the revision is too long", "use at most 256 bytes");
+    if (build.empty() &&
+        (!options.revision.empty() || !options.changed.is_null() || options.exact)) {
+        return refused_worker("build", "revision, changed and exact have no effect without a build",
+                              "give the worker a build, such as a hash of its code");
+    }
+    auto changed = changed_in(options.changed);
+    if (!changed) return tl::unexpected(changed.error());
+    profile.changed = std::move(*changed);
+    profile.owns_tasks = !build.empty();
+    profile.code = {build, profile.agent, options.revision};
+    if (build.empty()) {
+        const auto* label = options.labels["starling_build"].as<std::string>();
+        profile.code.build = auction::cut_text(
+            label != nullptr ? *label : std::string(auction::unhashed_build) + profile.agent);
+    }
+    Hasher hash("starling/v1/build");
+    hash.add(profile.code.build);
+    if (profile.owns_tasks) hash.add(options.revision).add(value_bytes(options.changed));
+    if (profile.code.build.starts_with(auction::unhashed_build)) hash.add(stream);
+    profile.build = hash.finish64();
+    return profile;
+}
+
 std::string ticket_text(const auction::BidTicket& ticket) {
     return std::to_string(ticket.number) + "." + std::to_string(ticket.worker.value);
 }
@@ -56,8 +109,8 @@ std::optional<auction::BidTicket> ticket_in(const std::string& text) {
 
 }  // namespace
 
-Result<auction::Profile> worker_profile(const WorkerOptions& options,
-                                        const std::string& node_name) {
+Result<auction::Profile> worker_profile(const WorkerOptions& options, const std::string& node_name,
+                                        const std::string& stream) {
     if (options.bidders > (options.bid ? 0U : 1U)) {
         return refused_worker("bid", "the worker has more than one way to bid",
                               "give it either a fixed bid or one bid function");
@@ -80,7 +133,7 @@ Result<auction::Profile> worker_profile(const WorkerOptions& options,
     if (!labels) return tl::unexpected(labels.error());
     auction::Profile profile{auction::cut_text(options.agent), node_name, std::move(*labels),
                              std::nullopt, options.bidders > 0};
-    if (!options.bid) return profile;
+    if (!options.bid) return with_code(std::move(profile), options, stream);
     if (options.bid->declined) {
         return refused_worker("bid", "the worker's fixed bid declines every task",
                               "decline from a bid function instead");
@@ -88,7 +141,7 @@ Result<auction::Profile> worker_profile(const WorkerOptions& options,
     auto price = auction::price_of(*options.bid);
     if (!price) return refused_worker("bid", price.error().message, price.error().hint);
     profile.fixed_bid = std::move(*price);
-    return profile;
+    return with_code(std::move(profile), options, stream);
 }
 
 void send_bid_requests(auction::Workers& workers, const WorkerSlots& slots, const Turn& turn) {

@@ -15,7 +15,8 @@ namespace starling::node {
 
 // Errors: worker_refused, for invalid labels, an invalid fixed bid or a long description.
 [[nodiscard]] Result<auction::Profile> worker_profile(const WorkerOptions& options,
-                                                      const std::string& node_name);
+                                                      const std::string& node_name,
+                                                      const std::string& stream);
 
 // Streams each new bid request to its serve call, unless that call has ended.
 void send_bid_requests(auction::Workers& workers, const WorkerSlots& slots, const Turn& turn);

@@ -9,7 +9,6 @@
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service_type.hpp"
-#include "node/services/tasks/divergence.hpp"
 #include "node/services/tasks/log_values.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "node/services/tasks/worker_bids.hpp"
@@ -96,15 +95,14 @@ std::string_view stop_in_words(auction::StopReason reason) {
 }  // namespace
 
 void WorkerService::on(CallId call, const TaskServeAsk& ask, const Turn& turn) {
-    auto profile = worker_profile(ask.options, node_name_);
+    const std::uint64_t now_ms = wall_ms(turn.now.wall);
+    auto profile = worker_profile(
+        ask.options, node_name_,
+        node_name_ + '/' + std::to_string(call.value) + '/' + std::to_string(now_ms));
     if (!profile) return turn.out.answer(call, Failed{profile.error()});
-    const std::uint64_t build = profile->build =
-        build_of_worker(profile->labels, node_name_ + '/' + std::to_string(call.value) + '/' +
-                                             std::to_string(wall_ms(turn.now.wall)));
-    if (slots_.add_server(call, ask.options, std::move(*profile), turn)) {
-        builds_[call] = build;
+    profile->attached_ms = now_ms;
+    if (slots_.add_server(call, ask.options, std::move(*profile), turn))
         return blobs_.answers.use_lanes(call, lane_of_news);
-    }
     turn.out.answer(call, task_failure(ErrorCode::invalid, "worker_refused",
                                        "the node rejected the worker's skills or slots",
                                        "use skill names of 1 to 256 bytes; a node serves at "
@@ -241,7 +239,6 @@ void WorkerService::report(CallId call, auction::ReportVerdict verdict, const Tu
 void WorkerService::on_call_ended(CallId call) {
     slots_.remove_server(call);
     slots_.end_loan(call);
-    builds_.erase(call);
     rejoining_.erase(call);
     std::erase_if(finishes_, [&](const Finish& each) { return each.call == call; });
 }
@@ -359,6 +356,7 @@ void WorkerService::add_history(Assignment& told, const auction::Assignment& awa
     told.replay = history.replay(task.id, task.key_scope());
     told.replay->mesh = mesh_;
     add_log(told, awarded, history);
+    begin_takeover(*told.replay, awarded, history, now.boot_time);
     if (history.has_releases()) {
         calls_.ask(CallsBeginAsk{told.award});  // the first request of a run repeats them
     } else if (workers_.standing_of({task.id, awarded.epoch}, now.boot_time).has_lease) {

@@ -29,6 +29,7 @@
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/gates/permits.hpp"
+#include "node/services/tasks/call_history.hpp"
 #include "node/services/tasks/worker_slots.hpp"
 
 #include <map>
@@ -56,6 +57,7 @@ public:
           node_name_(cores.setup.name),
           mesh_(cores.setup.genesis.mesh_id().hex()),
           hooks_(cores.hooks),
+          level_(cores.level),
           here_(cores.store),
           slots_(workers_) {}
 
@@ -80,7 +82,6 @@ public:
     void refuse_run(CallId call, const auction::Award& award, Error error, const Turn& turn);
     void end_attempt_late(CallId call, const auction::Award& award, const Turn& turn);
 
-    // Publishes the event of a stop or a report, unless this node has just done so.
     void publish_diverged(const auction::Award& award, const Divergence& divergence);
 
     // The report that ends this run has to wait for the voters.
@@ -163,6 +164,9 @@ private:
     void tell_settled(const Turn& turn);
 
     // worker_waits.cpp
+    [[nodiscard]] const auction::Profile* profile_of(const auction::Award& award) const;
+    void begin_takeover(TaskReplay& replay, const auction::Assignment& awarded,
+                        const CallHistory& history, BootTime now);
     [[nodiscard]] bool begins_review(CallId call, const auction::Award& award, const Value& result,
                                      const Turn& turn);
     void read_for_reviews(const Turn& turn);
@@ -195,12 +199,12 @@ private:
     std::string node_name_;
     std::string mesh_;  // its id
     const WriteHooks& hooks_;
+    const MeshLevel& level_;
     Position here_;
     Early<Arrival> assignments_;
     WorkerSlots slots_;
     std::vector<Finish> finishes_;  // by `until`
     std::vector<Review> reviews_;
-    std::map<CallId, std::uint64_t> builds_;  // by serve call
     std::map<PermitId, Permitted> permitted_;
     std::map<CallId, auction::Award> rejoining_;  // PermitYieldAsks that wait for room
 };

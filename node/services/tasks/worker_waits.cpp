@@ -1,10 +1,13 @@
 // Runs that end in a suspension: on the handler's waits, or on the acceptance check of its result.
-// And the events about handlers that are stuck or have diverged.
+// And the terms under which a run takes over its task, and the events about handlers that are stuck
+// or have diverged.
 #include "base/hash.hpp"
 #include "base/value_codec.hpp"
 #include "node/calls/state.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/services/tasks/declarations.hpp"
 #include "node/services/tasks/divergence.hpp"
 #include "node/services/tasks/log_values.hpp"
 #include "node/services/tasks/task_values.hpp"
@@ -43,12 +46,42 @@ std::string any_agent_but(std::string_view agent) {
 
 }  // namespace
 
+const auction::Profile* WorkerService::profile_of(const auction::Award& award) const {
+    const auto server = slots_.server_of(award);
+    const std::string* skill = slots_.skill_of(award);
+    if (!server || skill == nullptr) return nullptr;
+    const auto* worker = workers_.roster().find(*skill, auction::AgentId{server->value});
+    return worker == nullptr ? nullptr : &worker->profile;
+}
+
+void WorkerService::begin_takeover(TaskReplay& replay, const auction::Assignment& awarded,
+                                   const CallHistory& history, BootTime now) {
+    const auction::Award award{awarded.record.id, awarded.epoch};
+    const auction::Profile* profile = profile_of(award);
+    auction::Takeover* takeover = workers_.takeover_of(award);
+    if (profile == nullptr || takeover == nullptr || level_.current() < level_16) return;
+    const auction::Acceptances& acceptances = auctions_.acceptances_of(awarded.record.spec.skill);
+    takeover->accepted = acceptances.number;
+    if (!profile->owns_tasks) return;
+    *takeover = take_over(replay, awarded, history, {acceptances, profile->code, profile->changed});
+    // The owner gets an acceptance only while the task is stopped, so it cannot wait for a record.
+    if (takeover->owner.build == takeover->worker.build && !takeover->unwritten.empty())
+        workers_.write_log(award, {.position = {}, .binds = true}, now);
+}
+
 void WorkerService::suspend(CallId call, const auction::Award& award,
                             std::vector<auction::Wait> waits, const Turn& turn, bool stops) {
     const bool is_review = waits.front().kind == TaskStepKind::check;
     const auto server = slots_.server_of(award);
     auction::LogChange change{.position = here_.here(turn), .waits = std::move(waits)};
-    if (stops && server && builds_.contains(*server)) change.stopped_by = builds_.at(*server);
+    const auction::Profile* profile = stops ? profile_of(award) : nullptr;
+    if (profile != nullptr) change.stopped_by = profile->build;
+    // A task that was open to several builds must not stay so while it sleeps.
+    const auction::Takeover* takeover = workers_.takeover_of(award);
+    const auto binds = [](const auction::Wait& wait) { return binds_task(wait.name, wait.kind); };
+    change.binds = takeover != nullptr &&
+                   (takeover->is_requeued || takeover->owner.build.empty()) &&
+                   takeover->is_exact() && !is_review && std::ranges::any_of(change.waits, binds);
     const auto verdict =
         workers_.suspend(award, std::move(change), slots_.release(award), turn.now, turn.out);
     if (verdict != auction::ReportVerdict::taken) return report(call, verdict, turn);

@@ -2,6 +2,7 @@
 
 #include "node/calls/agreement.hpp"
 #include "node/calls/asking.hpp"
+#include "node/calls/builds.hpp"
 #include "node/calls/causes.hpp"
 #include "node/calls/conflicts.hpp"
 #include "node/calls/consults.hpp"
@@ -230,7 +231,7 @@ void token_rule(CallCheck& check, Ask& ask) {
     check.presents({Presented::award, ask.award.task, ask.award.epoch});
 }
 
-template <AnyOfAsks<StepRecordAsk, TaskSaveAsk, WaitsAwaitAsk> Ask>
+template <AnyOfAsks<StepRecordAsk, TaskSaveAsk, WaitsAwaitAsk, CallsAdmitAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.needs(scope::work);
     check.presents({Presented::award, ask.award.task, ask.award.epoch});
@@ -462,10 +463,10 @@ std::vector<RightsRow> all_rights_rows() {
     add_ruled<AgentAttachAsk, TaskOfferAsk, BidsAsk, OneAnswerAsk, AllAnswersAsk, TaskCancelAsk,
               TaskServeAsk, TaskFinishAsk, TaskFailAsk, TaskProgressAsk, TaskDeclineAsk,
               TaskHandBackAsk, BidAnswerAsk, BidAnswersAsk, WorkersDrainAsk>(rows);
-    add_ruled<StepRecordAsk, TaskSaveAsk, WaitOpenAsk, WaitsAwaitAsk, TaskSuspendAsk,
-              CallsBeginAsk>(rows);
+    add_ruled<StepRecordAsk, TaskSaveAsk, WaitOpenAsk, WaitsAwaitAsk, TaskSuspendAsk, CallsBeginAsk,
+              CallsAdmitAsk>(rows);
     add_ruled<TaskFailAndPauseAsk, PermitYieldAsk, SkillPauseAsk>(rows);
-    add_scoped<SkillPausesAsk>(rows, scope::read | scope::work);
+    add_scoped<SkillPausesAsk, StrandedTasksAsk>(rows, scope::read | scope::work);
     add_ruled<ConsultServeAsk, ConsultAnswerAsk, ConsultDrainAsk, FeatureServeAsk, FeatureReportAsk,
               FeatureGetAsk, FeatureDrainAsk>(rows);
     add_ruled<EventsAsk, GroupServeAsk, GroupReportAsk, GroupDrainAsk, MailSendAsk, MailFindAsk,

@@ -1,5 +1,6 @@
 #include "node/services/tokens/console_rights.hpp"
 
+#include "node/calls/builds.hpp"
 #include "node/calls/conflicts.hpp"
 #include "node/calls/groups.hpp"
 #include "node/calls/limits.hpp"
@@ -29,6 +30,7 @@ constexpr auto console_actions = std::to_array<ConsoleAction>({
     {DeadLetterRequeueAsk::call.number, "admin"},
     {GraphRequeueAsk::call.number, "admin"},
     {TaskWakeAsk::call.number, "admin"},
+    {TasksAcceptAsk::call.number, "admin"},
     {SettleAsk::call.number, "work"},
     {GroupResetAsk::call.number, "admin"},
     {GroupRequeueAsk::call.number, "admin"},

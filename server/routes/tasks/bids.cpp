@@ -120,6 +120,16 @@ Result<Bid> bid_from(const Value& value) {
 
 void read_worker_fields(Fields& in, ServeOptions& options) {
     options.description = in.text("description");
+    options.build = in.text("build");
+    options.revision = in.text("revision");
+    options.exact = in.flag("exact");
+    const Value changed = object_field(in, "changed");
+    if (const auto* entries = changed.as<Value::Map>()) {
+        for (const auto& [pattern, how] : *entries) {
+            const auto* text = how.as<std::string>();
+            options.changed[pattern] = text == nullptr ? "" : *text;  // the node refuses that
+        }
+    }
     const Value labels = object_field(in, "labels");
     if (const auto* map = labels.as<Value::Map>()) options.labels = *map;
     const Value fixed = object_field(in, "bid");

@@ -19,9 +19,10 @@ inline constexpr Field replayed_field{
     "replayed", "with choices: the run has replayed a call or read `saved`", Field::flag};
 inline constexpr Field diverged_field{
     "diverged",
-    "how the run has left the recorded path: `build`, and the names `call`, `recorded`, `unused` "
-    "and `changed`; a decline with it stops the task, and `next` replaces the node's advice",
+    "stops the task: the `call`, `recorded` and `next` of the `stop` that `/admit` has returned",
     Field::object};
+inline constexpr Field report_field{
+    "diverged", "only workers of release 0.3.0 send this, and the node discards it", Field::object};
 
 // Nothing if the request has no `choices`.
 [[nodiscard]] std::optional<RunChoices> choices_in(Fields& in);

@@ -61,7 +61,7 @@ const std::vector<Route> listing_route_table{
       {"agent", "only tasks that this agent offered, runs or finished"},
       {"node", "only tasks that were offered, run or were finished at this node: a name or an id"},
       {"trace", "only tasks of this trace"},
-      {"diverged", "only tasks that new code has stopped", Field::flag},
+      {"diverged", "only tasks that wait for an acceptance", Field::flag},
       {"stuck", "only tasks that hang, or wait for a lock, longer than `stuck_after`", Field::flag},
       {"follows", "only the subtasks and dependents of the task with this id or key"},
       {"q",

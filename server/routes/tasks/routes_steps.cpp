@@ -325,7 +325,7 @@ const std::vector<Route> step_route_table{
      {epoch_field,
       choices_field,
       replayed_field,
-      diverged_field,
+      report_field,
       {"names", "the open waits; with choices and no wait at all, the task runs again at once",
        Field::texts},
       {"wait", "instead of names: a wait to open, with the fields of `/wait` except `epoch`",
