@@ -583,6 +583,14 @@ class OfferedElsewhere(Conflict):
     """An earlier try of the step has offered this task at another node, without a quorum."""
 
 
+class BuildNotFound(NotFound):
+    """No attached worker has a build to accept."""
+
+
+class AcceptancesFull(Overloaded):
+    """A skill has no room for another acceptance."""
+
+
 class ConsultationMalformed(Invalid):
     """The handler has no agent name, an unknown topic or an invalid number of slots."""
 
