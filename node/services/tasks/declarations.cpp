@@ -337,7 +337,8 @@ bool is_call_of_client(std::string_view name, std::string_view kind) {
 // or has stored the defaults of the payload.
 bool binds_task(std::string_view name, TaskStepKind kind) {
     const bool is_pause = kind == TaskStepKind::sleep && ends_with_numbered(name, "/retry");
-    return !name.empty() && !is_pause && !name.starts_with("starling/defaults-");
+    return !name.empty() && !is_pause && !name.starts_with("starling/defaults-") &&
+           !name.starts_with("starling/computed-");
 }
 
 }  // namespace starling::node
