@@ -45,9 +45,9 @@ starling_script_test(combinations LABELS python clockless TIMEOUT 600
   COMMAND ${scripts}/python --file ${CMAKE_CURRENT_SOURCE_DIR}/combinations/test_table.py
     --sim-jobs 1 --sim-hang 3600
   PROPERTIES FIXTURES_REQUIRED python_packages)
-starling_script_test(kinds_of_change LABELS python clockless TIMEOUT 600
-  COMMAND ${scripts}/python --file ${CMAKE_CURRENT_SOURCE_DIR}/replay/test_deploys.py
-    --sim-jobs 1 --sim-hang 3600
+starling_script_test(kinds_of_change LABELS python TIMEOUT 600
+  COMMAND ${PROJECT_SOURCE_DIR}/build/python/bin/python -B
+    ${CMAKE_CURRENT_SOURCE_DIR}/replay/deploys.py --every 9
   PROPERTIES FIXTURES_REQUIRED python_packages)
 
 # The fixture python_packages also builds the TypeScript package.

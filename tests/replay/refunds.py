@@ -52,6 +52,8 @@ class Shop:
 
     def __init__(self, mesh, client, seed, worker):
         self.worker = worker
+        self.source = ROOT  # of the workers' code
+        self.successor = None  # the source of the workers after the next kill at each point
         self.mesh, self.client, self.dice = mesh, client, random.Random(seed)
         self.journal = mesh.directory / "refunds.journal"
         self.journal.touch()
@@ -63,7 +65,7 @@ class Shop:
 
     def start_worker(self, node, *options):
         command = [*self.worker, self.mesh.address(node), self.journal, *options]
-        paths = {"PYTHONPATH": f"{ROOT}/python:{ROOT}/examples/python"}
+        paths = {"PYTHONPATH": f"{self.source}/python:{self.source}/examples/python"}
         with open(self.mesh.directory / "workers.log", "a") as log:
             worker = subprocess.Popen(command, env=self.mesh.environment | paths, stderr=log)
         self.workers.append(worker)
@@ -142,7 +144,7 @@ async def kill_at_each_point(shop, victim):
         while not any(lock.waiting for lock in await shop.client.task_locks()):
             await asyncio.sleep(LOOK)
     await shop.kill_nodes(*{"worker": (), "node": (2,), "mesh": NODES}[victim])
-    shop.is_halting = False
+    shop.is_halting, shop.source = False, shop.successor or shop.source
     if victim == "node":  # its worker goes on, and returns when another has done a refund
         shop.start_worker(3)
         worker.send_signal(signal.SIGUSR2)
@@ -224,12 +226,11 @@ async def audit(shop):
     raise AssertionError("\n".join(["the books are wrong", *flaws]))
 
 
-async def run(mesh, options):
+async def run(mesh, rounds, seed, worker=PYTHON_WORKER):
     async with AsyncExitStack() as stack:
         client, *experts = [await stack.enter_async_context(mesh.connect(name, timeout=PATIENCE))
                             for name in ("service", "risk", "support")]
-        worker = TYPESCRIPT_WORKER if options.typescript else PYTHON_WORKER
-        shop = Shop(mesh, client, options.seed, worker)
+        shop = Shop(mesh, client, seed, worker)
         stack.callback(shop.kill_workers)
         await client.apply_policy({"records": {"ledger/": {"strict": True}}})
         await client.set_limit("refunds", BUDGET)
@@ -238,9 +239,8 @@ async def run(mesh, options):
             expert.vote(shop.vote)
         for duty in (shop.review, shop.read_events, shop.read_mail):
             stack.callback(asyncio.create_task(duty()).cancel)
-        rounds = [(kill_at_each_point, victim) for victim in options.kill]
         try:
-            for play, what in rounds + [(kill_at_random, options.random)] * (options.random > 0):
+            for play, what in rounds:
                 title = await play(shop, what)
                 await audit(shop)
                 print(f"the books are exact after {title}", flush=True)
@@ -263,8 +263,11 @@ def main():
     if not options.kill and options.random <= 0:
         parser.error("pass --kill or --random")
     logging.getLogger("starling").setLevel(logging.ERROR)
+    rounds = [(kill_at_each_point, victim) for victim in options.kill]
+    rounds += [(kill_at_random, options.random)] * (options.random > 0)
+    worker = TYPESCRIPT_WORKER if options.typescript else PYTHON_WORKER
     with PrivateMesh() as mesh:
-        asyncio.run(run(mesh, options))
+        asyncio.run(run(mesh, rounds, options.seed, worker))
 
 
 if __name__ == "__main__":

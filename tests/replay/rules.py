@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Holds every kind of worker to the replay rules in rules.json.
+"""Holds every kind of worker to the replay rules in rules.json, writes.toml and changes.toml.
 
     tests/replay/rules.py --cpp build/release/tests/replay.dir/rules_worker
     tests/replay/rules.py --workers shell fake --only "a crash"
@@ -20,10 +20,8 @@ import json
 import logging
 import os
 import re
-import subprocess
 import sys
 from collections import Counter
-from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -33,14 +31,16 @@ sys.path.insert(1, str(ROOT / "python"))
 os.environ.setdefault("STARLING_PROGRAM", str(ROOT / "build/release/starling"))
 
 import starling  # noqa: E402 - the path above
+from rules_deploys import deploy_all, deploy_cases  # noqa: E402
 from rules_python import child, write_module  # noqa: E402
 from rules_random import random_case  # noqa: E402
-from rules_shell import script_of  # noqa: E402
-from rules_table import TABLE, Case, cases, count, lines_of  # noqa: E402
+from rules_table import TABLE, Case, calls_in, cases, count, lines_of, text_of  # noqa: E402
+from rules_workers import Workers, starling_says  # noqa: E402
 from starling.testing import FakeTask, PrivateMesh, call  # noqa: E402
 
 PATIENCE = 240.0  # seconds for all cases together
 LOOK = 0.1
+STOP_LOOK = 3.0  # seconds between two looks for a stop
 
 
 class Trial:
@@ -52,7 +52,8 @@ class Trial:
         self.ledger = directory / self.id
         self.ledger.touch()
         self.requeues = list(case.requeues)
-        self.crashes = 0
+        self.crashes = self.stops = 0
+        self.ends: dict[str, str] = {}
         self.has_ended = False
         self.result: str | None = None
         self.why = ""
@@ -61,7 +62,7 @@ class Trial:
     def awaits_crash(self) -> bool:
         return lines_of(self.ledger).count("#crash") > self.crashes
 
-    async def play(self, client: starling.Mesh) -> None:
+    async def play(self, mesh: PrivateMesh, client: starling.Mesh) -> None:
         case = self.case
         # A task that crashes must not move to the second worker just before that is killed too.
         require = None if "decline" in json.dumps(case.handler) else '.agent == "first"'
@@ -71,14 +72,30 @@ class Trial:
             check="review" if case.rejections else None)
         while not self.has_ended:
             try:
-                self.result = (await client.result(self.id, timeout=PATIENCE)).strip()
+                self.result = (await client.result(self.id, timeout=STOP_LOOK)).strip()
+            except TimeoutError:
+                if (await client.task(self.id)).why != "diverged":
+                    continue
+                self.stops += 1
+                self.why = await starling_says(mesh, "task", "show", self.id)
+                if case.stops and self.stops == 1:
+                    await starling_says(mesh, "task", "accept", self.id, case.stops, "s")
+                    continue
             except starling.DeadLettered as dead:
                 self.why = dead.message
                 if self.requeues:
                     await client.requeue_dead_letter(
                         self.id, from_step=self.requeues.pop(0) or None)
                     continue
+            self.ends = {key: await self.end_of(client, key) for key in case.ends}
             self.has_ended = True
+
+    async def end_of(self, client: starling.Mesh, key: str) -> str:
+        name = f"{key}/{self.id}"
+        if f'["publish", "{key}"' not in json.dumps(self.case.handler):
+            record = await client.get(name)
+            return text_of(record.value if record else None)
+        return str(len((await client.request("GET", f"/v1/events/list?type={name}&from=start"))["items"]))
 
     async def play_fake(self, module: Any) -> None:
         """Calls the handler until a node would end the task."""
@@ -101,48 +118,30 @@ class Trial:
 
     @property
     def calls(self) -> str:
-        return " ".join(line for line in lines_of(self.ledger) if line[0] != "#")
+        return calls_in(self.ledger)
 
     def difference(self) -> str:
-        calls, expected = self.calls, (self.case.calls, self.case.result)
-        if self.has_ended and not self.requeues and (calls, self.result) == expected:
+        case = self.case
+        expected = [case.calls, case.result, case.ends, int(bool(case.stops))]
+        found = [self.calls, self.result if self.has_ended else "no end", self.ends, self.stops]
+        if case.stops and self.has_ended and self.result:
+            found[:2] = expected[:2]
+        if found == expected and not self.requeues:
             return ""
-        end = repr(self.result) if self.has_ended else "no end"
-        return (f"{self.worker}: {self.case.case}\n  expected {expected}\n  got ({calls!r}, {end}),"
+        return (f"{self.worker}: {case.case}\n  expected {expected}\n  got {found},"
                 f" {len(self.requeues)} requeues unused; {self.why}")
 
 
-async def supervise(command: list[str], mesh: PrivateMesh, trials: list[Trial]) -> None:
-    paths = os.pathsep.join(sys.path[:2])
-    environment = mesh.environment | {"STARLING_PROGRAM": mesh.program, "PYTHONPATH": paths}
-    log, names = mesh.directory / "workers.log", ["first", "second"]  # a decline needs another one
+async def supervise(workers: Workers, trials: list[Trial]) -> None:
+    names = ["first", "second"]  # a decline needs another one
     while not all(each.has_ended for each in trials):
-        with ExitStack() as stack:
-            output = stack.enter_context(open(log, "a"))
-            workers = []
-            for name in names:
-                workers.append(stack.enter_context(subprocess.Popen(
-                    [name if word == "NAME" else word for word in command], env=environment,
-                    stdin=subprocess.DEVNULL, stdout=output, stderr=output)))
-                stack.callback(workers[-1].kill)
+        with workers.running(*({"agent": name} for name in names)) as check:
             while not all(each.has_ended or each.awaits_crash for each in trials):
-                assert all(each.poll() is None for each in workers), log.read_text()[-2000:]
+                check()
                 await asyncio.sleep(LOOK)
             for each in trials:
                 each.crashes += each.awaits_crash
         names = ["first"]
-
-
-def commands_of(mesh: PrivateMesh, cpp: str) -> dict[tuple[str, ...], list[str]]:
-    run = [mesh.program, "run", "--skill", "shell", "--as", "NAME", "--slots", "64"]
-    script = 'read -r data; data=${data##*\\"number\\":}; exec sh "$0/${data%%[,\\}]*}.sh"'
-    module = str(mesh.directory / "handlers/ruled.py")
-    return {
-        ("asyncio", "blocking"): [sys.executable, "-B", module, "NAME"],
-        ("typescript",): ["node", str(ROOT / "tests/replay/rules_worker.mjs"), "NAME"],
-        ("cpp",): [cpp, mesh.address(), "NAME"],
-        ("shell",): [*run, "--suspend-after", "1h", "--", "sh", "-c", script, str(mesh.directory)],
-    }
 
 
 def review(work: dict[str, Any]) -> dict[str, Any]:
@@ -151,19 +150,18 @@ def review(work: dict[str, Any]) -> dict[str, Any]:
 
 
 async def play_all(mesh: PrivateMesh, chosen: list[Case], trials: list[Trial], cpp: str) -> None:
-    (mesh.directory / "handlers").mkdir()
-    write_module(mesh.directory / "handlers/ruled.py", chosen)
-    sys.path.append(str(mesh.directory / "handlers"))
-    module = importlib.import_module("ruled")
-    for each in (each for each in trials if each.worker == "shell"):
-        (mesh.directory / f"{each.case.number}.sh").write_text(script_of(each.case, each.ledger))
+    write_module(mesh.directory / "faked.py", chosen, 0)
+    sys.path.append(str(mesh.directory))
+    module = importlib.import_module("faked")
     async with mesh.connect("table", timeout=PATIENCE) as client:
+        await client.apply_policy({"records": {"books/": {"strict": True}}})
         client.skill("child", slots=8)(child)
         client.skill("review", slots=8)(review)
-        jobs = [each.play_fake(module) if each.worker == "fake" else each.play(client)
+        jobs = [each.play_fake(module) if each.worker == "fake" else each.play(mesh, client)
                 for each in trials]
-        for workers, command in commands_of(mesh, cpp).items():
-            jobs.append(supervise(command, mesh, [x for x in trials if x.worker in workers]))
+        for kinds in Workers.KINDS:
+            own = [each for each in trials if each.worker in kinds]
+            jobs.append(supervise(Workers(mesh, kinds[0], chosen, cpp), own))
         try:
             await asyncio.wait_for(asyncio.gather(*jobs), PATIENCE)
         except TimeoutError:
@@ -192,6 +190,7 @@ def main() -> int:
     options = parser.parse_args()
     logging.getLogger("starling").setLevel(logging.CRITICAL)  # handlers fail on purpose
     chosen = [case for case in cases() if options.only in case.case]
+    deploys = [case for case in deploy_cases() if options.only in case.case and not options.random]
     if options.random:
         first, _, last = options.random.partition("..")
         chosen = [random_case(seed) for seed in range(int(first), int(last or first) + 1)]
@@ -203,13 +202,14 @@ def main() -> int:
         for each in (each for each in trials if options.random and each.worker == "fake"):
             each.case.calls, each.case.result = each.calls, each.result
         differences = {each: text for each in trials if (text := each.difference())}
-    faults = [*differences.values(), *uncovered_rows()]
-    print(*faults, f"{len(chosen)} cases", sep="\n")
+        flaws = asyncio.run(deploy_all(mesh, deploys, options.workers, options.cpp))
+    faults = [*differences.values(), *flaws, *uncovered_rows()]
+    print(*faults, f"{len(chosen)} cases and {len(deploys)} deploys", sep="\n")
     for worker in options.workers:
         passed = sum(each.worker == worker and each not in differences for each in trials)
         lacks = Counter(case.lacking(worker)[0] for case in chosen if case.lacking(worker))
         print(f"{worker}: {passed} pass", *(f"{n} need {x}" for x, n in lacks.items()), sep=", ")
-    return 1 if faults or not trials else 0
+    return 1 if faults or not (trials or deploys) else 0
 
 
 if __name__ == "__main__":

@@ -1,11 +1,12 @@
 """Turns the handlers of rules.json into Python, as coroutines and as blocking functions.
 
-They are written as source, because automatic names and marks depend on the handler's code.
+They are written as source, so that each release is a build, and failures pass through `except`.
 """
 
 from __future__ import annotations
 
 import asyncio
+import json
 import threading
 from collections.abc import Callable, Coroutine, Iterator
 from pathlib import Path
@@ -27,20 +28,24 @@ EXITS = {"fail": "RuntimeError()", "dead": "starling.Reject('dead')",
          "decline": "starling.Decline('decline')"}
 
 HEADER = """
+import json
 import logging
 import sys
 
 import starling
 from rules_python import CAUGHT, Ledger
 
-agent = starling.Agent(sys.argv[1] if __name__ == "__main__" else "unused")
+given = json.loads(sys.argv[1]) if __name__ == "__main__" else {"agent": "fake", "suffix": ""}
+agent = starling.Agent(given["agent"])
+options = {"slots": 128, "suspend_after": 0}
+options |= {name: given[name] for name in ("revision", "changed") if given.get(name)}
 """
 FOOTER = """
-@agent.skill("asyncio", slots=64, suspend_after=0)
+@agent.skill("asyncio" + given["suffix"], **options)
 async def with_asyncio(data, task):
     return await globals()[f"asyncio_{data['number']}"](data, task)
 
-@agent.skill("blocking", slots=64, suspend_after=0)
+@agent.skill("blocking" + given["suffix"], **options)
 def with_threads(data, task):
     return globals()[f"blocking_{data['number']}"](data, task)
 
@@ -67,6 +72,17 @@ class Ledger:
 
     def is_due(self, id: str, passes: list[int]) -> bool:
         return count(self.path, f"#{id}") in passes or not passes
+
+    def value_of(self, op: Operation, stored: Any) -> Any:
+        if op["plus"]:
+            return {"v": stored["v"] + op["plus"]}
+        passes = lines_of(self.path).count(f"#{op['id']}")
+        return json.loads(op["value"].replace("$pass", str(passes)))
+
+    def note(self, line: object) -> None:
+        count(self.path, "refused" if line is None else str(line))
+        if line is None:
+            raise DeclinedError("refused")
 
     def crash(self) -> None:
         count(self.path, "#crash")
@@ -127,10 +143,8 @@ class Source:
         if op["catch"] is None:
             yield f"seen += {self.awaits}{text}"
             return
-        # The operations stand outside `except`, or the failure would be the context of any exit.
         caught = f"caught_{op['id']}"
-        yield from [f"{caught} = None", "try:", f"    seen += {self.awaits}{text}"]
-        yield from ["except CAUGHT as error:", f"    {caught} = error", f"if {caught}:"]
+        yield from ["try:", f"    seen += {self.awaits}{text}", f"except CAUGHT as {caught}:"]
         yield f"    seen += {name_of(op)} + '! '"
         yield from self.block(op["catch"], caught)
 
@@ -148,11 +162,37 @@ class Source:
 
     def subtask(self, op: Operation) -> Iterator[str]:
         payload = f"{{'ledger': ledger.path, 'fails': {op['fails']}}}"
-        yield from self.call(op, f"task.offer('child', {payload}, name={op['name'] or None!r})")
+        yield from self.call(op, f"task.offer('child', {payload}, name={name_of(op)} or None)")
 
     def sleep(self, op: Operation) -> Iterator[str]:
         yield f"{self.awaits}task.sleep({name_of(op)}, 0.001)"
         yield f"ledger.suspend_fake({op['id']!r})"
+
+    def event(self, op: Operation) -> Iterator[str]:
+        yield f"{self.awaits}task.wait_event({name_of(op)}, 'go', subject=task.key)"
+
+    def day(self, op: Operation) -> Iterator[str]:
+        yield f"{self.awaits}task.sleep({name_of(op)}, 86400)"
+
+    def write(self, op: Operation) -> Iterator[str]:
+        mesh = f"{self.awaits}agent.{'mesh' if self.is_async else 'sync_mesh'}"
+        key, verb = repr(op["key"]), op["verb"]
+        id = f", id={op['given_id']!r}" * bool(op["given_id"])
+        options = id + {"": "", "absent": ", if_version=''", "read": ", if_version=old.version"}[
+            op["if"]] + "".join(f", {x}={op[x]!r}" for x in ("ttl", "when") if op[x])
+        value = f"ledger.value_of({op}, old.value)"
+        lines = {
+            "note": [f"ledger.note({key})"],
+            "read": ["ledger.note(old.value['v'] if old else None)"],
+            "delete": [f"{mesh}.delete({key})"],
+            "update": [f"{mesh}.update({key}, lambda x: {{'v': x['v'] + {op['plus']}}})"],
+            "act": [f"{self.asyn}with {mesh.split()[-1]}.act({key}, 'test'{id}) as act:",
+                    f"    act.set(**ledger.value_of({op}, act.record))"],
+        }.get(verb, [f"{mesh}.{verb}({key}, {value}{options})"])
+        guard = f" and not {mesh}.get({op['unless']!r})" * bool(op["unless"])
+        yield f"if ledger.is_due({op['id']!r}, {op['at']}){guard}:"
+        yield from [f"    old = {mesh}.get({key})", "    try:", *(" " * 8 + x for x in lines)]
+        yield from ["    except starling.Conflict:", "        ledger.note(None)"]
 
     def lock(self, op: Operation) -> Iterator[str]:
         yield f"{self.asyn}with task.lock({name_of(op)}, task.id):"
@@ -178,10 +218,10 @@ def name_of(op: Operation) -> str:
     return repr(op["name"]) + suffix
 
 
-def write_module(path: Path, cases: list[Case]) -> None:
-    lines = [HEADER]
+def write_module(path: Path, cases: list[Case], release: int) -> None:
+    lines = [f"# Release {release}", HEADER]
     for worker in ("asyncio", "blocking"):
         for case in (each for each in cases if not each.lacking(worker)):
-            handler = case.operations(path)
+            handler = case.operations(path.with_name(f"{worker}-{case.number}"), release)
             lines += Source(worker == "asyncio").function(f"{worker}_{case.number}", handler)
     path.write_text("\n".join([*lines, FOOTER]))

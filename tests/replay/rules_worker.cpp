@@ -1,6 +1,7 @@
-// Interprets the handlers of rules.json with the C++ client: rules_worker NODE AGENT.
+// Interprets the handlers of rules.json with the C++ client: rules_worker NODE OPTIONS.
 //
-// The payload of a task has its `ledger`, and its `handler` as JSON text (rules_table.py).
+// The payload of a task has its `ledger`, and its `handlers` as JSON text (rules_table.py).
+#include <starling/act.hpp>
 #include <starling/connect.hpp>
 #include <starling/node.hpp>
 #include <starling/task_retry.hpp>
@@ -11,6 +12,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <fstream>
+#include <future>
 #include <iostream>
 #include <thread>
 
@@ -36,11 +38,13 @@ tl::unexpected<Error> ends_with(const std::string& how) {
 
 class Interpreter {
 public:
-    explicit Interpreter(Task task) : task_(std::move(task)) {}
+    Interpreter(Node& node, Task task) : node_(node), task_(std::move(task)) {}
 
-    void handle() {
+    void handle(std::size_t release) {
+        const Value::List& handlers = *task_.payload()["handlers"].as<Value::List>();
+        const Value& handler = handlers[std::min(release, handlers.size() - 1)];
         std::string seen;
-        const auto end = run(*Value::from_json(text_of(task_.payload()["handler"])), seen);
+        const auto end = run(*Value::from_json(text_of(handler)), seen);
         const std::string how = end ? "" : end.error().name;
         if (end) {
             static_cast<void>(task_.finish(seen));
@@ -52,15 +56,16 @@ public:
     }
 
 private:
-    Result<void> run(const Value& operations, std::string& seen) {
+    Result<void> run(const Value& operations, std::string& seen, const std::string& caught = {}) {
         const auto* list = operations.as<Value::List>();
         for (std::size_t index = 0; list != nullptr && index < list->size(); ++index) {
             const Value& each = (*list)[index];
             auto end = perform(each, seen);
+            if (!end && end.error().name == "reraise") end = task_.raise(caught);
             const bool is_caught = !end && end.error().name == "step" && !each["catch"].is_null();
             if (is_caught) {
                 seen += name_of(each) + "! ";
-                end = run(each["catch"], seen);
+                end = run(each["catch"], seen, name_of(each));
             }
             if (!end) return end;
         }
@@ -72,6 +77,11 @@ private:
         const std::string name = name_of(operation);
         if (kind == "step") return step(operation, name, seen);
         if (kind == "sleep") return wait(TaskWait::sleep(name, 1ms));
+        if (kind == "day") return wait(TaskWait::sleep(name, 24h));
+        if (kind == "event")
+            return task_.wait(TaskWait::event(name, {"go"}, task_.key())).map([](const TaskStep&) {
+            });
+        if (kind == "write") return write(operation);
         if (kind == "subtask") return subtask(operation, name, seen);
         if (kind == "loop") return loop(operation, seen);
         if (kind != "lock") return leave(operation);
@@ -120,12 +130,76 @@ private:
         return {};
     }
 
-    Result<void> leave(const Value& operation) {
+    // Counts a pass of the operation, and returns its number if the operation is due; else zero.
+    std::int64_t due_pass(const Value& operation) {
         const Value::List& passes = *operation["at"].as<Value::List>();
         const std::int64_t pass = count('#' + text_of(operation["id"]));
-        if (!passes.empty() && std::ranges::count(passes, Value(pass)) == 0) return {};
+        return passes.empty() || std::ranges::count(passes, Value(pass)) > 0 ? pass : 0;
+    }
+
+    Entry entry_of(const std::string& key) {
+        const auto page = node_.get(key).wait(1min);
+        return page && !page->entries.empty() ? page->entries.front() : Entry();
+    }
+
+    Result<void> write(const Value& operation) {
+        const std::int64_t pass = due_pass(operation);
+        const std::string unless = text_of(operation["unless"]);
+        if (pass == 0 || (!unless.empty() && !entry_of(unless).version.empty())) return {};
+        const Entry old = entry_of(text_of(operation["key"]));
+        std::string text = text_of(operation["value"]);
+        if (const auto at = text.find("$pass"); at != std::string::npos)
+            text.replace(at, 5, std::to_string(pass));
+        Value value = *Value::from_json(text);
+        if (const std::int64_t plus = number_of(operation["plus"]); plus != 0)
+            value = Value::Map{{"v", number_of(old.value()["v"]) + plus}};
+        if (call(operation, old, value)) return {};
+        count("refused");
+        return ends_with("step");
+    }
+
+    bool call(const Value& operation, const Entry& old, const Value& value) {
+        const auto field = [&](const char* name) { return text_of(operation[name]); };
+        const std::string verb = field("verb");
+        const std::string key = field("key");
+        if (verb == "note") return count(key) > 0;
+        if (verb == "read") {
+            const Value found = old.value()["v"];
+            const bool is_text = found.as<std::string>() != nullptr;
+            return !found.is_null() &&
+                   count(is_text ? text_of(found) : std::to_string(number_of(found))) > 0;
+        }
+        if (verb == "act") return act(key, field("given_id"), value);
+        if (verb == "publish")
+            return node_.publish({key, value, {}, field("given_id")}).wait(1min).has_value();
+        WriteStep step = WriteStep::set(key, value);
+        if (verb == "patch") step = WriteStep::patch(key, value);
+        if (verb == "delete") step = WriteStep::del(key);
+        if (verb == "add") step = WriteStep::add(key, number_of(value));
+        step.derived = verb == "update";
+        if (step.derived || field("if") == "read") step.if_version = old.version;
+        if (field("if") == "absent") step.if_version = "";
+        if (!field("when").empty()) step.condition = field("when");
+        if (const auto ttl = number_of(operation["ttl"]); ttl > 0) step.ttl = ttl * 1s;
+        return node_.write({step}).wait(1min).has_value();
+    }
+
+    bool act(const std::string& key, const std::string& id, const Value& changes) {
+        const auto begun = std::make_shared<std::promise<std::string>>();
+        const auto follow = [begun, is_told = false](const Result<ActState>& state) mutable {
+            if (!std::exchange(is_told, true)) begun->set_value(won(state) ? state->id : "");
+        };
+        const auto watch = node_.follow(calls::act(key, {.what = "test"}), follow);
+        const ActEnd end{.changes = changes, .write_id = id};
+        return node_.ask(calls::end_act(key, begun->get_future().get(), end))
+            .wait(1min)
+            .has_value();
+    }
+
+    Result<void> leave(const Value& operation) {
+        if (due_pass(operation) == 0) return {};
         const std::string how = text_of(operation["how"]);
-        if (how != "crash") return ends_with(how == "reraise" ? "step" : how);
+        if (how != "crash") return ends_with(how);
         count("#crash");
         while (true) ::pause();
     }
@@ -147,6 +221,7 @@ private:
         return found;
     }
 
+    Node& node_;
     Task task_;
     std::int64_t turn_ = 0;
 };
@@ -154,12 +229,20 @@ private:
 int serve_rules(int count, char** arguments) {
     if (count != 3) return 2;
     auto node = connect({.node = arguments[1], .on_closed = [](const Error&) { std::_Exit(1); }});
+    const Value given = Value::from_json(arguments[2]).value_or(Value());
+    ServeOptions options{.skills = {"cpp" + text_of(given["suffix"])}, .slots = 128};
+    options.agent = text_of(given["agent"]);
+    options.revision = text_of(given["revision"]);
+    if (const auto* changed = given["changed"].as<Value::Map>()) {
+        for (const auto& [name, how] : *changed) options.changed[name] = text_of(how);
+    }
+    const auto handle = [&](Task task) {
+        Interpreter(*node, std::move(task))
+            .handle(static_cast<std::size_t>(number_of(given["release"])));
+    };
     const auto worker = node.and_then([&](Node& connected) {
-        return connected.serve(
-            {.skills = {"cpp"}, .slots = 16, .agent = arguments[2]}, [](Task task) {
-                std::thread([](Task own) { Interpreter(std::move(own)).handle(); }, std::move(task))
-                    .detach();
-            });
+        return connected.serve(options,
+                               [&](Task task) { std::thread(handle, std::move(task)).detach(); });
     });
     if (!worker) {
         std::cerr << worker.error().message << '\n';

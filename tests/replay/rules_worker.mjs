@@ -1,9 +1,11 @@
-// Interprets the handlers of rules.json with the TypeScript package: node rules_worker.mjs AGENT.
+// Interprets the handlers of rules.json with the TypeScript package: node rules_worker.mjs OPTIONS.
 //
-// The payload of a task has its `ledger`, and its `handler` as JSON text (rules_table.py).
+// The payload of a task has its `ledger`, and its `handlers` as JSON text (rules_table.py).
 import { appendFileSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Agent, DeadLettered, Decline, Reject, StepFailed } from "../../typescript/dist/index.js";
+import {
+  Agent, Conflict, DeadLettered, Decline, Reject, StepFailed,
+} from "../../typescript/dist/index.js";
 
 /** The planned failure of a step. */
 class Declined extends Error {}
@@ -54,6 +56,48 @@ class Interpreter {
     return seen;
   }
 
+  async event(_op, name, seen) {
+    await this.task.waitEvent(name, "go", { subject: this.task.key });
+    return seen;
+  }
+
+  async day(_op, name, seen) {
+    await this.task.sleep(name, "1d");
+    return seen;
+  }
+
+  async write(op, _name, seen) {
+    const [{ mesh }, { key }, pass] = [agent, op, this.count(`#${op.id}`)];
+    if (op.at.length && !op.at.includes(pass)) return seen;
+    if (op.unless && (await mesh.get(op.unless))) return seen;
+    const old = await mesh.entry(key);
+    const plus = (stored) => ({ v: stored.v + op.plus });
+    const value = op.plus ? plus(old.value) : JSON.parse(op.value.replace("$pass", pass));
+    const options = op.given_id ? { id: op.given_id } : {};
+    if (op.ttl) options.ttl = `${op.ttl}s`;
+    if (op.if) options.ifVersion = op.if === "read" ? old.version : "";
+    const body = { value, if: op.when || undefined };
+    const special = {
+      note: () => this.count(key),
+      read: () => (old ? this.count(old.value.v) : this.refuse()),
+      delete: () => mesh.delete(key),
+      update: () => mesh.update(key, plus),
+      patch: () => mesh.call("PATCH /v1/state/{key}", { path: { key }, body }),
+    }[op.verb];
+    try {
+      await (special ? special() : mesh[op.verb](key, value, options));
+    } catch (error) {
+      if (error instanceof Conflict) this.refuse();
+      throw error;
+    }
+    return seen;
+  }
+
+  refuse() {
+    this.count("refused");
+    throw new Declined("refused");
+  }
+
   lock(op, name, seen) {
     return this.task.lock(name, this.task.id, () => this.run(op.do, seen));
   }
@@ -102,7 +146,9 @@ class Interpreter {
 }
 
 const log = () => {}; // handlers fail on purpose
-const agent = new Agent(process.argv[2], { log, timeout: "60s" });
-agent.skill("typescript", { slots: 64, suspendAfter: 0, errors: { Declined } }, (data, task) =>
-  new Interpreter(task, data.ledger).run(JSON.parse(data.handler)));
+const { agent: name, suffix, release, ...declared } = JSON.parse(process.argv[2]);
+const agent = new Agent(name, { log, timeout: "60s", version: `release ${release}` });
+const options = { slots: 128, suspendAfter: 0, errors: { Declined }, ...declared };
+agent.skill(`typescript${suffix}`, options, ({ ledger, handlers }, task) =>
+  new Interpreter(task, ledger).run(JSON.parse(handlers[release] ?? handlers.at(-1))));
 await agent.run();

@@ -5,7 +5,8 @@ A trial fails unless all of this holds:
   - A step repeats only while it is in flight, and then under the same idempotency key.
   - A subtask keeps its id. One that the handler gave up ends, and such a question is withdrawn.
   - The task has the result of the reference.
-  - No run stops unless its code was edited, although each worker has a build of its own.
+  - No run stops unless its code was edited, although each worker has a build of its own. They have
+    one revision. After a stop, a rollback or an acceptance of the new names continues the task.
 
 The workers live in this process, because a process for each would cost more than the trial. A kill
 closes all of a worker's connections at once, which is what its node sees of kill -9.
@@ -115,7 +116,7 @@ class TaskPort:
         is_recorded = call in trial.delivered and call.outcome not in (FAILED, "late")
         is_past = is_recorded or call.ended <= trial.reached[self.path]
         await self.require(not is_past, f"{call} runs again after the handler went past it")
-        key = self.task.step_key(self.name_of(call))
+        key = self.task.step_key(self.name_of(call)).partition("@")[0]
         await self.require(key == f"{self.task.id}/{call.name}", f"{call} has the key {key}")
         trial.reached[self.path] = max(trial.reached[self.path], call.made)
         trial.note(trial.begun, call, "begins")
@@ -171,7 +172,7 @@ class Trial:
         self.tasks = {}  # ids by path
         self.history, self.difference, self.runs, self.faults = [], None, 0, 0
         self.worker, self.workers, self.changed = None, [], asyncio.Event()
-        self.renamed, self.remedy = frozenset(), None  # of the deployed code
+        self.renamed, self.remedy = frozenset(), False  # of the deployed code
         self.builds, self.stops, self.needs_repair = 0, 0, False
 
     # ---- for the handler
@@ -208,6 +209,7 @@ class Trial:
         await port.require(self.tasks.setdefault(port.path, task.id) == task.id,
                            f"subtask {port.path} has a second id")
         self.runs += 1
+        is_accepted = self.remedy
         self.tell(f"a run of {port.path or '/'} starts")
         try:
             return await handle(port, self.script.trees[port.path])
@@ -219,13 +221,13 @@ class Trial:
         finally:
             self.faults += self.fault == SUSPEND and task.stopped == "suspended"
             if task.stopped == "diverged":
-                self.note_stop(renamed)
+                self.note_stop(renamed, is_accepted)
             self.tell(f"a run of {port.path or '/'} ends {task.stopped}")
 
-    def note_stop(self, renamed):
+    def note_stop(self, renamed, is_accepted):
         self.stops += 1
-        self.needs_repair = self.needs_repair or renamed is self.renamed
-        if not renamed or (renamed is self.renamed and self.remedy):
+        self.needs_repair = self.needs_repair or (renamed is self.renamed and not self.remedy)
+        if not renamed or is_accepted:
             self.differ("a run stops without a reason")
 
     # ---- the moves
@@ -361,14 +363,19 @@ class Trial:
             self.workers.append(worker)
             self.worker = worker
             self.register(worker)
-        if self.needs_repair:  # with a rollback, or by going forward
-            if (self.script.seed + self.faults) % 2:
-                self.renamed = frozenset()
-            else:
-                self.renamed, self.remedy = frozenset([*self.renamed]), {"*-edited": "reuse"}
+        if self.needs_repair:
             self.needs_repair = False
-            self.tell(f"== repair with {self.remedy or 'a rollback'}")
-            self.register(self.worker)
+            if (self.script.seed + self.faults) % 2:
+                self.tell("== repair with a rollback")
+                self.renamed = frozenset()
+                return self.register(self.worker)
+            self.tell("== repair with an acceptance")
+            for id in list(self.tasks.values()):
+                if (await self.client.task(id)).state not in ("done", "dead", "cancelled"):
+                    await self.client.request("POST", f"/v1/tasks/{id}/accept",
+                                              {"rename": {"*": "*-edited"}})
+            self.remedy, self.needs_repair = True, False
+        return None
 
     def register(self, worker):
         renamed = self.renamed
@@ -376,11 +383,10 @@ class Trial:
         async def handler(data, task):
             return await self.serve(worker, task, renamed)
 
-        self.builds += 1
+        self.builds += not self.remedy  # an acceptance names one build
         worker._version = str(self.builds)
         options = {"slots": 16, "suspend_after": 10 * (self.fault != SUSPEND)}
-        options |= {"changed": self.remedy} if self.remedy else {}
-        worker.skill(self.skill, **options)(handler)
+        worker.skill(self.skill, revision="1", **options)(handler)
 
     async def drain(self, call):
         """Does what SIGTERM does to a worker, with a short grace period in which a step ends."""
