@@ -99,6 +99,7 @@ target_sources(starling_cli PRIVATE
   exec/lease_run.cpp
   exec/leased_child.cpp
   exec/lock_leases.cpp
+  exec/program_build.cpp
   exec/programs.cpp
   exec/results.cpp
   exec/run.cpp
@@ -181,6 +182,7 @@ target_sources(starling_cli PRIVATE
   task_steps/commands.cpp
   task_steps/inspection.cpp
   task_steps/owned_commands.cpp
+  task_steps/path_log.cpp
   task_steps/run_log.cpp
   task_steps/run_requests.cpp
   task_steps/slot_loan.cpp

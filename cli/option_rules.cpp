@@ -11,9 +11,9 @@ namespace starling::cli {
 namespace {
 
 constexpr auto commands_in_task = std::to_array<std::string_view>(
-    {"task step", "task save", "task saved", "task inputs", "task feedback", "task sleep",
-     "task wait-event", "task ask-human", "task lock", "task unlock", "task reserve", "task settle",
-     "task decide"});
+    {"task step", "task raise", "task save", "task saved", "task inputs", "task feedback",
+     "task sleep", "task wait-event", "task ask-human", "task lock", "task unlock", "task reserve",
+     "task settle", "task decide"});
 
 std::vector<OptionRule> command_rules() {
     return {
@@ -53,7 +53,8 @@ std::vector<OptionRule> command_rules() {
          OptionRule::excludes,
          {"json"}},
         {{"run"},
-         {"description", "label", "bid", "bid-with", "suspend-after", "retry-for"},
+         {"description", "label", "bid", "bid-with", "suspend-after", "retry-for", "revision",
+          "changed"},
          OptionRule::needs,
          {"skill"}},
         {{"run"}, {"bid"}, OptionRule::excludes, {"bid-with"}, "a bid is either fixed or computed"},

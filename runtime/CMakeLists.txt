@@ -26,7 +26,9 @@ target_sources(starling_runtime PRIVATE
   api/task_choices.cpp
   api/subscription.cpp
   api/task_handling.cpp
+  api/task_path.cpp
   api/task_run.cpp
+  api/worker_build.cpp
   api/thread_lease.cpp
   api/time_zone.cpp
   api/tokens.cpp

@@ -202,14 +202,17 @@ void Halt::reset() {
     static_cast<void>(::eventfd_read(wake_.get(), &asked));
 }
 
+std::string Programs::path_of(const std::string& program) {
+    if (program.find('/') != std::string::npos) return is_executable(program) ? program : "";
+    for (const std::string& folder : split(environment_value("PATH").value_or("/bin"), ':')) {
+        if (std::string path = (folder + '/').append(program); is_executable(path)) return path;
+    }
+    return {};
+}
+
 Result<std::vector<std::string>> Programs::check(std::vector<std::string> words) {
     const std::string& program = words.front();
-    bool found = program.find('/') != std::string::npos && is_executable(program);
-    for (const std::string& folder : split(environment_value("PATH").value_or("/bin"), ':')) {
-        const bool bare = program.find('/') == std::string::npos;
-        found = found || (bare && is_executable(folder + "/" + program));
-    }
-    if (found) return words;
+    if (!path_of(program).empty()) return words;
     return failure(ErrorCode::invalid, "program_missing",
                    printable(program) + " is not an executable file, here or on PATH",
                    "check the path and its permissions");

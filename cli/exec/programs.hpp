@@ -80,6 +80,8 @@ public:
     // How long a program has after SIGTERM.
     static constexpr std::chrono::milliseconds grace{2000};
 
+    [[nodiscard]] static std::string path_of(const std::string& program);  // empty: there is none
+
     // program_missing: no such executable here or on PATH.
     [[nodiscard]] static Result<std::vector<std::string>> check(std::vector<std::string> words);
 

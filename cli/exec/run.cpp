@@ -24,6 +24,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -155,6 +156,8 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
     auto bid_words = call.has("bid-with") ? Programs::check({call.text("bid-with")})
                                           : std::vector<std::string>();
     if (!bid_words) return tl::unexpected(bid_words.error());
+    const auto build = ProgramBuild::of(call);
+    if (!build) return tl::unexpected(build.error());
     make_room_for_programs();
     const auto signals = Signals::block({SIGINT, SIGTERM, run_log_signal});  // before any thread
     if (!signals) return tl::unexpected(signals.error());
@@ -166,7 +169,7 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
                                          {"slots", std::to_string(*slots)},
                                          {"agent", call.text("as")},
                                          {"session", session}}) +
-                               *terms;
+                               *terms + build->parameters();
     const Worker::Work work{.words = std::move(*words),
                             .slots = *slots,
                             .output_max = output_max,
@@ -175,9 +178,11 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
                             .session = session,
                             .limit = *limit,
                             .bid_words = std::move(*bid_words),
-                            .suspend_after = *suspend_after};
+                            .suspend_after = *suspend_after,
+                            .build = *build};
     Worker worker(*client, work, results_of(*client, text_at(*status, "mesh"), call.text("skill")),
                   terminal);
+    const std::jthread warner([&] { build->warn_of_stranded_tasks(*client, call, worker); });
     return serve_with(worker, *client, call, {target, "tasks", *grace}, *signals);
 }
 
@@ -208,6 +213,15 @@ const std::vector<Command> run_table{
            .only_flag = true},
           {"suspend-after", "TIME", "with --skill: suspend a task that has only waited for TIME",
            "10s"},
+          {.name = "revision",
+           .value = "TEXT",
+           .help = "with --skill: continue the tasks of builds with this revision and --as",
+           .only_flag = true},
+          {.name = "changed",
+           .value = "NAME=HOW",
+           .help = "with --skill: declare a changed step or wait: add, repeat or reuse",
+           .repeats = true,
+           .only_flag = true},
           {"on", "TYPE", "the event type to handle, or a pattern such as log.*"},
           {"group", "NAME", "with --on: the consumer group; its consumers divide the events"},
           {"out", "TYPE", "with --on: publish the program's output as an event of this type"},
@@ -262,6 +276,8 @@ const std::vector<Command> run_table{
          "STARLING_BEHIND=1 if the node is still missing state that the task depends on. While the "
          "program waits for a subtask (starling task offer --wait), its slot can run other tasks. "
          "To resume a task where it stopped, see starling help task step and task sleep. "
+         "A task with steps belongs to its build, which is a hash of the command and of the files "
+         "that it names; see starling help task accept. "
          "If its work is cancelled, reassigned or timed out, it receives SIGTERM, then SIGKILL 2 s "
          "later. On SIGTERM the worker takes no new work and waits for up to --grace; a second "
          "signal kills the programs at once. Neither costs an attempt. If the node restarts, the "

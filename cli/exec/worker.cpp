@@ -5,6 +5,7 @@
 #include "cli/task_steps/block_guard.hpp"
 #include "cli/task_steps/block_log.hpp"
 #include "cli/task_steps/choice_log.hpp"
+#include "cli/task_steps/path_log.hpp"
 #include "cli/task_steps/step_client.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
@@ -71,8 +72,22 @@ Report handed_over_report(std::string said) {
     return {"suspend", {{"choices", Value::List()}}, std::move(said), true};
 }
 
-// The report of a program that was stopped because of a lock.
-std::optional<Report> report_on_locks(RunLog& log) {
+// The task then waits for an acceptance.
+Report diverged_report(const Value& stop) {
+    Value::Map diverged = map_of(stop);
+    std::erase_if(diverged, [](const auto& each) {
+        return each.first != "call" && each.first != "recorded" && each.first != "next";
+    });
+    const std::string reason = text_at(stop, "reason");
+    std::string said = "stopped: " + printable(reason);
+    for (const std::string& line : split(text_at(stop, "next"), '\n'))
+        said += "\n  " + printable(line);
+    return {"decline", {{"reason", reason}, {"diverged", std::move(diverged)}}, std::move(said)};
+}
+
+// The report of a program that was stopped because of one of its commands or locks.
+std::optional<Report> report_on_interruption(RunLog& log) {
+    if (const Value stop = log.last("diverged"); !stop.is_null()) return diverged_report(stop);
     if (const Value failed = log.last("interrupted"); !failed.is_null()) {
         return Report{"fail", map_of(failed), text_at(failed, "reason")};
     }
@@ -101,6 +116,14 @@ Report report_instead_of(const Report& refused, const Error& why) {
     if (refused.action == "finish") {  // no attempt would fare better
         const std::string reason = "the result cannot be stored: " + why.message;
         return {"fail", {{"reason", reason}, {"retry", false}}, reason};
+    }
+    if (refused.action != "suspend") {  // the empty name spares the failures with a fallback
+        const std::string reason = "the end of the run could not be reported: " + why.message;
+        return {
+            .action = "fail",
+            .body = {{"reason", reason}, {"escaped", Value::List{""}}, {"choices", Value::List()}},
+            .said = reason,
+            .is_plain = true};
     }
     const std::string reason = "the task could not be suspended: " + why.message;
     if (why.name == "wait_unknown" && refused.body.contains("choices")) {
@@ -206,7 +229,8 @@ void Worker::on_run_log() {
     for (Run& run : runs_) {
         if (!run.log || !run.has_slot || run.stopped || !run.waits.empty() || ending_) continue;
         if (run.leases) run.leases->follow_log();
-        if (!run.log->last("interrupted").is_null()) run.halt.ask();
+        if (!run.log->last("interrupted").is_null() || !run.log->last("diverged").is_null())
+            run.halt.ask();
         if (run.log->has("lost", run.epoch)) {
             run.why = stop_text("lost");
             run.stopped = true;
@@ -283,6 +307,8 @@ Report Worker::report_on(Run& run) {
         report.body["retry_after_ms"] = std::int64_t{1};
         return report;
     }
+    if (const Value stop = work_.build.stop_for(run.task); !stop.is_null())
+        return diverged_report(stop);
     if (const char* why = take_slot(run)) return stopped_report(why);
     const std::string log = open_log(run);
     const Value& task = run.task;
@@ -317,7 +343,7 @@ Report Worker::report_on(Run& run) {
     changed_.notify_all();
     Value::List waits = std::exchange(run.waits, {});
     const bool hands_over = std::exchange(run.hands_over, false);
-    if (auto report = run.log && !run.stopped ? report_on_locks(*run.log) : std::nullopt)
+    if (auto report = run.log && !run.stopped ? report_on_interruption(*run.log) : std::nullopt)
         return *report;
     if (hands_over && halted && !run.stopped) {
         return handed_over_report("handed over: the worker is shutting down");
@@ -329,7 +355,9 @@ Report Worker::report_on(Run& run) {
     if (report.action == "fail" && run.log) {
         add_failure_trace(report, brief, run.log->last("outcome"));
     }
-    return report;
+    const bool returns = report.action == "finish" && run.log;
+    const Value stop = returns ? PathLog(*run.log).stop_at_return() : Value();
+    return stop.is_null() ? report : diverged_report(stop);
 }
 
 // Returns the log's address for the program. It is empty if the task has no key.
@@ -343,6 +371,7 @@ std::string Worker::open_log(Run& run) {
     run.suspend_by_ms = suspension_deadline(timeout_of(run.task, work_.limit));
     std::string address = run.log.emplace(RunLog::create(run.task)).address();
     ChoiceLog(*run.log).start(run.task);
+    PathLog(*run.log).start(run.task);
     BlockLog(*run.log).start(run.task);
     run.leases.emplace(client_, *run.log, run.halt);
     log_award(run);
@@ -382,12 +411,13 @@ Result<Value> Worker::deliver(Run& run, Report& report) {
         if (ending_ && report.action == "fail") {  // I3
             return failure(ErrorCode::failed, "failed", "the task goes to another worker");
         }
-        if (run.log) ChoiceLog(*run.log).add_to_report(report.body, report.action);
+        if (run.log && !report.is_plain && !report.body.contains("diverged"))
+            ChoiceLog(*run.log).add_to_report(report.body, report.action);
         held.unlock();
         report.body["epoch"] = epoch;
         Result<Value> answer = post(run.id, report);
-        if (!answer && (report.action == "finish" || report.action == "suspend") &&
-            !passes(answer.error()) && answer.error().changed == Changed::no) {
+        if (!answer && !report.is_plain && !passes(answer.error()) &&
+            answer.error().changed == Changed::no) {
             report = report_instead_of(report, answer.error());
             continue;
         }

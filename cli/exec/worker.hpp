@@ -26,6 +26,7 @@
 
 #include "cli/exec/bid_program.hpp"
 #include "cli/exec/lock_leases.hpp"
+#include "cli/exec/program_build.hpp"
 #include "cli/exec/programs.hpp"
 #include "cli/exec/results.hpp"
 #include "cli/exec/runner.hpp"
@@ -48,7 +49,8 @@ struct Report {
     std::string action;  // finish, fail, decline or suspend
     Value::Map body;
     std::string said;
-    bool halted = false;  // whoever asked for that knows that it does not count
+    bool halted = false;    // whoever asked for that knows that it does not count
+    bool is_plain = false;  // it replaces a refused one, and has nothing that the node could refuse
 };
 
 class Worker final : public Runner {
@@ -63,6 +65,7 @@ public:
         std::chrono::milliseconds limit{};     // of one program; zero: none
         std::vector<std::string> bid_words{};  // the program that bids; empty: none
         std::chrono::milliseconds suspend_after{};
+        ProgramBuild build{};
     };
 
     Worker(const HttpClient& client, const Work& work, Results results, Terminal& terminal);

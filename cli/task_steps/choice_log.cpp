@@ -126,11 +126,14 @@ void ChoiceLog::note_setback(const std::string& name, const Value::Map& choice,
     Value::Map sent = choice;
     sent.erase("failures");
     if (!step.empty()) {
-        // A failure that has left the command was its last call, so nothing is built on it.
+        // Any other failure that has left the command was its last call, so nothing is built on it.
         Value::Map value = map_of(at(sent, "value"));
-        value["escaped"] = Value::List();
+        const Value inner = log_.last("outcome");
+        const bool is_raised = text_at(inner, "raised_in") == step;
+        value["escaped"] = is_raised ? Value::List{at(inner, "name")} : Value::List();
         sent["value"] = std::move(value);
         log_.append("try_ended", step);
+        log_.append("excused", name);  // the calls inside it are no longer owed
     }
     note(text_at(choice, "how"), name, std::move(sent));
     log_.append(RunLog::kind_for("setback", name), true);

@@ -13,6 +13,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -27,6 +28,15 @@ Result<Exit> task_save(const Invocation& call, Terminal& terminal) {
     if (const auto saved = client->save(*value); !saved) return tl::unexpected(saved.error());
     terminal.result({{"saved", true}}, [] { return std::string(); });
     return Exit::ok;
+}
+
+Result<Exit> task_raise(const Invocation& call, Terminal& terminal) {
+    return StepClient::open(terminal)
+        .and_then(
+            [&](StepClient client) { return client.raise(client.recorded_name(call.words[0])); })
+        .map([](std::int64_t code) {
+            return static_cast<Exit>(std::clamp<std::int64_t>(code, 1, 255));
+        });
 }
 
 Result<Value> part_of_task(RunLog::Part part) {
@@ -172,6 +182,16 @@ const std::vector<Command> step_table{
               "systems $STARLING_STEP_KEY as an idempotency key. Exit code 5: this run has already "
               "used NAME.",
      .run = run_task_step},
+    {.name = "task raise",
+     .group = "work",
+     .summary = "in a task: fail with the failure of an earlier step, so that it runs again",
+     .usage = "NAME",
+     .examples = {"starling task raise upload"},
+     .notes = "A step's failure is final once a later step or wait has succeeded, such as an "
+              "alert. This command makes it the last failure again, and exits with the step's "
+              "exit code. If the script or the enclosing step then fails, its next try repeats "
+              "the step NAME, but not the alert. Exit code 2: the step has not failed in this run.",
+     .run = task_raise},
     {.name = "task save",
      .group = "work",
      .summary = "in a task: replace the checkpoint that later runs get",

@@ -21,7 +21,7 @@ Result<Value> wait_to_own(const Invocation& call, Terminal& terminal, const char
 Result<Exit> end_owned_block(const Invocation& call, Terminal& terminal, const Value& settlement) {
     auto client = StepClient::open(terminal);
     if (!client) return tl::unexpected(client.error());
-    const auto released = client->release(call.words[0], settlement);
+    const auto released = client->release(client->recorded_name(call.words[0]), settlement);
     if (!released) return tl::unexpected(released.error());
     terminal.result({{"name", call.words[0]}}, [] { return std::string(); });
     return Exit::ok;

@@ -2,6 +2,7 @@
 
 #include "cli/task_steps/block_guard.hpp"
 #include "cli/task_steps/block_log.hpp"
+#include "cli/task_steps/path_log.hpp"
 #include "cli/task_steps/slot_loan.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
@@ -15,8 +16,10 @@
 #include <starling/trace.hpp>
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <fstream>
 
 namespace starling::cli {
 namespace {
@@ -37,6 +40,30 @@ tl::unexpected<Error> program_is_stopping() {
                    "the task's next run continues with its steps, locks and reservations");
 }
 
+// Whether this command runs under timeout(1), which is not the worker's program itself.
+bool has_time_limit(pid_t worker) {
+    for (pid_t pid = ::getppid(); pid > 1 && pid != worker;) {
+        std::string status;  // PID (NAME) STATE PARENT ...
+        std::getline(std::ifstream(fmt::format("/proc/{}/stat", pid)), status);
+        const auto fields = split(status.substr(status.rfind(')') + 1), ' ');
+        const auto parent = std::ranges::find_if(
+            fields, [](const std::string& field) { return parse_number(field).has_value(); });
+        pid = parent == fields.end() ? 0 : static_cast<pid_t>(parse_number(*parent).value_or(0));
+        if (pid != worker && status.find(" (timeout) ") != std::string::npos) return true;
+    }
+    return false;
+}
+
+// A suspension would end the timer, and the next run would start it anew.
+Value refusal_of_time_limit(const std::string& wait) {
+    const std::string reason =
+        "the wait '" + printable(wait) +
+        "' has outlasted --suspend-after under the command timeout, whose limit no later run would "
+        "know; pass --wait to the wait itself, or --run-limit to the task";
+    return Value::Map{
+        {"reason", reason}, {"retry", false}, {"step", wait}, {"escaped", Value::List{""}}};
+}
+
 }  // namespace
 
 Result<StepClient> StepClient::open(Terminal& terminal) {
@@ -55,6 +82,17 @@ Result<void> StepClient::guard(const std::string& name, bool begins_block) {
     RunRequests::defer_sigterm();
     return guard_blocks(log_, name, begins_block, *terminal_,
                         [this](auto time) { requests().rest(time); });
+}
+
+Result<std::string> StepClient::admit(const Value::Map& fields) {
+    if (log_.has("stopping", {})) return program_is_stopping();
+    return StepOptions().check(text_at(fields, "name")).and_then([&] {
+        return admit_call(log_, fields, requests());
+    });
+}
+
+std::string StepClient::recorded_name(const std::string& name) {
+    return PathLog(log_).recorded_name(name);
 }
 
 // I1.
@@ -90,8 +128,9 @@ std::optional<Value> StepClient::earlier_failure(const std::string& name) {
     }
 }
 
-void StepClient::note_began(const std::string& name, const Value& kind) {
-    choices().note("began", name, {{"kind", kind}, {"inside", at(enclosing_try(), "step")}});
+void StepClient::note_began(const std::string& name, const Value& kind, const Value& mark) {
+    choices().note("began", name,
+                   {{"kind", kind}, {"inside", at(enclosing_try(), "step")}, {"value", mark}});
     has_begun_ = true;
 }
 
@@ -275,6 +314,24 @@ Result<Value> StepClient::record(const std::string& name, Value value, bool has_
     return tl::unexpected(report.error());
 }
 
+Result<std::int64_t> StepClient::raise(const std::string& name) {
+    const Value failed = log_.last(RunLog::kind_for("try", name));
+    if (failed.is_null() || !log_.last(RunLog::kind_for("ended", name)).is_null()) {
+        return failure(ErrorCode::invalid, "step_malformed",
+                       "no step named '" + printable(name) + "' has failed in this run",
+                       "pass the name of the step whose exit code the script has received");
+    }
+    const Value& code = at(at(failed, "value"), "exit_code");
+    if (text_at(log_.last("outcome"), "name") != name) {
+        log_.append("outcome",
+                    Value::Map{{"name", name},
+                               {"failed", true},
+                               {"raised_in", at(enclosing_try(), "context")},
+                               {"final_code", flag_at(failed, "retries") ? code : Value()}});
+    }
+    return number_at(at(failed, "value"), "exit_code");
+}
+
 Result<void> StepClient::save(const Value& value) {
     log_.hold(RunLog::Mark::step);
     const auto report = requests().post("save", {{"value", value}});
@@ -285,11 +342,12 @@ Result<void> StepClient::save(const Value& value) {
     return {};
 }
 
-Result<Value> StepClient::wait(const Value::Map& fields) {
+Result<Value> StepClient::wait(Value::Map fields) {
+    const auto name = admit(fields);
+    if (!name) return tl::unexpected(name.error());
+    fields["name"] = *name;
     const bool begins_block = fields.contains("key") || fields.contains("reservation");
-    auto step = guard(text_at(fields, "name"), begins_block).and_then([&] {
-        return wait_unguarded(fields);
-    });
+    auto step = guard(*name, begins_block).and_then([&] { return wait_unguarded(fields); });
     if (step) BlockLog(log_).enter(*step);
     return step;
 }
@@ -303,7 +361,8 @@ Result<Value> StepClient::wait_unguarded(const Value::Map& fields) {
         note_last(name, *earlier);
         return tl::unexpected(replayed_error(at(*earlier, "value")));
     }
-    if (!has_ended && !choices().is_recorded(name)) note_began(name, at(fields, "kind"));
+    if (!has_ended && !choices().is_recorded(name))
+        note_began(name, at(fields, "kind"), mark_of_call(fields));
     auto step = await_end(fields);
     if (!step) return fail(name, step.error());
     note_ended(name);
@@ -373,7 +432,11 @@ Result<Value> StepClient::await(const std::string& name) {
         } else if (Clock::now() - quiet_since >= run_log_interval &&
                    (Clock::now() - quiet_since >= patience || Clock::now() >= suspend_by ||
                     log_.has("draining", {}))) {
-            log_.tell_worker("idle", {});
+            if (log_.has("draining", {}) || !has_time_limit(log_.worker())) {
+                log_.tell_worker("idle", {});
+            } else {
+                log_.tell_worker("interrupted", refusal_of_time_limit(name));
+            }
         }
         return false;
     });

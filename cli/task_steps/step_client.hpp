@@ -51,6 +51,12 @@ public:
 
     [[nodiscard]] Result<std::string> node_path();  // of the worker's node, for an HttpClient
 
+    // Returns the name under which the call is recorded, as admit_call() does. `fields` are those
+    // of a wait, or the name and kind of a step.
+    [[nodiscard]] Result<std::string> admit(const Value::Map& fields);
+
+    [[nodiscard]] std::string recorded_name(const std::string& name);
+
     // Begins one try. `attempts` is zero unless the step has its own. Errors: step_repeated,
     // step_malformed, and an error that an earlier run has passed to fail().
     [[nodiscard]] Result<BegunStep> begin_step(const std::string& name, std::uint32_t attempts);
@@ -77,10 +83,14 @@ public:
         return log_.has("read_input", name);
     }
 
+    // Makes the failure of this step the program's last one again, and returns its exit code.
+    // Error step_malformed: the step has not failed in this run.
+    [[nodiscard]] Result<std::int64_t> raise(const std::string& name);
+
     [[nodiscard]] Result<void> save(const Value& value);
 
     // Takes the fields of POST /v1/tasks/ID/wait, and returns the step when the wait has ended.
-    [[nodiscard]] Result<Value> wait(const Value::Map& fields);
+    [[nodiscard]] Result<Value> wait(Value::Map fields);
     // The same for the wait that opens a block again (block_guard.hpp).
     [[nodiscard]] Result<Value> wait_unguarded(const Value::Map& fields);
 
@@ -101,7 +111,7 @@ private:
     [[nodiscard]] Result<void> guard(const std::string& name, bool begins_block = false);
     [[nodiscard]] Result<void> claim(std::string_view kind, const std::string& name);
     [[nodiscard]] std::optional<Value> earlier_failure(const std::string& name);
-    void note_began(const std::string& name, const Value& kind);
+    void note_began(const std::string& name, const Value& kind, const Value& mark = {});
     void note_ended(const std::string& name);
     void note_last(const std::string& name, const Value& failure);
     Value note_failed(const std::string& name, Value error, bool retries = false);

@@ -65,9 +65,8 @@ struct TriedStep {
     bool has_run = false;
 };
 
-Result<TriedStep> try_step(const Invocation& call, const StepOptions& options, StepClient& client,
-                           StepInput& input) {
-    const std::string& name = call.words[0];
+Result<TriedStep> try_step(const Invocation& call, const std::string& name,
+                           const StepOptions& options, StepClient& client, StepInput& input) {
     const auto begun = client.begin_step(name, options.attempts);
     if (!begun) return tl::unexpected(begun.error());
     if (!begun->step.is_null()) return TriedStep{at(begun->step, "value")};
@@ -124,17 +123,19 @@ Result<Exit> run_task_step(const Invocation& call, Terminal& terminal) {
     if (!options) return tl::unexpected(options.error());
     auto client = StepClient::open(terminal);
     if (!client) return tl::unexpected(client.error());
-    const std::string& name = call.words[0];
+    const auto admitted = client->admit({{"name", call.words[0]}, {"kind", "step"}});
+    if (!admitted) return tl::unexpected(admitted.error());
+    const std::string& name = *admitted;
     StepInput input(options->attempts > 1);
     while (true) {
-        const auto tried = try_step(call, *options, *client, input);
+        const auto tried = try_step(call, name, *options, *client, input);
         if (!tried) return tl::unexpected(tried.error());
         if (tried->failure.is_null() || client->failed_tries(name) >= options->attempts) {
             const bool has_read = tried->failure.is_null()
                                       ? client->has_read_input(name)
                                       : flag_at(at(tried->failure, "value"), "read_input");
             if (has_read) StepInput::discard();
-            return print_tried_step(name, *tried, terminal);
+            return print_tried_step(call.words[0], *tried, terminal);
         }
         const auto number = static_cast<std::uint32_t>(number_at(tried->failure, "failures"));
         const TaskWait rest = options->backoff(name, client->failed_tries(name), number);

@@ -11,8 +11,8 @@
 // Invariants:
 //   I1  The handler's result finishes the task. An error or an exception fails the attempt.
 //   I2  A payload that does not convert is dead-lettered, and the handler is not called.
-//   I3  The handler is cancelled when its run no longer counts, is suspended or is handed over.
-//       A run that loses the lease of a lock is handed over.
+//   I3  The handler is cancelled when its run no longer counts, is suspended, stopped or handed
+//       over. A run that loses the lease of a lock is handed over.
 //   I4  Only the handler itself begins steps and waits, so that every run has them in one order.
 //       Jobs, timeouts and locks belong inside a step.
 //
@@ -39,6 +39,7 @@ namespace detail {
 class CoroutineRun;
 
 using StepCoroutine = std::function<co::Async<Result<Value>>(StepTry attempt)>;
+using ResultCheck = std::function<Result<void>(const Value& recorded)>;
 using TaskCoroutine = std::function<co::Async<Result<Value>>(co::Task& task)>;
 
 STARLING_EXPORT co::Async<Result<void>> serve_coroutines(ServeOptions options,
@@ -90,12 +91,18 @@ public:
         const auto encoded = [function](StepTry attempt) {
             return detail::encoded_result(function, std::move(attempt));
         };
-        return detail::decoded_result<T>(run_step(name, encoded, options), name);
+        detail::ResultCheck check;
+        if constexpr (!std::is_void_v<T>)
+            check = [name](const Value& value) { return value.to<T>(name).map([](const T&) {}); };
+        return detail::decoded_result<T>(run_step(name, encoded, options, check), name);
     }
 
     // Gives the wait if it has ended. Otherwise it ends this run, and the handler runs again when
     // the wait has ended. A subtask without a result, or a question without an answer, is an error.
     [[nodiscard]] Async<Result<TaskStep>> wait(TaskWait wait);
+
+    // See starling::Task::raise. Use it as `co_return task.raise("upload");`.
+    [[nodiscard]] tl::unexpected<Error> raise(const std::string& name);
 
     // Inside a step, the fencing token of a lock: see starling::Task::fence.
     [[nodiscard]] Result<std::uint64_t> fence(const std::string& name) const;
@@ -108,7 +115,7 @@ public:
 
 private:
     [[nodiscard]] Async<Result<Value>> run_step(std::string name, detail::StepCoroutine function,
-                                                StepOptions options);
+                                                StepOptions options, detail::ResultCheck check);
 
     detail::CoroutineRun& run_;
 };

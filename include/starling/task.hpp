@@ -340,6 +340,7 @@ public:
     Pending<TaskReport> progress(const std::string& note);
 
     // The value of a step or wait that an earlier run has recorded. steps() has the details.
+    // A run must reach every record, with these two, step() or wait(), or else the task stops.
     [[nodiscard]] std::optional<Value> recorded(const std::string& name) const;
     [[nodiscard]] const std::vector<TaskStep>& steps() const;
     [[nodiscard]] const Value& saved() const;  // null: no earlier run has saved a value
@@ -356,10 +357,18 @@ public:
     // error that the handler went past. An exception becomes the error `failed`. This blocks, so
     // move the task to a thread of your own first.
     // Errors: those of the function and of record(), step_repeated, would_deadlock.
-    // task_ended: the run was replaced, handed over by a draining worker, or
-    // suspended for a backoff. No further step runs then, so return.
+    // task_ended: the run was replaced, stopped (task_build.hpp), handed over by a draining worker,
+    // or suspended for a backoff. No further step runs then, so return.
     [[nodiscard]] Result<Value> step(const std::string& name, const StepFunction& function,
                                      const StepOptions& options = {});
+    // Gives the wait if it has ended. Otherwise it suspends the task, and returns task_ended.
+    // Unlike recorded(), it stops the task if the record is of another question, amount, key or
+    // kind. It blocks and has the errors of step().
+    [[nodiscard]] Result<TaskStep> wait(const TaskWait& wait);
+    // Returns the error of a step that has failed in this run, and makes it the last failure again.
+    // If the handler or the enclosing step then fails, the next try repeats that step. Otherwise a
+    // failure is final once a later call has succeeded. Error step_malformed: it has not failed.
+    tl::unexpected<Error> raise(const std::string& name);
     // The idempotency key of a step. Only a deliberate restart of the task changes it.
     [[nodiscard]] std::string step_key(const std::string& name) const;
 

@@ -242,7 +242,7 @@ void Ctx::offer(const TaskOffer& task, Then<TaskInfo> acknowledged, Then<TaskInf
 }
 
 StreamId Ctx::serve(const ServeOptions& options) {
-    const auto request = detail::serve_request(options);
+    const auto request = detail::serve_request(place_.with_build(options));
     if (!request) {
         place_.post([this, error = request.error()] {
             context_ = {};

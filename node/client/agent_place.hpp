@@ -69,6 +69,12 @@ public:
     // Runs the task now, so that calls which it makes without its Ctx have this context too.
     virtual void with_cause(const CallContext& /*context*/, const Task& task) { task(); }
 
+    // Fills in ServeOptions::build. A simulation must not depend on the executable that runs it.
+    [[nodiscard]] virtual ServeOptions with_build(ServeOptions options) {
+        if (!options.build) options.build = "simulated";
+        return options;
+    }
+
     [[nodiscard]] virtual BootTime clock() const = 0;
     [[nodiscard]] virtual Random& random() = 0;
     [[nodiscard]] virtual const NodeId& node() const = 0;

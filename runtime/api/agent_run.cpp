@@ -1,6 +1,7 @@
 #include "runtime/api/agent_run.hpp"
 
 #include "base/characters.hpp"
+#include "runtime/api/worker_build.hpp"
 #include "runtime/os/clocks.hpp"
 #include "runtime/os/thread.hpp"
 
@@ -234,6 +235,10 @@ void AgentRun::log_failure(const Error& error) {
     if (inside_->inbox().log_failure(error)) return;
     std::fprintf(stderr, "starling: a call failed with %s: %s\n", error.name.c_str(),
                  printable(error.message).c_str());
+}
+
+ServeOptions AgentRun::with_build(ServeOptions options) {
+    return with_own_build(std::move(options), std::bind_front(&Node::Inside::call, inside_));
 }
 
 void AgentRun::with_cause(const CallContext& context, const Task& task) {

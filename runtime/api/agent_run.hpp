@@ -49,6 +49,7 @@ public:
     void stop() override;
     void with_cause(const CallContext& context, const Task& task) override;
 
+    [[nodiscard]] ServeOptions with_build(ServeOptions options) override;
     [[nodiscard]] BootTime clock() const override;
 
     [[nodiscard]] Random& random() override { return random_; }

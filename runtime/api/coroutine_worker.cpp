@@ -1,6 +1,7 @@
 // The worker and the offer of starling/co_task.hpp. They use only a Ctx, so they can be simulated.
 #include "base/characters.hpp"
 #include "node/calls/work.hpp"
+#include "node/client/agent_place.hpp"
 #include "node/client/bidder.hpp"
 #include "node/client/coroutine_warnings.hpp"
 #include "node/client/questions.hpp"
@@ -172,7 +173,12 @@ private:
         run_.blocks->drop_leases();
         if (run_.ended || (!failure_ && !outcome->has_value())) co_return;
         if (!failure_) STARLING_AWAIT(finish(std::move(outcome->value())));
-        if (failure_) c_.ask(run_.failure_request(std::move(*failure_)));
+        if (!failure_) co_return;
+        const auto report = STARLING_AWAIT(run_.failure_request(*failure_));
+        if (report) co_return;
+        c_.log_failure(report.error());
+        if (report.error().changed == Changed::no)
+            c_.ask(run_.plain_failure_request(report.error()));
     }
 
     // A result that the node refuses fails the attempt.
@@ -198,7 +204,7 @@ private:
 
 co::Async<Result<void>> serve_coroutines(ServeOptions options, TaskCoroutine handler) {
     Ctx* c = co_await shielded(own_ctx());
-    const auto request = serve_request(options);
+    const auto request = serve_request(Scheduler::of(*c).place().lock()->with_build(options));
     calls::Stream<node::AssignmentNews> stream{
         request.map([](const auto& ask) { return EncodedCall{node::request_bytes(ask)}; }),
         [](ByteView body, Duration) { return decoded_answer<node::AssignmentNews>(body); }};
@@ -259,12 +265,13 @@ Ctx& Task::ctx() const {
 }
 
 Async<Result<Value>> Task::run_step(std::string name, detail::StepCoroutine function,
-                                    StepOptions options) {
+                                    StepOptions options, detail::ResultCheck check) {
     STARLING_AWAIT(run_.admit_step());
     const auto try_once = [&](StepTry attempt, CallContext context) {
         return detail::try_in_job(ctx(), function, std::move(attempt), std::move(context));
     };
-    auto value = STARLING_AWAIT(run_.steps_.step({std::move(name), try_once, options}));
+    auto value =
+        STARLING_AWAIT(run_.steps_.step({std::move(name), try_once, options, std::move(check)}));
     STARLING_AWAIT(run_.leave_if_over());
     co_return value;
 }
@@ -286,8 +293,12 @@ Async<Result<TaskReport>> Task::end_block(std::string name, Value value) {
     co_return report;
 }
 
+tl::unexpected<Error> Task::raise(const std::string& name) {
+    return run_.steps_.raise(name);
+}
+
 Result<std::uint64_t> Task::fence(const std::string& name) const {
-    return run_.run_.blocks->fence(name);
+    return run_.run_.blocks->fence(run_.run_.path->recorded_name(name));
 }
 
 Async<> Task::fail(RunFailure failure) {

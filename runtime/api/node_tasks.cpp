@@ -3,6 +3,7 @@
 #include "runtime/api/assigned.hpp"
 #include "runtime/api/node_inside.hpp"
 #include "runtime/api/task_handling.hpp"
+#include "runtime/api/worker_build.hpp"
 
 namespace starling {
 
@@ -34,7 +35,8 @@ AwaitedTask Node::offer_and_wait(const TaskOffer& task, Time wait) {
 
 Result<Watch> Node::serve(const ServeOptions& options, TaskHandler handler, ErrorHandler refused,
                           StopHandler stopped) {
-    const auto request = detail::serve_request(options);
+    const detail::SendCall send = std::bind_front(&Inside::call, inside_);
+    const auto request = detail::serve_request(detail::with_own_build(options, send));
     if (!request) return tl::unexpected<Error>(request.error());
     const auto report = [self = std::weak_ptr(inside_),
                          inbox = inside_->shared_inbox()](calls::Request<TaskReport> call) {

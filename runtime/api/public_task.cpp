@@ -20,13 +20,47 @@ Pending<TaskReport> end(detail::Assigned& assigned, calls::Request<TaskReport> c
     }
     assigned.ended = true;
     assigned.blocks->drop_leases();
+    if (!call.call)
+        static_cast<void>(assigned.report(assigned.plain_failure_request(call.call.error())));
     return assigned.report(std::move(call));
 }
 
 // The node refuses a call with an invalid name by itself, and must still get the other choices.
-void note_call_began(detail::Assigned& assigned, const std::string& name, TaskStepKind kind) {
+void note_call_began(detail::Assigned& assigned, const std::string& name, TaskStepKind kind,
+                     const Value& mark = {}) {
     if (!StepOptions().check(name)) return;
-    assigned.choices->note({.how = ChoiceKind::began, .name = name, .kind = kind});
+    assigned.choices->note({.how = ChoiceKind::began, .name = name, .kind = kind, .value = mark});
+}
+
+// Task::suspend may run inside a handler, where it cannot wait for the node's decision.
+Pending<TaskReport> suspend_if_admitted(detail::Assigned& assigned, const TaskWait& wait,
+                                        HeldCall held) {
+    held.key_read = true;  // the handler has looked for this name, so no other record may answer it
+    const Award award = assigned.assignment.award;
+    const auto decision = std::make_shared<AdmitReport>();
+    auto asked =
+        end(assigned,
+            detail::as_task_report(
+                calls::admit_calls(award, assigned.path->request_for(std::move(held))), decision));
+    auto send_last = [=, report = assigned.report, made = assigned.choices->take(),
+                      wait = wait](const Result<TaskReport>& answer) mutable {
+        if (!answer) return report(calls::fail(award, answer.error().message, true));
+        if (decision->admitted.empty())
+            return report(detail::stop_request(award, decision->stop.value_or(Divergence())));
+        wait.name = decision->admitted.front().recorded;
+        if (made) made->choices.back().name = wait.name;
+        return report(calls::suspend_until(award, wait, made));
+    };
+    if (!detail::inside_handler()) return send_last(asked.wait(std::chrono::minutes(1)));
+    const auto call = std::make_shared<detail::Call>(assigned.inbox, false);
+    const auto counts = std::make_shared<bool>();
+    asked.then([=](const Result<TaskReport>& answer) mutable {
+        send_last(answer).then([=](const Result<TaskReport>& last) {
+            *counts = last && last->counts;
+            last ? call->answer(Bytes(1)) : call->fail(last.error());
+        });
+    });
+    return {call, [=](ByteView, Duration) -> Result<TaskReport> { return TaskReport{*counts}; }};
 }
 
 // These block instead of waiting, so a step runs to its end in one call.
@@ -190,10 +224,7 @@ Pending<TaskReport> Task::fail(const std::string& reason, std::chrono::nanosecon
 }
 
 Pending<TaskReport> Task::decline(const std::string& reason) {
-    if (assigned_->blocks->has_lost_lease()) return fail(reason);
-    const auto choices = assigned_->choices->take_last();
-    return end(*assigned_, choices ? calls::decline_run(award(), reason, *choices)
-                                   : calls::decline_task(award(), reason));
+    return end(*assigned_, assigned_->decline_request(reason));
 }
 
 Pending<TaskReport> Task::hand_back() {
@@ -210,12 +241,14 @@ Pending<TaskReport> Task::progress(const std::string& note) {
 }
 
 std::optional<Value> Task::recorded(const std::string& name) const {
+    const std::string stored = assigned_->path->recorded_name(name);
     const std::vector<TaskStep>& all = assigned_->assignment.steps;
-    const auto found = std::ranges::find(all, name, &TaskStep::name);
+    const auto found = std::ranges::find(all, stored, &TaskStep::name);
     if (found == all.end()) return std::nullopt;
-    if (auto notice = assigned_->skip_notice(name))
+    assigned_->path->note_read(stored);
+    if (auto notice = assigned_->skip_notice(stored))
         static_cast<void>(assigned_->report(std::move(*notice)));
-    assigned_->blocks->note_replayed(name);
+    assigned_->blocks->note_replayed(stored);
     assigned_->choices->note_replay();
     assigned_->choices->note_outcome(*found);
     return found->value;
@@ -224,11 +257,13 @@ std::optional<Value> Task::recorded(const std::string& name) const {
 const std::vector<TaskStep>& Task::steps() const {
     assigned_->choices->note_replay();
     assigned_->choices->note_listing();
+    assigned_->path->note_all_read();
     return assigned_->assignment.steps;
 }
 
 const Value& Task::saved() const {
     assigned_->choices->note_replay(true);
+    assigned_->path->note_saved_read();
     return assigned_->assignment.saved;
 }
 
@@ -255,6 +290,17 @@ Result<Value> Task::step(const std::string& name, const StepFunction& function,
     return run_to_its_end((*runner)->step({name, try_once, options}));
 }
 
+Result<TaskStep> Task::wait(const TaskWait& wait) {
+    const auto runner = runner_for(*assigned_, "Task::wait", wait.name);
+    if (!runner) return tl::unexpected(runner.error());
+    return run_to_its_end((*runner)->wait(wait));
+}
+
+tl::unexpected<Error> Task::raise(const std::string& name) {
+    const auto runner = runner_for(*assigned_, "Task::raise", name);
+    return runner ? (*runner)->raise(name) : tl::unexpected(runner.error());
+}
+
 Result<std::uint64_t> Task::fence(const std::string& name) {
     const auto runner = runner_for(*assigned_, "Task::fence", name);
     if (!runner) return tl::unexpected(runner.error());
@@ -262,9 +308,11 @@ Result<std::uint64_t> Task::fence(const std::string& name) {
 }
 
 std::string Task::step_key(const std::string& name) const {
+    assigned_->path->note_key_read(name);
+    const std::string stored = assigned_->path->recorded_name(name);
     const std::optional<TaskReplay>& earlier = replay();
-    return earlier ? starling::step_key(award().task, *earlier, name).key
-                   : award().task + '/' + name;
+    return earlier ? starling::step_key(award().task, *earlier, stored).key
+                   : award().task + '/' + stored;
 }
 
 Result<std::string> Task::step_key(const std::string& name, WithMesh) const {
@@ -280,11 +328,14 @@ Pending<TaskReport> Task::end_block(const std::string& name, const Value& value)
 }
 
 Pending<TaskReport> Task::record(const std::string& name, const Value& value) {
-    note_call_began(*assigned_, name, TaskStepKind::step);
+    // The effect has happened, so its record is never held.
+    const std::string stored = assigned_->path->recorded_name(name);
+    assigned_->path->note_read(stored);
+    note_call_began(*assigned_, stored, TaskStepKind::step);
     const auto choices = assigned_->choices->take();
-    assigned_->choices->note_outcome({name});
-    assigned_->note_need_of_key(name);
-    return assigned_->report(calls::record_step(award(), name, value, choices));
+    assigned_->choices->note_outcome({stored});
+    assigned_->note_need_of_key(stored);
+    return assigned_->report(calls::record_step(award(), stored, value, choices));
 }
 
 Pending<TaskReport> Task::save(const Value& value) {
@@ -293,12 +344,17 @@ Pending<TaskReport> Task::save(const Value& value) {
 }
 
 Pending<TaskReport> Task::suspend(const TaskWait& wait) {
-    const auto reopening = assigned_->blocks->wait_before(wait.name);
+    TaskWait renamed = wait;
+    const auto held = assigned_->path->reach(wait.name, &wait);
+    renamed.name = assigned_->path->recorded_name(wait.name);
+    const auto reopening = assigned_->blocks->wait_before(renamed.name);
     if (const auto failure = reopening ? std::nullopt : assigned_->blocks->interruption()) {
         return end(*assigned_, calls::fail_run(award(), *failure, assigned_->choices->take()));
     }
-    const TaskWait& first = reopening ? *reopening : wait;  // the next run repeats this call
-    note_call_began(*assigned_, first.name, first.kind);
+    const TaskWait& first = reopening ? *reopening : renamed;  // the next run repeats this call
+    note_call_began(*assigned_, first.name, first.kind, detail::mark_of(first));
+    if (held && !reopening && !assigned_->ended && StepOptions().check(renamed.name))
+        return suspend_if_admitted(*assigned_, renamed, *held);
     auto call = calls::suspend_until(award(), first, assigned_->choices->take());
     if (!call.call) return detail::failed_call<TaskReport>(assigned_->inbox, call.call.error());
     return end(*assigned_, std::move(call));

@@ -65,8 +65,8 @@ co::Async<> StepRunner::end_with(calls::Request<TaskReport> request) {
     run_.ended = true;
     has_lent_slot_ = false;
     if (inside_.empty()) run_.blocks->drop_leases();
-    // The run is over whatever the node answers.
-    [[maybe_unused]] const auto report = STARLING_AWAIT(ask(std::move(request)));
+    const auto report = STARLING_AWAIT(ask(std::move(request)));
+    if (!report && !is_over_) host_->send(run_.plain_failure_request(report.error()));
     is_over_ = true;
 }
 
@@ -129,6 +129,7 @@ co::Async<bool> StepRunner::keeps_leases() {
 }
 
 co::Async<Result<std::uint64_t>> StepRunner::fence(std::string name) {
+    name = run_.path->recorded_name(name);
     if (!inside_.empty()) co_return run_.blocks->fence(name);
     if (is_over()) co_return run_is_over();
     auto ready = STARLING_AWAIT(reopen_blocks(std::string()));
@@ -148,11 +149,47 @@ co::Async<Result<TaskReport>> StepRunner::end_block(std::string name, Value valu
     co_return report;
 }
 
+std::optional<HeldCall> StepRunner::unfit_result(const Step& step) {
+    const std::string name = run_.path->recorded_name(step.name);
+    const auto found = recorded_.find(name);
+    if (!step.check || found == recorded_.end() || tries_.contains(name)) return std::nullopt;
+    const auto fits = step.check(found->second->value);
+    if (fits) return std::nullopt;
+    return HeldCall{.name = name, .kind = "step", .differs = "type: " + fits.error().message};
+}
+
+co::Async<bool> StepRunner::admit(std::string& name, const Step* step, const TaskWait* wait) {
+    TaskPath& path = *run_.path;
+    const Award& award = run_.assignment.award;
+    while (true) {  // a record that the node pairs with the call must fit it too
+        auto held = path.reach(name, wait);
+        if (!held && step != nullptr) held = unfit_result(*step);
+        if (!held) break;
+        const auto report = STARLING_AWAIT(ask(calls::admit_calls(award, path.request_for(*held))));
+        if (!report || report->admitted.empty()) {
+            if (is_over_) co_return false;
+            auto last = report ? stop_request(award, report->stop.value_or(Divergence()))
+                               : run_.plain_failure_request(report.error());
+            STARLING_AWAIT(end_with(std::move(last)));
+            co_return false;
+        }
+        const std::string recorded = report->admitted.front().recorded;
+        path.admit(name, recorded);
+        if (recorded == held->name) break;
+        if (path.is_open_wait(held->name))
+            run_.choices->note({.how = ChoiceKind::gave_up, .name = held->name});
+    }
+    name = path.recorded_name(name);
+    co_return true;
+}
+
 co::Async<Result<Value>> StepRunner::step(Step step) {
     const std::string& name = step.name;
     const StepOptions& options = step.options;
     if (is_over()) co_return run_is_over();
     if (const auto valid = options.check(name); !valid) co_return tl::unexpected(valid.error());
+    const bool is_admitted = STARLING_AWAIT(admit(step.name, &step, nullptr));
+    if (!is_admitted) co_return run_is_over();
     if (inside_.empty()) is_pinned_ = !options.may_suspend;
     Tries& tries = tries_[name];
     // Another try of the enclosing step makes its calls again.
@@ -167,7 +204,9 @@ co::Async<Result<Value>> StepRunner::step(Step step) {
     while (!tries.result && !is_exhausted) {
         const bool goes_on = STARLING_AWAIT(try_once(step));
         if (!goes_on) co_return run_is_over();
-        is_exhausted = tries.is_refused || tries.failed >= options.attempts;
+        // The node stops the task at such a write, so no other try could succeed.
+        const bool is_stopped = tries.error && tries.error->name == "call_changed";
+        is_exhausted = is_stopped || tries.is_refused || tries.failed >= options.attempts;
         if (tries.result || is_exhausted) break;
         const auto slept = STARLING_AWAIT(sleep(options.backoff(name, tries.failed, tries.failures),
                                                 options.may_suspend && inside_.empty()));
@@ -178,14 +217,28 @@ co::Async<Result<Value>> StepRunner::step(Step step) {
         co_return *tries.result;
     }
     tries.is_used = false;
-    run_.choices->note_failure(name, tries.is_refused || options.attempts > 0);
+    tries.is_final = tries.is_refused || options.attempts > 0;
+    run_.choices->note_failure(name, tries.is_final);
     co_return tl::unexpected(tries.error.value_or(Error()));
+}
+
+tl::unexpected<Error> StepRunner::raise(const std::string& name) {
+    const auto found = tries_.find(run_.path->recorded_name(name));
+    if (found != tries_.end() && found->second.error && !found->second.result) {
+        run_.choices->note_raised(found->first, found->second.is_final);
+        return tl::unexpected(*found->second.error);
+    }
+    return failure(ErrorCode::invalid, "step_malformed",
+                   "no step named '" + printable(name) + "' has failed in this run",
+                   "pass the name of the step whose error the handler has received");
 }
 
 co::Async<Result<TaskStep>> StepRunner::wait(TaskWait wait) {
     if (is_over()) co_return run_is_over();
     if (const auto valid = StepOptions().check(wait.name); !valid)
         co_return tl::unexpected(valid.error());
+    const bool is_admitted = STARLING_AWAIT(admit(wait.name, nullptr, &wait));
+    if (!is_admitted) co_return run_is_over();
     const auto found = recorded_.find(wait.name);
     const bool is_other = found != recorded_.end() && found->second->kind != wait.kind;
     if (is_other || std::exchange(tries_[wait.name].is_used, true))
@@ -287,10 +340,12 @@ co::Async<Result<Value>> StepRunner::call(Step& step, StepKey key) {
 // I1
 co::Async<bool> StepRunner::fail(TaskChoice choice, Error error, bool is_refused) {
     if (is_over_) co_return false;
+    run_.path->note_failed(choice.name);
     Value::Map stored = stored_failure(error);
     if (is_refused) stored["refused"] = true;
-    // A failure that has left the function was its last call, so nothing is built on it.
-    stored["escaped"] = Value::List();
+    // Any other failure that has left the function was its last call, so nothing is built on it.
+    const auto inner = run_.choices->last_failure();
+    stored["escaped"] = inner.is_raised ? Value::List{inner.name} : Value::List();
     choice.value = std::move(stored);
     Tries& tries = tries_[choice.name];
     tries.error = replayed_error(choice.value);  // as later runs will get it
@@ -320,8 +375,7 @@ co::Async<Result<void>> StepRunner::sleep(TaskWait wait, bool may_suspend) {
         const auto ended = STARLING_AWAIT(await_wait(std::move(wait), false));
         co_return ended.map([](const TaskStep&) {});
     }
-    choices.note(
-        {.how = ChoiceKind::began, .name = wait.name, .kind = wait.kind, .inside = inside_});
+    choices.note({0, ChoiceKind::began, wait.name, wait.kind, inside_, mark_of(wait)});
     STARLING_AWAIT(end_with(calls::suspend_until(run_.assignment.award, wait, choices.take())));
     co_return run_is_over();
 }
@@ -330,8 +384,7 @@ co::Async<Result<void>> StepRunner::sleep(TaskWait wait, bool may_suspend) {
 co::Async<Result<TaskStep>> StepRunner::await_wait(TaskWait wait, bool may_suspend) {
     TaskChoices& choices = *run_.choices;
     const Award& award = run_.assignment.award;
-    choices.note(
-        {.how = ChoiceKind::began, .name = wait.name, .kind = wait.kind, .inside = inside_});
+    choices.note({0, ChoiceKind::began, wait.name, wait.kind, inside_, mark_of(wait)});
     auto report = STARLING_AWAIT(ask(calls::open_wait(award, wait, choices.take())));
     if (report && report->steps.empty() && may_suspend) {
         STARLING_AWAIT(end_with(calls::suspend_task(award, {wait.name}, choices.take())));

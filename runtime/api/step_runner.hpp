@@ -7,6 +7,8 @@
 //       confirmed the run since. A run that loses the lease is handed over.
 //   I4  A run that has only awaited the voters for a second lends its slot, and takes a slot again
 //       before its handler goes on.
+//   I5  While records are unreached, a new call begins only if the node admits it. Otherwise the
+//       runner stops the task, because a handler could ignore an error and go on.
 //
 // Its host decides whether it blocks or suspends while it waits for the node. Not thread safe.
 #pragma once
@@ -53,6 +55,7 @@ public:
         // Makes one try, whose calls have this context.
         std::function<co::Async<Result<Value>>(StepTry, CallContext)> function;
         StepOptions options;
+        std::function<Result<void>(const Value&)> check{};  // whether a recorded result fits
     };
 
     StepRunner(TaskRun& run, std::unique_ptr<StepHost> host);
@@ -60,6 +63,8 @@ public:
     co::Async<Result<Value>> step(Step step);
     // Gives the wait if it is recorded, and otherwise suspends the task on it.
     co::Async<Result<TaskStep>> wait(TaskWait wait);
+
+    [[nodiscard]] tl::unexpected<Error> raise(const std::string& name);
 
     co::Async<Result<std::uint64_t>> fence(std::string name);
     co::Async<Result<TaskReport>> end_block(std::string name, Value value);
@@ -73,6 +78,7 @@ private:
         std::uint32_t failed = 0;      // tries that the handler has seen fail, replayed or new
         std::uint32_t failures = 0;    // StepKey::failures after the last try
         bool is_refused = false;       // the error is the node's, so another try is useless
+        bool is_final = false;         // another attempt of the task would get the error too
         bool is_used = false;          // the function runs, or the handler has its result
         std::string inside{};          // the enclosing step, and its context
         std::string context{};
@@ -80,9 +86,12 @@ private:
     };
 
     // These return false if the run is over.
+    // I5. It replaces `name` by the recorded one. The call is `wait`, or else `step`.
+    co::Async<bool> admit(std::string& name, const Step* step, const TaskWait* wait);
     co::Async<bool> try_once(Step& step);
     co::Async<bool> fail(TaskChoice choice, Error error, bool is_refused);
 
+    [[nodiscard]] std::optional<HeldCall> unfit_result(const Step& step);
     co::Async<bool> keeps_leases();
 
     // Both come before a new call outside steps.

@@ -48,6 +48,13 @@ void TaskChoices::note_failure(const std::string& name, bool is_final) {
     last_failure_ = {name, is_final};
 }
 
+void TaskChoices::note_raised(const std::string& name, bool is_final) {
+    const std::scoped_lock held(lock_);
+    if (last_failure_.name == name) return;
+    built_on_.erase(name);
+    last_failure_ = {.name = name, .is_final = is_final, .is_raised = true};
+}
+
 void TaskChoices::note_replay(bool has_read_saved) {
     const std::scoped_lock held(lock_);
     has_read_saved_ = has_read_saved_ || has_read_saved;
@@ -101,7 +108,9 @@ std::optional<RunChoices> TaskChoices::take_last() {
 
 TaskChoices::LastFailure TaskChoices::last_failure() {
     const std::scoped_lock held(lock_);
-    return {last_failure_.name, last_failure_.is_final, built_on_.contains(last_failure_.name)};
+    LastFailure last = last_failure_;
+    last.has_fallback = built_on_.contains(last.name);
+    return last;
 }
 
 }  // namespace starling::detail

@@ -35,6 +35,7 @@ public:
     void note_outcome(const TaskStep& step);
     // The handler has received an error. `is_final`: another attempt would receive it too.
     void note_failure(const std::string& name, bool is_final);
+    void note_raised(const std::string& name, bool is_final);  // see Task::raise
     void note_replay(bool has_read_saved = false);
 
     // The handler has read all recorded steps at once, so it may skip any of them.
@@ -61,6 +62,7 @@ public:
         std::string name{};  // empty: the handler's last call has not failed
         bool is_final = false;
         bool has_fallback = false;  // it is replayed, and an earlier run has built on it
+        bool is_raised = false;     // after later calls
     };
 
     [[nodiscard]] LastFailure last_failure();

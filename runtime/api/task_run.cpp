@@ -21,7 +21,23 @@ std::optional<calls::Request<TaskReport>> notice_after_rejection(const Assignmen
     return calls::Request<TaskReport>{request.call, brief};
 }
 
+// A handler's text may be of any length, or no UTF-8.
+std::string reportable(const std::string& reason) {
+    return replayed_error(stored_failure(Error{.name = {}, .message = reason, .hint = {}})).message;
+}
+
+calls::Request<TaskReport> without_counting(calls::Request<TaskReport> request) {
+    request.read = [read = request.read](ByteView body, std::chrono::nanoseconds now) {
+        return read(body, now).map([](const TaskReport&) { return TaskReport{false}; });
+    };
+    return request;
+}
+
 }  // namespace
+
+calls::Request<TaskReport> stop_request(const Award& award, const Divergence& stop) {
+    return without_counting(calls::decline_run(award, stop.reason, RunChoices{.diverged = stop}));
+}
 
 std::optional<Error> TaskRun::lack_of_replay() const {
     if (assignment.replay) return std::nullopt;
@@ -36,15 +52,12 @@ void TaskRun::note_need_of_key(const std::string& call) const {
 }
 
 calls::Request<TaskReport> TaskRun::hand_over_request() const {
-    auto request = calls::suspend_task(assignment.award, {}, choices->take());
-    request.read = [read = request.read](ByteView body, std::chrono::nanoseconds now) {
-        return read(body, now).map([](const TaskReport&) { return TaskReport{false}; });
-    };
-    return request;
+    return without_counting(calls::suspend_task(assignment.award, {}, choices->take()));
 }
 
 calls::Request<TaskReport> TaskRun::finish_request(const Value& result) const {
     if (blocks->has_lost_lease()) return hand_over_request();
+    if (const auto stop = path->stop_at_return()) return stop_request(assignment.award, *stop);
     const auto last = choices->take_last();
     return last ? calls::finish_run(assignment.award, result, *last)
                 : calls::finish(assignment.award, result);
@@ -53,17 +66,35 @@ calls::Request<TaskReport> TaskRun::finish_request(const Value& result) const {
 calls::Request<TaskReport> TaskRun::failure_request(RunFailure failure) const {
     if (blocks->has_lost_lease()) return hand_over_request();
     const auto last = choices->last_failure();
-    if (!last.name.empty() && assignment.replay) {
+    failure.reason = reportable(failure.reason);
+    for (std::string& name : failure.trace.escaped) name = path->recorded_name(name);
+    if (failure.trace.escaped.empty() && StepOptions().check(last.name) && assignment.replay) {
         // No call has the empty name, so the node then strikes nothing that was built on.
-        failure.trace = {{last.has_fallback ? std::string() : last.name}, last.name};
+        failure.trace.escaped = {last.has_fallback ? std::string() : last.name};
+        failure.trace.step = last.name;
     }
     if (last.is_final && !failure.retry_after) failure.retry = false;
     return calls::fail_run(assignment.award, failure, choices->take_last());
 }
 
+calls::Request<TaskReport> TaskRun::decline_request(const std::string& reason) const {
+    if (blocks->has_lost_lease()) return hand_over_request();
+    return calls::decline_run(assignment.award, reportable(reason), choices->take_last());
+}
+
+calls::Request<TaskReport> TaskRun::plain_failure_request(const Error& refusal) const {
+    // With choices, even none, the failures that the handler went past stay in effect.
+    return calls::fail_run(
+        assignment.award,
+        {.reason = reportable("the end of the run could not be reported: " + refusal.message),
+         .trace = {{std::string()}}},
+        assignment.replay ? std::optional(RunChoices()) : std::nullopt);
+}
+
 calls::Request<TaskReport> TaskRun::end_block_request(const std::string& name,
                                                       const Value& value) const {
-    choices->note_once({.how = ChoiceKind::released, .name = blocks->leave(name), .value = value});
+    const std::string opening = blocks->leave(path->recorded_name(name));
+    choices->note_once({.how = ChoiceKind::released, .name = opening, .value = value});
     return as_task_report(
         calls::begin_calls(assignment.award, {}, choices->take().value_or(RunChoices())));
 }

@@ -7,6 +7,7 @@
 #include "base/bytes.hpp"
 #include "runtime/api/task_blocks.hpp"
 #include "runtime/api/task_choices.hpp"
+#include "runtime/api/task_path.hpp"
 #include <starling/task_wait.hpp>
 
 #include <memory>
@@ -21,6 +22,7 @@ struct TaskRun {
     bool ended = false;  // its last report has been sent
     std::unique_ptr<TaskChoices> choices = std::make_unique<TaskChoices>(assignment);
     std::unique_ptr<TaskBlocks> blocks = std::make_unique<TaskBlocks>(assignment);
+    std::unique_ptr<TaskPath> path = std::make_unique<TaskPath>(assignment);
 
     // Error: needs_key.
     [[nodiscard]] std::optional<Error> lack_of_replay() const;
@@ -29,10 +31,14 @@ struct TaskRun {
     void note_need_of_key(const std::string& call) const;
 
     // Each takes the choices that the run has not sent yet. If the run has lost a lock's lease,
-    // a hand-over replaces its result or its failure, and the report does not count.
+    // a hand-over replaces its result or its failure, and the report does not count. Neither does
+    // that of a stop, which replaces the result if the run has not reached all records.
     [[nodiscard]] calls::Request<TaskReport> hand_over_request() const;
     [[nodiscard]] calls::Request<TaskReport> finish_request(const Value& result) const;
     [[nodiscard]] calls::Request<TaskReport> failure_request(RunFailure failure) const;
+    [[nodiscard]] calls::Request<TaskReport> decline_request(const std::string& reason) const;
+    // This replaces a last report that could not be made, so that every run ends.
+    [[nodiscard]] calls::Request<TaskReport> plain_failure_request(const Error& refusal) const;
     [[nodiscard]] calls::Request<TaskReport> end_block_request(const std::string& name,
                                                                const Value& value) const;
 
@@ -42,6 +48,9 @@ struct TaskRun {
         const std::string& step) const;
     [[nodiscard]] std::optional<calls::Request<TaskReport>> result_notice() const;
 };
+
+// Stops the task, which then waits for an acceptance. The report does not count.
+[[nodiscard]] calls::Request<TaskReport> stop_request(const Award& award, const Divergence& stop);
 
 // REQUIRES: an exception is being handled.
 [[nodiscard]] std::string text_of_exception();

@@ -292,6 +292,7 @@ void take_work(ToolCall& call) {
     const auto wait = call.seconds("wait_seconds");
     const auto hold = call.seconds("hold_seconds");
     ServeOptions options{.skills = {skill}, .agent = call.agent, .session = call.session};
+    options.build = "";  // the code of this worker is a model, and not this executable
     read_worker_fields(in, options);
     if (const auto error = in.error()) return call.answer.refuse(*error);
     if (call.taken->is_full()) {

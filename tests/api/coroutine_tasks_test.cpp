@@ -31,6 +31,7 @@ TEST_CASE("every way out of a handler ends its task and frees its slot", "[corou
             if (order.deed == "throw") throw std::runtime_error("it threw");
             if (order.deed == "error") co_return failure(ErrorCode::failed, "x", "it failed");
             if (order.deed == "fail") STARLING_AWAIT(task.fail({"it gave up", false}));
+            if (order.deed == "unfit") STARLING_AWAIT(task.fail({.retry_for = 1s}));
             if (order.deed == "hang") STARLING_AWAIT(linger(alive));
             if (order.deed == "huge") order.deed.resize(17U << 20U, 'x');
             co_return order;
@@ -40,6 +41,7 @@ TEST_CASE("every way out of a handler ends its task and frees its slot", "[corou
             {Order{"throw"}, "it threw"},
             {Order{"error"}, "it failed"},
             {Order{"fail"}, "it gave up"},
+            {Order{"unfit"}, "could not be reported"},
             {Order{"huge"}, "bytes"},
             {Value::Map{{"deed", 1}}, "payload.deed: expected a string"}};
         for (const auto& each : failures) {
@@ -95,6 +97,28 @@ TEST_CASE("a handler cannot ignore a wait that was refused", "[coroutines]") {
         CHECK_THAT(raced.why, Catch::Contains("step_malformed"));
         const TaskInfo repeated = STARLING_AWAIT(outcome_of(false, "repeated"));
         CHECK_THAT(repeated.why, Catch::Contains("step_repeated"));
+    });
+}
+
+TEST_CASE("a recorded result that does not fit its type stops the task", "[coroutines]") {
+    run_in_both([](Ctx& c) -> co::Async<> {
+        int runs = 0;
+        const auto number = []() -> co::Async<int> { co_return 1; };
+        const auto order = []() -> co::Async<Order> { co_return Order(); };
+        const auto handle = [&](co::Task& task, Value) -> co::Async<> {
+            if (++runs > 1) STARLING_AWAIT(task.step("quote", order));
+            STARLING_AWAIT(task.step("quote", number));
+            STARLING_AWAIT(task.wait(TaskWait::sleep("nap", 1ms)));
+        };
+        const auto worker = co::spawn(c, co::serve({.skills = {"work"}}, handle));
+        STARLING_AWAIT(calls::offer({.skill = "work", .key = "k"}));
+        std::optional<Divergence> stop;
+        while (!stop) {
+            STARLING_AWAIT(co::sleep(20ms));
+            const auto task = STARLING_AWAIT(calls::task("k"));
+            stop = task.value().diverged;
+        }
+        CHECK(stop->call == "quote");
     });
 }
 

@@ -125,6 +125,37 @@ TEST_CASE("a C++ step does not begin in a draining or stopped run, and fails if 
     CHECK(shop.keys.empty());
 }
 
+TEST_CASE("a C++ handler stops at a new wait or a result before it has repeated its record",
+          "[api][steps]") {
+    Shop shop;
+    Task first = shop.next_run();
+    REQUIRE(first.step("card", shop.pays));
+    REQUIRE(first.fail("once more").wait(1min));
+    Task second = shop.next_run();
+    const TaskWait nap = TaskWait::sleep("nap", 1ms);
+    CHECK_FALSE(
+        (GENERATE(true, false) ? second.suspend(nap) : second.finish(1)).wait(1min)->counts);
+    while (shop.node.task("o-1").wait(1min)->why != "diverged") shop.node.poll(10ms);
+
+    std::optional<Result<TaskReport>> suspended;
+    shop.workers.clear();
+    const auto handle = [&](Task task) {
+        if (!task.recorded("nap")) return task.suspend(nap).then([&](auto x) { suspended = x; });
+        static_cast<void>(task.finish(task.recorded("card").value()));
+    };
+    const auto worker = shop.node.serve({.skills = {"order"}, .changed = {{"nap", "add"}}}, handle);
+    while (shop.node.task("o-1").wait(1min)->state != TaskState::done) shop.node.poll(10ms);
+    CHECK(suspended.value().value().counts);
+}
+
+TEST_CASE("a C++ failure ends its run whatever its reason contains", "[api][steps]") {
+    Shop shop;
+    Task task = shop.next_run();
+    CHECK(task.raise("typo").value().name == "step_malformed");
+    static_cast<void>(task.fail(std::string(1U << 20U, '\xff'), false));
+    CHECK(shop.ended().state == TaskState::dead);
+}
+
 TEST_CASE("a compensation sees the C++ step that a cancellation met", "[api][steps]") {
     const bool succeeds = GENERATE(true, false);
     Shop shop;

@@ -42,6 +42,7 @@ bool asks_a_node(const Command& command) {
                                                    "task step",
                                                    "task save",
                                                    "task saved",
+                                                   "task raise",
                                                    "task inputs",
                                                    "task feedback",
                                                    "task sleep",

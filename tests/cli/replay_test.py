@@ -2,6 +2,7 @@
 """Replayed failures, retries and hand-overs in shell scripts, and how a dead letter is debugged."""
 
 import os
+import pathlib
 import signal
 import sys
 import time
@@ -218,7 +219,60 @@ def failure_is_sent_again_after_a_restart_of_the_node(place: Place) -> None:
     assert text(folder / "ran") == "card\n"
 
 
-PARTS = (failure_is_repeated_after_a_suspension_a_crash_and_a_requeue,
+def edited_script_continues_no_task_until_it_is_accepted(place: Place) -> None:
+    script = pathlib.Path(place.path, "edited.sh")
+    script.write_text("$S task step pay -- echo 1 > /dev/null; $S task wait-event go edited.go\n")
+    options = ("--suspend-after", "0s")
+    with serving(place, "edited", script, *options) as folder:
+        task = offer(place, "edited", "edited")
+        reaches(place, task, "waiting", "event")
+        script.write_text(script.read_text() + "echo again\n")
+        place.json("event", "publish", "edited.go", "went")
+        assert "has changed" in reaches(place, task, "waiting", "diverged")["diverged"]["reason"]
+    folder.rename(folder.with_name("unedited"))
+    with serving(place, "edited", script, *options) as folder:
+        until("the worker warns", lambda: "starling task accept" in text(folder / "log"))
+        until("it serves", lambda: "serving" in text(folder / "log"))
+        place.json("task", "accept", "--skill", "edited")
+        assert reaches(place, task, "done")["result"] == "went\nagain"
+
+
+def branch_may_begin_before_another_one_has_repeated_the_record(place: Place) -> None:
+    script = """
+        { [ ! -e began ] || sleep 0.5; $S task step slow -- touch began; } &
+        $S task wait-event go branch.go; $S task step next -- echo next; wait"""
+    with serving(place, "branch", script, "--suspend-after", "1s"):
+        task = offer(place, "branch", "branch")
+        reaches(place, task, "waiting", "event")
+        place.json("event", "publish", "branch.go", "went")
+        assert reaches(place, task, "done")["result"] == "went\nnext"
+
+
+def changed_amount_stops_the_task(place: Place) -> None:
+    script = """
+        $S task reserve budget changing $(cat amount || echo 5.0)
+        $S task wait-event go changing.go; touch past"""
+    place.json("limit", "set", "changing", "1000")
+    with serving(place, "changing", script, "--suspend-after", "0s") as folder:
+        task = offer(place, "changing", "changing")
+        reaches(place, task, "waiting", "event")
+        (folder / "amount").write_text("500")
+        place.json("event", "publish", "changing.go", "went")
+        assert "amount" in reaches(place, task, "waiting", "diverged")["diverged"]["reason"]
+        assert not (folder / "past").exists()
+
+
+def timeout_around_a_long_wait_is_refused(place: Place) -> None:
+    script = "$S task raise typo; echo $? > code; timeout 600 $S task wait-event go never; true"
+    with serving(place, "timed", script, "--suspend-after", "0s") as folder:
+        assert "pass --wait" in reaches(place, offer(place, "timed", "timed"), "dead")["why"]
+    assert text(folder / "code") == "2\n"
+
+
+PARTS = (edited_script_continues_no_task_until_it_is_accepted, changed_amount_stops_the_task,
+         branch_may_begin_before_another_one_has_repeated_the_record,
+         timeout_around_a_long_wait_is_refused,
+         failure_is_repeated_after_a_suspension_a_crash_and_a_requeue,
          dead_letter_shows_its_steps_and_is_requeued_from_one,
          step_uses_its_attempts_across_suspensions_and_then_ends_the_task,
          each_try_gets_the_same_input_and_the_inner_steps,

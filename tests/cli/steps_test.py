@@ -18,12 +18,14 @@ from place import PROGRAM, Place
 
 
 @contextlib.contextmanager
-def serving(place: Place, skill: str, script: str, *options: str) -> Iterator[pathlib.Path]:
+def serving(place: Place, skill: str, script: str | pathlib.Path,
+            *options: str) -> Iterator[pathlib.Path]:
     """Runs a worker in a new folder, whose file `log` has the worker's output."""
     folder = pathlib.Path(place.path, skill)
     folder.mkdir()
     environment = {**place.env, "S": os.path.abspath(PROGRAM), "XDG_STATE_HOME": place.path}
-    words = place.words("run", "--skill", skill, *options, "--", "sh", "-c", script)
+    command = ("-c", script) if isinstance(script, str) else (str(script),)
+    words = place.words("run", "--skill", skill, *options, "--", "sh", *command)
     with open(folder / "log", "w", encoding="utf-8") as log, subprocess.Popen(
             [environment["S"], *words[1:]], env=environment, cwd=folder, stdout=log,
             stderr=log) as worker:
@@ -117,7 +119,7 @@ def suspended_script_does_not_run_past_its_wait(place: Place) -> None:
         case $id in
             1) {wait};;
             2) trap : TERM; {wait};;
-            3) timeout 600 sh -c '{wait}';;
+            3) bash -mc '({wait}); true';;
         esac"""
     with serving(place, "pays", script, "--suspend-after", "0s") as folder:
         tasks = [offer(place, "pays", f"pays-{n}", "--attempts", "1", payload=n) for n in "123"]
