@@ -95,7 +95,8 @@ class Trial:
         if f'["publish", "{key}"' not in json.dumps(self.case.handler):
             record = await client.get(name)
             return text_of(record.value if record else None)
-        return str(len((await client.request("GET", f"/v1/events/list?type={name}&from=start"))["items"]))
+        events = await client.request("GET", f"/v1/events/list?type={name}&from=start")
+        return str(len(events["items"]))
 
     async def play_fake(self, module: Any) -> None:
         """Calls the handler until a node would end the task."""
