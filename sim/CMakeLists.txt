@@ -18,6 +18,7 @@ target_sources(starling_sim PRIVATE
   clients/bank_load.cpp
   clients/bid_load.cpp
   clients/decision_load.cpp
+  clients/deploy_load.cpp
   disk/disk.cpp
   clients/edit_load.cpp
   clients/expiry_load.cpp

@@ -25,6 +25,7 @@
 #include "sim/clients/claim_load.hpp"
 #include "sim/clients/conflict_load.hpp"
 #include "sim/clients/decision_load.hpp"
+#include "sim/clients/deploy_load.hpp"
 #include "sim/clients/edit_load.hpp"
 #include "sim/clients/expiry_load.hpp"
 #include "sim/clients/fact_load.hpp"
@@ -177,6 +178,7 @@ struct Programs {
                 findings),
           choices(step_setup(plan, plan.load.steps, lost, retention), plan, onlookers.epochs,
                   findings),
+          deploys(load_setup(plan, plan.load.deploys, tasks_settle), plan, findings),
           marks(writer_setup(plan, plan.load.marks, lost), plan, findings),
           expiries(slow_writer_setup(plan, plan.load.expiries, lost), plan, findings),
           walls(wall_setup(plan, lost), plan, findings),
@@ -196,7 +198,7 @@ struct Programs {
                 &mail,      &watches, &members,      &names,    &bids,     &retries,   &asks,
                 &questions, &votes,   &reservations, &features, &tokens,   &steps,     &marks,
                 &expiries,  &choices, &walls,        &fleet,    &bank,     &outputs,   &large,
-                &schedules, &gates,   &progress,     &updates};
+                &schedules, &gates,   &progress,     &updates,  &deploys};
     }
 
     Survey survey;
@@ -226,6 +228,7 @@ struct Programs {
     TokenLoad tokens;
     StepLoad steps;
     ChoiceLoad choices;
+    DeployLoad deploys;
     MarkLoad marks;
     ExpiryLoad expiries;
     WallLoad walls;

@@ -202,6 +202,15 @@ groups:
           summary: >-
             {{ $labels.instance }} has tasks that no worker can accept.
           description: starling task show says why a task waits. Start a worker with its skill.
+      - alert: StarlingTasksDiverged
+        expr: sum by (job) (starling_tasks_diverged) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} tasks of {{ $labels.job }} wait for an acceptance."
+          description: >-
+            Roll back, or run starling task accept. starling doctor and starling task show print
+            the whole command.
       - alert: StarlingTasksDeadLettered
         expr: increase(starling_tasks_dead_lettered_total[15m]) > 0
         labels: {severity: warning}

@@ -331,6 +331,10 @@ def steps(ask):
     assert ask("POST /v1/tasks/{task}/suspend", task, **run, names=["paid"])["counts"]
     assert ask("GET /v1/tasks/{task}/replay", task)["saved"] == TEXT
     assert ask("POST /v1/skills/{skill}/wake", "nobody")["items"] == []
+    code = {"to": "next", "agent": "shop", "rename": {"pay": "charge"}}
+    assert ask("POST /v1/skills/{skill}/accept", "nobody", **code)["tasks"] == 0
+    assert ask("POST /v1/tasks/{task}/accept", task, **code)["builds"][0]["to"] == "next"
+    assert ask("GET /v1/stranded")["items"] == []
     assert ask("POST /v1/tasks/{task}/wake", task)["items"] == [task]
     run = {"epoch": worker("task")["epoch"]}
     ask("POST /v1/tasks/{task}/wait", task, **run, name="paid", kind="event", types=["paid"])
@@ -338,6 +342,8 @@ def steps(ask):
     ask("POST /v1/events", type="paid")
     resumed = worker("task")
     assert (len(resumed["steps"]), resumed["saved"]) == (2, TEXT), resumed
+    held = {"epoch": resumed["epoch"], "calls": [{"name": "l", "kind": "lock"}]}
+    assert ask("POST /v1/tasks/{task}/admit", task, **held)["admitted"][0]["recorded"] == "l"
     ask("POST /v1/tasks/{task}/wait", task, epoch=resumed["epoch"], name="l", kind="lock", key="k")
     assert ask("GET /v1/task-locks")["items"][0]["holder"] == task
     ask("POST /v1/tasks/{task}/fail", task, epoch=resumed["epoch"], retry=False)

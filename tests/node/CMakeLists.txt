@@ -16,6 +16,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   asking_test.cpp
   attempts_test.cpp
   bids_test.cpp
+  builds_test.cpp
   call_history_test.cpp
   causes_test.cpp
   checks_test.cpp

@@ -1,6 +1,7 @@
 // Gives each kind of access token every call, aimed at the marked data of the agent "shop".
 #include "node/calls/agreement.hpp"
 #include "node/calls/asking.hpp"
+#include "node/calls/builds.hpp"
 #include "node/calls/causes.hpp"
 #include "node/calls/conflicts.hpp"
 #include "node/calls/consults.hpp"
@@ -193,7 +194,8 @@ void add_reads(CallTable& table) {
     table.allow(reader | worker, AgentsAsk{}, TaskShowAsk{"dead"}, TaskWatchAsk{"dead"},
                 ClaimListAsk{}, DecideShowAsk{"pay/up", false, 1s}, FeatureListAsk{},
                 FeatureGetAsk{{"f", "x"}}, LimitShowAsk{}, LimitListAsk{}, QuestionFindAsk{"asked"},
-                QuestionWaitAsk{"ended"}, ScheduleFindAsk{"daily"}, SkillPausesAsk{});
+                QuestionWaitAsk{"ended"}, ScheduleFindAsk{"daily"}, SkillPausesAsk{},
+                StrandedTasksAsk{});
     table.allow(reader | monitor, DiagnoseAsk{}, UpgradeStatusAsk{});
     table.allow(monitor, MetricsAsk{});
     table.allow(reader | worker, OutputAsk{"dead"});
@@ -218,7 +220,7 @@ void add_calls_as_the_shop(CallTable& table, const Shop& shop) {
                 WaitOpenAsk{award, TaskWait::sleep("b", 1s)}, WaitsAwaitAsk{award, {"b"}},
                 TaskSuspendAsk{award, {"b"}}, TaskFinishAsk{award, 1}, TaskFailAsk{award, ""},
                 TaskFailAndPauseAsk{award, "", 1s}, TaskDeclineAsk{award, ""},
-                TaskHandBackAsk{award}, PermitYieldAsk{award});
+                TaskHandBackAsk{award}, PermitYieldAsk{award}, CallsAdmitAsk{award});
     table.allow(
         nobody, LeaseRenewAsk{"pay/lease", shop.fence, 1s, 1s},
         LeaseReleaseAsk{"pay/lease", shop.fence, 1s},
@@ -256,8 +258,8 @@ void add_changes(CallTable& table) {
     table.allow(scheduler, ScheduleSetAsk{{"daily"}}, SchedulePauseAsk{"daily"},
                 ScheduleRunAsk{"daily"}, ScheduleRemoveAsk{"daily"});
     table.allow(console, TaskCancelAsk{"running", ""}, DeadLetterRequeueAsk{"dead"},
-                GraphRequeueAsk{"dead"}, TaskWakeAsk{"running"}, GroupResetAsk{"g"},
-                GroupRequeueAsk{"g"}, DeadEventAsk{"g", "1"});
+                GraphRequeueAsk{"dead"}, TaskWakeAsk{"running"}, TasksAcceptAsk{{"running"}},
+                GroupResetAsk{"g"}, GroupRequeueAsk{"g"}, DeadEventAsk{"g", "1"});
 }
 
 bool has_text(const std::vector<Bytes>& responses, const std::string& text) {

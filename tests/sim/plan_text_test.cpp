@@ -151,7 +151,7 @@ TEST_CASE("a plan is laid out to be read", "[sim][plan_text]") {
         "facts=0/s records=0/s conflicts=0/s updates=0/s events=0/s mail=0/s subjects=0 bids=0/s "
         "joint=0 asks=0/s questions=0/s votes=0/s reservations=0/s "
         "features=0/s tokens=0/s steps=0/s marks=0/s expiries=0/s walls=0/s fleet=0/s "
-        "transactions=0/s outputs=0/s large=0/s schedules=0/s limited=0/s "
+        "transactions=0/s outputs=0/s deploys=0/s large=0/s schedules=0/s limited=0/s "
         "progress=0/s progress_within=15s\n"
         "[workers]  fail=5% silent=0% late=0% twice=0% poison=0%\n"
         "[at 12.5s] crash node 3 for 4s\n"

@@ -20,6 +20,20 @@ bool will_not_run(TaskState state) {
     return state == TaskState::done || state == TaskState::cancelled;
 }
 
+// The last accepted build may have no worker at the moment, and a survey that is incomplete may
+// have missed any earlier one. Their tasks need the new declarations too.
+void add_accepted_builds(SkillBuilds& builds, const auction::Acceptances& record,
+                         bool is_complete) {
+    std::set<std::string> agents;
+    for (auto entry = record.entries.rbegin(); entry != record.entries.rend(); ++entry) {
+        const std::string& agent = entry->to.agent;
+        if (!entry->task.is_zero() || (!agents.insert(agent).second && is_complete)) continue;
+        builds.owners.try_emplace(entry->to);
+        if (is_complete) continue;
+        for (const std::string& build : entry->from) builds.owners.try_emplace({build, agent});
+    }
+}
+
 }  // namespace
 
 BuildService::BuildService(const Cores& cores)
@@ -118,6 +132,8 @@ void BuildService::store(const AcceptingPtr& accepting, const BuildSurvey& surve
     const std::string& skill = accepting->acceptance.skill;
     SkillBuilds builds = survey.skills.contains(skill) ? survey.skills.at(skill) : SkillBuilds{};
     if (accepting->owner) builds.owners[*accepting->owner] = 1;
+    if (!accepting->owner)
+        add_accepted_builds(builds, auctions_.acceptances_of(skill), survey.has_all_builds);
     auto entries = entries_for(accepting->acceptance, builds);
     if (!entries) return refuse(call, entries.error(), turn);
     for (auction::AcceptanceEntry& entry : *entries) entry.at_ms = wall_ms(turn.now.wall);

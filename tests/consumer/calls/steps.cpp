@@ -31,6 +31,9 @@ void use_step_calls(starling::Node& node, const starling::Award& award) {
     use(node.ask(calls::requeue_with_dependents(award.task)));
     use(node.ask(calls::wake_task(award.task)));
     use(node.ask(calls::wake_skill("order")));
+    use(node.ask(calls::accept_tasks({.skill = "order", .differences = {.add = {"audit"}}})));
+    use(node.ask(calls::stranded_tasks("order")));
+    use(node.ask(calls::admit_calls(award, {{{"audit", "step"}}, {"pay"}, true})));
 }
 
 void use_steps_of_task(starling::Task& task) {
