@@ -72,10 +72,13 @@ Passes Acceptances::declared_for(const Record& task, const Binding& binding,
         return entry->at_ms < task.offered_ms ||
                (!worker.build.empty() && entry->to.agent != worker.agent);
     });
-    if (binding.stopped_by.empty()) return passes;
+    // The owner's own tasks need no differences, unless one has stopped or is named.
     for (const AcceptanceEntry& entry : entries) {
-        const bool is_new = std::ranges::count(passes, &entry) == 0;
-        if (is_new && follows_stop(entry, task.id, binding.ownership, worker))
+        const bool is_named = entry.task == task.id && entry.from.empty() &&
+                              entry.to.build == owner && worker.build == owner;
+        const bool lifts =
+            !binding.stopped_by.empty() && follows_stop(entry, task.id, binding.ownership, worker);
+        if ((is_named || lifts) && std::ranges::count(passes, &entry) == 0)
             passes.push_back(&entry);
     }
     std::ranges::sort(passes, {}, &AcceptanceEntry::number);

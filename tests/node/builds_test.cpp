@@ -261,6 +261,16 @@ TEST_CASE("a build that stops leaves no declaration for the owner", "[builds]") 
     CHECK(shop.owed() == Names{"pay", "mail", "go"});
 }
 
+TEST_CASE("the owner gets the differences for one task, but not those for its skill", "[builds]") {
+    const bool is_named = GENERATE(false, true);
+    Shop shop;
+    shop.begin_with({"pay"});
+    shop.accept({.drop = {"pay"}}, is_named ? "job" : "");
+    shop.wake();
+    REQUIRE(shop.resumes());
+    CHECK(shop.owed() == (is_named ? Names{"go"} : Names{"pay", "go"}));
+}
+
 TEST_CASE("a requeue accepts any build of the owner's agent name", "[builds]") {
     Shop shop;
     shop.begin_with({"pay"});
