@@ -183,6 +183,7 @@ target_sources(starling_cli PRIVATE
   task_steps/inspection.cpp
   task_steps/owned_commands.cpp
   task_steps/path_log.cpp
+  task_steps/relatives.cpp
   task_steps/run_log.cpp
   task_steps/run_requests.cpp
   task_steps/slot_loan.cpp

@@ -2,6 +2,7 @@
 
 #include "base/limits.hpp"
 #include "cli/task_steps/choice_log.hpp"
+#include "cli/task_steps/relatives.hpp"
 #include "node/calls/asked.hpp"
 #include "server/common/json.hpp"
 #include "server/documents/fields.hpp"
@@ -15,7 +16,7 @@ namespace starling::cli {
 namespace {
 
 // Another branch of the script may be between two of its commands for this long.
-constexpr std::chrono::milliseconds branches_quiet_for{5000};
+constexpr std::chrono::seconds branches_quiet_for{30};
 
 std::set<std::string> names_in_log(RunLog& log, std::string_view kind) {
     std::set<std::string> names;
@@ -74,8 +75,10 @@ Result<std::string> hold_call(RunLog& log, const Value::Map& call, RunRequests& 
         const std::size_t size = log.size();
         quiet = std::exchange(seen, size) != size || has_step ? decltype(quiet){}
                                                               : quiet + run_log_interval;
-        // A loop over renamed steps would otherwise pause in every turn.
-        if (quiet >= (log.has("has_settled", true) ? run_log_interval : branches_quiet_for))
+        if (quiet < run_log_interval) continue;
+        // A loop over renamed steps must not pause in every turn.
+        if (quiet >= branches_quiet_for || log.has("has_settled", true) ||
+            !has_other_branch(log.worker()))
             asked = ask_about_held_calls(log, true, requests);
     }
     return tl::unexpected(asked.error());

@@ -3,6 +3,7 @@
 #include "cli/task_steps/block_guard.hpp"
 #include "cli/task_steps/block_log.hpp"
 #include "cli/task_steps/path_log.hpp"
+#include "cli/task_steps/relatives.hpp"
 #include "cli/task_steps/slot_loan.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
@@ -16,10 +17,8 @@
 #include <starling/trace.hpp>
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <fstream>
 
 namespace starling::cli {
 namespace {
@@ -38,20 +37,6 @@ tl::unexpected<Error> program_is_stopping() {
     return failure(ErrorCode::invalid, "task_ended",
                    "the worker is stopping this program, so the command has no effect",
                    "the task's next run continues with its steps, locks and reservations");
-}
-
-// Whether this command runs under timeout(1), which is not the worker's program itself.
-bool has_time_limit(pid_t worker) {
-    for (pid_t pid = ::getppid(); pid > 1 && pid != worker;) {
-        std::string status;  // PID (NAME) STATE PARENT ...
-        std::getline(std::ifstream(fmt::format("/proc/{}/stat", pid)), status);
-        const auto fields = split(status.substr(status.rfind(')') + 1), ' ');
-        const auto parent = std::ranges::find_if(
-            fields, [](const std::string& field) { return parse_number(field).has_value(); });
-        pid = parent == fields.end() ? 0 : static_cast<pid_t>(parse_number(*parent).value_or(0));
-        if (pid != worker && status.find(" (timeout) ") != std::string::npos) return true;
-    }
-    return false;
 }
 
 // A suspension would end the timer, and the next run would start it anew.

@@ -14,6 +14,8 @@ from typing import Any
 import starling
 
 SOCKET, EFFECTS, RELEASE, *HALTS = sys.argv[1:]
+# The upgrade step for an unnamed call that equals one from before a save.
+NAMES_DRAWS = RELEASE == "346b8df2" and not HALTS
 ALMOST_A_YEAR = 360 * 86400
 Task = starling.Task[Any]
 agent = starling.Agent("shop", node=f"unix:{SOCKET}", timeout=120)
@@ -83,12 +85,13 @@ async def draw(_: None) -> int:
     return Path(EFFECTS).read_text().splitlines().count("draw")
 
 
-@agent.skill("save", suspend_after=0)
+@agent.skill("save", suspend_after=0, **({"changed": {"draw": "reuse"}} if NAMES_DRAWS else {}))
 async def save(_: None, task: Task) -> list[int]:
     """Resumes from a save, and then repeats an unnamed call. The rules of the task number it."""
     drawn = task.saved or []
     while len(drawn) < 2:
-        drawn = [*drawn, await task.offer("draw")]
+        name = f"draw-{len(drawn)}" if NAMES_DRAWS else None
+        drawn = [*drawn, await task.offer("draw", name=name)]
         if len(drawn) == 2:
             await gate(task)
         await task.save(drawn)

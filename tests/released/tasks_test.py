@@ -18,6 +18,7 @@ def check(release: str, apart: float) -> None:
     tasks = TASKS[release]
     with opened(release, archive="tasks.tar.gz", apart=apart) as nodes:
         node = nodes[1]  # the release's workers used the first
+        node.told("upgrade", "finish")  # today's workers wait for it
         # A node drops expired ids when it gets a new one. Then only receipts prevent a repetition.
         node.told("set", "other", "1", "--id", "other")
         with (workers(release, node, Path(ROOT)),

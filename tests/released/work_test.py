@@ -213,7 +213,8 @@ async def check(name, real_date, apart):
             verdicts = {"refund": "keeps" if release.level >= 15 else "same", "hold": "same"}
             counts = {each["skill"]: each["counts"][verdicts[each["skill"]]]
                       for each in report["skills"]}
-            expect("replay", (code, counts), (0, {"refund": 1, "hold": int(release.level >= 14)}))
+            expect("replay", (code, counts),
+                   (int(release.level >= 15), {"refund": 1, "hold": int(release.level >= 14)}))
             async with client_of(nodes[release.worker_node]) as mesh:
                 if release.level >= 14:
                     await complete_work_of_level_14(mesh)
