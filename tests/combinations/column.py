@@ -77,11 +77,13 @@ class Column:
         self.nodes = range(1, nodes + 1)
         self.operations = {each.name: each for each in operations}
         self.office: starling.Mesh
+        self.version: str | None = None  # a deploy changes it, and so the workers' build
         self._loop = asyncio.get_running_loop()
         self._spawned: set[asyncio.Task[None]] = set()
 
     def connect(self, node: int, agent: str = "worker") -> starling.Mesh:
-        return starling.connect(agent, node=self.sim.address(node), timeout=10)
+        address = self.sim.address(node)
+        return starling.connect(agent, node=address, timeout=10, version=self.version)
 
     async def open_office(self) -> None:
         self.office = await self.connect(1, "office").__aenter__()

@@ -125,6 +125,28 @@ async def step_retried_elsewhere(column: Column) -> None:
         await column.each(column.await_result)
 
 
+@context("step", 2)
+async def renamed_in_an_accepted_build(column: Column) -> None:
+    """The step fails after the effect, and a deploy renames it before its next try."""
+    renaming = ModuleType("deployed")
+    vars(renaming).update(
+        vars(deployed), step=lambda task, name, work: deployed.step(task, f"new-{name}", work)
+    )
+
+    async def handler(operation: Operation, site: Site) -> None:
+        await perform_in_handler(operation, replace(site, code=renaming))
+
+    failed: set[str] = set()
+    async with column.worker(2, failing(failed)):
+        await column.each(lambda each: column.offer(each, backoff_min=10, backoff_max=10))
+        await until(lambda: len(failed) == len(column.operations))
+        await asyncio.sleep(1)
+    column.version = "next"
+    async with column.worker(2, handler):
+        await column.office.accept_tasks(skill="work", rename={"do-*": "new-do-*"})
+        await column.each(column.await_result)
+
+
 def edited_code(folder: str) -> ModuleType:
     path = Path(folder, "deployed.py")
     path.write_text(Path(deployed.__file__).read_text().replace(*deployed.EDIT))
