@@ -34,8 +34,9 @@ std::string accepted_text(const Value& accepted) {
     std::string text;
     for (const Value& build : list_at(accepted, "builds")) {
         const std::int64_t tasks = number_at(build, "tasks");
-        text += "accepted build " + printable(text_at(build, "to")) + " of the agent '" +
-                printable(text_at(build, "agent")) + "' for " +
+        const std::string agent = printable(text_at(build, "agent"));
+        text += "accepted build " + printable(text_at(build, "to")) +
+                (agent.empty() ? "" : " of " + agent) + " for " +
                 (flag_at(accepted, "partial") ? "at least " : "") + std::to_string(tasks) +
                 (tasks == 1 ? " task" : " tasks") + " of the skill '" +
                 printable(text_at(accepted, "skill")) + "'\n";

@@ -124,10 +124,12 @@ std::string task_waits_text(const Value& task) {
     const std::string check = printable(text_at(offer, "check"));
     if (!check.empty()) text += "  checked by " + check + '\n';
     if (const Value& owner = at(task, "owner"); !owner.is_null()) {
-        const std::string revision = printable(text_at(owner, "revision"));
-        text += fmt::format("  build {} of {}{}\n", printable(text_at(owner, "build")),
-                            printable(text_at(owner, "agent")),
-                            revision.empty() ? "" : ", revision " + revision);
+        text += "  build " + printable(text_at(owner, "build"));
+        for (const char* part : {"agent", "revision"}) {
+            const std::string value = printable(text_at(owner, part));
+            if (!value.empty()) text += fmt::format(", {} {}", part, value);
+        }
+        text += '\n';
     }
     if (const Value& stop = at(task, "diverged"); !stop.is_null()) {
         text += "  stopped: " + printable(text_at(stop, "reason")) + '\n';

@@ -81,8 +81,8 @@ std::optional<Divergence> shown_divergence(const TaskInfo& task, const auction::
     if (!task.owner || !binding.stopped_by.empty()) return shown_stop(stop);
     const std::string to = option_for_other_agent(task);
     const std::string from = to.empty() ? "" : " --from " + shell_word(task.owner->build);
-    return Divergence{.reason = "it belongs to the build " + task.owner->build + " of the agent '" +
-                                task.owner->agent + "', and no attached build is accepted for it",
+    return Divergence{.reason = "it belongs to the build " + task.owner->build +
+                                ", and no attached build is accepted for it",
                       .next = accept_command(task.id + to, "", "if the new code fits this task") +
                               '\n' +
                               accept_command("--skill " + shell_word(task.skill) + from + to, "",
