@@ -32,6 +32,7 @@ from .blocking_task import BlockingTask as BlockingTask
 from .causes import Step as Step
 from .causes import Story as Story
 from .claims import Claim as Claim
+from .client.accepting import StrandedTasks as StrandedTasks
 from .codec.decoding import decode as decode
 from .conflicts import ConflictRequest as ConflictRequest
 from .conflicts import Escalation as Escalation

@@ -10,6 +10,7 @@ import traceback
 from pathlib import Path
 
 from .adapters.extras import MissingExtra
+from .deploys.takeover import is_reloading
 from .errors import Error
 from .replay import command as replay
 from .transport import program
@@ -75,6 +76,7 @@ def _run(target: str, node: str | None, channel: int | None) -> int:
             reporter.watch_folders(folders)
     if reporter is not None:
         reporter.report(grace=agent.grace)
+        is_reloading.set(True)
     agent.run(node=node)
     return 0
 
@@ -126,12 +128,12 @@ def _parser() -> argparse.ArgumentParser:
     run.add_argument(
         "--reload",
         action="store_true",
-        help="drain and restart the agent when one of its Python files changes",
+        help="restart the agent when one of its Python files changes, and accept its tasks",
     )
     run.add_argument(CHANNEL_OPTION, dest="channel", type=int, help=argparse.SUPPRESS)
     run.allow_abbrev = False
     replay.add_options(
-        commands.add_parser("replay", help="check how new code would continue unfinished tasks")
+        commands.add_parser("replay", help="check unfinished tasks with new code, and accept them")
     )
     a2a = commands.add_parser("a2a", help="serve skills to clients of the A2A protocol")
     a2a.add_argument("--skill", action="append", required=True, help="a skill to serve; repeatable")

@@ -24,6 +24,7 @@ from .client.signatures import (
 )
 from .client.skill_names import note_skill
 from .conflicts import ConflictHandler
+from .deploys.builds import checked_revision
 from .durations import Duration, in_seconds
 from .errors import Failed, Invalid
 from .events import Since
@@ -55,6 +56,7 @@ class Agent:
         timeout: How many seconds a call waits for its response.
         grace: How many seconds running handlers get to finish when the agent drains.
         version: A text such as a commit's id, as for connect().
+        revision: The default `revision` of its skills, as for Mesh.skill.
 
     Raises:
         Invalid: The name is empty, or `grace` is not a number of seconds.
@@ -68,6 +70,7 @@ class Agent:
         timeout: Duration = 5.0,
         grace: Duration = GRACE,
         version: str | None = None,
+        revision: str | None = None,
     ) -> None:
         if not isinstance(name, str) or not name:
             raise Invalid(f"invalid agent name: {name!r}", 'write starling.Agent("pricing")')
@@ -75,6 +78,7 @@ class Agent:
         self.grace: float = in_seconds(grace)  # seconds
         self._where, self._timeout, self._version = node, timeout, version
         self._checker = Mesh(name, node, timeout, grace, version)  # it only checks options
+        self._revision = checked_revision(revision)
         self._definition = Definition()
 
     def __repr__(self) -> str:
@@ -104,7 +108,8 @@ class Agent:
         retry_for: Duration | None = None,
         backoff_min: Duration | None = None,
         backoff_max: Duration | None = None,
-        changed: Mapping[str, Literal["reuse", "repeat"]] | None = None,
+        revision: str | None = None,
+        changed: Mapping[str, Literal["reuse", "repeat", "add"]] | None = None,
     ) -> Any:
         """Declares a function as the worker of a skill: `@agent.skill` or `@agent.skill("name")`.
 
@@ -120,7 +125,7 @@ class Agent:
             suspend_after: After how many seconds a function that only waits is suspended.
             attempts, retry_for, backoff_min, backoff_max: The retries of the skill's tasks, as for
                 Mesh.offer. Those of an offer, and then those of the policy, take precedence.
-            changed: Continues tasks that a deploy has stopped, as in `{"pay": "reuse"}`.
+            revision, changed: Continue the tasks of other builds, as for Mesh.skill.
 
         Returns:
             The function, or a decorator that returns it.
@@ -132,7 +137,7 @@ class Agent:
         options = SkillOptions(
             slots=slots, description=description, labels=labels, bid=bid, validate=validate
         )
-        options["suspend_after"] = suspend_after
+        options |= {"suspend_after": suspend_after, "revision": revision}
         options |= {"attempts": attempts, "retry_for": retry_for}
         options |= {"backoff_min": backoff_min, "backoff_max": backoff_max, "changed": changed}
         if callable(name):
@@ -471,6 +476,7 @@ class Agent:
     def _new_run(self, node: str | int | None) -> AgentRun:
         where = self._where if node is None else node
         mesh = Mesh(self.name, where, self._timeout, self.grace, self._version)
+        mesh._revision = self._revision
         return AgentRun(self._definition, mesh)
 
     async def _serve(

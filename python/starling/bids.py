@@ -10,7 +10,7 @@ from .durations import Duration, in_seconds
 from .errors import Invalid
 
 NUMBERS = ("cost", "seconds", "confidence")
-# A Python worker adds these labels itself (deploys/rolling.py).
+# A Python worker adds the second itself (deploys/rolling.py). One of release 0.3 adds both.
 BUILD_LABEL, PAYLOAD_LABEL = "starling_build", "starling_payload"
 
 
@@ -122,11 +122,14 @@ class Worker:
     breaker: str  # closed, open or half_open
     contract: str  # of the skill's payloads, such as "order/4"; empty if there is none
     result_contract: str
-    build: str = ""  # identifies the code of a Python worker
+    build: str = ""  # identifies its code
+    revision: str = ""
 
     @classmethod
     def of(cls, document: dict[str, Any]) -> Worker:
-        fields = {name: document[name] for name in cls.__dataclass_fields__ if name != "build"}
+        said = {"build": "", "revision": ""} | document
+        fields = {name: said[name] for name in cls.__dataclass_fields__}
         labels = dict(fields["labels"] or {})
         build, _ = labels.pop(BUILD_LABEL, ""), labels.pop(PAYLOAD_LABEL, "")
-        return cls(**fields | {"labels": labels, "bid": Bid.of(fields["bid"])}, build=build)
+        fields["build"] = fields["build"] or build
+        return cls(**fields | {"labels": labels, "bid": Bid.of(fields["bid"])})

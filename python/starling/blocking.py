@@ -270,6 +270,8 @@ class SyncMesh(SyncOffers):
     output = _iterating(Mesh.output)
     cancel = _blocking(Mesh.cancel)
     wake = _blocking(Mesh.wake)
+    accept_tasks = _blocking(Mesh.accept_tasks)
+    stranded_tasks = _blocking(Mesh.stranded_tasks)
     pause = _blocking(Mesh.pause)
     resume = _blocking(Mesh.resume)
     pauses = _blocking(Mesh.pauses)

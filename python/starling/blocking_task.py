@@ -205,6 +205,7 @@ class BlockingTask(Generic[T]):
             raise asyncio.CancelledError
         if thread is not self._run.thread:  # nothing tells whether the handler's own thread waits
             self._run.pins.add(call)
+            self._run.has_threads = True
         try:
             future = asyncio.run_coroutine_threadsafe(_outcome_of(call), self._loop)
             if step is not None:

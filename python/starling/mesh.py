@@ -13,6 +13,7 @@ from .asking import Asking
 from .bids import Bid
 from .causes import Causes
 from .claims import Claim
+from .client.accepting import Accepting
 from .client.offers import retry_fields
 from .client.signatures import SkillHandler, SkillOptions
 from .client.skill_names import note_skill
@@ -20,7 +21,7 @@ from .client.waking import Waking
 from .conflicts import Conflicts
 from .contracts import Contracts
 from .dead_letters import DeadLetters
-from .deploys.builds import Build, check_version, checked_changed
+from .deploys.builds import Build, check_version, checked_changed, checked_revision
 from .durations import Duration, in_seconds
 from .errors import Invalid
 from .events import Events
@@ -65,6 +66,7 @@ from .workers.supervisor import Registration
 class Mesh(
     Search,
     Waking,
+    Accepting,
     Causes,
     Watches,
     Conflicts,
@@ -114,6 +116,7 @@ class Mesh(
             raise Invalid(f"invalid grace={grace!r}", "pass a number of seconds, 0 or more")
         check_version(version)
         self._grace, self._version = grace, version
+        self._revision: str | None = None  # of an Agent
         self._where = node
         self._timeout = timeout
         self._attached: asyncio.Task[None] | None = None
@@ -209,7 +212,8 @@ class Mesh(
         retry_for: Duration | None = None,
         backoff_min: Duration | None = None,
         backoff_max: Duration | None = None,
-        changed: Mapping[str, Literal["reuse", "repeat"]] | None = None,
+        revision: str | None = None,
+        changed: Mapping[str, Literal["reuse", "repeat", "add"]] | None = None,
     ) -> Any:
         """Registers a function as a worker for a skill: `@mesh.skill("price")`.
 
@@ -238,10 +242,13 @@ class Mesh(
                 run limit. With math.inf, only a drain or the run limit does it.
             attempts, retry_for, backoff_min, backoff_max: The retries of the skill's tasks, as for
                 Mesh.offer. Those of an offer, and then those of the policy, take precedence.
-            changed: Continues tasks that stop because a deploy has changed a call. Each key is the
-                name of the recorded or the new call, or the skill of an unnamed subtask, and `*`
-                matches any text. "reuse" gives the new call the recorded result, and "repeat"
-                makes it.
+            revision: A text such as "1". Builds with the same agent name and revision continue each
+                other's tasks without an acceptance. Raise it when a recorded name or value changes
+                its meaning.
+            changed: How this code differs from the records of the tasks that it continues. It
+                accepts no task. Each key is the name of a call, or the skill of an unnamed subtask,
+                and `*` matches any text. "add" lets a new call begin before recorded ones, "repeat"
+                drops a record, and "reuse" gives a record to the new call that replaces it.
 
         Returns:
             A decorator, which returns the function unchanged.
@@ -263,6 +270,7 @@ class Mesh(
                 "pass a number of seconds, 0 or more",
             )
 
+        revision = checked_revision(revision) or self._revision
         remedies = checked_changed(changed)
 
         def serve(handler: Handler) -> Handler:
@@ -270,7 +278,7 @@ class Mesh(
             skill = name or skill_name_of(handler)
             function = decoding(handler, "task", validate)
             bidder = decoding_bid(bid, handler, validate)
-            build = Build.of(handler, self._version, remedies)
+            build = Build.of(handler, self._version, revision, remedies)
 
             def make() -> Skill:
                 text = description_of(handler) if description is None else description
@@ -450,8 +458,8 @@ def connect(
         timeout: How many seconds a call waits for its response, including across a node restart.
         grace: How many seconds running handlers get to finish after SIGTERM, and to end after they
             were asked to stop.
-        version: A text such as a commit's id. Workers with different versions count as different
-            code, which matters if prompts or settings live outside the handler's package.
+        version: A text such as a commit's id. Workers with different versions have different
+            builds, which matters if prompts or settings live outside the handler's package.
 
     Returns:
         A client, which connects when it is entered or awaited.

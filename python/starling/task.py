@@ -93,7 +93,7 @@ class Task(Generic[T]):
     @property
     def saved(self) -> Any:
         """The latest value of save(), from this run or an earlier one. At first it is None."""
-        self._log.choices.has_read_saved = True
+        self._log.path.note_saved_read()
         return self._log.saved
 
     @property
@@ -215,7 +215,8 @@ class Task(Generic[T]):
             with_mesh: Begin the key with the mesh's id and a slash. Only the tasks that a mesh of
                 0.3.0 has stored lack the mesh in their keys.
         """
-        key = self._log.choices.key_of(self._log.path.name_of(in_section(self._log, name)))
+        self._log.path.keys_read.add(name := in_section(self._log, name))
+        key = self._log.choices.key_of(self._log.path.name_of(name))
         return f"{mesh_of(self.document)}/{key}" if with_mesh else key
 
     async def save(self, state: Any) -> None:
@@ -454,7 +455,8 @@ class Task(Generic[T]):
             data: The payload.
             name: The name of the wait, as for step(). The default is made of the skill, a hash of
                 the payload and the enclosing step, and the number of equal calls in this run. Pass
-                a name if the payload, or the order of equal calls, can differ between runs.
+                a name if the payload, or the order of equal calls, can differ between runs, or if
+                an equal call came before a save() of a handler that reads `saved`.
             returns: A class such as a dataclass, into which the result is decoded.
 
         Raises:

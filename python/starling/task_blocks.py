@@ -212,7 +212,7 @@ class LockBlock(_Block):
         if self._within_ms is None:
             return await super()._wait(name, kind, fields)
         log, sleep = self._task._log, {"duration_ms": self._within_ms}
-        within = self._timer_name(name)
+        within = self._timer_name(log.path.name_of(name))
         lock = asyncio.create_task(super()._wait(name, kind, fields))
         timer = asyncio.create_task(log.wait(within, "sleep", sleep, self._time_out))
         try:
@@ -256,10 +256,7 @@ class LockBlock(_Block):
         while first and tenure(first - 1) == tenure(first):
             first -= 1
         if (held := log.recorded[self._name]["details"].get("key", self._key)) != self._key:
-            cause = f"the block now locks {self._key!r}, but the task holds {held!r}"
-            advice = "code that locks the recorded key for the tasks that have begun"
-            await log.holding.stop_if_deploy(self._given_name, cause, advice, None)
-            await self._interrupt(cause)
+            await self._interrupt(f"the block now locks {self._key!r}, but the task holds {held!r}")
         elif first and self._oldest < self._began(self._name_of(first)):
             await self._interrupt(
                 f"another task has held the lock {self._key!r} since the earlier steps of its block"

@@ -76,19 +76,6 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     return True
 
 
-@pytest.fixture(autouse=True)
-def new_builds(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """In the tests of adapters, each record counts as that of another build.
-
-    A run that stopped would never finish its task.
-    """
-    if not request.path.stem.startswith(tuple(f"test_{name}" for name in FRAMEWORKS)):
-        return
-    if request.path.stem.endswith("_deploys"):  # these edit their code
-        return
-    monkeypatch.setattr("starling.deploys.path.Path._is_deploy", lambda *_: True)
-
-
 @pytest.fixture(scope="session")
 def dev() -> Iterator[PrivateMesh]:
     """The mesh; the package finds it by the environment."""

@@ -136,7 +136,8 @@ async def moves(change: str, task: Any) -> None:
     new = change if IS_NEW else ""
     pay, audit = (lambda: book("pay")), (lambda: book("audit"))
     await task.step("first", audit if new == "work" else pay)
-    await task.wait_event("shipped" if new == "wait" else "gate", "order.shipped")
+    subject = "other" if new == "subject" else None
+    await task.wait_event("shipped" if new == "wait" else "gate", "order.shipped", subject=subject)
     await task.step("second", pay)
 
 

@@ -44,7 +44,7 @@ async def leave_half_done(shop: Shop, end: str) -> None:
         ("is cut off", RENAMED, RENAMED, {"pay": "reuse"}, 10),
         ("is cut off", EDITED, EDITED, {"pay": "reuse", "charge": "reuse"}, 10),
         ("fails", EDITED, EDITED, {"pay": "repeat"}, 20),
-        ("is cut off", None, ADDED, None, 10),
+        ("is cut off", ADDED, ADDED, {"fraud": "add"}, 10),
     ],
     ids=["rollback", "reuse", "edited", "repeat", "added"],
 )
@@ -55,6 +55,6 @@ async def test_a_renamed_step_that_is_half_done_stops_the_task(
     async with opened(tmp_path) as shop:
         await leave_half_done(shop, end)
         if stopped:
-            assert "the recorded 'pay'" in await shop.stop(stopped)
+            assert "'pay'" in await shop.stop(stopped)
         await shop.finish(body, changed=changed)
         assert (await shop.mesh.get("charged")).value == charged

@@ -34,7 +34,13 @@ async def test_an_edited_interrupt_stops_the_task_until_a_rollback(
         path.write_text(SOURCE.replace("AMOUNT", str(euros)))
         async with starling.connect("desk") as worker:
             runpy.run_path(str(path))["start"](worker)
-            while ((task := await eva.task(offered.id)).state, task.why) != (state, why):
+            await worker.ready()
+            await eva.accept_tasks(skill="refund-graph")
+            while True:
+                task = await eva.task(offered.id)
+                is_unaccepted = task.diverged and not task.document["diverged"].get("call")
+                if (task.state, task.why) == (state, why) and not is_unaccepted:
+                    break
                 assert task.state not in ("done", "dead"), task
                 await asyncio.sleep(0.05)
         return task
@@ -47,7 +53,7 @@ async def test_an_edited_interrupt_stops_the_task_until_a_rollback(
         await eva.answer_question(questions[0].id, "yes")
         said = (await deploy(1200, "waiting", "diverged")).diverged
         assert "'Refund 1200 EUR?'" in said
-        assert 'changed={"interrupt/*/0": "repeat"}' in said
+        assert "--drop" in said
         await deploy(120, "done")
         assert await eva.result(offered.id) == {"paid": 120}
 
@@ -61,10 +67,11 @@ async def test_a_graph_asks_the_same_question_again_under_each_new_build(dev: Pr
         offered = await eva.offer("asking-graph", {}, wait=False)
         for version in "abc":
             async with starling.connect("desk", version=version) as worker:
-                serve(worker, "asking-graph", graph, suspend_after=0)
+                serve(worker, "asking-graph", graph, suspend_after=0, revision="1")
                 while not (questions := await eva.questions(f"task-{offered.id}-")):
                     assert (await eva.task(offered.id)).why != "diverged"
                     await asyncio.sleep(0.05)
             await eva.answer_question(questions[0].id, version)
-        serve(eva, "asking-graph", graph)
-        assert await eva.result(offered.id) == {"answers": ["a", "b", "c"]}
+        async with starling.connect("desk") as worker:
+            serve(worker, "asking-graph", graph, revision="1")
+            assert await eva.result(offered.id) == {"answers": ["a", "b", "c"]}

@@ -295,9 +295,9 @@ async def test_deploy_that_renames_a_tool_stops_the_task_before_it_pays_again(
         both = [tool(lambda: "o-17", lookup), tool(lambda: paid.append(lookup))]
         agent = durable(Agent("a", model=script([lookup], ["pay"], "done"), tools=both))
         version = f"{lookup} {options}"
-        async with starling.connect(node=node.address(1), version=version) as worker:
+        async with starling.connect("desk", node=node.address(1), version=version) as worker:
 
-            @worker.skill("renamed", suspend_after=0, **options)
+            @worker.skill("renamed", suspend_after=0, revision="1", **options)
             async def renamed(text: str, task: starling.Task) -> None:
                 await Runner.run(agent, text)
                 await task.wait_event("shipped", "renamed.shipped")
@@ -313,9 +313,8 @@ async def test_deploy_that_renames_a_tool_stops_the_task_before_it_pays_again(
         await mesh.publish("renamed.shipped")
         stopped = await deploy("find", "diverged")
         assert paid == ["lookup"]
-        assert "lookup not found" in stopped.diverged
-        assert '{"a.*": "repeat"}' in stopped.diverged
-        assert (await deploy("find", "never", changed={"a.*": "repeat"})).state == "done"
+        assert "/discarded" in stopped.diverged
+        assert (await deploy("find", "never", changed={"*": "repeat"})).state == "done"
     assert paid == ["lookup", "find"]
 
 

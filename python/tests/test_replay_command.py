@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import shlex
 import shutil
 import socket
 import subprocess
@@ -32,9 +33,9 @@ ORDERS = {
     "rewords": ("stops", "'review'"),
     "declines": ("stops", "too old"),
     "replaces": ("replaces", "'pay' with 'fraud'"),
-    "renames": ("replaces", "'pay' with 'charge'"),  # the old name is still in the source
+    "renames": ("replaces", "'pay' with 'charge'"),
     "raises": ("fails", "ZeroDivisionError"),
-    "retypes": ("stops", "does not fit its new type"),
+    "retypes": ("stops", "does not fit"),
     "exits": ("fails", "SystemExit"),
     "dies": ("fails", "exits with code 7"),
     "sets": ("unknown", "writes to the mesh"),
@@ -48,11 +49,12 @@ EXPECTED = {
     **{f"order:{change}": end for change, end in ORDERS.items()},
     "blocking:same": ("same", ""),
     "blocking:adds": ("adds", "'fraud'"),
-    "blocking:repeats": ("stops", "ship"),
+    "blocking:repeats": ("replaces", "'ship' with 'ship'"),
     "branches:same": ("same", ""),
     "remedied:same": ("same", ""),
-    "moves:work": ("stops", "'second' would repeat the recorded 'first'"),
-    "moves:wait": ("replaces", "'gate' with 'shipped'"),
+    "moves:work": ("keeps", "'first'"),
+    "moves:wait": ("drops", "'gate'"),
+    "moves:subject": ("keeps", "'gate'"),
     "pages:same": ("same", ""),
 }
 LAST_WAITS = {"order": "human", "blocking": "subtask", "moves": "event"}  # the others sleep
@@ -177,7 +179,7 @@ def test_a_saved_file_is_checked_without_a_node(shop: Shop, tmp_path: Path) -> N
     assert file.stat().st_mode & 0o077 == 0
     code, out, _ = shop.replay("dry_shop", "--from", str(file), "--skill", "blocking")
     assert code == 1
-    assert all(x in out for x in ("1  adds", "(blocking:repeats)", "try: @agent.skill(changed="))
+    assert all(x in out for x in ("1  adds", "(blocking:repeats)", "--add ship", "--reuse ship"))
 
 
 @pytest.mark.parametrize("damage", ["cut", "altered", "appended", "empty"])
@@ -251,7 +253,7 @@ async def book(_, task):
 """
 
 
-def test_an_edit_of_a_half_done_step_needs_its_entry_in_changed(empty_shop: Shop) -> None:
+def test_an_edited_or_renamed_step_that_is_half_done_is_found(empty_shop: Shop) -> None:
     def check(
         changed: dict[str, str], amount: int, step: str = "count"
     ) -> tuple[int, dict[str, Any]]:
@@ -272,9 +274,64 @@ def test_an_edit_of_a_half_done_step_needs_its_entry_in_changed(empty_shop: Shop
     code, skill = check({"other": "reuse"}, 1)
     assert (code, skill["unneeded_changed"]) == (0, ["other"])
     code, skill = check({}, 22)
-    assert (code, skill["tasks"][0]["verdict"]) == (1, "unknown")
-    assert "changed=" in skill["tasks"][0]["detail"]
+    assert (code, skill["tasks"][0]["verdict"]) == (1, "keeps")
     code, skill = check({"count": "reuse"}, 333)
     assert (code, skill["unneeded_changed"]) == (0, [])
     code, skill = check({}, 1, "tally")
-    assert (code, skill["tasks"][0]["verdict"]) == (1, "stops")
+    assert (code, skill["tasks"][0]["verdict"]) == (1, "drops")
+
+
+ORDER = """
+from dataclasses import dataclass
+import starling
+agent = starling.Agent("clerk")
+
+@dataclass
+class Order:
+    %s: str = ""
+
+@agent.skill(suspend_after=0)
+async def order(order: Order, task):
+    for name in %r:
+        await task.step(name, lambda: print("step", file=open("ledger", "a")))
+    await task.wait_event("gate", "go")
+"""
+
+
+@pytest.mark.parametrize(
+    ("field", "steps", "verdict", "runs"),
+    [
+        ("customer", ["fraud", "pay"], "adds", 2),
+        ("customer", ["charge"], "replaces", 1),
+        ("customer", [], "drops", 1),
+        ("email", ["pay"], "drops", 1),
+    ],
+)
+def test_only_additions_are_accepted_and_the_printed_command_continues_the_rest(
+    empty_shop: Shop, field: str, steps: list[str], verdict: str, runs: int
+) -> None:
+    shop, source = empty_shop, empty_shop.folder / "clerk.py"
+    source.write_text(ORDER % ("customer", ["pay"]))
+    with shop.mesh.connect_sync(timeout=PATIENCE) as mesh:
+        mesh.offer("order", {"customer": "ann"}, id="o", wait=False)
+        with shop.start("run", "clerk") as worker:
+            deadline = time.monotonic() + PATIENCE
+            while mesh.task("o").why != "event" and time.monotonic() < deadline:
+                time.sleep(0.02)
+            worker.terminate()
+        source.write_text(ORDER % (field, steps))
+        code, out, _ = shop.replay("clerk", "--accept", "--json")
+        assert verdicts_in(out)["o"][0] == verdict
+        accepted = (0, {"order": 1}) if verdict == "adds" else (1, None)
+        assert (code, json.loads(out)["accepted"]) == accepted
+        if code:
+            words = shlex.split(json.loads(out)["skills"][0]["commands"][0])[1:]
+            program = shop.mesh.environment["STARLING_PROGRAM"]
+            subprocess.run([program, *words], env=shop.mesh.environment, check=True)
+        mesh.publish("go")
+        with shop.start("run", "clerk") as worker:
+            try:
+                mesh.result("o", timeout=PATIENCE)
+            finally:
+                worker.terminate()
+    assert (shop.folder / "ledger").read_text().split() == ["step"] * runs

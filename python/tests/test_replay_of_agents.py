@@ -66,7 +66,7 @@ def test_agents_and_dead_letters_get_their_verdicts(tmp_path: Path) -> None:
                 worker.terminate()
         code, out, _ = shop.replay("desk", "--json")
     verdicts = {key: verdict for key, (verdict, _) in verdicts_in(out).items()}
-    assert verdicts == {"chat:rewords": "stops", "chat:adds": "unknown", "dies:edits": "stops"}
+    assert verdicts == {"chat:rewords": "unknown", "chat:adds": "unknown", "dies:edits": "replaces"}
     skills = {each["skill"]: each for each in json.loads(out)["skills"]}
     assert (code, skills["chat"]["counts"]["same"], skills["dies"]["tasks"][0]["dead"]) == (
         1,

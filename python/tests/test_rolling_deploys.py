@@ -39,7 +39,7 @@ def outcomes_of(task: starling.TaskInfo) -> list[str]:
     return [each["outcome"] for each in task.document["attempts"]]
 
 
-@pytest.mark.parametrize("labels", [0, 14])
+@pytest.mark.parametrize("labels", [0, 15])
 async def test_a_new_payload_reaches_the_new_worker(dev: PrivateMesh, labels: int) -> None:
     skill, own = f"rolling-{secrets.token_hex(4)}", {f"l{n}": n for n in range(labels)}
     async with dev.connect("w", timeout=PATIENCE) as old, dev.connect("w") as new:
@@ -105,7 +105,7 @@ async def test_a_result_that_new_code_recorded_returns_to_new_code(
         return New("docx")
 
     def agent_of(name: str, returns: Any, cost: int) -> starling.Agent:
-        agent = starling.Agent(name, timeout=PATIENCE, version=name)
+        agent = starling.Agent("converter", timeout=PATIENCE, version=name, revision="1")
 
         @agent.skill(skill, bid=starling.Bid(cost=cost), suspend_after=0)
         async def convert(task: Any) -> str:
@@ -127,6 +127,6 @@ async def test_a_result_that_new_code_recorded_returns_to_new_code(
             await mesh.publish(skill, New("docx"))
             assert await mesh.result(skill) == "new"
         attempts = (await mesh.task(skill)).document["attempts"]
-        refusal = "declined" if call == "event" else "suspended"  # a stop, if new code has used it
-        assert {each["outcome"] for each in attempts if each["worker"] == "old"} == {refusal}
+        # It is a stop, and thus a suspension, if new code has used the result.
+        assert ("declined" in {each["outcome"] for each in attempts}) == (call == "event")
     assert effects == ["detect"] * (call != "event")

@@ -34,6 +34,11 @@ async def say(how, task):
     if how == "lazily":
         import lazy
         return lazy.WORD
+    if how == "durably":
+        first = await task.step("word", lambda: WORD)
+        print("recorded", flush=True)
+        await task.wait_event("go", task.skill)
+        return [first, WORD]
     print("working", flush=True)
     while how == "slowly" and not pathlib.Path("go").exists():
         await asyncio.sleep(0.01)
@@ -135,6 +140,16 @@ def test_an_edit_of_an_imported_module_drains_and_restarts(project: Project) -> 
     assert project.ask() == ["two", 1]
     assert "shut down one" in project.output()
     until(lambda: not any(map(is_alive, old)), project.output)
+
+
+def test_reload_accepts_the_tasks_of_the_previous_code(project: Project) -> None:
+    project.start("app", "--reload")
+    task = project.client.offer(project.skill, "durably", wait=False)
+    project.expect("recorded")
+    project.write("words.py", "WORD = 'second'")
+    project.expect("is ready", times=2)
+    project.client.publish(project.skill)
+    assert project.client.result(task.id, timeout=60) == ["one", "second"]
 
 
 def test_reload_survives_broken_edits_and_says_what_is_wrong(project: Project) -> None:

@@ -1,17 +1,94 @@
-"""Deploys that meet other addressees, keys and types, and hints that do no harm."""
+"""Recorded questions, keys, amounts and types must fit, and "reuse" takes only the right record."""
 
 from __future__ import annotations
 
 import asyncio
 from pathlib import Path
-from typing import Any
 
 import pytest
-from test_stops import GATE, PAY, events_of, opened, scripted
+from test_stops import ADDED, GATE, PAY, opened, scripted
 
 import starling
 from starling.testing import Simulation
-from starling.transport.local_node import log
+
+# ---- an answer belongs to the question that was asked
+
+ASK = """
+asked = await task.ask_human("review", "Refund 120 EUR?", ["yes", "no"])
+return [asked.question, asked.answer]
+"""
+
+
+@pytest.mark.parametrize(
+    ("edit", "remedy"),
+    [
+        (("120", "1200"), "rollback"),
+        (("120", "1200"), "repeat"),
+        (('"no"', '"no", "half"'), "reuse"),
+    ],
+)
+@scripted
+async def test_an_edited_question_stops_the_task(
+    sim: Simulation, tmp_path: Path, edit: tuple[str, str], remedy: str
+) -> None:
+    new = ASK.replace(*edit)
+
+    async def answer(text: str) -> str:
+        while not (questions := await shop.mesh.questions()):
+            await asyncio.sleep(0.1)
+        await shop.mesh.answer_question(questions[0].id, text)
+        return questions[0].question
+
+    async with opened(tmp_path) as shop:
+        await shop.begin(ASK, "human")
+        expected = [await answer("yes"), "yes"]
+        assert "the question 'review' now has the" in (said := await shop.stop(new))
+        assert "--drop review" in said
+        changed = None if remedy == "rollback" else {"review": remedy}
+        async with shop.deployed(new if changed else ASK, changed=changed):
+            if remedy == "repeat":
+                expected = [await answer("no"), "no"]
+                assert expected[0] in new
+            assert await shop.mesh.result("o") == expected
+
+
+@scripted
+async def test_a_question_with_a_clock_stops_under_the_same_build(
+    sim: Simulation, tmp_path: Path
+) -> None:
+    body = ASK.replace('"Refund 120 EUR?"', 'f"Run {shop.runs}?"')
+    async with opened(tmp_path) as shop:
+        await shop.begin(body, "human")
+        await shop.mesh.answer_question((await shop.mesh.questions())[0].id, "yes")
+        await shop.stop(body, accept=None)
+        assert await shop.finish(body, accept={"reuse": ["review"]}) == ["Run 1?", "yes"]
+
+
+@pytest.mark.parametrize(
+    ("old", "said"),
+    [
+        (
+            f'async with task.reserve("r", "budget", 120):\n    {GATE}',
+            "the reservation 'r' now has the amount",
+        ),
+        (
+            f'await task.decide("v", "Pay 120?", ["yes", "no"], electors=["risk"])\n{GATE}',
+            "the vote 'v' now has the text 'Pay 1200?'",
+        ),
+    ],
+    ids=["reservation", "vote"],
+)
+@scripted
+async def test_an_edited_amount_or_vote_stops_the_task(
+    sim: Simulation, tmp_path: Path, old: str, said: str
+) -> None:
+    async with opened(tmp_path) as shop, starling.connect("risk") as risk:
+        risk.vote(lambda _: "yes")
+        await risk.ready()
+        await shop.mesh.set_limit("budget", 5000)
+        await shop.begin(old)
+        assert said in await shop.stop(old.replace("120", "1200"))
+        await shop.finish(old)
 
 
 @scripted
@@ -24,21 +101,11 @@ async def test_another_addressee_stops_the_task(sim: Simulation, tmp_path: Path)
 
 
 @scripted
-async def test_shifted_names_get_no_entry_as_a_hint(sim: Simulation, tmp_path: Path) -> None:
-    loop = 'for n, x in enumerate("ab"):\n    await task.step(f"s-{n}", lambda: effect(x))\n' + GATE
-    async with opened(tmp_path) as shop:
-        await shop.begin(loop)
-        reason = await shop.stop(loop.replace('"ab"', '"zab"'))
-        assert "keeps the recorded names" in reason
-        assert "changed=" not in reason
-
-
-@scripted
 async def test_another_lock_key_stops_the_task(sim: Simulation, tmp_path: Path) -> None:
     block = f'async with task.lock("l", "a"):\n    {GATE}\n    await task.step("s", lambda: 1)'
     async with opened(tmp_path) as shop:
         await shop.begin(block)
-        assert "holds 'a'; roll back" in await shop.stop(block.replace('"a"', '"b"'))
+        assert "now has the key 'b'" in await shop.stop(block.replace('"a"', '"b"'))
         await shop.finish(block)
 
 
@@ -54,27 +121,19 @@ except Exception:
 {GATE}"""
     async with opened(tmp_path) as shop:
         await shop.begin(body)
-        assert "does not fit its new type" in await shop.stop(body.replace("=int", "=list"))
+        assert "does not fit" in await shop.stop(body.replace("=int", "=list"))
         await shop.finish(body)
         assert shop.effects == ["pay"]
 
 
 @scripted
-async def test_a_shortened_sleep_and_a_repeat_without_effect_are_reported(
-    sim: Simulation, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+async def test_a_dropped_result_of_another_type_is_computed_again(
+    sim: Simulation, tmp_path: Path
 ) -> None:
-    lines: list[str] = []
-    monkeypatch.setattr(log, "warning", lambda text, *parts: lines.append(text % parts))
-    body = 'await task.step("pay", lambda: effect(1))\nawait task.sleep("cool", 86400)'
+    body = f'paid = await task.step("pay", lambda: [effect("pay")], returns=list[int])\n{GATE}'
     async with opened(tmp_path) as shop:
-        await shop.begin(body, "sleep")
-        new = body.replace("86400", "1").replace("(1)", "(2)")
-        async with shop.deployed(new, changed={"pay": "repeat"}):
-            await shop.mesh.request("POST", f"/v1/tasks/{(await shop.mesh.task('o')).id}/wake", {})
-            (event,) = await events_of(shop.mesh)
-        assert (event["changed"], shop.effects) == (["cool", "pay"], [1])
-        assert "'cool' now lasts 1 s, but it began with 86400 s" in lines[0]
-        assert "does not run the finished 'pay' again" in lines[-1]
+        await shop.begin(PAY)
+        assert await shop.finish(body + "\nreturn paid", accept={"drop": ["pay"]}) == [2]
 
 
 @scripted
@@ -91,46 +150,25 @@ async def test_a_repeated_reservation_counts_once(sim: Simulation, tmp_path: Pat
 # ---- which record a call reuses
 
 
-def quotes(items: list[str], more: str = "") -> str:
-    offer = f'await task.offer("quote", {{"item": x, "shop": 1{more}}})'
-    return f"found = {{x: {offer} for x in {items}}}\n{GATE}\nreturn found"
-
-
-@pytest.mark.parametrize(
-    ("old", "new"),
-    [("tea car", "car tea"), ("tea car", "tax tea car"), ("tea", "tax tea")],
-)
 @scripted
-async def test_a_subtask_reuses_only_the_result_of_its_own_payload(
-    sim: Simulation, tmp_path: Path, old: str, new: str
+async def test_unnamed_subtasks_reuse_their_records_in_order(
+    sim: Simulation, tmp_path: Path
 ) -> None:
-    async def quote(ask: Any) -> Any:
-        shop.effect(ask["item"])
-        return ask["item"]
-
+    body = f'found = [await task.offer("quote", [x, 1]) for x in "ab"]\n{GATE}\nreturn found'
     async with opened(tmp_path) as shop, starling.connect("quotes") as other:
-        other.skill(quote)
-        await shop.begin(body := quotes(old.split()))
-        edited, changed = quotes(new.split(), ', "v": 2'), {"quote": "reuse"}
-        if "tax" in new:
-            assert "name= for each added subtask" in await shop.stop(edited, changed=changed)
-            found = await shop.finish(body)
-        else:
-            found = await shop.finish(edited, changed=changed)
-        assert found == {each: each for each in old.split()}
-        assert shop.effects == old.split()
+        other.skill("quote")(lambda ask: shop.effect(ask) and ask[0])
+        await shop.begin(body)
+        assert await shop.finish(body.replace("1]", "2]"), changed={"quote": "reuse"}) == ["a", "b"]
+        assert len(shop.effects) == 2
 
 
-@pytest.mark.parametrize("call", ['effect("pay")', "effect(0)", 'effect(str("pay"))'])
 @scripted
 async def test_a_step_that_is_added_before_a_renamed_one_does_not_take_its_result(
-    sim: Simulation, tmp_path: Path, call: str
+    sim: Simulation, tmp_path: Path
 ) -> None:
-    renamed = PAY.replace('"pay", lambda: effect("pay")', f'"charge", lambda: {call}')
-    body = 'await task.step("fraud", lambda: effect("fraud"))\n' + renamed
+    body, changed = ADDED.replace('step("pay"', 'step("charge"'), {"pay": "reuse", "charge": "reuse"}
     async with opened(tmp_path) as shop:
         await shop.begin(PAY)
-        reason = await shop.stop(body, changed={"pay": "reuse"})
-        assert reason.startswith("'fraud' or 'charge' may replace the recorded 'pay'")
-        assert await shop.finish(body, changed={"pay": "reuse", "charge": "reuse"}) == 1
+        await shop.stop(body, changed=changed)
+        assert await shop.finish(body, changed=changed | {"fraud": "add"}) == 1
         assert shop.effects == ["pay", "fraud"]

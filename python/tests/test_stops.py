@@ -1,4 +1,4 @@
-"""New code stops a task before it repeats a call or misapplies an answer, and says how to go on."""
+"""A task belongs to its build, and stops before code that does not repeat its record goes on."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ import starling
 from starling import Mesh, TaskInfo
 from starling.deploys.builds import Build
 from starling.testing import PrivateMesh, Simulation, simulate
+from starling.transport.local_node import log
 
 scripted = simulate(seeds=0, faults=())
 
 GATE = 'await task.wait_event("gate", "go", subject=task.key)'
 PAY = f'paid = await task.step("pay", lambda: effect("pay"))\n{GATE}\nreturn paid'
 CHARGE = PAY.replace('step("pay"', 'step("charge"')
-REASON = "'charge' would repeat the recorded 'pay'"
-NEXT = 'roll back, or deploy changed={"pay": "reuse"}'
+ADDED = 'await task.step("fraud", lambda: effect("fraud"))\n' + PAY
 
 
 class Shop:
@@ -58,16 +58,21 @@ class Shop:
 
     @asynccontextmanager
     async def deployed(
-        self, body: str, version: str | None = None, **options: Any
+        self, body: str, version: str | None = None, accept: Any = (), **options: Any
     ) -> AsyncIterator[None]:
+        """`accept` has the differences of the acceptance, or is None for a deploy without one."""
         async with starling.connect("shop", node=self.node, version=version) as worker:
-            worker.skill("order", suspend_after=0, **options)(self.handler(body))
+            worker.skill("order", suspend_after=0, **options)(handler := self.handler(body))
+            if accept is not None:
+                code = {"agent": "shop", "revision": options.get("revision")}
+                build = Build.of(handler, version).digest
+                await self.mesh.accept_tasks(skill="order", to=build, **code, **dict(accept))
             await worker.ready()
             yield
 
     async def begin(self, body: str, why: str = "event", id: str = "o", **options: Any) -> None:
         """The task waits afterwards, and its event has arrived."""
-        async with self.deployed(body):
+        async with self.deployed(body, accept=None, revision=options.pop("revision", None)):
             await self.mesh.offer("order", id=id, wait=False, **options)
             await self.waits_for(why, id)
         await self.mesh.publish("go", subject=id)
@@ -80,7 +85,9 @@ class Shop:
 
     async def stop(self, body: str, **options: Any) -> str:
         async with self.deployed(body, **options):
-            return (await self.waits_for("diverged")).diverged
+            while not (task := await self.waits_for("diverged")).document["diverged"].get("call"):
+                await asyncio.sleep(0.1)
+            return task.diverged
 
     async def finish(self, body: str, **options: Any) -> Any:
         async with self.deployed(body, **options):
@@ -93,60 +100,107 @@ async def opened(folder: Path, node: str | None = None) -> AsyncIterator[Shop]:
         yield Shop(mesh, folder, node)
 
 
-async def events_of(mesh: Mesh) -> list[Any]:
-    found = []
+# ---- a task belongs to its build
 
-    async def follow() -> None:
-        async for event in mesh.events("starling/diverged/order", since="start"):
-            found.append(event.data)
 
-    await asyncio.wait([job := asyncio.create_task(follow())], timeout=3)
-    job.cancel()
-    return found
+@scripted
+async def test_another_build_continues_a_task_only_after_an_acceptance(
+    sim: Simulation, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lines: list[str] = []
+    monkeypatch.setattr(log, "warning", lambda text, *parts: lines.append(text % parts))
+    async with opened(tmp_path) as shop:
+        await shop.begin(PAY)
+        async with shop.deployed(PAY, "2", accept=None):
+            await asyncio.sleep(15)
+            await shop.waits_for("diverged")
+            (stranded,) = await shop.mesh.stranded_tasks()
+            assert (shop.runs, stranded.skill, stranded.tasks) == (1, "order", 1)
+            assert any("1 " in each and "starling task accept" in each for each in lines)
+            assert await shop.mesh.accept_tasks("o") == 1
+            assert await shop.mesh.result("o") == 1
+        assert await shop.mesh.stranded_tasks("order") == []
+
+
+@scripted
+async def test_an_equal_revision_needs_only_a_declaration_of_an_added_step(
+    sim: Simulation, tmp_path: Path
+) -> None:
+    async with opened(tmp_path) as shop:
+        await shop.begin(PAY, revision="1")
+        assert "--add fraud" in await shop.stop(ADDED, accept=None, revision="1")
+        assert await shop.finish(ADDED, accept=None, revision="1", changed={"fraud": "add"}) == 1
+        assert shop.effects == ["pay", "fraud"]
 
 
 # ---- the stop, and the ways to continue
 
 
 @pytest.mark.parametrize(
-    ("body", "changed", "payments"),
+    ("body", "options", "payments"),
     [
-        (PAY, None, 1),
-        (CHARGE, {"pay": "reuse"}, 1),
-        (CHARGE, {"charge": "reuse"}, 1),
-        (CHARGE, {"p*": "repeat"}, 2),
+        (PAY, {}, 1),
+        (CHARGE, {"accept": {"rename": {"pay": "charge"}}}, 1),
+        (CHARGE, {"accept": {"drop": ["pay"], "add": ["charge"]}}, 2),
+        (CHARGE, {"changed": {"pay": "reuse"}}, 1),
+        (CHARGE, {"changed": {"p*": "repeat", "charge": "add"}}, 2),
     ],
-    ids=["rollback", "reuse", "new-name", "repeat"],
+    ids=["rollback", "rename", "drop", "reuse", "repeat"],
 )
 @scripted
-async def test_a_stopped_task_continues(
-    sim: Simulation, tmp_path: Path, body: str, changed: Any, payments: int
+async def test_a_stopped_task_continues_and_has_used_no_attempt(
+    sim: Simulation, tmp_path: Path, body: str, options: Any, payments: int
 ) -> None:
     async with opened(tmp_path) as shop:
         await shop.begin(PAY, attempts=1)
-        assert (await shop.stop(CHARGE)).startswith(f"{REASON}; {NEXT}")
-        assert await shop.finish(body, changed=changed) == payments == len(shop.effects)
+        said = await shop.stop(CHARGE)
+        assert all(each in said for each in ("'charge'", "'pay'", "starling task accept"))
+        assert await shop.finish(body, **options) == payments == len(shop.effects)
         assert not (await shop.mesh.task("o")).diverged
 
 
 @scripted
-async def test_each_build_stops_a_task_once_and_uses_no_attempt(
+async def test_a_handler_that_returns_before_a_record_stops(
     sim: Simulation, tmp_path: Path
 ) -> None:
     async with opened(tmp_path) as shop:
-        await shop.begin(PAY, attempts=1)
-        for version in "abcab":
-            async with shop.deployed(CHARGE, version):
-                await asyncio.sleep(12)
-                task = await shop.waits_for("diverged")
-        assert shop.runs == 4
-        assert {each["outcome"] for each in task.document["attempts"]} == {"suspended"}
-        events = await events_of(shop.mesh)
-        assert len({each.pop("build") for each in events}) == len(events) == 3
-        about = {"task": task.id, "key": "o", "skill": "order", "worker": "shop", "stopped": True}
-        calls = {"call": "charge", "recorded": ["pay"], "unused": [], "changed": []}
-        assert events[0] == about | calls | {"reason": REASON}
-        assert await shop.finish(PAY) == 1
+        await shop.begin(PAY)
+        async with shop.deployed(GATE):
+            await asyncio.sleep(5)
+            assert "--drop pay" in (await shop.waits_for("diverged")).diverged
+        await shop.finish(GATE, accept={"drop": ["pay"]})
+
+
+@scripted
+async def test_a_slow_branch_of_unchanged_code_does_not_stop_the_task(
+    sim: Simulation, tmp_path: Path
+) -> None:
+    body = f"""
+async def slow():
+    await asyncio.sleep(0 if shop.runs == 1 else 8)
+    await task.step("pay", lambda: effect("pay"))
+async def quick():
+    {GATE}
+    await task.step("ship", lambda: effect("ship"))
+await asyncio.gather(slow(), quick())
+"""
+    async with opened(tmp_path) as shop:
+        await shop.begin(body)
+        await shop.finish(body, accept=None)
+        assert (shop.effects, shop.runs) == (["pay", "ship"], 2)
+
+
+@scripted
+async def test_a_step_key_follows_a_rename_or_stops_the_task(
+    sim: Simulation, tmp_path: Path
+) -> None:
+    old = f'effect(task.step_key("pay"))\n{PAY}'
+    new = old.replace('"pay")', '"charge")', 1).replace('step("pay"', 'step("charge"')
+    async with opened(tmp_path) as shop:
+        await shop.begin(old)
+        await shop.stop(new, changed={"pay": "reuse", "charge": "reuse"})
+        await shop.finish(new, accept={"rename": {"pay": "charge"}})
+        assert shop.effects[0] == shop.effects[-1]
 
 
 @scripted
@@ -192,7 +246,7 @@ async def test_a_stop_outlives_a_restart(
         await asyncio.sleep(15)
         sim.heal()
         await asyncio.sleep(15)
-        assert (await shop.stop(CHARGE), shop.runs) == (said, 2)
+        assert (await shop.stop(CHARGE, accept=None), shop.runs) == (said, 2)
         assert await shop.finish(PAY) == 1
 
 
@@ -243,8 +297,8 @@ except Exception:
 """
     async with opened(tmp_path) as shop:
         await shop.begin(PAY)
-        await shop.stop(new)
-        await shop.finish(new, changed={"pay": "reuse"})
+        await shop.stop(new + GATE, accept={"add": ["slow"]})
+        await shop.finish(new + GATE, changed={"pay": "reuse"})
         assert shop.effects == ["pay", "slow"]
 
 
@@ -270,35 +324,27 @@ async def test_a_result_of_another_kind_is_not_reused(sim: Simulation, tmp_path:
     async with opened(tmp_path) as shop:
         shop.mesh.skill("bank")(lambda _: shop.effect("bank"))
         await shop.begin(PAY)
-        said = await shop.stop(new, changed={"pay": "reuse"})
-        assert 'changed={"pay": "repeat"}; the recorded result does not fit' in said
-        await shop.finish(new, changed={"pay": "repeat"})
+        await shop.stop(new, changed={"pay": "reuse"})
+        await shop.finish(new, changed={"pay": "repeat", "charge": "add"})
         assert shop.effects == ["pay", "bank"]
 
 
-@pytest.mark.parametrize("version", [None, "2"])
 @scripted
-async def test_a_setting_outside_the_code_stops_a_task_only_with_a_version(
-    sim: Simulation, tmp_path: Path, version: str | None
+async def test_a_setting_outside_the_code_stops_a_task_of_the_same_build(
+    sim: Simulation, tmp_path: Path
 ) -> None:
     body = f'await task.offer("bank", shop.rate)\n{GATE}'
     async with opened(tmp_path) as shop:
         shop.mesh.skill("bank")(shop.effect)
-        async with shop.deployed(body):
-            await shop.mesh.offer("order", id="o", wait=False)
-            await shop.waits_for("event")
+        await shop.begin(body)
         shop.rate = 2
-        await shop.mesh.publish("go", subject="o")
-        if version:
-            assert "with another payload" in await shop.stop(body, version=version)
-        else:
-            await shop.finish(body)
-        assert shop.effects == ([1] if version else [1, 2])
-        assert [each["stopped"] for each in await events_of(shop.mesh)] == [bool(version)]
+        await shop.stop(body, accept=None)
+        await shop.finish(body, accept={"reuse": ["bank"]})
+        assert shop.effects == [1]
 
 
 @scripted
-async def test_a_handler_that_is_replaced_in_its_process_stops_and_continues(
+async def test_a_handler_that_is_replaced_in_its_process_is_another_build(
     sim: Simulation, tmp_path: Path
 ) -> None:
     async with opened(tmp_path) as shop:
@@ -309,7 +355,8 @@ async def test_a_handler_that_is_replaced_in_its_process_stops_and_continues(
         serve(shop.handler(CHARGE))
         await shop.mesh.publish("go", subject="o")
         await asyncio.sleep(5)
-        assert REASON in (await shop.waits_for("diverged")).diverged
+        await shop.waits_for("diverged")
+        assert shop.runs == 1
         serve(shop.handler(PAY))
         assert await shop.mesh.result("o", timeout=30) == 1
 
@@ -331,99 +378,10 @@ except ZeroDivisionError:
         await shop.finish(body, version="2", attempts=2)
 
 
-@scripted
-async def test_a_dropped_step_is_reported_once(sim: Simulation, tmp_path: Path) -> None:
-    async with opened(tmp_path) as shop:
-        await shop.begin(PAY)
-        await shop.finish(f'{GATE}\nawait task.sleep("a", 5)\nawait task.sleep("b", 5)')
-        (event,) = await events_of(shop.mesh)
-        assert (event["stopped"], event["unused"]) == (False, ["pay"])
-
-
-# ---- an answer belongs to the question that was asked
-
-ASK = """
-asked = await task.ask_human("review", "Refund 120 EUR?", ["yes", "no"])
-return [asked.question, asked.answer]
-"""
-
-
-@pytest.mark.parametrize(
-    ("edit", "remedy"),
-    [
-        (("120", "1200"), "rollback"),
-        (("120", "1200"), "repeat"),
-        (('"no"', '"no", "half"'), "reuse"),
-    ],
-)
-@scripted
-async def test_an_edited_question_stops_the_task(
-    sim: Simulation, tmp_path: Path, edit: tuple[str, str], remedy: str
-) -> None:
-    new = ASK.replace(*edit)
-
-    async def answer(text: str) -> str:
-        while not (questions := await shop.mesh.questions()):
-            await asyncio.sleep(0.1)
-        await shop.mesh.answer_question(questions[0].id, text)
-        return questions[0].question
-
-    async with opened(tmp_path) as shop:
-        await shop.begin(ASK, "human")
-        expected = [await answer("yes"), "yes"]
-        assert "the question 'review' now has the" in (said := await shop.stop(new))
-        assert 'changed={"review": "repeat"} to ask again' in said
-        changed = None if remedy == "rollback" else {"review": remedy}
-        async with shop.deployed(new if changed else ASK, changed=changed):
-            if remedy == "repeat":
-                expected = [await answer("no"), "no"]
-                assert expected[0] in new
-            assert await shop.mesh.result("o") == expected
-
-
-@scripted
-async def test_a_question_with_a_clock_only_warns_under_the_same_build(
-    sim: Simulation, tmp_path: Path
-) -> None:
-    body = ASK.replace('"Refund 120 EUR?"', 'f"Run {shop.runs}?"')
-    async with opened(tmp_path) as shop:
-        await shop.begin(body, "human")
-        await shop.mesh.answer_question((await shop.mesh.questions())[0].id, "yes")
-        assert await shop.finish(body) == ["Run 1?", "yes"]
-        assert [each["changed"] for each in await events_of(shop.mesh)] == [["review"]]
-
-
-@pytest.mark.parametrize(
-    ("old", "said"),
-    [
-        (
-            f'async with task.reserve("r", "budget", 120):\n    {GATE}',
-            "the reservation 'r' now has the amount",
-        ),
-        (
-            f'await task.decide("v", "Pay 120?", ["yes", "no"], electors=["risk"])\n{GATE}',
-            "the vote 'v' now has the text 'Pay 1200?'",
-        ),
-    ],
-    ids=["reservation", "vote"],
-)
-@scripted
-async def test_an_edited_amount_or_vote_stops_the_task(
-    sim: Simulation, tmp_path: Path, old: str, said: str
-) -> None:
-    async with opened(tmp_path) as shop, starling.connect("risk") as risk:
-        risk.vote(lambda _: "yes")
-        await risk.ready()
-        await shop.mesh.set_limit("budget", 5000)
-        await shop.begin(old)
-        assert said in await shop.stop(old.replace("120", "1200"))
-        await shop.finish(old)
-
-
 # ---- builds
 
 
-def test_a_build_covers_the_source_its_imports_the_version_and_changed(tmp_path: Path) -> None:
+def test_a_build_covers_the_source_its_imports_and_the_version(tmp_path: Path) -> None:
     def build(rate: int = 1, unused: int = 1, **options: Any) -> str:
         shop = Shop(cast(Mesh, None), tmp_path)
         handler = shop.handler("import rates")
@@ -432,8 +390,8 @@ def test_a_build_covers_the_source_its_imports_the_version_and_changed(tmp_path:
         return Build.of(handler, **options).digest
 
     assert build() == build(unused=2)
-    others = build(rate=2), build(version="2"), build(changed={"pay": "reuse"})
-    assert len({build(), *others}) == 4
+    others = build(rate=2), build(version="2")
+    assert len({build(), *others}) == 3
 
 
 @pytest.mark.parametrize("changed", ["pay", ["pay"], {"pay": "skip"}, {"": "reuse"}, {1: "reuse"}])
@@ -455,15 +413,12 @@ async def test_operators_see_the_reason_and_the_next_step(tmp_path: Path) -> Non
             await shop.begin(PAY)
             await shop.mesh.offer("other", id="other", wait=False)
             await shop.stop(CHARGE)
-            assert f"stopped: {REASON}\n  next: {NEXT}" in run("task", "show", "o")
+            assert "starling task accept" in run("task", "show", "o")
             _, row = run("task", "ls", "--diverged").splitlines()
             assert "diverged" in row
             assert [each.key for each in await shop.mesh.tasks(diverged=True)] == ["o"]
-            assert "new code has stopped 1 task" in (findings := run("doctor"))
-            assert "starling task ls --diverged" in findings
-            assert "starling task ls --diverged" in json.dumps(
-                (await shop.mesh.overview()).document["attention"]
-            )
+            assert "1 task" in run("doctor")
+            assert "diverged" in json.dumps((await shop.mesh.overview()).document["attention"])
             assert "\nstarling_tasks_diverged 1\n" in run("metrics")
             await shop.finish(PAY)
             assert "\nstarling_tasks_diverged 0\n" in run("metrics")

@@ -11,6 +11,7 @@ attempts replay the run up to there, and continue in a new scope.
 from __future__ import annotations
 
 import asyncio
+import itertools
 import json
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
@@ -22,9 +23,7 @@ from typing import Any
 from ..steps.call_hooks import setting
 from ..steps.closing import LateWork
 from ..steps.delivery import STEPS_LOOK, Call
-from ..steps.recorded_calls import label_of
 from ..steps.sections import working_steps
-from ..steps.step_log import current_step
 from ..steps.step_retries import run_step
 from ..task import Task
 from ..workers.runs import current_run, in_loop
@@ -92,9 +91,10 @@ async def step(
         if working and here is not worker_loop():  # a blocking run would end this loop
             await asyncio.wait(working)
         raise
-    if log.path.has_calls:  # the node does not know that a tool's reservations are inside its step
-        start = f"{log.path.name_of(name)}/"
-        log.path.pass_over(each for each in log.path.left if each.startswith(start))
+    finally:
+        if log.path.left:  # the node does not know that a tool's reservations are inside its step
+            start = f"{log.path.name_of(name)}/"
+            log.path.pass_over(each for each in log.path.left if each.startswith(start))
     return json.loads(text)
 
 
@@ -146,9 +146,11 @@ def name_request(task: Task[Any], run: AgentRun, label: str, operation: str) -> 
     name = task._log.name_of_call(label, [operation, scope()])
     while _passes_over(task, run, name):
         task._log.choices.has_replayed = True  # so the next response counts as progress
-        _claim_discarded(task, name, label)
         run.discards += 1
-        name = task._log.name_of_call(label, [operation, scope()])
+        discarded, name = name, task._log.name_of_call(label, [operation, scope()])
+        # The run skips the response, and whatever the agent and the handler did about it.
+        since = itertools.dropwhile(discarded.__ne__, task._log.path.records)
+        task._log.path.pass_over(itertools.takewhile(name.__ne__, since))
     run.request, run.effects = name, 0
     return name
 
@@ -158,19 +160,9 @@ async def discard_response(task: Task[Any], run: AgentRun, error: BaseException)
     log, mark = task._log, f"{run.request}/discarded"
     if not run.request or error is run.error:
         return
-    if mark not in log.recorded:
-        if run.effects:
-            return
-        # An earlier run has acted on the response, so a new one would repeat what followed.
-        if run.request in log.choices.earlier and log.path.is_inside:
-            stop = log.path.stop_at_unfit(run.request, f"{type(error).__name__}: {error}")
-            if stop is None:
-                return
-            key = log.path.build.key_for(run.request, label_of(run.request))
-            if key and log.path.build.changed[key] == "repeat":
-                log.path.applied.add(key)
-            else:
-                await in_loop(worker_loop(), log.holding.stop(stop, current_step()))
+    if mark not in log.recorded and run.effects:
+        return
+    # If an earlier run has acted on the response, this new step stops the task.
     await _record(task, mark, lambda: [task.attempt, _life_of(task)])
 
 
@@ -187,14 +179,6 @@ def _passes_over(task: Task[Any], run: AgentRun, request: str) -> bool:
         return False
     run.recent_discards += 1
     return True
-
-
-def _claim_discarded(task: Task[Any], request: str, label: str) -> None:
-    """The run skips the response, the calls that the agent made for it, and its mark."""
-    left, agent = task._log.path.left, f"{label.partition('.')[0]}."
-    if request in left and (mark := f"{request}/discarded") in left:
-        between = left[left.index(request) : left.index(mark)]
-        task._log.path.pass_over([mark, *(each for each in between if each.startswith(agent))])
 
 
 def _life_of(task: Task[Any]) -> int:

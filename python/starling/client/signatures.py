@@ -45,7 +45,8 @@ class SkillOptions(TypedDict, total=False):
     retry_for: Duration | None
     backoff_min: Duration | None
     backoff_max: Duration | None
-    changed: Mapping[str, Literal["reuse", "repeat"]] | None
+    revision: str | None
+    changed: Mapping[str, Literal["reuse", "repeat", "add"]] | None
 
 
 class EventOptions(TypedDict, total=False):

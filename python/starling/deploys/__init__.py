@@ -1,1 +1,1 @@
-"""Recognizes changed code, and stops a run before it repeats recorded work."""
+"""Builds, and the rule that a run repeats the record before it does anything new."""

@@ -9,11 +9,23 @@ from decimal import Decimal
 from typing import TYPE_CHECKING
 
 from ..records import Document
-from .stops import mismatch_of
+from ..transport.local_node import log as logger
 from .work_digests import asked_in
 
 if TYPE_CHECKING:
     from ..steps.step_log import StepLog
+
+NOUNS = {"human": "question", "vote": "vote", "reservation": "reservation", "lock": "lock"}
+
+
+def mismatch_of(name: str, kind: str, now: Document | None, asked: Document | None) -> str:
+    """Says how a question, vote, reservation or lock differs from its record."""
+    start = f"the {NOUNS[kind]} {name!r:.60}"
+    for member in {**asked, **now} if asked and now else ():
+        if asked and now and (new := now.get(member)) != (old := asked.get(member)):
+            what = {"question": "text", "to": "addressee"}.get(member, member)
+            return f"{start} now has the {what} {new!r:.70}, but it was recorded with {old!r:.70}"
+    return f"{start} differs from the recorded one"
 
 
 async def asked_question(log: StepLog, name: str, now: Document, id: str) -> tuple[str, list[str]]:
@@ -34,12 +46,12 @@ async def asked_question(log: StepLog, name: str, now: Document, id: str) -> tup
 
 def warn_if_unmarked(log: StepLog, name: str, kind: str, fields: Document, ended: Document) -> None:
     """`ended` is the question, decision or hold as the mesh has it."""
-    if not log.path.lacks_mark(name):
+    if name not in log.path.records or log.path.records[name].get("mark"):
         return
     now = asked_in(kind, fields) or {}
     asked = {member: ended.get(member) or type(now[member])() for member in now}
     if "amount" in now and Decimal(now["amount"]) == Decimal(asked["amount"] or 0):
         asked["amount"] = now["amount"]
     if asked != now:
-        log.path.note_mismatch(name, mismatch_of(name, kind, now, asked))
-        log.holding.log_warnings()
+        reason = mismatch_of(name, kind, now, asked)
+        logger.warning("task %s: %s; the outcome belongs to the recorded one", log.task, reason)

@@ -6,7 +6,6 @@ only on files, and not on what a process happens to have imported, so all worker
 
 from __future__ import annotations
 
-import functools
 import hashlib
 import os
 import re
@@ -19,47 +18,37 @@ from pathlib import Path
 from types import CodeType, FunctionType
 from typing import Literal, NamedTuple, TypeAlias
 
+from ..codec.values import to_json
 from ..errors import Invalid
 from ..layout import FOLDER
-from ..steps.call_names import SKILL_IN_NAME
-from .fingerprints import _nested, _sources_of, _unwrapped
+from .fingerprints import _sources_of, _unwrapped
 from .work_digests import digest_of_code
 
-Remedy: TypeAlias = Literal["reuse", "repeat"]
+Remedy: TypeAlias = Literal["reuse", "repeat", "add"]
 
 _STANDARD = Path(sysconfig.get_path("stdlib"))
-# A name stands as a first argument, as the value of a keyword, or in an assignment.
-_LITERAL = re.compile(r"""[(=]\s*(?:#.*\s+)*(?=(?:"([^"\n]{1,256})"|'([^'\n]{1,256})'))""")
-_CALLED = re.compile(
-    r"""(?:\.(?:step|wait_event|ask_human|decide|reserve|lock)\(|\bname=)"""
-    r"""\s*(?:#.*\s+)*(?:"([^"\n]+)"|'([^'\n]+)')\s*[,)]"""
-)
 _IMPORT = re.compile(r"^[ \t]*(?:from[ \t]+(\w+)|import[ \t]+([\w., \t]+))", re.MULTILINE)
-# The name of a handler in an offer counts as a literal, because it is usually that of its skill.
-_OFFERED = re.compile(r"\.offer\(\s*(?:#.*\s+)*(?:skill\s*=\s*)?(?:\w+\.)*(\w+)\s*[,)]")
 
 
 class _Source(NamedTuple):
     digest: str
-    literals: frozenset[str]
     imports: frozenset[str] = frozenset()  # top-level names
-    called: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
 class Build:
-    """The default stands for code that is never deployed."""
+    """A worker's code, and what it declares about the tasks of other builds."""
 
-    digest: str = ""
-    literals: frozenset[str] = frozenset()
+    digest: str
+    revision: str = ""
     changed: Mapping[str, Remedy] = field(default_factory=dict)
-    called: frozenset[str] = frozenset()  # the literals that stand where a call takes its name
 
     @classmethod
     def of(
         cls,
         handler: Callable[..., object],
         version: str | None = None,
+        revision: str | None = None,
         changed: Mapping[str, Remedy] | None = None,
     ) -> Build:
         """Reads the source files, so call it soon after they were imported.
@@ -76,30 +65,22 @@ class Build:
         # The running code counts too, in case the files have been replaced since the import.
         parts = sorted(each.digest for each in sources)
         parts += [digest_of_code(each.__code__) for each in functions[:1]]
-        text = ascii([parts, version, list((changed or {}).items())])
-        literals = frozenset[str]().union(*(each.literals for each in sources))
-        called = frozenset[str]().union(*(each.called for each in sources))
-        digest = hashlib.sha256(text.encode()).hexdigest()[:12]
-        return cls(digest, literals, dict(changed or {}), called)
+        digest = hashlib.sha256(ascii([parts, version]).encode()).hexdigest()[:12]
+        return cls(digest, revision or "", dict(changed or {}))
 
-    def key_for(self, *names: str) -> str | None:
-        """The entry of `changed` for a call's name or label. An exact one precedes a pattern."""
-        exact = (x for name in names for x in self.changed if name in (x, x[:SKILL_IN_NAME]))
-        loose = (x for x in self.changed for name in names if name and _pattern(x).fullmatch(name))
-        return next(exact, None) or next(loose, None)
-
-
-@functools.lru_cache(maxsize=256)
-def _pattern(key: str) -> re.Pattern[str]:
-    return re.compile(".*".join(map(re.escape, key.split("*"))), re.DOTALL)
+    @property
+    def query(self) -> dict[str, str | None]:
+        """Its part of the query of /v1/serve."""
+        changed = to_json(self.changed).decode() if self.changed else None
+        return {"build": self.digest, "revision": self.revision or None, "changed": changed}
 
 
 def checked_changed(changed: Mapping[str, Remedy] | None) -> dict[str, Remedy]:
-    hint = 'write changed={"pay": "reuse"}, or "repeat" to make the call again'
+    hint = 'write changed={"pay": "reuse"}, "repeat" to drop its record, or "add" for a new call'
     if not isinstance(changed, Mapping | None):
         raise Invalid(f"invalid changed={changed!r:.60}: expected a dict", hint)
     for name, remedy in (changed or {}).items():
-        if not (isinstance(name, str) and name) or remedy not in ("reuse", "repeat"):
+        if not (isinstance(name, str) and name) or remedy not in ("reuse", "repeat", "add"):
             raise Invalid(f"invalid entry of changed=: {name!r:.60}: {remedy!r:.60}", hint)
     return dict(changed or {})
 
@@ -107,6 +88,12 @@ def checked_changed(changed: Mapping[str, Remedy] | None) -> dict[str, Remedy]:
 def check_version(version: str | None) -> None:
     if not isinstance(version, str | None):
         raise Invalid(f"invalid version={version!r:.60}", "pass a string, such as a commit's id")
+
+
+def checked_revision(revision: str | None) -> str | None:
+    if not (revision is None or (isinstance(revision, str) and revision)):
+        raise Invalid(f"invalid revision={revision!r:.60}", 'pass a string, such as "1"')
+    return revision
 
 
 def _functions_of(handler: object, depth: int = 3) -> Iterator[FunctionType]:
@@ -176,7 +163,7 @@ def _read(file: Path) -> _Source:
         if file not in _sources or _sources[file][0] != stamp:
             _sources[file] = stamp, _scanned(file.read_text("utf-8", "replace"))
     except OSError:
-        return _Source("", frozenset())
+        return _Source("")
     return _sources[file][1]
 
 
@@ -184,9 +171,7 @@ def _scanned(text: str) -> _Source:
     modules = (x for match in _IMPORT.findall(text) for x in (match[0] or match[1]).split(","))
     return _Source(
         hashlib.sha256(text.encode(errors="replace")).hexdigest(),
-        frozenset([*map("".join, _LITERAL.findall(text)), *_OFFERED.findall(text)]),
         frozenset(x.split()[0].partition(".")[0] for x in modules if x.strip()) - {""},
-        frozenset(double or single for double, single in _CALLED.findall(text)),
     )
 
 
@@ -195,5 +180,4 @@ def _without_file(function: FunctionType) -> _Source:
     code: CodeType = function.__code__
     if (text := next(_sources_of(code, function.__globals__), None)) is not None:
         return _scanned(text)
-    constants = (x for each in (code, *_nested(code)) for x in each.co_consts)
-    return _Source(digest_of_code(code), frozenset(x for x in constants if isinstance(x, str)))
+    return _Source(digest_of_code(code))

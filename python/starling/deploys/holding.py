@@ -1,207 +1,236 @@
-"""Holds a call that would leave the recorded path (path.py), and then stops the run.
+"""Holds a call that does not follow the record (path.py), until the node has decided on it.
 
-    held ──the other branches have settled──> stopping ──running steps have ended──> stopped
-      └── a branch makes the twin, or `changed=` applies ──┴──> the call goes ahead
+    held ──the run has reached its records, or the node admits it──> the call goes ahead
+      └──the run has only held calls──> stopping ──running steps have ended──> stopped
 
 Invariants:
-  I1  Held calls are decided in their order, so that "reuse" pairs them with their records.
-  I2  A run with a held call is not suspended, because no wait may ever resume it.
-  I3  A stopping run begins no new call outside its running steps, and no timeout ends its hold.
-  I4  Other branches get only the outcomes that were recorded before that of a held call's twin.
+  I1  A run with a held call is not suspended, because no wait may ever resume it.
+  I2  A stopping run begins no new call outside its running steps, whatever the handler catches.
+  I3  No outcome overtakes that of an unreached record while a held call may still be given it.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterable
-from contextlib import asynccontextmanager, suppress
+import itertools
+from collections import deque
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass
 
-from ..errors import Error, ValueMismatch
+from ..errors import Error
 from ..records import Document
 from ..steps.delivery import STEPS_LOOK, Call, Link
-from ..steps.recorded_calls import Recorded, is_open
-from ..transport.local_node import log
-from ..workers.runs import reason_of
-from .path import Path
-from .stops import Stop, Wanted
+from ..steps.time_limits import with_awaiting
+from ..steps.wait_requests import NAMES_MAX
+from .path import Path, Wanted
 
 DIVERGED = "diverged"  # why a run is stopped
 QUIET = 0.25  # seconds without a replayed call, after which other branches count as settled
+UNSEEN = 30.0  # the same, while a branch awaits something else than a step, a wait or a branch
 STEPS_WITHIN = 300.0  # seconds for running steps to end; one of them may wait for the held call
+
+
+@dataclass(slots=True, eq=False)
+class _Held:
+    call: Wanted | None  # None stands for the end of the handler
+    step: Call | None  # whose function makes it
+    task: object
+    admitted: asyncio.Future[str]  # with the name under which it goes on
+    was_sent: bool = False
+
+    @property
+    def differs(self) -> bool:
+        return bool(self.call and self.call.differs)
 
 
 class Holding:
     """It serves one run."""
 
-    def __init__(self, path: Path, link: Link, task: str) -> None:
-        self.quiet = QUIET
-        self._path, self._link, self._task = path, link, task
-        self._delivery = link.delivery
-        self._turn = asyncio.Lock()  # I1
-        self._held: list[Call | None] = []  # for each held call, the step that it is in
-        self._is_stopping = False
-        self._claimed = 0, 0.0  # the count of claims, and when it was first seen
+    unseen = UNSEEN
+
+    def __init__(self, path: Path, link: Link) -> None:
+        self._path, self._link, self._delivery = path, link, link.delivery
+        self._held: dict[_Held, None] = {}
+        self._added: set[str] = set()  # the calls inside these steps are added too
+        self._decider: asyncio.Task[None] | None = None
+        self._keeps_order = True  # I3
+        self._outcomes: deque[tuple[int, str]] | None = None  # of `left`, in their order
 
     async def follow(self, call: Wanted, step: Call | None) -> None:
-        """Returns if the call may be made. It may then have the name of its record."""
+        """Returns if the call may be made. It may then have the name of a record."""
         path = self._path
-        if not path.is_new(call):
-            name, stop = call.name, path.claim(call)
-            self.log_warnings()
-            if stop is not None:
-                await self.stop(stop, step)
-            if call.name != name:
-                self._withdraw(name, call.kind)
-            return
-        if self._twin_of(call) is not None or (self._is_stopping and step is None):
-            name, since = call.name, asyncio.get_running_loop().time()
-            try:
-                async with self._holding(step):
-                    await self._decide(call, since)
-            finally:
-                self._delivery.held.pop(call, None)
-                self._delivery.poke()
-            if call.name != name:
+        if path.is_new(call.name, call.kind):
+            is_free = not path.left and (path.stop is None or step is not None)  # I2
+            if not (is_free or any(each.name in self._added for each in _with_outer([step]))):
+                await self._hold(call, step)
+            if path.is_new(call.name, call.kind):
                 return
-        path.admit(call)
+        if differs := path.reach(call):
+            await self.resolve(call, differs, step)
 
-    async def stop(self, stop: Stop, step: Call | None) -> None:
-        """Raises CancelledError when the run has stopped."""
-        async with self._holding(step):
-            await self._stop_if(lambda: True, stop)
-
-    async def stop_if_deploy(self, name: str, reason: str, advice: str, step: Call | None) -> None:
-        """Returns if this build has made the record that it cannot use."""
-        if stop := self._path.stop_at(name, reason, advice):
-            await self.stop(stop, step)
-
-    def stop_for_unfit(self, call: Call, error: Exception) -> Stop | None:
-        """The stop if the code cannot decode an outcome that the code of another build could."""
-        was_taken = call.kind == "step" or (call.choice or {}).get("how") == "got"
-        is_result = isinstance(call.outcome, dict) and not call.is_unfit
-        if not (isinstance(error, ValueMismatch) and was_taken and is_result):
-            return None
-        reason = f"the recorded {call.name!r:.60} does not fit its new type: {error.message:.120}"
-        return self._path.stop_at(call.name, reason, "a type that accepts it, as with a default")
-
-    def report(self, *, has_ended: bool) -> Document:
-        """Logs what the run has not used. Returns the fields for its finish or suspension."""
-        diverged = self._path.report(has_ended=has_ended)
-        self.log_warnings()
-        return {"diverged": diverged} if diverged else {}
-
-    def decline(self, stop: Stop) -> Document:
-        """Logs a stop, and returns the fields for /decline. They must go without choices."""
-        log.warning(
-            "task %s is stopped: %s; roll the deploy back, or deploy %s",
-            *(self._task, stop.reason, stop.hint),
-        )
-        diverged = {"build": self._path.build.digest, "call": stop.call, "recorded": [stop.key]}
-        if not stop.may_reuse:  # the node's own advice begins with "reuse"
-            diverged["next"] = reason_of(f"roll back, or deploy {stop.hint}")
-        return {"reason": reason_of(stop.reason), "diverged": diverged}
-
-    def log_warnings(self) -> None:
-        for text in self._path.warnings:
-            log.warning("task %s: %s", self._task, text)
-        self._path.warnings.clear()
-
-    def _withdraw(self, name: str, kind: str) -> None:
-        """No code would read the answer to a question that has been replaced."""
-        choices = self._delivery.choices
-        if kind == "reservation":  # the new block settles what the old one has spent
-            if self._path.has_result(name) and choices.latest("released", name) is None:
-                choices.note("released", name, value={"spent": "0"}, keep=True)
-        elif is_open(name, choices) and not self._path.has_result(name):
+    async def resolve(self, call: Wanted, differs: str, step: Call | None) -> bool:
+        """Returns whether a call that does not fit its record begins again under a new name."""
+        name, path, choices = call.name, self._path, self._delivery.choices
+        call.differs, path.left[name] = differs, None  # no fallback may begin meanwhile
+        await self._hold(call, step)
+        path.pass_over([name])
+        if call.name == name:
+            return False
+        kind, has_result = (path.records.get(name, {}).get(x) for x in ("kind", "has_result"))
+        if kind in ("reservation", "lock") and has_result:  # the new block takes its place
+            if choices.latest("released", name) is None:
+                spent = {"spent": "0"} if kind == "reservation" else {}
+                choices.note("released", name, value=spent, keep=True)
+        elif path.is_open_wait(name) and not has_result:  # no code would read its outcome
             choices.note("gave_up", name, open_ms=0, kind=kind, keep=True)
+        return True
 
-    @asynccontextmanager
-    async def _holding(self, step: Call | None) -> AsyncIterator[None]:
-        pins, pin = self._delivery.run.pins if self._delivery.run else set(), object()
-        pins.add(pin)  # I2
-        self._held.append(step)
+    async def follow_end(self) -> None:
+        """The handler has returned. Raises CancelledError if it has left a record out."""
+        await self._hold(None, None)
+
+    async def stop(self, stop: Document, step: Call | None) -> None:
+        """Raises CancelledError when the run has stopped."""
+        self._path.stop = self._path.stop or stop
+        await self._hold(None, step)
+
+    async def _hold(self, call: Wanted | None, step: Call | None) -> None:
+        delivery = self._delivery
+        if delivery.is_over:
+            raise asyncio.CancelledError
+        held = _Held(call, step, asyncio.current_task(), asyncio.Future())
+        pins = delivery.run.pins if delivery.run else set()
+        pins.add(held)  # I1
+        self._held[held] = None
+        if self._decider is None:
+            delivery.horizon = self._first_unreached if self._keeps_order else None
+            self._decider = delivery.spawn(self._decide())
+            self._decider.add_done_callback(self._on_decided)
         try:
-            async with self._turn:
-                await self._check()
-                yield
+            name = await held.admitted
         finally:
-            self._held.remove(step)
-            pins.discard(pin)
+            self._held.pop(held, None)
+            pins.discard(held)
+            delivery.poke()
+        if call is not None and name != call.name:
+            call.name = self._path.aliases[call.given] = name
 
-    def _twin_of(self, call: Wanted) -> Recorded | None:
-        if (twin := self._path.twin_of(call)) is not None:
-            self._delivery.held[call] = self._delivery.choices.index_of_outcome(twin.name)  # I4
-        return twin
+    def _on_decided(self, decider: asyncio.Task[None]) -> None:
+        if decider is self._decider:  # it was cancelled, or the node has refused its request
+            self._decider = self._delivery.horizon = None
+            error = None if decider.cancelled() else decider.exception()
+            for each in (x.admitted for x in self._held if not x.admitted.done()):
+                if error is None:
+                    each.cancel()
+                else:
+                    each.set_exception(error)
 
-    async def _decide(self, call: Wanted, since: float) -> None:
-        path, looks = self._path, 0
-        while (twin := self._twin_of(call)) is not None:
-            if not (path.is_gone(twin) or self._has_settled(since, looks)):
-                self._delivery.poke()
-                await asyncio.sleep(STEPS_LOOK)
-                await self._check()
-                looks += 1
-            elif (stop := path.resolve(call, twin)) is None:
-                return
-            else:
-                await self._stop_if(lambda: path.twin_of(call) is twin, stop)
+    async def _decide(self) -> None:
+        path, loop = self._path, asyncio.get_running_loop()
+        state, since, looks = (-1, 0), 0.0, 0
+        while self._held or path.stop is not None:
+            await self._link.check()
+            if state != (path.reached, len(self._held)):
+                state, since, looks = (path.reached, len(self._held)), loop.time(), 0
+            waited = loop.time() - since
+            is_working = waited < STEPS_WITHIN and self._has_working_steps()
+            if is_working or path.stop is not None:
+                self._give_up_order()  # a running step may need an outcome
+            if path.stop is not None:
+                if not is_working:
+                    await self._end(path.stop)
+            elif not path.left and (free := [x for x in self._held if not x.differs]):
+                self._admit(dict.fromkeys(free, ""))
+                continue
+            elif (is_settled := not is_working and self._has_settled(waited, looks)) or any(
+                each.call and not each.was_sent for each in self._first_held()
+            ):
+                await self._ask(is_settled)
+                continue
+            self._delivery.poke()
+            await asyncio.sleep(STEPS_LOOK)
+            looks += 1
+        self._decider = self._delivery.horizon = None
 
-    def _has_settled(self, since: float, looks: int) -> bool:
-        """Threads and sleeps outside steps are invisible, so other branches get some time."""
-        run, now = self._delivery.run, asyncio.get_running_loop().time()
-        if run is not None and asyncio.current_task() is run.job and not run.has_tasks:
-            return True
-        if self._claimed[0] != self._path.claims:
-            self._claimed = self._path.claims, now
-        is_due = now >= max(since, self._claimed[1]) + self.quiet
-        return is_due and self._delivery.is_quiet(looks)
+    def _first_held(self) -> list[_Held]:
+        return list(itertools.islice(self._held, NAMES_MAX))
 
-    async def _stop_if(self, still_holds: Callable[[], bool], stop: Stop) -> None:
-        loop, cancellation = asyncio.get_running_loop(), None
-        until = loop.time() + STEPS_WITHIN
-        self._is_stopping = True
-        try:
-            while still_holds() and self._has_working_steps() and loop.time() < until:
-                if any(call.is_nested for call in self._delivery.open.values()):
-                    self._delivery.held.clear()  # a running step needs an outcome
-                    self._delivery.poke()
-                try:
-                    await asyncio.sleep(STEPS_LOOK)
-                except asyncio.CancelledError as error:  # I3
-                    cancellation = error
-                await self._check()
-            if still_holds():
-                await self._end(stop)
-        finally:
-            self._is_stopping = False
-        if cancellation is not None:
-            raise cancellation
+    async def _ask(self, is_settled: bool) -> None:
+        path, sent, calls = self._path, dict[str, _Held](), list[Document]()
+        for held in self._first_held():
+            held.was_sent = True
+            if (call := held.call) is not None and sent.setdefault(call.name, held) is held:
+                calls.append({"name": call.name, "kind": call.kind})
+                calls[-1] |= {"differs": call.differs} if call.differs else {}
+                calls[-1] |= {"key_read": True} if call.given in path.keys_read else {}
+        unreached = list(itertools.islice((x for x in path.left if x not in sent), NAMES_MAX))
+        reached, differs = path.reached, any("differs" in each for each in calls)
+        fields = {"unreached": unreached, "settled": is_settled, "calls": calls}
+        answer = await self._link.admit(fields)
+        if is_settled and not differs and reached != path.reached:
+            return  # another branch has gone on after all
+        self._admit({sent[x["name"]]: x["recorded"] for x in answer.get("admitted") or ()})
+        if answer.get("stop") and (differs or not self._give_up_order()):
+            path.stop = answer["stop"]
+        await asyncio.sleep(0)  # the admitted calls reach their records first
 
-    async def _end(self, stop: Stop) -> None:
-        if self._delivery.choices.unsent():
-            with suppress(Error):  # a later run makes these choices again
-                await self._delivery.uninterrupted(self._flush())
-        await self._check()
-        self._path.stop = stop
-        self._link.diverge(stop)
-        await self._link.check()
-        raise asyncio.CancelledError
+    def _admit(self, names: dict[_Held, str]) -> None:
+        for held, name in names.items():
+            self._held.pop(held, None)
+            if name and held.call and self._path.is_new(name, held.call.kind):
+                self._added.add(name)
+            if not held.admitted.done():
+                held.admitted.set_result(name or (held.call.name if held.call else ""))
 
-    async def _flush(self) -> None:
-        await self._link.store("begin", {})
+    def _first_unreached(self) -> int:
+        """I3. The place of its outcome among the choices."""
+        left, choices = self._path.left, self._delivery.choices
+        if self._outcomes is None:
+            self._outcomes = deque(sorted((choices.index_of_outcome(x), x) for x in left))
+        while self._outcomes and self._outcomes[0][1] not in left:
+            self._outcomes.popleft()
+        return self._outcomes[0][0] if self._outcomes else len(choices.all)
+
+    def _give_up_order(self) -> bool:
+        """Returns whether that lets an outcome pass, after which other records may be reached."""
+        was_blocked = self._delivery.is_blocked_by_horizon()
+        self._keeps_order, self._delivery.horizon = False, None
+        self._delivery.poke()
+        return was_blocked
+
+    def _has_settled(self, waited: float, looks: int) -> bool:
+        delivery, run = self._delivery, self._delivery.run
+        if run is None:  # the methods of a fake task are called directly
+            return waited >= QUIET
+        if self._awaits_timeout() or not delivery.is_quiet(looks):
+            return False
+        callers = [x.task for x in self._held] + [x.task for x in delivery.open.values()]
+        callers += [run.job] if run.is_in_thread else []
+        branches = {run.job, *run.tasks} - delivery.jobs
+        if run.has_threads or not branches <= with_awaiting(callers, run.job):
+            return waited >= self.unseen
+        return len(branches) == 1 or waited >= QUIET
+
+    def _awaits_timeout(self) -> bool:
+        """The handler may cancel a given-up call again, but the run must stop before it begins."""
+        soon = asyncio.get_running_loop().time() + 4 * QUIET
+        return any(each.timer and each.timer.when() > soon for each in self._delivery.dormant)
 
     def _has_working_steps(self) -> bool:
         """A step around a held call or an open wait cannot end by itself."""
         delivery = self._delivery
-        waiting = [*self._held, *(call.inside for call in delivery.listening.values())]
+        waiting = [x.step for x in self._held] + [x.inside for x in delivery.listening.values()]
         beginning = (x for x in delivery.open.values() if x.kind == "step" and x.outcome is None)
         working = {*delivery.running, *(x for x in beginning if x not in delivery.dormant)}
         return bool(working.difference(_with_outer(waiting)))
 
-    async def _check(self) -> None:
-        await self._link.check()
-        if self._delivery.is_over:
-            raise asyncio.CancelledError
+    async def _end(self, stop: Document) -> None:
+        if self._delivery.choices.unsent():
+            with suppress(Error), self._delivery.blocked():  # or a later run makes them again
+                await self._link.store("begin", {})
+        self._link.diverge(stop)
+        raise asyncio.CancelledError
 
 
 def _with_outer(steps: Iterable[Call | None]) -> Iterable[Call]:

@@ -1,6 +1,6 @@
 """Rolling deploys: a worker leaves a value that it cannot decode to a worker with other code.
 
-Each worker publishes its build and a digest of its payload's type as labels. The reason of a
+Each worker publishes its build, and a digest of its payload's type as a label. The reason of a
 decline names both, so the task's attempts show which code has already failed to decode it.
 
 Invariants:
@@ -41,6 +41,7 @@ class _Other(NamedTuple):
     node: str
     agent: str
     code: str
+    revision: str
 
 
 class Rollout:
@@ -49,24 +50,25 @@ class Rollout:
     def __init__(self, session: Session, skill: str, handler: Callable[..., Any], build: str):
         self._session = session
         self._skill = skill
-        self._own = {BUILD_LABEL: build, PAYLOAD_LABEL: _digest_of(payload_shapes_of(handler))}
+        self._own = {PAYLOAD_LABEL: _digest_of(payload_shapes_of(handler))}
+        self._code = _code_of({"build": build, "labels": self._own})
         self._is_published = True
         self._others: list[_Other] = []
         self._listed_at = -math.inf
 
     def published_in(self, query: Mapping[str, Any]) -> dict[str, Any]:
-        """Adds the labels to the query of /v1/serve."""
+        """Adds the label to the query of /v1/serve."""
         labels = from_json(query.get("labels", "{}").encode())
         for name in sorted(labels.keys() & self._own.keys()):
             raise Invalid(f"the label name {name!r} is reserved", "rename the label")
         return {**query, "labels": to_json(labels | self._own).decode()}
 
     def gives_way(self, refusal: Invalid) -> bool:
-        """Whether to serve without the labels, because the user's own leave no room for them."""
+        """Whether to serve without the label, because the user's own leave no room for it."""
         if not (self._is_published and refusal.field == "labels"):
             return False
         self._is_published = False
-        log.warning("the labels of %s leave no room for those of a rolling deploy", self._skill)
+        log.warning("the labels of %s leave no room for that of a rolling deploy", self._skill)
         return True
 
     async def decline(self, task: Task[Any], outcome: Outcome) -> str:
@@ -80,7 +82,7 @@ class Rollout:
             return ""
         except Error as error:
             log.warning("cannot list the workers of %s: %s", self._skill, error.message)
-        reason = reason_of(f"{_prefix_of(_code_in(self._own))}{outcome.reason}")
+        reason = reason_of(f"{_prefix_of(self._code)}{outcome.reason}")
         log.warning("task %s is left to a worker with other code: %s", task.id, outcome.reason)
         return reason
 
@@ -94,14 +96,14 @@ class Rollout:
 
     async def _list_others(self) -> list[_Other]:
         found = [
-            _Other(agent["node"], agent["agent"], _code_in(worker["labels"] or {}))
+            _Other(agent["node"], agent["agent"], _code_of(worker), worker.get("revision") or "")
             async for page in self._session._pages("/v1/agents")
             for agent in page["items"]
             if agent["session"] != self._session._session  # its other handler has been replaced
             for worker in agent.get("workers", ())
             if worker["skill"] == self._skill
         ]
-        return [each for each in found if each.code != _code_in(self._own)]
+        return [each for each in found if each.code != self._code]
 
 
 def _is_undecodable(task: Task[Any], outcome: Outcome) -> bool:
@@ -118,6 +120,10 @@ def _is_undecodable(task: Task[Any], outcome: Outcome) -> bool:
 
 
 def _may_decode(other: _Other, task: Document) -> bool:
+    if (owner := task.get("owner")) and not other.code.startswith(f"{owner['build']}/"):
+        is_same_revision = other.revision and other.revision == owner.get("revision")
+        if not (is_same_revision and other.agent == owner["agent"]):
+            return False  # it would need an acceptance
     if any(each["reason"].startswith(_prefix_of(other.code)) for each in task["attempts"]):
         return False
     # Two processes of one agent can share a node, so a bid does not identify its worker.
@@ -131,8 +137,9 @@ def _prefix_of(code: str) -> str:
     return f"{_PREFIX}{code}: "
 
 
-def _code_in(labels: Mapping[str, Any]) -> str:
-    return f"{labels.get(BUILD_LABEL, '')}/{labels.get(PAYLOAD_LABEL, '')}"
+def _code_of(worker: Document) -> str:
+    labels = worker["labels"] or {}
+    return f"{worker.get('build') or labels.get(BUILD_LABEL, '')}/{labels.get(PAYLOAD_LABEL, '')}"
 
 
 def _digest_of(shapes: list[Shape]) -> str:

@@ -2,7 +2,7 @@
 
 It covers the constants and helpers of the application that the step's code names, and the plain
 attributes of the application's objects that it has captured. These may be state and not settings,
-so a difference is reported, but never hides that a renamed step has the same work.
+so the digest is apart from that of the step's work.
 """
 
 from __future__ import annotations

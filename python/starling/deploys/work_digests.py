@@ -1,4 +1,4 @@
-"""Digests of what a call does, by which a later run recognizes it under another name.
+"""Digests of what a call does. Only `python -m starling replay` reads those of steps.
 
 Every step pays for one. So a digest reads a bounded part of the captured values, and calls none of
 the application's methods, which could be slow or have effects.
@@ -39,12 +39,6 @@ _ASKED = {
 }
 
 
-def differ(work: str, other: str) -> bool:
-    """False if one of the digests is missing, or comes from another version of Python."""
-    is_comparable = work and other and work.rpartition(":")[0] == other.rpartition(":")[0]
-    return bool(is_comparable) and work != other
-
-
 def digest_of_data(*parts: Any) -> str:
     """Empty if the data cannot be encoded, which the request then reports."""
     with suppress(*UNFIT), sorting_sets(True):
@@ -80,6 +74,8 @@ def _unordered(value: Any) -> Any:
 
 def asked_in(kind: str, fields: Document) -> Document | None:
     """The part of a wait that messages and answers quote."""
+    if kind == "lock":
+        return {"key": fields["key"]}
     if kind not in _ASKED:
         ms = fields.get("duration_ms", 1)
         return None if ms % 100 else {"ms": ms}  # an odd duration probably comes from a clock

@@ -45,9 +45,6 @@ class Asked:
 async def ask_all(task: Task[Any], named: Mapping[str, Interrupt], within: float) -> list[Asked]:
     """Waits until all questions have ended. Raises Reject if one is invalid or has no answer."""
     questions = {name: _question_of(each, task.skill, within) for name, each in named.items()}
-    # The graph has the other answers in its checkpoint, or their questions have failed.
-    path = task._log.path
-    path.pass_over(each for each in path.left if each.startswith("interrupt/"))
     asked = await asyncio.gather(*(_ask(task, x, named[x], questions[x]) for x in named))
     if unanswered := [each for each in asked if each.answer is None]:
         await mark_failed(task, unanswered)

@@ -16,6 +16,9 @@ from ..task import Task
 
 async def mark_begun(task: Task[Any]) -> None:
     """After a rejected result, the task's earlier calls say nothing about its new thread."""
+    path = task._log.path
+    # The graph has the other answers in its checkpoint, or their questions have failed.
+    path.pass_over(each for each in path.records if each.startswith(("interrupt/", "thread/")))
     if task.feedback and _mark_of(task) not in task._log.recorded:
         await task.step(_mark_of(task), lambda: None)
 

@@ -88,7 +88,11 @@ async def serve(agent: Agent, channel: socket.socket, options: Document) -> None
     log.setLevel(logging.ERROR)  # the report has what a worker would warn of
     threading.excepthook = _unless_refused(threading.excepthook)
     guard.install(options["has_mesh"])
-    skills = {name: list(skill.build.changed) for name, skill in mesh.collected.items()}
+    builds = {name: skill.build for name, skill in mesh.collected.items()}
+    skills = {
+        name: {"build": x.digest, "revision": x.revision, "changed": list(x.changed)}
+        for name, x in builds.items()
+    }
     send(
         {
             "name": agent.name,
@@ -114,6 +118,7 @@ async def _load(agent: Agent, options: Document) -> DryMesh:
     definition, checker = agent._definition, agent._checker
     node = agent._where if options["node"] is None else options["node"]
     mesh = DryMesh(agent.name, node, checker._timeout, agent._version)
+    mesh._revision = agent._revision
     if options["has_mesh"]:
         await mesh.__aenter__()
     else:

@@ -30,8 +30,8 @@ BATCH_BYTES = 32 * 1024 * 1024
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.allow_abbrev = False
     parser.epilog = (
-        "The exit code is 0 if the code is safe to deploy, 1 if a task has the verdict stops, "
-        "replaces, fails or unknown, and 2 if the tasks could not be checked."
+        "The exit code is 0 if every task has the verdict same or adds, 1 if one has another, and "
+        "2 if the tasks could not be checked or accepted."
     )
     add = parser.add_argument
     add("target", nargs="?", metavar="MODULE[:NAME]", help="the new code, as for run")
@@ -47,6 +47,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
         help="the time for the replay of one task (default %(default)g)",
     )
     files = parser.add_mutually_exclusive_group().add_argument
+    files("--accept", action="store_true", help="pass the tasks to this build, if all are safe")
     files("--save", type=Path, metavar="FILE", help="only write the tasks to FILE; needs no code")
     files("--from", dest="source", type=Path, metavar="FILE", help="read the tasks from FILE")
 
@@ -87,9 +88,12 @@ async def _run(given: argparse.Namespace) -> int:
             mesh = DryMesh("", agent["node"], READ_WITHIN)
             source = MeshTasks(await stack.enter_async_context(mesh))
         tasks = await source.listed(given.skill)
+        others = set[Listed]()
         if given.target:
+            own = "", agent["name"]
+            others = {x for x in tasks if x.skill in skills and x.owner_agent not in own}
             orphans = {x for x in tasks if agent["name"] in x.workers and not x.is_dead}
-            tasks = [x for x in tasks if x.skill in skills or x in orphans]
+            tasks = [x for x in tasks if (x.skill in skills or x in orphans) and x not in others]
         progress = stack.enter_context(_Progress("saved" if given.save else "checked", len(tasks)))
         if given.save:
             found = await stack.enter_async_context(aclosing(source.assignments(tasks)))
@@ -97,20 +101,33 @@ async def _run(given: argparse.Namespace) -> int:
             text = f"saved {count} unfinished task{'' if count == 1 else 's'} to {given.save}"
             is_safe, document, lines = True, {"saved": count}, [text]
         else:
-            report = Report(
-                skills, [_orphan(x, agent, given) for x in tasks if x.skill not in skills]
-            )
+            unserved = [_orphan(x, agent, given) for x in tasks if x.skill not in skills]
+            report = Report(agent["name"], skills, unserved, len(others))
             served = [each for each in tasks if each.skill in skills]
             found = await stack.enter_async_context(aclosing(source.assignments(served)))
             await _check(replayer, found, report, progress)
+            if given.accept and report.is_safe:
+                report.accepted = {x: await _accept(mesh, report, x) for x in skills}
             is_safe, document, lines = report.is_safe, report.document(), list(report.lines())
         await replayer.close()
     print(json.dumps(document) if given.json else "\n".join(lines))
     return SAFE if is_safe else UNSAFE
 
 
-def _skills_of(agent: Document, given: argparse.Namespace) -> dict[str, list[str]]:
-    skills: dict[str, list[str]] = agent["skills"]
+async def _accept(mesh: DryMesh, report: Report, skill: str) -> int:
+    """A skill without tasks is accepted too, because an old worker may still begin one."""
+    code, added = report.skills[skill], [name for _, name in report.choices(skill)[0]]
+    return await mesh.accept_tasks(
+        skill=skill,
+        add=added,
+        to=code["build"],
+        agent=report.agent,
+        revision=code["revision"] or None,
+    )
+
+
+def _skills_of(agent: Document, given: argparse.Namespace) -> dict[str, Document]:
+    skills: dict[str, Document] = agent["skills"]
     hint = f"its skills are {', '.join(sorted(skills))}" if skills else "declare @agent.skill"
     if agent["hooks"] and not given.hooks:
         hint += "; if a startup hook registers the skill, add --hooks"

@@ -1,15 +1,13 @@
 """A Link (delivery.py) that stores nothing, and begins no call.
 
 A call without a recorded outcome stays pending. When the handler has settled, the replay ends if
-it has made all recorded calls with their recorded work. Otherwise one pending call gets an invented
-result.
+it has made all recorded calls. Otherwise one pending call gets an invented result.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextvars
-import functools
 import heapq
 import math
 from collections.abc import Callable
@@ -17,19 +15,20 @@ from contextlib import suppress
 from typing import Any, NoReturn
 
 from ..codec.stable_values import Stable
+from ..codec.stored import as_stored
+from ..codec.values import from_json
 from ..deploys.builds import Build
-from ..deploys.holding import QUIET, Holding
-from ..deploys.stops import Stop
-from ..deploys.work_digests import differ
+from ..deploys.holding import QUIET
 from ..errors import Error
 from ..records import Document
+from ..steps.call_names import is_internal
 from ..steps.choices import Choices
 from ..steps.delivery import Call, Delivery
-from ..steps.recorded_calls import Recorded, is_internal, is_open, label_of
 from ..steps.step_log import StepLog
 from ..transport.local_node import LocalNode
 from ..transport.wire import path_of
 from ..workers.runs import Run, current_run
+from .changes import Changes, lost_fields
 from .placeholder import Guess, Placeholder
 
 INVENTED_MAX = 1000  # results in one pass
@@ -56,19 +55,30 @@ class DryLink:
         self.invented: set[Call] = set()
         self.first_invented = ""  # the first call whose invented result the handler could use
         self.failure = ""  # with which a worker would end the run
-        self.doubt = ""  # about code that a replay does not run
         self.remark = ""  # on a verdict that covers only a part of the code
         self.ended = asyncio.Event()
         self.delivery = Delivery(self, Choices(assignment), run)
-        self.log = _DryLog(assignment, self, agent, build)
+        self.log = _DryLog(assignment, self, agent)
+        owner, path = (assignment.get("replay") or {}).get("owner") or {}, self.log.path
+        self.changes = Changes(path, self, build.changed, owner.get("build") != build.digest)
+        self.log.holding = self.changes
+        if build.revision and owner.get("revision") and owner["revision"] != build.revision:
+            self.changes.edited.append(f"the records of revision {owner['revision']!r}")
+        self._newest = next(
+            (x for x in reversed(path.left) if not path.records[x].get("inside")), ""
+        )
         self._run, self._node = run, node
         self._ahead = 0
-        self._claimed = -1, 0.0  # the count of claims, and when it was first seen
+        self._claimed = -1, 0.0  # the count of reached calls, and when it was first seen
         self._timer: asyncio.TimerHandle | None = None
 
     @property
     def has_calls_left(self) -> bool:
-        return self.log.path.is_inside or bool(self.log.path.missing())
+        """Those since the last save count, even if a run may skip them."""
+        path = self.log.path
+        skipped = (x for x in path.records.values() if x.get("unless_saved") and x.get("owed"))
+        since_save = (each["name"] for each in skipped if not each.get("before_save"))
+        return bool(path.left) or not self.changes.made.issuperset(since_save)
 
     @property
     def has_passed_newest(self) -> bool:
@@ -102,32 +112,20 @@ class DryLink:
         return False
 
     async def begin(self, calls: list[Call]) -> None:
-        path = self.log.path
         for call in (each for each in calls if each.kind == "step"):
-            step = call.name
-            if step in path._calls and (key := path.build.key_for(step, label_of(step))):
-                path.applied.add(key)
-            elif step in path._calls and _may_repeat_calls(call, path._calls[step]):
-                self.doubt = (
-                    f"the half-done step {label_of(step) or step!r} has other code, so a changed "
-                    "call in it stops the task unless changed= names the step"
-                )
-            nested = self._nested_in(step)
-            for gone in (each for each in nested if each.has_effect and path.is_gone(each)):
-                self.doubt = (
-                    f"the unfinished step {label_of(step) or step!r} has recorded "
-                    f"{gone.label or gone.name!r}, which is no longer in the source"
-                )
-            path.pass_over(each.name for each in nested)
+            self.log.path.pass_over(self._nested_in(call.name))
+
+    async def admit(self, fields: Document) -> Document:
+        return self.changes.admit(fields)
 
     def forget(self, call: Call) -> None:
         pass
 
-    def diverge(self, stop: Stop) -> None:
+    def diverge(self, stop: Document) -> None:
         self.end()
 
     async def store(self, action: str, fields: Document) -> Document:
-        if action == "save" and not self.has_calls_left:
+        if action == "save" and not self.log.path.left:
             self.end()
         await self.check()
         choices, has_more = self.delivery.choices, True
@@ -155,9 +153,9 @@ class DryLink:
     def rest(self) -> None:
         delivery = self.delivery
         pending = [x for x in delivery.open.values() if x.outcome is None and x.choice is None]
-        if not (pending or delivery.dormant) or self.log.holding.is_holding:
+        if not (pending or delivery.dormant) or self.changes.is_holding:
             return
-        if not (self.has_calls_left or self.log.path.altered()):  # its old work may come later
+        if not self.log.path.left:
             self.end()
         elif delivery.dormant:
             _skip_time(self._run)
@@ -167,8 +165,7 @@ class DryLink:
         elif len(self.invented) == INVENTED_MAX or self._ahead == LOOK_AHEAD:
             self.end()
         else:
-            self._note_if_added(call := min(pending, key=self._rank), pending)
-            self._invent(call)
+            self._invent(min(pending, key=self._rank))
 
     # ---- as the Locks of the run
 
@@ -192,38 +189,18 @@ class DryLink:
 
     # ---- pending calls
 
-    def _nested_in(self, step: str) -> list[Recorded]:
+    def _nested_in(self, step: str) -> set[str]:
         """The calls of an unfinished step's function, and the reservations of a tool."""
-        path, names = self.log.path, {step}
-        for each in path._calls.values():
-            is_of_tool = each.kind == "reservation" and each.name.startswith(f"{step}/")
-            if each.inside in names or is_of_tool:
-                names.add(each.name)
-        return [path._calls[name] for name in path.left if name in names and name != step]
-
-    def _note_if_added(self, call: Call, pending: list[Call]) -> None:
-        """The path counts only the calls before its newest one, but others may replace one too."""
-        path, label = self.log.path, label_of(call.name)
-        if call.name in path._calls or is_internal(call.name, call.kind):
-            return
-        if call.kind == "event":
-            self._note_renamed_waits(call)
-        is_beside_wait = any(x.kind != "step" and x.name in path._calls for x in pending)
-        if is_beside_wait or (label and label in map(label_of, path.missing())):
-            path.added += [call.name] * (call.name not in path.added)
-
-    def _note_renamed_waits(self, new: Call) -> None:
-        """A suspended task runs again when its old wait has taken the event that this one needs."""
-        path, work = self.log.path, (new.mark or {}).get("work")
-        for old in (x for x in path._calls.values() if x.kind == "event" and x.work == work):
-            if key := path.build.key_for(old.name, new.name):
-                path.applied.add(key)
-            elif is_open(old.name, self.delivery.choices):
-                old.has_effect = True
+        names = {step}
+        for name, each in self.log.path.records.items():
+            is_of_tool = each["kind"] == "reservation" and name.startswith(f"{step}/")
+            if each.get("inside") in names or is_of_tool:
+                names.add(name)
+        return names
 
     def _have_branches_settled(self) -> bool:
         """Sleeps and reads outside steps are invisible, so other branches get some time."""
-        run, claims = self._run, self.log.path.claims
+        run, claims = self._run, self.log.path.reached
         if not (run.pins if run.is_in_thread else run.has_tasks):
             return True
         now = asyncio.get_running_loop().time()
@@ -243,7 +220,8 @@ class DryLink:
 
     def _invent(self, call: Call) -> None:
         self.invented.add(call)
-        self._ahead += not self.log.path.is_inside
+        self.changes.note_invented(call.name)
+        self._ahead += self._newest not in self.log.path.left
         if not (call.kind in _WITHOUT_RESULT or is_internal(call.name, call.kind)):
             self.first_invented = self.first_invented or call.name
         details = {"id": "", **(call.fields or {}).get("reservation", {})}
@@ -254,21 +232,18 @@ class DryLink:
         self.delivery.ended(call, {"name": call.name, "kind": call.kind, "details": details})
 
 
-class _DryHolding(Holding):
-    @property
-    def is_holding(self) -> bool:
-        return bool(self._held)
-
-    def _has_working_steps(self) -> bool:
-        return False
-
-
 class _DryLog(StepLog):
     link: DryLink
+    _has_saved = False
 
-    @functools.cached_property
-    def holding(self) -> _DryHolding:
-        return _DryHolding(self.path, self.link, str(self._task))
+    async def save(self, state: Any) -> None:
+        """A worker could not see that the handler no longer reads a field of the saved value."""
+        if self.link.changes.is_deploy and self.choices.has_read_saved and not self._has_saved:
+            old, new = self._saves[0], as_stored(state)
+            for field in lost_fields(from_json(old), new, depth=1):
+                self.link.changes.edited.append(f"the field {field!r} of its saved value")
+        self._has_saved = True
+        await super().save(state)
 
     async def step(
         self, name: str, function: Callable[[], Any], shape: Stable | None, **options: Any
@@ -285,13 +260,6 @@ class _DryLog(StepLog):
         if call in self.link.invented:
             return super()._take(call, lambda _: Placeholder(call.name, self.link.guess))
         return super()._take(call, read)
-
-
-def _may_repeat_calls(step: Call, record: Recorded) -> bool:
-    """Only the step's function, which a replay never runs, could show that its calls are equal."""
-    mark = step.mark or {}
-    is_edited = any(differ(record.mark.get(x, ""), mark.get(x, "")) for x in ("work", "uses"))
-    return record.is_half_done and is_edited and record.build != mark.get("build")
 
 
 def _never() -> NoReturn:

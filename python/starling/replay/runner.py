@@ -8,21 +8,24 @@ from contextlib import suppress
 from typing import Any
 
 from ..blocking_task import BlockingTask
+from ..codec.decoding import decoded
+from ..codec.stored import as_stored
 from ..codec.values import from_json
-from ..deploys.path import Path
+from ..deploys.path import mark_in
 from ..errors import Decline
 from ..records import Document
-from ..steps.recorded_calls import label_of
+from ..steps.call_names import label_of
 from ..task import Task
 from ..transport.local_node import LocalNode
-from ..workers.inputs import check_input
+from ..workers.inputs import check_input, payload_shapes_of
 from ..workers.runs import Outcome, Run, current_run, outcome_of, reason_of
 from ..workers.skills import Skill
+from .changes import lost_fields, pattern_for
 from .guard import EffectRefused, on_refusal
 from .link import DryLink
 from .placeholder import Guess
 from .process import TICK
-from .verdicts import FINDINGS, HARMLESS, Verdict
+from .verdicts import FINDINGS, HARMLESS, Choice, Verdict
 
 UNWIND_WITHIN = 1.0  # seconds for a stopped handler to end
 NAMES_SHOWN = 5
@@ -44,9 +47,11 @@ async def replay(
     second = _Pass(skill, from_json(text), Guess(False), node)
     both = verdict, await second.verdict(timeout)
     uses_changed = sorted({key for each in both for key in each.uses_changed})
-    order = ("stops", *HARMLESS, *FINDINGS)
+    order = ("stops", "keeps", *HARMLESS, *FINDINGS)
     verdict = min(both, key=lambda each: (order.index(each.verdict), len(each.detail)))
     verdict.uses_changed = uses_changed
+    if all(each.verdict == "adds" for each in both):
+        verdict.choices = [both[0].choices[0] + both[1].choices[0]]
     return verdict, second.is_stuck
 
 
@@ -61,6 +66,7 @@ class _Pass:
         self._outcome: Outcome | None = None  # if the handler has raised
         self._obstacle = ""  # why the replay could not go on
         self._claims = 0  # the recorded calls that it had made by then
+        self._lost: list[str] = []
         self.is_stuck = False
 
     async def verdict(self, timeout: float) -> Verdict:
@@ -71,7 +77,7 @@ class _Pass:
             self._end(f"does not reach its next recorded call within {timeout:g} s")
         verdict = self._judge()
         verdict.detail = verdict.detail.partition("\n")[0]
-        verdict.uses_changed = sorted(link.log.path.applied)
+        verdict.uses_changed = link.changes.applied()
         self.is_stuck = not await _ends_within(job, UNWIND_WITHIN)
         return verdict
 
@@ -83,7 +89,8 @@ class _Pass:
         given: Any = task if skill._is_async else BlockingTask(task, self._loop, run)
         try:
             arguments = skill._arguments(task.data, given)
-            if task._log.path.has_calls or task._log.saved is not None:
+            self._note_lost_fields()
+            if task._log.path.records or task._log.recorded or task._log.saved is not None:
                 await run.call(skill._handler, skill._is_async, arguments)
             else:  # the handler may have no steps at all, and would then do its work
                 check_input(skill._handler, arguments)
@@ -95,11 +102,19 @@ class _Pass:
         run.is_cancellable = False
         self.link.end()
 
+    def _note_lost_fields(self) -> None:
+        """A worker could not tell a renamed field from one that it does not need."""
+        changes, stored = self.link.changes, self._task.data
+        for shape in payload_shapes_of(self._skill._handler) if changes.is_deploy else ():
+            with suppress(Exception):  # the handler's own decoding reports it
+                kept = as_stored(shape.whole(decoded(shape, as_stored(stored), "payload")))
+                self._lost += (f"the field {x!r} of its payload" for x in lost_fields(stored, kept))
+
     def _refuse(self, effect: str) -> None:
         """Any thread may call this. It acts before the handler can catch the refusal."""
         if not self.link.ended.is_set():
             if not self._obstacle:
-                self._obstacle, self._claims = effect, self.link.log.path.claims
+                self._obstacle, self._claims = effect, self.link.log.path.reached
             with suppress(RuntimeError):  # the loop has ended
                 self._loop.call_soon_threadsafe(self.link.end)
 
@@ -109,40 +124,70 @@ class _Pass:
 
     def _judge(self) -> Verdict:
         link, path, outcome = self.link, self.link.log.path, self._outcome
-        if path.stop is not None and path.stop.advice:
-            return Verdict("stops", path.stop.reason, advice=path.stop.advice)
         if path.stop is not None:
-            remedy = "reuse" if path.stop.may_reuse else "repeat"
-            return Verdict("stops", path.stop.reason, {path.stop.key: remedy})
+            return Verdict("stops", path.stop["reason"], path.stop["choices"])
         if link.failure:
             return Verdict("fails", link.failure)
         if self._obstacle:
-            was_inside = link.has_calls_left or path.claims > self._claims
+            was_inside = link.has_calls_left or path.reached > self._claims
             if was_inside and not link.has_passed_newest:
-                return Verdict("unknown", self._obstacle)
+                return self._unknown(self._obstacle)
         elif outcome is not None and not link.has_passed_newest:
             if isinstance(outcome.error, Decline):
                 return Verdict("stops", f"declines: {reason_of(outcome.error.why)}")
             if link.first_invented:
                 cause = f"after an invented result of {_listed([link.first_invented])}"
-                return Verdict("unknown", f"{cause}: {outcome.reason}")
+                return self._unknown(f"{cause}: {outcome.reason}")
             if outcome.end != "retry":
                 return Verdict("fails", outcome.reason)
-            if link.has_calls_left:
-                return Verdict("unknown", f"raises Retry: {outcome.reason}")
-        verdict = Verdict("unknown", link.doubt) if link.doubt else _verdict_of(path)
+            if path.left:
+                return self._unknown(f"raises Retry: {outcome.reason}")
+        verdict = self._compared()
         verdict.detail = verdict.detail or link.remark
         return verdict
 
+    def _unknown(self, detail: str) -> Verdict:
+        added = self.link.changes.added(is_cut_short=True)
+        return Verdict("unknown", detail, [self._declared(added, [])])
 
-def _verdict_of(path: Path) -> Verdict:
-    added, missing, altered = map(_listed, (path.added, path.missing(), path.altered()))
-    verdict = path.verdict()
-    altered = "; ".join([altered, *path.unrepeated()[:1]])
-    if verdict in ("same", "keeps"):
-        return Verdict(verdict, altered)
-    detail = " with ".join(filter(None, (missing, added)))
-    return Verdict(verdict, f"{detail}, and keeps {altered}" if altered else detail)
+    def _compared(self) -> Verdict:
+        changes, missing = self.link.changes, list(self.link.log.path.left)
+        added, kept = changes.added(), _shown(changes.edited)
+        lost = _shown([*map(_quoted, missing), *self._lost])
+        if not (lost or added):
+            return Verdict("keeps" if kept else "same", kept, [[]])
+        verdict = ("replaces" if added else "drops") if lost else "keeps" if kept else "adds"
+        detail = " with ".join(filter(None, (lost, _listed(added))))
+        if kept:
+            detail = f"{detail}, and keeps {kept}" if lost else f"{kept}, and adds {detail}"
+        return Verdict(verdict, detail, self._choices(added, missing))
+
+    def _choices(self, added: list[str], missing: list[str]) -> list[Choice]:
+        """Only a person knows whether a call is renamed. Equal code makes that the first choice."""
+        records, new = self.link.log.path.records, dict(self.link.changes.new)
+        renames, is_same_code = dict[str, str](), True
+        for old in missing:
+            alike = [x for x, call in new.items() if call.kind == records[old]["kind"]]
+            work = mark_in(records[old]).get("work", "none")
+            same = [x for x in alike if new[x].mark.get("work") == work]
+            for name in (same or [x for x in alike if x in added])[:1]:
+                renames[old], is_same_code = new.pop(name).name, is_same_code and bool(same)
+        plain = self._declared(added, missing)
+        if not renames:
+            return [plain]
+        renamed = self._declared([x for x in added if x in new], missing - renames.keys())
+        for old, name in renames.items():
+            pair = [pattern_for(each, records[old]["kind"]) for each in (old, name)]
+            is_named = not (label_of(old) or label_of(name))
+            renamed += (
+                [["--rename", "=".join(pair)]] if is_named else [["--reuse", x] for x in pair]
+            )
+        return [renamed, plain] if is_same_code else [plain, renamed]
+
+    def _declared(self, added: Iterable[str], missing: Iterable[str]) -> Choice:
+        records, new = self.link.log.path.records, self.link.changes.new
+        adds = [["--add", pattern_for(x, new[x].kind)] for x in added]
+        return adds + [["--drop", pattern_for(x, records[x]["kind"])] for x in sorted(missing)]
 
 
 async def _ends_within(job: asyncio.Task[Any], seconds: float) -> bool:
@@ -153,7 +198,15 @@ async def _ends_within(job: asyncio.Task[Any], seconds: float) -> bool:
     return job.done()
 
 
-def _listed(names: Iterable[str]) -> str:
+def _quoted(name: str) -> str:
     """An automatic name differs between tasks, so its label stands for it."""
-    shown = [repr(each) for each in dict.fromkeys(label_of(x) or x for x in names)]
+    return repr(label_of(name) or name)
+
+
+def _listed(names: Iterable[str]) -> str:
+    return _shown(map(_quoted, names))
+
+
+def _shown(parts: Iterable[str]) -> str:
+    shown = list(dict.fromkeys(parts))
     return ", ".join(shown[:NAMES_SHOWN] + ["..."] * (len(shown) > NAMES_SHOWN))

@@ -38,11 +38,14 @@ class Listed(NamedTuple):
     epoch: str  # it tells a durable agent whether the task was requeued
     workers: tuple[str, ...]  # the agents that have run some tasks of its skill
     is_dead: bool = False
+    owner_agent: str = ""
 
     @classmethod
     def of(cls, task: Document, workers: Iterable[str]) -> Listed:
         names = task["id"], task["key"], task["skill"], task["epoch"]
-        listed = cls(*names, tuple(workers), task.get("is_dead") or task.get("state") == "dead")
+        is_dead = task.get("is_dead") or task.get("state") == "dead"
+        owner = task.get("owner_agent") or (task.get("owner") or {}).get("agent", "")
+        listed = cls(*names, tuple(workers), is_dead, owner)
         if not all(isinstance(each, str) for each in (*names, *listed.workers)):
             raise ValueError("not a task")
         return listed

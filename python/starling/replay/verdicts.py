@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-import json
+import re
+import shlex
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, TypeAlias
 
-HARMLESS = ("same", "adds", "drops", "keeps")
-FINDINGS = ("stops", "replaces", "fails", "unknown")  # these make the command exit with 1
+HARMLESS = ("same", "adds")
+FINDINGS = ("keeps", "drops", "replaces", "stops", "fails", "unknown")  # the command exits with 1
+OPTIONS_MAX = 64  # of an acceptance; beyond that, the numbers in names become stars
 LINES_MAX = 5  # of one verdict, because each task may have its own detail
 EXAMPLES = 3
+
+Choice: TypeAlias = list[list[str]]  # options of `starling task accept`, each with its value
 
 
 @dataclass(slots=True)
@@ -20,9 +24,8 @@ class Verdict:
 
     verdict: str
     detail: str = ""
-    remedies: dict[str, str] = field(default_factory=dict)  # of a stop: entries for changed=
+    choices: list[Choice] = field(default_factory=list)  # that continue it, the likelier first
     uses_changed: list[str] = field(default_factory=list)  # the keys of changed= that it needs
-    advice: str = ""  # of a stop without remedies: what to deploy
 
 
 @dataclass(slots=True)
@@ -36,8 +39,11 @@ class Checked:
 
 @dataclass(slots=True)
 class Report:
-    skills: dict[str, list[str]]  # each with the keys of its changed=
+    agent: str
+    skills: dict[str, dict[str, Any]]  # each with its `build`, `revision` and `changed`
     tasks: list[Checked] = field(default_factory=list)
+    others: int = 0  # the tasks of these skills that belong to other agents
+    accepted: dict[str, int] | None = None  # the tasks of each skill, after --accept
 
     @property
     def is_safe(self) -> bool:
@@ -54,7 +60,29 @@ class Report:
         if any(each.found.verdict in ("stops", "fails", "unknown") for each in tasks):
             return []
         used = {key for each in tasks for key in each.found.uses_changed}
-        return [key for key in self.skills.get(skill, ()) if key not in used]
+        return [key for key in self.skills.get(skill, {}).get("changed", ()) if key not in used]
+
+    def choices(self, skill: str) -> list[Choice]:
+        """The first and the second choices of all tasks of a skill."""
+        found = [x.found.choices for x in self.tasks if x.skill == skill and x.found.choices]
+        merged: list[Choice] = []
+        for index in (0, -1):
+            options = sorted({(x[0], x[1]) for choices in found for x in choices[index]})
+            if len(options) > OPTIONS_MAX:
+                starred = ((x, re.sub(r"[0-9a-f]*\d[0-9a-f]*", "*", name)) for x, name in options)
+                options = sorted(set(starred))
+            if (choice := list(map(list, options))) not in merged:
+                merged.append(choice)
+        return merged
+
+    def _commands(self, skill: str) -> list[str]:
+        if skill not in self.skills:
+            return []
+        code = self.skills[skill]
+        words = ["starling", "task", "accept", "--skill", skill, "--to", code["build"]]
+        words += ["--agent", self.agent] + ["--revision", code["revision"]] * bool(code["revision"])
+        options = ([word for option in each for word in option] for each in self.choices(skill))
+        return [shlex.join(words + each) for each in options]
 
     def document(self) -> dict[str, Any]:
         skills = []
@@ -72,10 +100,12 @@ class Report:
                     "checked": len(tasks),
                     "counts": {name: counts[name] for name in (*HARMLESS, *FINDINGS)},
                     "tasks": listed,
+                    "commands": self._commands(skill),
                     "unneeded_changed": self._unneeded(skill, tasks),
                 }
             )
-        return {"safe": self.is_safe, "checked": len(self.tasks), "skills": skills}
+        totals = {"checked": len(self.tasks), "of_other_agents": self.others}
+        return {"safe": self.is_safe, "accepted": self.accepted, **totals, "skills": skills}
 
     def lines(self) -> Iterator[str]:
         for skill, tasks in self._by_skill().items():
@@ -86,14 +116,17 @@ class Report:
             for verdict in (*HARMLESS, *FINDINGS):
                 for count, text in _groups_of([x for x in tasks if x.found.verdict == verdict]):
                     yield f"{count:>{width}}  {verdict:<8}  {text}".rstrip()
-            if remedies := dict(x for each in tasks for x in each.found.remedies.items()):
-                entries = json.dumps(dict(list(remedies.items())[:EXAMPLES]), ensure_ascii=False)
-                other = ', or "repeat" to do it again' if "reuse" in remedies.values() else ""
-                yield f"  try: @agent.skill(changed={entries}){other}"
-            for advice in dict.fromkeys(x.found.advice for x in tasks if x.found.advice):
-                yield f"  try: {advice}"
+            if tasks and not self.is_safe:
+                for index, command in enumerate(self._commands(skill)):
+                    yield f"  {'or' if index else 'after you have checked that'}:\n    {command}"
             for key in self._unneeded(skill, tasks):
                 yield f"  no task needs {key!r} in changed=, so you can remove it"
+        if self.others:
+            yield f"left out {_counted(self.others, 'task')} of agents other than {self.agent!r}"
+        if self.accepted is not None:
+            yield f"accepted {_counted(sum(self.accepted.values()), 'task')} for this build"
+        elif not self.is_safe:
+            yield "nothing is accepted"
 
 
 def _counted(count: int, noun: str) -> str:

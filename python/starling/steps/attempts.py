@@ -25,7 +25,6 @@ from typing import NoReturn, cast
 
 from ..client.clock import since_boot
 from ..deploys.holding import DIVERGED
-from ..deploys.stops import Stop
 from ..errors import Error, NoQuorum, Unknown, error_of
 from ..leases import Lease
 from ..named_errors import TimedOut
@@ -222,7 +221,10 @@ class Attempt:
         if self.may_be_forgotten:
             await in_loop(self._loop, confirm())
 
-    def diverge(self, stop: Stop) -> None:
+    async def admit(self, fields: Document) -> Document:
+        return await self._call("admit", fields)
+
+    def diverge(self, stop: Document) -> None:
         self._stop(self._run, DIVERGED)
 
     async def question(self, id: str) -> Document:

@@ -19,12 +19,25 @@ from ..deploys.fingerprints import _argument, _unwrapped, fingerprint_of
 from .choices import Choices
 
 SKILL_IN_NAME = 48  # characters of a skill in the default name of a subtask
-_NUMBERED = re.compile(r".*-([0-9a-f]{16})-[0-9]+", re.DOTALL).fullmatch
+_NUMBERED = re.compile(r"(.+)-([0-9a-f]{16})-[0-9]+", re.DOTALL).fullmatch
+_OF_ANOTHER_CALL = re.compile(r"/(retry|again|within)(-\d+)?$").search
 _CONTENTS = "key", "value", "data", "result", "answer", "answers", "outcome", "option"
 
 # A framework that resumes from checkpoints of its own sets a function that says where it is.
 # Otherwise a resumed run would number its calls from 1 again, and get the results of earlier ones.
 position: ContextVar[Callable[[], list[str]]] = ContextVar("starling_position", default=list)
+
+
+def label_of(name: str) -> str:
+    """The skill, or the agent and operation, of an automatic name."""
+    match = _NUMBERED(name) if len(name) > 19 else None
+    return match[1] if match else ""
+
+
+def is_internal(name: str, kind: str) -> bool:
+    """Whether this package makes the call by itself, such as the pause between two tries."""
+    is_derived = kind in ("sleep", "lock", "reservation") and _OF_ANOTHER_CALL(name)
+    return bool(is_derived) or name.startswith("starling/")
 
 
 def has_exact_names(assignment: Mapping[str, Any]) -> bool:
@@ -48,7 +61,7 @@ class Numbering:
         self._is_exact, self._choices = has_exact_names(assignment), choices
         path = assignment["replay"].get("path", ()) if choices.spares_fallbacks else ()
         names = (_NUMBERED(each["name"]) for each in path if each.get("before_save"))
-        self._before_save = {match[1] for match in names if match}
+        self._before_save = {match[2] for match in names if match}
         self._since_save: set[str] = set()
 
     def note_save(self) -> None:

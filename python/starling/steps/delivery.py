@@ -20,11 +20,10 @@ import asyncio
 import heapq
 import time
 import weakref
-from collections.abc import Coroutine, Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any, Protocol, TypeAlias, cast
 
-from ..deploys.stops import Stop
 from ..errors import Error
 from ..records import Document
 from ..workers.runs import CLOSED, Run, current_run
@@ -69,7 +68,10 @@ class Link(Protocol):
     def forget(self, call: Call) -> None:
         """The handler has cancelled the call."""
 
-    def diverge(self, stop: Stop) -> None:
+    async def admit(self, fields: Document) -> Document:
+        """Asks which held calls may begin, or why the run must stop (holding.py)."""
+
+    def diverge(self, stop: Document) -> None:
         """Stops the run, because its code has left the recorded path."""
 
     def rest(self) -> None:
@@ -104,8 +106,9 @@ class Delivery:
         self.running: dict[Call, asyncio.Task[Any] | None] = {}
         self.left: list[Call] = []  # they were open when the handler ended
         self.handovers = 0  # branches that wait to be handed over (handover.py)
-        # Calls that are held (holding.py), each with the index of the outcome that it may replay.
-        self.held: dict[object, int] = {}
+        # While calls are held (holding.py), it returns the last choice that may be replayed.
+        self.horizon: Callable[[], int] | None = None
+        self.jobs: set[asyncio.Task[None]] = set()
         self.is_over = False
         self.may_be_failing = False  # the last outcome was a failure
         self._link: Link = weakref.proxy(link)  # a cycle would leave each run to the collector
@@ -117,7 +120,6 @@ class Delivery:
         self._holding: set[Call] = set()  # steps that may record the winner of a race
         self._blocks = 0
         self._is_settling = False
-        self._jobs: set[asyncio.Task[None]] = set()
         self._flusher: asyncio.Task[None] | None = None
 
     # ---- for the step log
@@ -149,7 +151,7 @@ class Delivery:
 
     def begin(self, call: Call) -> bool:
         """Returns whether the function of a step may start at once. Otherwise, park() the call."""
-        if call.kind == "step" and self._needs_no_request(call) and self._is_alone(call):
+        if call.kind == "step" and self._needs_no_request() and self._is_alone(call):
             self._note_began(call)
             return True
         self.fresh[call.name] = call
@@ -226,8 +228,8 @@ class Delivery:
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Runs the work until the run ends."""
         job = asyncio.create_task(work)
-        self._jobs.add(job)
-        job.add_done_callback(self._jobs.discard)
+        self.jobs.add(job)
+        job.add_done_callback(self.jobs.discard)
         return job
 
     async def uninterrupted(self, work: Coroutine[Any, Any, None]) -> None:
@@ -278,12 +280,12 @@ class Delivery:
     def end(self) -> None:
         """Cancels every call that waits for its turn."""
         self.is_over = True
-        if not (self.open or self.left or self._jobs):
+        if not (self.open or self.left or self.jobs):
             return
         for call in (*self.open.values(), *self.left):
             if call.future is not None:
                 call.future.cancel()
-        for job in self._jobs:
+        for job in self.jobs:
             job.cancel()
 
     # ---- for the link
@@ -352,9 +354,9 @@ class Delivery:
         return True
 
     def is_quiet(self, looks: int) -> bool:
-        """Whether the handler has settled and nothing is replayed, as seen `looks` times."""
-        is_replaying = self._deliverable() is self._replays
-        return not is_replaying and (self._has_settled(0) or looks >= SETTLE_MAX)
+        """Whether the handler has settled and nothing is delivered, as seen `looks` times."""
+        is_busy = self._blocks or self._deliverable()
+        return not is_busy and (self._has_settled(0) or looks >= SETTLE_MAX)
 
     def _is_alone(self, call: Call) -> bool:
         """Whether the handler itself awaits its only call, so that it has settled already."""
@@ -362,7 +364,7 @@ class Delivery:
         return (
             len(self.open) == 1
             and run is not None
-            and not (self._blocks or self.held or run.is_lent or run.stopped)
+            and not (self._blocks or self.horizon or run.is_lent or run.stopped)
             and call.task is run.job
             and (not run.has_tasks or self._has_settled(0))
         )
@@ -390,9 +392,8 @@ class Delivery:
 
     # ---- beginning
 
-    def _needs_no_request(self, step: Call) -> bool:
-        is_urgent = self.choices.are_urgent or "changed" in (step.mark or ())
-        return not is_urgent and self._link.is_current()
+    def _needs_no_request(self) -> bool:
+        return not self.choices.are_urgent and self._link.is_current()
 
     def _begin_fresh(self) -> bool:
         calls = list(self.fresh.values())
@@ -405,7 +406,7 @@ class Delivery:
         for call in calls:
             del self.fresh[call.name]
             self._note_began(call)
-        if all(call.kind == "step" and self._needs_no_request(call) for call in calls):
+        if all(call.kind == "step" for call in calls) and self._needs_no_request():
             for call in calls:
                 _wake(call)
             self.poke()
@@ -425,7 +426,7 @@ class Delivery:
         fields: Document = {} if call.kind == "step" else {"kind": call.kind}
         if call.inside is not None and call.kind != "reservation":  # see name_of_reservation
             fields["inside"] = call.inside.name
-        if call.mark:
+        if call.mark is not None:
             fields["value"] = call.mark
         self.choices.note("began", call.name, **fields)
         self.may_be_failing = False
@@ -449,13 +450,14 @@ class Delivery:
         self._count += 1
         heapq.heappush(queue, (order, self._count, call))
 
+    def is_blocked_by_horizon(self) -> bool:
+        return self._deliverable() is not self._next_queue()
+
     def _deliverable(self) -> _Queue | None:
         """No outcome overtakes that of a held call, which would change the winner of a race."""
         queue = self._next_queue()
-        if queue and self.held:
-            return (
-                queue if queue is self._replays and queue[0][0] <= min(self.held.values()) else None
-            )
+        if queue and self.horizon:
+            return queue if queue is self._replays and queue[0][0] <= self.horizon() else None
         return queue
 
     def _next_queue(self) -> _Queue | None:

@@ -17,16 +17,14 @@ import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from contextvars import ContextVar, copy_context
-from typing import Any
+from typing import Any, cast
 
 from ..codec.decoding import shape_of
-from ..codec.stable_values import Defaults, Stable, defaults_in, parts_of
+from ..codec.stable_values import Stable, defaults_in, parts_of
 from ..codec.stored import is_identical
 from ..codec.values import from_json, to_json
-from ..deploys.builds import Build
 from ..deploys.holding import Holding
-from ..deploys.pairing import values_of
-from ..deploys.path import Path
+from ..deploys.path import Path, Wanted, aliases_in
 from ..deploys.work_digests import asked_in, work_of_wait
 from ..errors import Decline, Reject, Retry, ValueMismatch
 from ..failures import Failure, Failures, raise_unchanged
@@ -43,8 +41,12 @@ from .stored_errors import replayed_error, stored_error
 
 SIGNALS = (Retry, Reject, Decline)  # they are meant for the task, so a step does not retry them
 
-_NO_BUILD = Build()
+_AGAIN = object()  # the record is dropped, and the call has a new name
 _outlives = ContextVar("starling_outlives", default=False)
+
+
+class _UnfitError(Exception):
+    pass
 
 
 def current_step() -> Call | None:
@@ -56,9 +58,7 @@ def current_step() -> Call | None:
 class StepLog:
     """It starts from the task's assignment."""
 
-    def __init__(
-        self, assignment: Document, link: Link, agent: str, build: Build = _NO_BUILD
-    ) -> None:
+    def __init__(self, assignment: Document, link: Link, agent: str) -> None:
         self.link = link
         self.agent = agent  # that runs the handler
         self.choices = link.delivery.choices
@@ -67,9 +67,9 @@ class StepLog:
         self.has_exact_names = has_exact_names(assignment)
         self.recorded = steps_in(assignment)
         self.saved: Any = assignment.get("saved")
-        self.path = Path(assignment, self.recorded, self.choices, build)
+        self.path = Path(assignment, self.recorded, self.choices)
         self.guards: list[Guard] = []  # of a blocking handler, for the threads that it starts too
-        self._task = assignment.get("id")
+        self.task = assignment.get("id")
         self._has_key = bool(assignment.get("key", True))  # if it does not say, the node decides
         self._delivery = link.delivery
         self._began = time.monotonic()
@@ -87,7 +87,7 @@ class StepLog:
 
     @functools.cached_property
     def holding(self) -> Holding:
-        return Holding(self.path, self.link, str(self._task))
+        return Holding(self.path, self.link)
 
     def continues_as(self, assignment: Document) -> bool:
         """Whether another award of the task has exactly the history that this run has made."""
@@ -104,8 +104,7 @@ class StepLog:
             and all(name in self.recorded or is_own(name, step) for name, step in steps.items())
             and any(is_identical(from_json(each), saved) for each in self._saves)
             and self._rejections == len(assignment.get("feedback", ()))
-            # The node has lost what `changed=` says about the receipts of a running step.
-            and not any("changed" in (call.mark or ()) for call in self._delivery.running)
+            and self.path.aliases == aliases_in(assignment)
             and self.choices.continue_as(assignment)
         )
 
@@ -130,7 +129,7 @@ class StepLog:
     ) -> Any:
         """One try of a step. A function that runs `in_thread` cannot be cancelled."""
         call = await self._admit(name, "step", work, shape)
-        name, call.retries, typed = call.name, retries, None
+        given, name, call.retries, typed = name, call.name, retries, None
         try:
             if not self._open(call):
                 is_replay = call.choice is not None
@@ -144,8 +143,8 @@ class StepLog:
                 finally:
                     del self._delivery.running[call]
                 if isinstance(call.outcome, CallChanged):
-                    stop = self.path.stop_inside(name, call.outcome.message)
-                    await self.holding.stop(stop, call.inside)
+                    stop = {"reason": call.outcome.message, "call": name, "recorded": [name]}
+                    await self.holding.stop(stop, call.inside)  # the node adds the commands
                 if not self._delivery.take_turn(call):
                     await self._delivery.park(call)
             elif isinstance(call.outcome, dict):
@@ -153,17 +152,14 @@ class StepLog:
         except BaseException as error:
             await self._abandon(call, error)
             raise
-        try:
-            result = self._take(
-                call,
-                lambda x: typed_result(name, x.get("value"), shape) if typed is None else typed,
-            )
-        except ValueMismatch as error:
-            await self._stop_if_unfit(call, error)
-            raise
-        if shape and shape.new:
-            await self._record_defaults(name, shape.new)
-        return result
+
+        def read(step: Document) -> Any:
+            return typed_result(name, step.get("value"), shape) if typed is None else typed
+
+        if (result := await self._result(given, call, read, shape)) is not _AGAIN:
+            return result
+        options: Document = {"retries": retries, "in_thread": in_thread, "work": work}
+        return await self.step(given, function, shape, **options)
 
     async def wait(
         self,
@@ -175,7 +171,7 @@ class StepLog:
     ) -> Any:
         """Returns the step of the wait, or `read` of it. If that raises, the wait has failed."""
         call = await self._admit(name, kind, work_of_wait(kind, fields), shape, fields)
-        name = call.name
+        given, name = name, call.name
         call.fields, call.context = {"name": name, "kind": kind, **fields}, copy_context()
         call.outlives = _outlives.get()
         if read is not None and name in self.choices.unfit:
@@ -187,14 +183,8 @@ class StepLog:
         except BaseException as error:
             await self._abandon(call, error)
             raise
-        try:
-            result = self._take(call, read or (lambda step: step))
-        except ValueMismatch as error:
-            await self._stop_if_unfit(call, error)
-            raise
-        if shape and shape.new:
-            await self._record_defaults(name, shape.new)
-        return result
+        result = await self._result(given, call, read or (lambda step: step), shape)
+        return await self.wait(given, kind, fields, read, shape) if result is _AGAIN else result
 
     async def save(self, state: Any) -> None:
         value = as_replayed("state", state)
@@ -249,7 +239,7 @@ class StepLog:
             return name in self._used
         owner = began.get("inside")
         is_of_other = owner in self._used and owner in self.recorded
-        return is_of_other and (step.name != owner if step else not self.path.is_inside)
+        return is_of_other and (step.name != owner if step else not self.path.left)
 
     async def close(self, grace: float | None) -> None:
         """Returns when no step runs. If the handler has raised, they get `grace` seconds."""
@@ -271,7 +261,7 @@ class StepLog:
     def require_key(self, feature: str) -> None:
         if not self._has_key:
             error = NeedsKey(
-                f"{feature} is refused: task {self._task} was offered without a quorum or a key",
+                f"{feature} is refused: task {self.task} was offered without a quorum or a key",
                 "offer the task with an id, and without quorum=False",
                 code="E527",
             )
@@ -311,7 +301,7 @@ class StepLog:
     def _refuse_if_ended(self) -> None:
         if self._has_ended and (self._delivery.is_over or current_step() is None):
             raise TaskEnded(
-                f"the handler of task {self._task} has ended, so it has no further steps",
+                f"the handler of task {self.task} has ended, so it has no further steps",
                 "await each step before the handler returns",
             )
 
@@ -332,13 +322,11 @@ class StepLog:
         inside = enclosing_step()
         step = inside[1] if inside and inside[0] is self else None
         wanted = self.path.wanted(name, kind, work, asked_in(kind, fields) if fields else None)
-        if fields and wanted.label and kind == "subtask":
-            wanted.asked = {"values": values_of(fields["task"]["payload"])}
-        if self.path.has_calls:
+        if self.path.records or self.path.left or self.path.stop:
             await self.holding.follow(wanted, step)
-            if shape is not None and wanted.name != name:
-                shape.apply(defaults_in(self.choices.defaults.get(wanted.name, ())))
-            name = wanted.name
+        if shape is not None and wanted.name != name:
+            shape.apply(defaults_in(self.choices.defaults.get(wanted.name, ())))
+        name = wanted.name
         if self.choices.has_setback(name):
             await check_next_try(self, name)
         if step is not None:
@@ -355,12 +343,10 @@ class StepLog:
         elif recorded and recorded["kind"] != kind and not self.choices.will_fail(name):
             earlier = recorded["kind"]
             problem = f"an earlier run recorded the kind {earlier}, not {kind}, under the name"
-            advice = "the recorded kind of call under that name"
-            await self.holding.stop_if_deploy(name, f"{problem} {name!r}", advice, step)
         else:
             self._used.add(name)
             self.choices.has_replayed |= name in self.choices.earlier
-            mark = self.path.mark_of(wanted)
+            mark = wanted.mark
             return Call(name, kind, time.monotonic(), step, asyncio.current_task(), mark=mark)
         raise StepRepeated(
             f"{problem} {name!r}",
@@ -423,28 +409,42 @@ class StepLog:
         try:
             result = read(step)
         except Exception as error:
-            if self.holding.stop_for_unfit(call, error):
+            is_taken = call.kind == "step" or (call.choice or {}).get("how") == "got"
+            if not (isinstance(error, ValueMismatch) and is_taken and name in self.path.records):
+                self._fail_to_read(call, error)
                 raise
-            call.is_unfit = call.kind == "step"
-            if not (call.is_unfit or call.choice):
-                self._used.discard(name)
-            self._fail(call, error)
-            raise
+            raise _UnfitError from error
         if call.choice is None and delivery.open and len(delivery.open) > call.depth:
             self.note("got", name, concurrent=True)
         elif call.choice is None:
             self.note("got", name)
         return result
 
-    async def _stop_if_unfit(self, call: Call, error: Exception) -> None:
-        if stop := self.holding.stop_for_unfit(call, error):
-            await self.holding.stop(stop, call.inside)
+    async def _result(
+        self, given: str, call: Call, read: Callable[[Document], Any], shape: Stable | None
+    ) -> Any:
+        """An outcome that an earlier run has used must still fit its type."""
+        try:
+            result = self._take(call, read)
+        except _UnfitError as unfit:
+            error = cast(ValueMismatch, unfit.__cause__)
+            why = f"type: the recorded {call.name!r:.60} does not fit: {error.message:.120}"
+            wanted = Wanted(given, call.name, call.kind, {})
+            if await self.holding.resolve(wanted, why, call.inside):
+                return _AGAIN
+            self._fail_to_read(call, error)
+            raise error from None
+        if shape and shape.new:  # I1: the choices say that the handler got it, so it must get it
+            for part in parts_of(shape.new):
+                self.note("got", call.name, concurrent=True, value=part)  # that makes it urgent
+            await self._delivery.uninterrupted(self.flush())
+        return result
 
-    async def _record_defaults(self, name: str, defaults: Defaults) -> None:
-        """I1. The choices already say that the handler got the result, so it must get it."""
-        for part in parts_of(defaults):
-            self.note("got", name, concurrent=True, value=part)  # that makes it urgent
-        await self._delivery.uninterrupted(self.flush())
+    def _fail_to_read(self, call: Call, error: Exception) -> None:
+        call.is_unfit = call.kind == "step"
+        if not (call.is_unfit or call.choice):
+            self._used.discard(call.name)
+        self._fail(call, error)
 
     def _fail(self, call: Call, error: Exception, is_raised: bool = True) -> None:
         self._delivery.may_be_failing = True
@@ -488,6 +488,6 @@ class StepLog:
     def _rewind(self, call: Call) -> set[str]:
         if call.choice is not None:  # its nested calls belong to a later try
             return set()
-        nested = self.choices.rewind(call.name)
+        self.path.pass_over(nested := self.choices.rewind(call.name))
         self._used -= {name for name in nested if name not in self._delivery.open}
         return nested

@@ -21,8 +21,8 @@ from ..failures import Failure, StepFailed
 from ..transport.backoff import Backoff
 from ..transport.timeouts import time_limit
 from ..workers.runs import reason_of
+from .call_names import label_of
 from .delivery import STEPS_LOOK
-from .recorded_calls import label_of
 from .step_log import SIGNALS, StepLog, current_step
 from .step_threads import StepThread
 from .step_values import NAME_BYTES, awaited, check_name

@@ -17,25 +17,30 @@ from .calls import Call
 def limited_wait(calls: Iterable[Call], handler: object, seconds: float) -> Call | None:
     """A wait that asyncio.timeout, wait_for or wait would end after more than `seconds`."""
     loop = asyncio.get_running_loop()
-    after, limited = loop.time() + seconds, set[int]()
+    after, limited = loop.time() + seconds, set[object]()
     for timer in getattr(loop, "_scheduled", ()):
         if timer._when > after and not timer._cancelled:
             owner = getattr(timer._callback, "__self__", None)
             if isinstance(owner, asyncio.Timeout):
-                limited.add(id(vars(owner)["_task"]))
+                limited.add(vars(owner)["_task"])
             elif getattr(timer._callback, "__name__", "") == "_release_waiter":
-                limited.add(id(timer._args[0]))
-    seen: set[int] = set()
+                limited.add(timer._args[0])
     for call in calls if limited else ():
         is_suspendable = call.inside is None or call.inside.is_section or not call.is_nested
-        left: list[Any] = [call.task] if call.kind != "step" and is_suspendable else []
-        while left:
-            if id(future := left.pop()) in limited:
-                return call
-            if future is not handler and id(future) not in seen:
-                seen.add(id(future))
-                left += _awaiting(future)
+        is_wait = call.kind != "step" and is_suspendable
+        if is_wait and not limited.isdisjoint(with_awaiting([call.task], handler)):
+            return call
     return None
+
+
+def with_awaiting(tasks: Iterable[object], handler: object) -> set[object]:
+    """The tasks, and whatever waits for them, as far up as the task of the handler."""
+    found, left = set[object](), list(tasks)
+    while left:
+        if (future := left.pop()) not in found:
+            found.add(future)
+            left += () if future is handler else _awaiting(future)
+    return found
 
 
 def _awaiting(future: Any) -> Iterator[object]:

@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable
 
 from ..records import Document
+from ..steps.call_names import is_internal
 from ..steps.choices import is_failure
 
 
@@ -17,23 +18,31 @@ class FakeHistory:
         self.choices: list[Document] = []
         self._failures = Counter[str]()
         self._began: dict[str, Document] = {}  # by name; a strike does not remove these
+        self._inside: dict[str, dict[str, None]] = {}  # the calls of each step
         self._before_save: set[str] = set()
+        self._reactions: set[str] = set()  # they began after a failure that was struck
 
     def replay(self) -> Document:
         """That part of an assignment."""
         failed, built_until = self._failed(), self._built_until()
-        path = [
-            {
-                "name": name,
-                "kind": began.get("kind", "step"),
-                "inside": began.get("inside", ""),
-                "before_save": name in self._before_save,
-                "failed": name in failed,
-                "built_on": failed.get(name, built_until) < built_until,
-            }
-            for name, began in self._began.items()
-            if any(each["name"] == name for each in self.choices)
-        ]
+        got = {each["name"] for each in self.choices if each["how"] == "got"}
+        nested = {inner for step in got | failed.keys() for inner in self._nested_in(step)}
+        path = []
+        for name in dict.fromkeys(x["name"] for x in self.choices if x["name"] in self._began):
+            began, is_built_on = self._began[name], failed.get(name, built_until) < built_until
+            kind, is_saved = began.get("kind", "step"), name in self._before_save
+            is_exempt = name in nested or name in self._reactions or is_internal(name, kind)
+            path.append(
+                {
+                    "name": name,
+                    "kind": kind,
+                    "inside": began.get("inside", ""),
+                    "mark": began.get("value"),
+                    "before_save": is_saved,
+                    "owed": (name in got or is_built_on) and not is_exempt,
+                    "unless_saved": is_saved or kind in ("sleep", "event"),
+                }
+            )
         keys = [{"name": x, "key": "", "failures": n} for x, n in self._failures.items() if n]
         return {"choices": self.choices, "keys": keys, "mesh": "fake", "rules": 2, "path": path}
 
@@ -44,6 +53,7 @@ class FakeHistory:
         self.choices.append({**choice, "failures": self._failures[name]})
         if choice["how"] == "began":
             self._began[name] = choice
+            self._inside.setdefault(choice.get("inside", ""), {})[name] = None
         if not is_failure(choice):
             return []
         nested = self._nested_in(name)
@@ -71,6 +81,8 @@ class FakeHistory:
             for name in names
             if name in tried and (name in escaped or failed.get(name, -1) > built_until)
         ]
+        first = min((failed[name] for name in struck if name in failed), default=len(self.choices))
+        self._reactions |= {x["name"] for x in self.choices[first:] if x["how"] == "began"}
         self.choices = [each for each in self.choices if each["name"] not in struck]
         return struck
 
@@ -87,8 +99,7 @@ class FakeHistory:
     def _nested_in(self, step: str) -> list[str]:
         names = [step]
         for outer in names:
-            inside = (x for x, began in self._began.items() if began.get("inside") == outer)
-            names += [name for name in inside if name not in names]
+            names += [name for name in self._inside.get(outer, ()) if name not in names]
         return names[1:]
 
     def _failed(self) -> dict[str, int]:

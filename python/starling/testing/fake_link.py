@@ -10,7 +10,6 @@ import time
 from collections.abc import Collection
 from typing import Any, NamedTuple
 
-from ..deploys.stops import Stop
 from ..errors import Reject
 from ..records import Document
 from ..steps.choices import Choices
@@ -132,8 +131,19 @@ class FakeLink:
     def hands_over(self) -> bool:
         return False
 
-    def diverge(self, stop: Stop) -> None:
-        raise AssertionError(f"a worker would stop the task: {stop.reason}; use {stop.hint}")
+    async def admit(self, fields: Document) -> Document:
+        """A fake task has no acceptances. The handler gets the error of an unfit type."""
+        for call in (each for each in fields["calls"] if "differs" in each):
+            if call["differs"].startswith("type: "):
+                return {"admitted": [{"name": call["name"], "recorded": call["name"]}]}
+            return {"stop": {"reason": call["differs"]}}
+        if not fields["settled"]:
+            return {}
+        what = next((repr(each["name"]) for each in fields["calls"]), "the handler's end")
+        return {"stop": {"reason": f"{what} comes before the recorded {fields['unreached'][0]!r}"}}
+
+    def diverge(self, stop: Document) -> None:
+        self.locks.end_run("fail", {"reason": f"a worker would stop the task: {stop['reason']}"})
 
     async def question(self, id: str) -> Document:
         return {}

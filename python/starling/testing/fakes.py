@@ -45,7 +45,8 @@ class FakeTask(Task[T]):
     """A task for calling the handler of a skill: `FakeTask({"sku": "tea"}, attempt=2)`.
 
     Its waits end at once, and in a race, events and answers win against sleeps and timeouts. It
-    keeps its steps and caught failures, so a second call() with it replays them.
+    keeps its steps and caught failures, so a second call() with it replays them. That raises
+    Reject where a worker would stop the task, because the handler leaves a recorded call out.
 
     Args:
         data: The payload.
@@ -366,7 +367,10 @@ def call_sync(handler: Callable[..., Any], item: Item, *, validate: bool = False
 async def _with_steps(task: FakeTask[Any], handler: Awaitable[Any]) -> Any:
     log, escaped, grace = task._log, None, None
     try:
-        return await handler
+        result = await handler
+        if log.path.left:
+            await log.holding.follow_end()
+        return result
     except Exception as error:
         escaped, grace = [name for each in log.failures.behind(error) for name in each.names], GRACE
         end_if_misled(log, error)

@@ -18,7 +18,7 @@ import threading
 import traceback
 from collections.abc import Awaitable, Callable, Coroutine, Hashable
 from contextlib import suppress
-from contextvars import ContextVar, copy_context
+from contextvars import Context, ContextVar, copy_context
 from dataclasses import dataclass, field
 from types import AsyncGeneratorType, GeneratorType
 from typing import Any, Literal, TypeVar
@@ -65,6 +65,8 @@ class Run:
     is_cancellable: bool = False
     is_in_thread: bool = False
     has_tasks: bool = False  # its code has started asyncio tasks
+    has_threads: bool = False  # threads that its code has started have called its task
+    tasks: set[object] = field(default_factory=set)  # the unfinished ones
     is_stuck: bool = False  # it did not stop within the grace period
     is_lent: bool = False  # it only waits, and another run may use its slot
     is_yielding: bool = False  # it waits for a lock, and a returning run may use its slot
@@ -227,6 +229,9 @@ class _ContainingFactory:
             task = asyncio.Task(outer, loop=loop, **options)
         else:
             task = self._inner(loop, outer, **options)
+        if run is not None:
+            run.tasks.add(task)
+            task.add_done_callback(run.tasks.discard, context=Context())
         if is_contained:  # a task that is cancelled before it starts never awaits the call
             task.add_done_callback(lambda _: call.close())
         return task

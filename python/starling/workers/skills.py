@@ -17,16 +17,17 @@ import math
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing, suppress
-from typing import Any, TypeAlias
+from typing import Any
 
 from ..blocking_task import BlockingTask
 from ..codec.values import to_json
 from ..deploys.builds import Build
+from ..deploys.holding import DIVERGED
 from ..deploys.rolling import Rollout
-from ..deploys.stops import Stop
+from ..deploys.takeover import look_for_tasks
 from ..errors import Decline, Error, Invalid, error_of
 from ..limit_records import ReservationUnreachable
-from ..named_errors import FinishUnknown
+from ..named_errors import FinishUnknown, UpgradeNeeded
 from ..records import Document
 from ..steps import step_pools
 from ..steps.attempts import SUSPENDED, Attempt
@@ -42,6 +43,7 @@ from ..transport.wire import query_of
 from .bidding import Bidding
 from .handlers import arguments_of
 from .inputs import payload_schema_of
+from .reports import Report, report_of, report_of_handover, report_of_stop, report_of_unfit
 from .runs import AFTER_MAX, CLOSED, Outcome, Run, is_ctrl_c, keys, reason_of
 from .serving import PASSING, Serving
 from .slots import SLOT_LOOK, Slots
@@ -51,15 +53,13 @@ from .tracebacks import traceback_of
 DESCRIPTION_MAX = 1024  # bytes; nodes refuse a longer one
 TARGET_MAX = 15_000  # bytes of a path and its query; a node reads 16 KiB of headers
 REMEMBERED_MAX = 256  # results that came too late, in case their tasks come again
-RESULT_MAX = 16 * 1024 * 1024  # bytes; nodes refuse a longer one, too
 NO_RUN_LIMIT = 30 * 86400.0  # seconds; the node sends this for a task without one
 START_WITHIN = 1.0  # seconds of its run limit, and at most 5%, that a task may wait for a slot
 HUNG_AFTER_MS = 2000  # until a task comes again whose earlier run hangs here
 ESCAPED_MAX = 1000
+UPGRADE_LOOK = 1.0  # seconds between two requests to serve in a mesh that is not upgraded yet
 REPORT_WITHIN = 0.5  # seconds of its run limit that a failed run keeps for its report
 UNREACHABLE_AFTER_MS = 2000  # until a task tries again to reach its reservation
-
-Report: TypeAlias = tuple[str, Document]  # finish, fail, decline or suspend, and its fields
 
 
 class Skill(Serving):
@@ -86,14 +86,13 @@ class Skill(Serving):
         self._session = session._session
         self._arguments = arguments_of(handler)
         query = {"skill": name, "slots": slots, "agent": session.agent, "session": self._session}
+        query |= build.query | {"exact": True}
         self._rollout = Rollout(session, name, handler, build.digest)
         self._path = "/v1/serve" + query_of(self._rollout.published_in(query | bidding.query))
         self._schema = _schema_in_query(name, handler, TARGET_MAX - len(self._path))
         self._query = query_of(query | bidding.query)
         self._terms = self._query, self._schema
-        self._published = build  # after adopt(), the node still has this build as a label
-        self._has_diverged = False
-        self._restart = session._restart
+        self._lookout: asyncio.Task[None] | None = None
         self._grace_ms = max(1, round(1000 * min(self._grace, AFTER_MAX)))
         self.build = build
         self._bidding = bidding
@@ -107,14 +106,11 @@ class Skill(Serving):
         self._late: OrderedDict[tuple[str, int], Report] = OrderedDict()
 
     def adopt(self, other: Serving) -> bool:
-        if not isinstance(other, Skill):
-            return False
-        # A stopped task waits for a worker that publishes another build.
-        is_awaited = self._has_diverged or other.build.changed != self._published.changed
-        if (is_awaited and other.build != self._published) or not super().adopt(other):
+        """The terms include the build, because the node must know whose code records."""
+        if not (isinstance(other, Skill) and super().adopt(other)):
             return False
         self._arguments, self._bidding = other._arguments, other._bidding
-        self._suspend_after, self.build = other._suspend_after, other.build
+        self._suspend_after = other._suspend_after
         return True
 
     async def drain(self) -> None:
@@ -133,6 +129,8 @@ class Skill(Serving):
         """A run ends only when its steps have."""
         try:
             value = await run.call(handler, is_coroutine, arguments)
+            if run.item._log.path.left and not run.stopped:
+                await run.item._log.holding.follow_end()
         except BaseException as error:
             if not (isinstance(error, GeneratorExit) or is_ctrl_c(error)):
                 if self._is_closing and isinstance(error, asyncio.CancelledError):
@@ -166,17 +164,26 @@ class Skill(Serving):
         super()._give_up(run)
 
     async def _read(self) -> None:
+        was_told = False
         try:
             while True:
                 try:
                     path = f"{self._path}&grace_ms={self._grace_ms}{self._schema}"
                     return await self._read_events(path)
-                except Invalid as error:
-                    if not self._rollout.gives_way(error):
+                except Error as error:
+                    if _lacks_builds(error):
+                        if not was_told:
+                            log.warning("%s waits until all nodes are upgraded to 0.4", self.name)
+                        was_told = True
+                        await asyncio.sleep(UPGRADE_LOOK)
+                    elif isinstance(error, Invalid) and self._rollout.gives_way(error):
+                        self._path = f"/v1/serve{self._query}"
+                    else:
                         raise
-                    self._path = f"/v1/serve{self._query}"
         finally:
             self._bidding.cancel()
+            if self._lookout is not None:
+                self._lookout.cancel()
 
     async def _read_events(self, path: str) -> None:
         async with aclosing(self._node.events(path, self._on_lost)) as events:
@@ -191,6 +198,9 @@ class Skill(Serving):
                         self._on_stop_notice(run, document.get("why") or "lost")
                 elif name == "opened":
                     self._on_opened()
+                    self._lookout = self._lookout or self._loop.create_task(
+                        look_for_tasks(self._node, self._skill, self._agent, self.build)
+                    )
                 elif name == "error":
                     raise error_of(400, document)
 
@@ -218,7 +228,7 @@ class Skill(Serving):
         attempt = Attempt(self._node, document, run, self._lending, self._watch, self._stop)
         self._attempts[run], run.await_lock = attempt, attempt.await_lock
         attempt.suspend_after = self._suspend_after
-        steps = StepLog(document, attempt, self._agent, self.build)
+        steps = StepLog(document, attempt, self._agent)
         run.item = Task._of(document, self._skill, steps)
         if run.item.run_limit:
             attempt.limit(run.item.run_limit)
@@ -234,7 +244,7 @@ class Skill(Serving):
             if _version_of(task) in self._late:
                 report = self._late.pop(_version_of(task))
             elif self._is_draining:  # it was assigned before the node knew
-                report = _hand_over(attempt, "the worker is stopping")
+                report = report_of_handover(attempt, "the worker is stopping")
             elif self._take_slot(run) is not None and (busy := await self._await_turn(run)):
                 report = busy
             else:
@@ -249,10 +259,7 @@ class Skill(Serving):
                 report = await self._unless_undecodable(run, outcome, self._report_on(run, outcome))
             is_overtaken = await self._report(run, *report)
         except Exception as error:
-            unexpected = None if isinstance(error, Error) else error
-            log.error("%s: %s was not submitted: %s", self.name, run.id, error, exc_info=unexpected)
-            if not isinstance(error, PASSING):
-                await self._fail_plainly(attempt, error)
+            await self._fail_plainly(attempt, error)
         finally:
             if timer is not None:
                 timer.cancel()
@@ -270,6 +277,10 @@ class Skill(Serving):
 
     async def _fail_plainly(self, attempt: Attempt, error: Exception) -> None:
         """Without any report, the node would keep the task and its slot for this run."""
+        text, unexpected = "%s: task %s was not submitted: %s", not isinstance(error, Error)
+        log.error(text, self.name, attempt.task, error, exc_info=error if unexpected else None)
+        if isinstance(error, PASSING):  # the worker is closing, which hands the task back
+            return
         attempt.end()
         cause = ascii(reason_of(error, 160))
         reason = f"the end of the run cannot be reported: {type(error).__name__}: {cause}"
@@ -287,14 +298,16 @@ class Skill(Serving):
         while not run.stopped and (earlier := self._take_slot(run)) is not None:
             if earlier.is_stuck:
                 why = f"waits for the handler of {earlier.id}, which hangs in this worker"
-                return _report_of(Outcome("retry", reason=why, after_ms=HUNG_AFTER_MS))
+                return report_of(Outcome("retry", reason=why, after_ms=HUNG_AFTER_MS))
             if self._loop.time() - since >= patience:
                 break
             await asyncio.sleep(SLOT_LOOK)
         if run.stopped or (run.has_slot and self._loop.time() - since <= _start_within(task)):
             return None
         keys.release(run)
-        return _hand_over(self._attempts[run], "an earlier run has not stopped in this worker")
+        return report_of_handover(
+            self._attempts[run], "an earlier run has not stopped in this worker"
+        )
 
     def _hand_over_unstarted(self, run: Run) -> None:
         """A task must not use up its run limit while returning runs have the slots."""
@@ -305,28 +318,18 @@ class Skill(Serving):
         attempt = self._attempts[run]
         steps: StepLog = run.item._log
         if steps.path.stop is not None:
-            return self._report_on_stop(attempt, steps, steps.path.stop)
+            run.stop(DIVERGED)  # so that no choice goes with the report
+            return report_of_stop(attempt.task, steps.path.stop)
         if attempt.locks.report is not None:
             return attempt.locks.report
         if run.stopped == SUSPENDED:
             if attempt.suspension:
-                return "suspend", attempt.suspension | steps.holding.report(has_ended=False)
-            return _hand_over(attempt, "the worker has no free slot")
-        action, fields = _report_of(outcome)
-        if action == "finish" and steps.path.has_calls:
-            fields |= steps.holding.report(has_ended=True)
+                return "suspend", attempt.suspension
+            return report_of_handover(attempt, "the worker has no free slot")
+        action, fields = report_of(outcome)
         if action != "fail" or outcome.raised is None:
             return action, fields
         return action, self._failure_of(run, outcome, outcome.raised, fields)
-
-    def _report_on_stop(self, attempt: Attempt, steps: StepLog, stop: Stop) -> Report:
-        self._has_diverged = True
-        if self.build != self._published and not self._is_draining:
-            self._restart(self)
-        if steps.path.build == self._published:
-            return "decline", steps.holding.decline(stop)
-        # The task would avoid the published build, which may be the one that can continue it.
-        return _hand_over(attempt, "the worker publishes its new build")
 
     def _failure_of(
         self, run: Run, outcome: Outcome, raised: BaseException, fields: Document
@@ -427,7 +430,7 @@ class Skill(Serving):
             return None  # with "yes", the node has failed the attempt itself
         what = "output" if getattr(error, "name", "") == "output_full" else "result"
         log.error("%s: the %s of %s cannot be stored: %s", self.name, what, run.id, error)
-        return _unfit(reason_of(error), what)
+        return report_of_unfit(reason_of(error), what)
 
 
 def _schema_in_query(skill: str, handler: Callable[..., Any], room: int) -> str:
@@ -465,29 +468,7 @@ def _version_of(task: Task) -> tuple[str, int]:
     return task.id, len(task.document.get("feedback", ()))
 
 
-def _report_of(outcome: Outcome) -> Report:
-    if outcome.end == "done":
-        if isinstance(outcome.value, str) and len(outcome.value) > RESULT_MAX:
-            size = len(outcome.value.encode(errors="replace"))
-            return _unfit(f"it has {size} bytes, at most {RESULT_MAX} are allowed")
-        return "finish", {"result": outcome.value}
-    if outcome.end == "retry":
-        later = {"reason": outcome.reason, "retry": True, "retry_after_ms": outcome.after_ms}
-        later |= {"retry_for_ms": outcome.retry_for_ms} if outcome.retry_for_ms else {}
-        return "fail", later | ({"pause": True} if outcome.pauses else {})
-    if outcome.end == "stopped":  # the attempt is over already; this frees the slot
-        return "fail", {"reason": f"stopped: {outcome.reason}", "retry": True}
-    if isinstance(outcome.error, Decline):
-        return "decline", {"reason": reason_of(outcome.error.why)}
-    return "fail", {"reason": outcome.reason, "retry": outcome.end == "failed"}
-
-
-def _hand_over(attempt: Attempt, why: str) -> Report:
-    """A report of a failure would make the node strike the failures that the handler went past."""
-    if attempt.choices.are_stored:
-        return "suspend", {}
-    return _report_of(Outcome("retry", reason=why, after_ms=1))
-
-
-def _unfit(why: str, what: str = "result") -> Report:
-    return "fail", {"reason": reason_of(f"the {what} cannot be stored: {why}"), "retry": False}
+def _lacks_builds(refusal: Error) -> bool:
+    """A node of release 0.3 does not know the fields."""
+    is_unknown = refusal.field in ("build", "changed", "exact", "revision")
+    return (is_unknown and refusal.name == "query_malformed") or isinstance(refusal, UpgradeNeeded)

@@ -146,11 +146,6 @@ class Supervisor(Session):
         self._handlers[handler] = new
         handler.start(functools.partial(self._on_failure_of, handler), after=list(self._farewells))
 
-    def _restart(self, handler: Serving) -> None:
-        """Registers the handler again. Its running work continues."""
-        if handler in self._handlers:
-            self._begin(self._handlers[handler], replace=True)
-
     def _fallbacks_of(self, handler: Serving) -> tuple[Registration, ...]:
         """What to restore if the replacement of this handler is refused."""
         known = self._handlers[handler]

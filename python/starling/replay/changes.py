@@ -1,0 +1,176 @@
+"""How the calls of one pass over a handler differ from a task's record.
+
+This stands in for the node, which would hold a call that `changed=` does not declare. Here such a
+call goes ahead, so that one pass finds all differences.
+"""
+
+from __future__ import annotations
+
+import functools
+import re
+from collections.abc import Iterator, Mapping
+
+from ..deploys.asked import NOUNS
+from ..deploys.holding import QUIET, Holding
+from ..deploys.path import Path, Wanted, mark_in
+from ..records import Document
+from ..steps.call_names import SKILL_IN_NAME, label_of
+from ..steps.delivery import Call, Link
+
+
+@functools.lru_cache(maxsize=256)
+def _pattern(key: str) -> re.Pattern[str]:
+    parts = re.findall(r"\\.|.", key, re.DOTALL)
+    return re.compile("".join(".*" if x == "*" else re.escape(x[-1]) for x in parts), re.DOTALL)
+
+
+def pattern_for(name: str, kind: str) -> str:
+    """It matches the call in all tasks. The operations of an agent share one."""
+    label = label_of(name)
+    is_of_agent = kind != "subtask" and "." in label
+    text = re.sub(r"[\\*]", r"\\\g<0>", label.partition(".")[0] if is_of_agent else label or name)
+    return f"{text}.*" if is_of_agent else re.sub(r"[0-9a-f]{16,}(-\d+)?", "*", text)
+
+
+def lost_fields(stored: object, kept: object, depth: int = 16) -> Iterator[str]:
+    """The paths of the fields that have a value in `stored`, and that `kept` lacks."""
+    if depth and isinstance(stored, dict) and isinstance(kept, dict):
+        for name, value in stored.items():
+            if name in kept:
+                yield from (f"{name}.{x}" for x in lost_fields(value, kept[name], depth - 1))
+            elif value is not None:
+                yield name
+    elif depth and isinstance(stored, list) and isinstance(kept, list):
+        for old, new in zip(stored, kept, strict=False):
+            yield from lost_fields(old, new, depth - 1)
+
+
+class Changes(Holding):
+    """`is_deploy` says that another build has made the record, so code is compared."""
+
+    unseen = QUIET
+
+    def __init__(self, path: Path, link: Link, changed: Mapping[str, str], is_deploy: bool) -> None:
+        super().__init__(path, link)
+        self.edited: list[str] = []  # whatever keeps its recorded value under other code
+        self.new: dict[str, Wanted] = {}
+        self.made: set[str] = set()
+        self.is_deploy = is_deploy
+        self._changed = changed
+        self._applied: set[str] = set()
+        self._invented: list[str] = []  # the new calls that the handler has had to wait for
+        self._needed = 0  # so many of them came before a record
+        self._owed = [name for name, record in path.records.items() if record.get("owed")]
+        path.pass_over(name for name in self._owed if self._keys(name, "repeat"))
+
+    @property
+    def is_holding(self) -> bool:
+        return bool(self._held) or self._path.stop is not None
+
+    def added(self, *, is_cut_short: bool = False) -> list[str]:
+        """The undeclared calls that must end before the run can reach some record."""
+        names = list(self.new) if is_cut_short else self._invented[: self._needed]
+        return [name for name in names if not self._keys(name, "add")]
+
+    def applied(self) -> list[str]:
+        """The entries of `changed=` that this pass has needed."""
+        added = (key for x in self._invented[: self._needed] for key in self._keys(x, "add"))
+        dropped = (key for x in self._owed if x not in self.made for key in self._keys(x, "repeat"))
+        return sorted({*self._applied, *added, *dropped})
+
+    def note_invented(self, name: str) -> None:
+        if name in self.new:
+            self._invented.append(name)
+
+    async def follow(self, call: Wanted, step: Call | None) -> None:
+        path = self._path
+        is_owed = call.name in path.left
+        record = path.records.get(call.name)
+        await super().follow(call, step)
+        if path.is_new(call.name, call.kind):
+            self.new[call.name] = call
+            return
+        self.made.add(call.name)
+        if is_owed or call.name != call.given:
+            self._needed = len(self._invented)
+        is_compared = record is not None and self.is_deploy and call.name == call.given
+        is_edited = record and is_compared and self._is_edited(call, record)
+        if is_edited and not self._applies(call.name, "reuse"):
+            self.edited.append(repr(label_of(call.name) or call.name))
+
+    def _is_edited(self, call: Wanted, record: Document) -> bool:
+        """A finished step without a digest may be edited too."""
+        old, new = mark_in(record), call.mark
+        if call.kind in NOUNS or label_of(call.name):
+            return False
+        if call.kind == "step":
+            is_kept = record.get("has_result") or self._delivery.choices.will_fail(call.name)
+            is_half_done = "receipts" in old and "work" in old
+            is_other = any(old.get(each) != new.get(each) for each in ("work", "uses"))
+            return bool(is_other and (is_kept or is_half_done))
+        durations = {each["asked"].get("ms") for each in (old, new) if "asked" in each}
+        is_retimed = len(durations) > 1 and not record.get("has_result")
+        return is_retimed or old.get("work", new.get("work")) != new.get("work")
+
+    def admit(self, fields: Document) -> Document:
+        """The response to /admit. New calls wait only if "reuse" may give them a record."""
+        calls = fields["calls"]
+        for call in (each for each in calls if "differs" in each):
+            return self._on_difference(call)
+        marked = [x for x in fields["unreached"] if self._keys(x, "reuse")]
+        if marked and not fields["settled"]:
+            return {}
+        for call in calls:
+            if record := self._record_for(call, calls, marked):
+                if call.get("key_read"):
+                    return _stop(call, f"the step_key of {call['name']!r} is read too early", [])
+                self._applies(record, "reuse")
+                self._applies(call["name"], "reuse")
+                return {"admitted": [{"name": call["name"], "recorded": record}]}
+        return {"admitted": [{"name": x["name"], "recorded": x["name"]} for x in calls]}
+
+    def _on_difference(self, call: Document) -> Document:
+        name, record = call["name"], self._path.records[call["name"]]
+        may_reuse = record["kind"] == call["kind"] and not call["differs"].startswith("type: ")
+        if self._applies(name, "repeat"):
+            return {"admitted": [{"name": name, "recorded": f"{name}/changed"}]}
+        if may_reuse and self._applies(name, "reuse"):
+            return {"admitted": [{"name": name, "recorded": name}]}
+        options = ["--drop", "--reuse"] if may_reuse else ["--drop"]
+        return _stop(call, call["differs"].removeprefix("type: "), options)
+
+    def _record_for(self, call: Document, calls: list[Document], marked: list[str]) -> str:
+        records, name = self._path.records, call["name"]
+        alike = [each for each in marked if records[each]["kind"] == call["kind"]]
+        if not alike or self._keys(name, "add"):
+            return ""
+        if label_of(name) or self._keys(name, "reuse"):
+            return alike[0]
+        reused = {key for key, remedy in self._changed.items() if remedy == "reuse"}
+        has_heir = bool(reused - {key for each in records for key in self._keys(each, "reuse")})
+        is_only = sum(each["kind"] == call["kind"] for each in calls) == 1
+        return alike[0] if is_only and not has_heir else ""
+
+    def _keys(self, name: str, remedy: str) -> list[str]:
+        label = label_of(name)
+        return [
+            key
+            for key, each in self._changed.items()
+            if each == remedy
+            and (label == key[:SKILL_IN_NAME] or any(map(_pattern(key).fullmatch, {name, label})))
+        ]
+
+    def _applies(self, name: str, remedy: str) -> bool:
+        self._applied.update(keys := self._keys(name, remedy))
+        return bool(keys)
+
+    def _has_working_steps(self) -> bool:
+        return False
+
+    def _awaits_timeout(self) -> bool:
+        return False
+
+
+def _stop(call: Document, reason: str, options: list[str]) -> Document:
+    name = pattern_for(call["name"], call["kind"])
+    return {"stop": {"reason": reason, "choices": [[[option, name]] for option in options]}}
