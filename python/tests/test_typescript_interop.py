@@ -33,7 +33,7 @@ async def price(order):
     await agent.mesh.add("done/price")
     return 40
 
-@agent.skill("refund", suspend_after=0)
+@agent.skill("refund", suspend_after=0, revision="1")
 async def refund(order, task):
     async def work(name):
         await agent.mesh.add(f"done/{name}")
@@ -59,7 +59,7 @@ const agent = new Agent("desk");
 
 agent.skill("price", () => agent.mesh.add("done/price").then(() => 40));
 
-agent.skill("refund", { suspendAfter: 0 }, async (order, task) => {
+agent.skill("refund", { suspendAfter: 0, revision: "1" }, async (order, task) => {
   async function work(name) {
     await agent.mesh.add(`done/${name}`);
     if (name === "card") throw new Error("declined");

@@ -26,6 +26,8 @@ export interface AgentOptions extends ConnectOptions {
   grace?: Duration;
   /** Tells deploys apart whose files are equal, such as the id of a commit. */
   version?: string;
+  /** The `revision` of the skills that have none of their own. */
+  revision?: string;
 }
 
 export type SkillHandler<Input, Result> = (input: Input, task: Task) => Result;
@@ -42,7 +44,7 @@ export class Agent {
   /** The agent's connection. It works before the start, and ends when the agent has stopped. */
   readonly mesh: Mesh;
   readonly #session: Session;
-  readonly #version?: string;
+  readonly #code: Pick<AgentOptions, "version" | "revision">;
   readonly #handlers: Handler[] = [];
   readonly #changed = new Condition();
   readonly #unready = new Set<Handler>();
@@ -53,9 +55,9 @@ export class Agent {
   /** @param name The name under which its actions are recorded and its messages arrive. */
   constructor(readonly name: string, options: AgentOptions = {}) {
     if (typeof name !== "string" || !name) throw new Invalid("an agent needs a name");
-    checkOptions("new Agent", options, [...CONNECT_OPTIONS, "grace", "version"]);
+    checkOptions("new Agent", options, [...CONNECT_OPTIONS, "grace", "version", "revision"]);
     this.#session = new Session(name, options, milliseconds("grace", options.grace ?? "30s"));
-    this.#version = options.version;
+    this.#code = { version: options.version, revision: options.revision };
     this.mesh = new Mesh(this.#session);
   }
 
@@ -74,7 +76,7 @@ export class Agent {
   skill(name: string, ...rest: unknown[]): Skill {
     const [options, handler] = split<SkillOptions>("agent.skill", rest);
     const texts = [String(handler), ...sourcesOfCaller(declareSkill)];
-    this.#add(new SkillWorker(this.#session, name, options, handler, texts, this.#version));
+    this.#add(new SkillWorker(this.#session, name, options, handler, texts, this.#code));
     return { name };
   }
 

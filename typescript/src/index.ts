@@ -1,6 +1,7 @@
 // The public interface of the package.
 
 export { Agent, type AgentOptions, type SkillHandler } from "./agent.js";
+export type { Accepted, AcceptOptions } from "./client/builds.js";
 export {
   CALLER, type HumanAnswer, type QuestionOptions, type VoteOptions,
 } from "./client/decisions.js";

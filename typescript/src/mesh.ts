@@ -1,5 +1,6 @@
 // The connection of a program to its mesh.
 
+import { type Accepted, type AcceptOptions, acceptTasks } from "./client/builds.js";
 import { decide, motionOf, type VoteOptions } from "./client/decisions.js";
 import { type Event, type EventsOptions, readEvents } from "./client/events.js";
 import { Keys } from "./client/keys.js";
@@ -89,6 +90,22 @@ export class Mesh extends Keys {
   async cancel(task: string, reason?: string): Promise<api.Task> {
     const query = queryOf({ reason, agent: this.session.signature().agent });
     return this.session.call("DELETE", pathOf("tasks", task) + query, undefined, { safe: true });
+  }
+
+  /**
+   * Lets another build continue a task, or the tasks of a skill, as `starling task accept` does.
+   * By default, that is the newest attached build with the same agent name.
+   *
+   * @example
+   * await mesh.acceptTasks({ skill: "refund", rename: { pay: "charge" } });
+   */
+  async acceptTasks(options: AcceptOptions): Promise<Accepted> {
+    return acceptTasks(this.session, options);
+  }
+
+  /** Counts the unfinished tasks that no attached worker may take, for each skill or for one. */
+  async strandedTasks(skill?: string): Promise<api.StrandedTasks> {
+    return this.session.call("GET", `/v1/stranded${queryOf({ skill })}`);
   }
 
   /**

@@ -108,7 +108,9 @@ export class Task {
 
   /** The latest value of `save()`, from this run or an earlier one. */
   get saved(): unknown {
-    this.#log.attempt.choices.hasReadSaved = true;
+    const { attempt: { choices }, holding } = this.#log;
+    if (!choices.hasReadSaved) holding.noteSavedRead();
+    choices.hasReadSaved = true;
     return this.#log.saved;
   }
 
@@ -144,7 +146,9 @@ export class Task {
 
   /** The idempotency key of a step. Only a deliberate restart of the step changes it. */
   stepKey(name: string): string {
-    return this.#log.attempt.choices.keyOf(this.#log.path.nameOf(name));
+    const { attempt, holding } = this.#log;
+    holding.keysRead.add(name);
+    return attempt.choices.keyOf(holding.nameOf(name));
   }
 
   /** Waits for up to 366 days. The first run that makes the call fixes the time to wake up. */

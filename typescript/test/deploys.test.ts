@@ -4,7 +4,9 @@ import { join } from "node:path";
 import { after, before, test, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import { z } from "zod";
-import { type Agent, connect, type Mesh, type SkillOptions } from "../src/index.js";
+import {
+  type AcceptOptions, type Agent, connect, type Mesh, type SkillOptions,
+} from "../src/index.js";
 import { agentAt, suspended } from "./harness.js";
 import { eventually, type Nodes, startNodes } from "./nodes.js";
 
@@ -24,33 +26,54 @@ after(() => nodes.stop());
 class Deploys {
   readonly books: string[] = [];
   readonly id = `order-${modules}`;
-  #agent?: Agent;
+  #agent?: Agent & { lines: string[] };
 
   constructor(readonly context: TestContext) {}
 
   async deploy(body: string, options: SkillOptions = {}): Promise<void> {
     const file = join(nodes.folder, `${modules++}.mjs`);
-    writeFileSync(file, `export default (agent, skill, options, books) =>
+    writeFileSync(file, `export default (agent, skill, options, books, z) =>
       agent.skill(skill, options, async (input, task) => { ${body} });`);
     await this.#agent?.stop();
     this.#agent = agentAt(this.context, nodes.address());
     const declare = (await import(pathToFileURL(file).href)).default;
-    declare(this.#agent, this.id, { suspendAfter: 0, ...options }, this.books);
+    declare(this.#agent, this.id, { suspendAfter: 0, ...options }, this.books, z);
     await this.#agent.start();
   }
 
-  /** The old code runs up to the wait, and the new code resumes. */
-  async replace(old: string, now: string): Promise<void> {
-    await this.deploy(old);
+  /** The code runs up to the wait. */
+  async begin(body: string, options?: SkillOptions): Promise<void> {
+    await this.deploy(body, options);
     await mesh.submit(this.id, null, { id: this.id });
     await eventually(async () => (await mesh.task(this.id)).waits.some((x) => x.name === "go"));
     await suspended(mesh, this.id);
-    await this.deploy(now);
-    await mesh.publish("go", null, { subject: this.id });
   }
 
-  stopped(): Promise<string> {
-    return eventually(async () => (await mesh.task(this.id)).diverged?.reason);
+  /** The new code is accepted without differences, and resumes. */
+  async replace(old: string, now: string, options?: SkillOptions): Promise<void> {
+    await this.begin(old);
+    await this.deploy(now, options);
+    await this.accept();
+    await this.go();
+  }
+
+  accept(differences: Pick<AcceptOptions, "add" | "drop" | "rename" | "reuse"> = {}) {
+    return mesh.acceptTasks({ skill: this.id, ...differences });
+  }
+
+  go(): Promise<unknown> {
+    return mesh.publish("go", null, { subject: this.id });
+  }
+
+  logged(pattern: RegExp): Promise<string> {
+    return eventually(() => this.#agent?.lines.find((line) => pattern.test(line)));
+  }
+
+  /** Returns the worker's message, with the reason and the commands. */
+  async stopped(): Promise<string> {
+    const line = await this.logged(/is stopped/);
+    await eventually(async () => (await mesh.task(this.id)).why === "diverged");
+    return line;
   }
 
   async finished(): Promise<string[]> {
@@ -59,47 +82,106 @@ class Deploys {
   }
 }
 
-for (const [remedy, books] of [["reuse", 1], ["repeat", 2], ["rollback", 1]] as const) {
-  test(`a renamed step stops its task, which goes on after "${remedy}"`, async (t) => {
-    const [task, renamed] = [new Deploys(t), PAY.replace('"pay"', '"charge"') + WAIT];
-    await task.replace(PAY + WAIT, renamed);
-    assert.equal(await task.stopped(), '"charge" would repeat the recorded "pay"');
+const CHARGE = PAY.replace('"pay"', '"charge"');
+const CHECK = 'await task.step("check", () => books.push("checked"));';
+
+test("a task waits for its build, and a starting worker says how to accept", async (t) => {
+  const task = new Deploys(t);
+  await task.begin(PAY + WAIT);
+  await task.deploy(PAY + WAIT + CHECK);
+  await task.logged(/1 .*starling task accept/s);
+  await task.go();
+  await eventually(async () => (await mesh.task(task.id)).why === "diverged");
+  assert.equal((await mesh.strandedTasks(task.id)).items[0]?.tasks, 1);
+  await assert.rejects(mesh.acceptTasks({} as never), /either a task or a skill/);
+  await mesh.acceptTasks({ task: task.id });
+  assert.deepEqual(await task.finished(), ["paid", "checked"]);
+});
+
+test("a revision needs no acceptance, but an added step needs its declaration", async (t) => {
+  const [task, revision] = [new Deploys(t), "1"];
+  await task.begin(PAY + WAIT, { revision });
+  await task.deploy(CHECK + PAY + WAIT, { revision });
+  await task.go();
+  assert.match(await task.stopped(), /--add check/);
+  await task.deploy(CHECK + PAY + WAIT, { revision, changed: { check: "add" } });
+  assert.deepEqual(await task.finished(), ["paid", "checked"]);
+});
+
+const REMEDIES: Record<string, [payments: number, (task: Deploys) => Promise<unknown>]> = {
+  "--rename": [1, (task) => task.accept({ rename: { pay: "charge" } })],
+  "--reuse": [1, (task) => task.accept({ reuse: ["pay"] })],
+  "--drop and --add": [2, (task) => task.accept({ drop: ["pay"], add: ["charge"] })],
+  "a rollback": [1, (task) => task.deploy(PAY + WAIT)],
+  changed: [1, async (task) => {
+    await task.deploy(CHARGE + WAIT, { changed: { pay: "reuse" } });
+    await task.accept();
+  }],
+};
+
+for (const [remedy, [payments, apply]] of Object.entries(REMEDIES)) {
+  test(`a renamed step stops its task, which goes on after ${remedy}`, async (t) => {
+    const task = new Deploys(t);
+    await task.replace(PAY + WAIT, CHARGE + WAIT);
+    assert.match(await task.stopped(), /charge.*pay.*starling task accept/s);
     assert.deepEqual(task.books, ["paid"]);
-    if (remedy === "rollback") await task.deploy(PAY + WAIT);
-    else await task.deploy(renamed, { changed: { pay: remedy } });
-    assert.equal((await task.finished()).length, books);
+    await apply(task);
+    assert.equal((await task.finished()).length, payments);
   });
 }
 
-test("a step with a new name and a new text stops its task too", async (t) => {
-  const [task, edited] = [new Deploys(t), 'await task.step("bill", () => books.push("billed"));'];
-  await task.replace(PAY + WAIT, edited + WAIT);
-  assert.match(await task.stopped(), /"bill" would repeat/);
-  await task.deploy(edited + WAIT, { changed: { pay: "reuse" } });
-  assert.deepEqual(await task.finished(), ["paid"]);
+test("a handler that returns before a recorded step stops its task", async (t) => {
+  const task = new Deploys(t);
+  await task.replace(PAY + WAIT, WAIT);
+  assert.match(await task.stopped(), /--drop pay/);
+  await task.accept({ drop: ["pay"] });
+  await task.finished();
 });
 
-test("a computed name is recognized by the function's text", async (t) => {
+test("a new call waits for a slow branch that reaches the record", async (t) => {
   const task = new Deploys(t);
-  const named = (word: string) => WAIT.replace("await", `${PAY} await`)
-    .replace('"pay"', `\`${word}-\${task.key}\``);
-  await task.replace(named("pay"), named("charge"));
-  assert.match(await task.stopped(), /"charge-order-\d+" would repeat the recorded "pay-order/);
+  const slow = `await new Promise((done) => setTimeout(done, 600)); ${PAY}`;
+  await task.replace(PAY + WAIT,
+    `await Promise.all([(async () => { ${WAIT}${CHECK} })(), (async () => { ${slow} })()]);`);
+  assert.deepEqual(await task.finished(), ["paid", "checked"]);
 });
 
-test("an added step stops nothing", async (t) => {
+test("a reused step still wins its race, and keeps its key", async (t) => {
   const task = new Deploys(t);
-  await task.replace(PAY + WAIT, `await task.step("check", () => books.push("ok")); ${PAY}${WAIT}`);
-  assert.deepEqual(await task.finished(), ["paid", "ok"]);
+  const racing = (name: string) => `const late = task.sleep("late", 1000);
+    const key = await Promise.race([task.step("${name}", ({ key }) => key), late]);
+    await late; ${WAIT} books.push(key === task.stepKey("${name}"));`;
+  await task.replace(racing("pay"), racing("charge"), { changed: { pay: "reuse" } });
+  assert.deepEqual(await task.finished(), [true]);
 });
 
-test("an answer is not applied to another question", async (t) => {
+test("a record is not reused by a step whose key was read before", async (t) => {
   const task = new Deploys(t);
-  const asking = (text: string) =>
-    `await task.askHuman("ask", "${text}", [], { within: 1000 }); ${WAIT}`;
-  await task.replace(asking("Refund 5?"), asking("Refund 500?"));
-  assert.match(await task.stopped(), /the question "ask" differs/);
+  const now = `task.stepKey("charge"); ${CHARGE}${WAIT}`;
+  await task.replace(PAY + WAIT, now, { changed: { pay: "reuse" } });
+  assert.match(await task.stopped(), /--rename/);
 });
+
+const asking = (more: string) => `await task.askHuman("x", ${more}, within: 1000 });`;
+const UNFIT: Record<string, [old: string, now: string]> = {
+  question: [asking('"Refund 5?", [], { to: ["eva"]'), asking('"Refund 50?", [], { to: ["eva"]')],
+  details: [asking('"Refund?", [], { details: 5'), asking('"Refund?", [], { details: 50')],
+  kind: ['await task.sleep("x", 1);', 'await task.step("x", String);'],
+  key: ['await task.lock("x", "a", String);', 'await task.lock("x", "b", String);'],
+  type: ['await task.step("x", Number);', 'await task.step("x", String, { returns: z.string() });'],
+};
+
+for (const [what, [old, now]] of Object.entries(UNFIT)) {
+  test(`a record with another ${what} stops its task, and runs anew after --drop`, async (t) => {
+    const task = new Deploys(t);
+    await task.replace(old + WAIT, `${now}${WAIT} await task.sleep("nap", 5);`);
+    assert.match(await task.stopped(), /--drop x/);
+    await task.accept({ drop: ["x"] });
+    await task.finished();
+    const { steps } = await mesh.task(task.id);
+    assert.equal(steps.filter(({ name }) => name.startsWith("x/changed")).length, 1);
+  });
+}
 
 test("a half-done step stops its task if new code would make another write", async (t) => {
   const task = new Deploys(t);
@@ -109,8 +191,9 @@ test("a half-done step stops its task if new code would make another write", asy
   await mesh.submit(task.id, null, { id: task.id });
   await suspended(mesh, task.id);
   await task.deploy(booking(7, ""));
-  await task.stopped();
-  await task.deploy(booking(7, ""), { changed: { book: "reuse" } });
+  await task.accept();
+  await eventually(async () => (await mesh.task(task.id)).diverged?.next.includes("--reuse book"));
+  await task.accept({ reuse: ["book"] });
   await task.finished();
   assert.equal(await mesh.get(task.id), 5);
 });

@@ -92,7 +92,7 @@ test("a copy of an error has its getters and members, or the task is refused", a
 
 test("a recorded error keeps a minified class, and stops code without the class", async (t) => {
   const deploy = async (version: string, errors: Record<string, new () => Error>) => {
-    const agent = agentAt(t, nodes.address(), "worker", { version });
+    const agent = agentAt(t, nodes.address(), "worker", { version, revision: "1" });
     const [Kind = Error] = Object.values(errors);
     agent.skill("renamed", { ...QUICK, errors }, async (_, task) => {
       const error = await task.step("card", () => Promise.reject(new Kind())).catch((x) => x);

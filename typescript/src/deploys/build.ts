@@ -6,56 +6,25 @@
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { Invalid } from "../errors.js";
 import { framesBelow } from "../scope.js";
 import { digestOf, encode } from "../values.js";
 
-/** What becomes of a recorded call that new code would repeat under another name. */
-export type Remedy = "reuse" | "repeat";
+/** How a call differs from the record: it takes one over, runs anew, or was added. */
+export type Remedy = "reuse" | "repeat" | "add";
 
-const QUOTED = /(?:"([^"\n]{1,256})"|'([^'\n]{1,256})'|`([^`$\n]{1,256})`)/.source;
-const LITERAL = new RegExp(`[(=:]\\s*(?=${QUOTED})`, "g");
-const CALLS = /(?:\.(?:step|waitEvent|askHuman|decide|reserve|lock)(?:<[^()]*>)?\(|\bname:)/.source;
-const CALLED = new RegExp(`${CALLS}\\s*${QUOTED}\\s*[,)}]`, "g");
 const IMPORTED = /\b(?:from|import|require)\s*\(?\s*["'](\.\.?\/[^"'\n]*)["']/g;
 const TESTED = /\binstanceof\s+(?:[\w$]+\.)*([\w$]+)/g;
 const ENDINGS = ["", ".ts", ".js", "/index.ts", "/index.js"];
 
 export class Build {
   readonly digest: string;
-  /** The digest of the code alone. */
-  readonly source: string;
-  /** The strings in the code. */
-  readonly literals: Set<string>;
-  /** Those that stand where a call takes its name. */
-  readonly called: Set<string>;
   /** The classes after `instanceof`. */
   readonly testedClasses: Set<string>;
-  readonly changed: ReadonlyMap<string, Remedy>;
 
   /** `texts` are the code. */
-  constructor(texts: string[], version = "", changed: Record<string, Remedy> = {}) {
-    this.changed = new Map(Object.entries(changed));
-    for (const [name, remedy] of this.changed) {
-      if (["reuse", "repeat"].includes(remedy)) continue;
-      throw new Invalid(`invalid entry of changed: ${name}`, { hint: 'use "reuse" or "repeat"' });
-    }
-    this.source = digestOf(texts.map((text) => digestOf(text)).sort().join(), 12);
-    this.digest = digestOf(encode([this.source, version, [...this.changed]]), 12);
-    this.literals = new Set(texts.flatMap((text) => matchesIn(text, LITERAL)));
-    this.called = new Set(texts.flatMap((text) => matchesIn(text, CALLED)));
+  constructor(texts: string[], version = "") {
+    this.digest = digestOf(encode([texts.map((text) => digestOf(text)).sort(), version]), 12);
     this.testedClasses = new Set(texts.flatMap((text) => matchesIn(text, TESTED)));
-  }
-
-  /** The remedy for a call's name or label. An exact entry precedes a pattern. */
-  remedyFor(...names: string[]): Remedy | undefined {
-    if (!this.changed.size) return undefined;
-    const matches = (key: string): boolean => {
-      const parts = key.split("*").map((part) => part.replace(/\W/g, "\\$&"));
-      return names.some((name) => name && new RegExp(`^${parts.join(".*")}$`, "s").test(name));
-    };
-    const key = names.find((x) => this.changed.has(x)) ?? [...this.changed.keys()].find(matches);
-    return key === undefined ? undefined : this.changed.get(key);
   }
 }
 
@@ -89,5 +58,5 @@ function textOf(file: string): string | undefined {
 }
 
 function matchesIn(text: string, pattern: RegExp): string[] {
-  return Array.from(text.matchAll(pattern), (match) => match[1] ?? match[2] ?? match[3] ?? "");
+  return Array.from(text.matchAll(pattern), (match) => match[1] ?? "");
 }

@@ -1,127 +1,229 @@
-// Holds a call that would leave the recorded path (path.ts), and then stops the run.
+// Makes a run repeat the record before it does anything new (docs/internals/design/deploys.md).
 //
-//     held ──the other branches have settled──> stopping ──running steps have ended──> stopped
-//       └── a branch makes the twin, or `changed` applies ──┴──> the call goes ahead
+// The node says which recorded calls a run owes. While some are unreached, a new call is *held*,
+// as is a call that differs from its record. The node then admits it, or stops the run.
 //
 // Invariants:
-//   I1  Held calls are decided in their order, so that "reuse" pairs them with their records.
+//   I1  A held call leaves no trace in the task's log.
 //   I2  A run with a held call is not suspended, because no wait may ever resume it.
 //   I3  A stopping run begins no new call outside its running steps.
-//   I4  Other branches get only the outcomes that were recorded before that of a held call's twin.
+//   I4  A held call that takes over a record still wins the race that the record has won.
 
-import { cut } from "../errors.js";
+import { cut, reasonOf } from "../errors.js";
+import type { Admission, Divergence, RecordedCall, TaskStepKind } from "../generated/routes.js";
 import type { Scope } from "../scope.js";
-import type { Call } from "../steps/call.js";
 import type { StepLog } from "../steps/step_log.js";
-import { pause, Turns } from "../timing.js";
-import { encode } from "../values.js";
-import type { Wanted } from "./marks.js";
-import type { Stop } from "./path.js";
+import { pause } from "../timing.js";
+import { differenceOf, type Mark, type Wanted } from "./marks.js";
 
 const LOOK = 10;
-const QUIET = 250; // milliseconds without a replayed call, after which other branches have settled
+const QUIET = 250;
+const OUTSIDE_WITHIN = 60_000; // for a branch that awaits a timer or I/O
 const STEPS_WITHIN = 300_000; // for running steps to end; one of them may wait for the held call
+const NAMES_MAX = 1000; // in one request
+
+interface Held {
+  call: { name: string; kind: TaskStepKind; differs?: string };
+  scope: Scope;
+  wasAsked?: boolean;
+  release: (recorded: string) => void;
+}
 
 export class Holding {
-  readonly #turns = new Turns(1); // I1
-  readonly #held: Scope[] = [];
+  /** The names whose step keys the handler has read. */
+  readonly keysRead = new Set<string>();
+  readonly #calls: Map<string, RecordedCall>;
+  readonly #left: Map<string, RecordedCall>; // those that the run still owes
+  readonly #aliases: Map<string, string>;
+  readonly #held = new Set<Held>();
+  #keepsOrder = true; // I4
+  #isDeciding = false;
   #isStopping = false;
 
-  constructor(private readonly log: StepLog) {}
+  constructor(private readonly log: StepLog) {
+    const { path = [], aliases = [] } = log.attempt.assignment.replay ?? {};
+    this.#calls = new Map(path.map((call) => [call.name, call]));
+    this.#left = new Map([...this.#calls].filter(([, call]) => call.owed));
+    this.#aliases = new Map(aliases.map(({ name, recorded }) => [name, recorded]));
+    log.attempt.delivery.lastReplayable = () => this.#lastReplayable();
+  }
 
-  /** Returns if the call may be made. It may then have the name of its record. */
-  async follow(call: Wanted, scope: Scope): Promise<void> {
-    const { path, attempt: { delivery } } = this.log;
-    const isNew = path.isNew(call);
-    const { name } = call;
-    if (!isNew) {
-      const stop = path.claim(call);
-      if (stop) await this.stop(stop, scope);
-      if (call.name !== name) this.#withdraw(name, call);
-      return;
+  get owesCalls(): boolean {
+    return this.#left.size > 0;
+  }
+
+  /** The name under which a call is recorded. */
+  nameOf(name: string): string {
+    return this.#aliases.get(name) ?? name;
+  }
+
+  noteSavedRead(): void {
+    for (const call of this.#left.values()) if (call.unless_saved) this.#left.delete(call.name);
+  }
+
+  /** A try that has failed owes none of the calls inside it. */
+  noteFailure(step: string): void {
+    for (const { name, inside } of this.#left.values()) {
+      const around = new Set([inside]);
+      for (const each of around) around.add(this.#calls.get(each)?.inside ?? "");
+      if (around.has(step)) this.#left.delete(name);
     }
-    if (this.#twinOf(call) ?? (this.#isStopping && !scope.step)) {
-      await this.#hold(scope, () => this.#decide(call));
-      delivery.held.delete(call);
-      delivery.poke();
-    }
-    if (call.name === name) path.admit(call);
   }
 
-  /** Returns if this build has made the record that it cannot use. */
-  async stopIfDeploy(name: string, reason: string, advice: string, scope: Scope): Promise<void> {
-    const stop = this.log.path.stopAt(name, reason, advice);
-    if (stop) await this.stop(stop, scope);
+  /** Returns when the call may be made, with the name under which it is recorded. */
+  async follow(call: Wanted, scope: Scope): Promise<string> {
+    const { choices } = this.log.attempt;
+    let name = this.nameOf(call.name);
+    const isKnown = this.#calls.has(name) || choices.earlier.has(name) ||
+      choices.failuresOf(name) > 0 || choices.latest("began", name) !== undefined;
+    if (!isKnown && !this.#mayBegin(scope)) name = await this.#hold(call, scope);
+    this.#left.delete(name);
+    const differs = this.#differenceOf(call, name);
+    return differs ? this.differs(call, differs, scope) : name;
   }
 
-  /** The node has refused a call of this step, because of the receipt of other code. */
-  stopInside(step: Call, refusal: Error, scope: Scope): void {
-    const advice = `changed: {${encode(step.name)}: "reuse"}, or "repeat" to do it again`;
-    this.log.attempt.delivery.remove(step);
-    void this.stop({ reason: refusal.message, call: step.name, key: step.name, advice }, scope);
+  /** Returns the name of the record if the call must use it, and a new name if it runs anew. */
+  async differs(call: Pick<Wanted, "name" | "kind">, why: string, scope: Scope): Promise<string> {
+    const [old, name] = [this.nameOf(call.name), await this.#hold(call, scope, cut(why))];
+    if (name !== old) this.#withdraw(old);
+    return name;
   }
 
-  stop(stop: Stop, scope: Scope): Promise<void> {
-    return this.#hold(scope, () => this.#stopIf(() => true, stop));
+  /** Stops the run of a handler that has returned before a recorded call. */
+  async checkReturn(): Promise<void> {
+    if (!this.owesCalls || this.log.attempt.stopped) return;
+    const { stop } = await this.#ask([], true);
+    if (stop) await this.#decline(stop);
   }
 
-  async #hold(scope: Scope, decide: () => Promise<void>): Promise<void> {
+  #differenceOf(call: Wanted, name: string): string | undefined {
+    const { recorded, attempt: { choices } } = this.log;
+    const [record, began] = [this.#calls.get(name), choices.latest("began", name)];
+    const kind = recorded.get(name)?.kind ?? record?.kind;
+    // The record of a try that has failed binds no later try.
+    const isBinding = choices.isOpen(name) || (recorded.has(name) && !choices.wasTried(name));
+    if (!isBinding || choices.willFail(name)) return undefined;
+    if (kind && kind !== call.kind) return `it is recorded as a ${kind}, and now is a ${call.kind}`;
+    return differenceOf(Object(began?.value ?? record?.mark) as Mark, call.mark);
+  }
+
+  /** I3 */
+  #mayBegin(scope: Scope): boolean {
+    return !this.owesCalls && !(this.#isStopping && !scope.step);
+  }
+
+  async #hold(call: Pick<Wanted, "name" | "kind">, scope: Scope, differs?: string) {
     const { attempt } = this.log;
+    const [name, { kind }] = [this.nameOf(call.name), call];
     attempt.pins++; // I2
-    this.#held.push(scope);
-    await this.#turns.run(decide);
-    this.#held.splice(this.#held.indexOf(scope), 1);
+    const recorded = await new Promise<string>((release) => {
+      this.#held.add({ call: { name, kind, differs }, scope, release });
+      if (!this.#isDeciding) void this.#decide();
+    });
     attempt.pins--;
-    if (attempt.delivery.isOver) await this.log.freeze(scope);
+    if (recorded !== name) this.#aliases.set(call.name, recorded);
+    attempt.delivery.poke();
+    await this.log.check(`the call "${name}"`, scope);
+    return recorded;
   }
 
-  #twinOf(call: Wanted) {
-    const { path, attempt: { choices, delivery } } = this.log;
-    const twin = path.twinOf(call);
-    if (twin) delivery.held.set(call, choices.indexOfOutcome(twin.name)); // I4
-    return twin;
-  }
-
-  async #decide(call: Wanted): Promise<void> {
-    const { path, attempt: { delivery } } = this.log;
-    let [claims, since] = [path.claims, performance.now()];
-    for (let twin; !delivery.isOver && (twin = this.#twinOf(call));) {
-      if (claims !== path.claims) [claims, since] = [path.claims, performance.now()];
-      // Timers outside steps are invisible, so other branches get some time.
-      const hasSettled = performance.now() - since >= QUIET && !delivery.isReplaying;
-      if (!path.isGone(twin) && !hasSettled) {
-        delivery.poke();
+  async #decide(): Promise<void> {
+    const { attempt, attempt: { delivery } } = this.log;
+    this.#isDeciding = true;
+    try {
+      for (let [progress, since] = [NaN, 0]; this.#held.size && !delivery.isOver;) {
         await pause(LOOK);
-        continue;
+        for (const each of this.#held) {
+          if (!each.call.differs && this.#mayBegin(each.scope)) this.#release(each);
+        }
+        const now = performance.now();
+        if (progress !== this.#progress || delivery.isActive) since = now;
+        progress = this.#progress;
+        const isSettled = now - since >= this.#patience(since);
+        const held = [...this.#held].filter((x) => isSettled || !x.wasAsked).slice(0, NAMES_MAX);
+        if (!held.length) continue;
+        await this.#admit(held, isSettled);
+        if (isSettled) progress = NaN;
       }
-      const [held, stop] = [twin, path.resolve(call, twin)];
-      if (!stop) return;
-      await this.#stopIf(() => path.twinOf(call) === held, stop);
+    } catch (error) {
+      const reason = cut(`a held call cannot be admitted: ${reasonOf(error)}`);
+      if (!delivery.isOver) attempt.stop("lost", { action: "fail", fields: { reason } });
     }
+    for (const each of this.#held) this.#release(each); // the run is over, so they never settle
+    this.#isDeciding = false;
   }
 
-  async #stopIf(stillHolds: () => boolean, stop: Stop): Promise<void> {
-    const { path, attempt, attempt: { choices, delivery } } = this.log;
+  /** It rises whenever the run reaches a record or makes a choice. */
+  get #progress(): number {
+    return this.log.attempt.choices.all.length - this.#left.size;
+  }
+
+  /** The time without progress after which the other branches have settled. */
+  #patience(since: number): number {
+    const { endsAt, loose } = this.log.attempt;
+    if (this.#hasWorkingSteps()) return STEPS_WITHIN;
+    return loose.keepRun ? Math.min(OUTSIDE_WITHIN, (endsAt - since) / 2) : QUIET;
+  }
+
+  async #admit(held: Held[], isSettled: boolean): Promise<void> {
+    const { delivery } = this.log.attempt;
+    const progress = this.#progress;
+    const { admitted, stop } = await this.#ask(held, isSettled);
+    const names = new Map(admitted.map(({ name, recorded }) => [name, recorded]));
+    for (const each of held) {
+      const recorded = names.get(each.call.name);
+      each.wasAsked = true;
+      if (recorded !== undefined) this.#release(each, recorded);
+    }
+    if (!stop) return;
+    if (!held.some((each) => each.call.differs)) {
+      if (progress !== this.#progress) return; // another branch has moved on meanwhile
+      if (this.#keepsOrder) { // a later outcome may still lead to the unreached calls
+        this.#keepsOrder = false;
+        return delivery.poke();
+      }
+    }
+    [this.#isStopping, this.#keepsOrder] = [true, false];
+    delivery.poke();
     const until = performance.now() + STEPS_WITHIN;
-    this.#isStopping = true;
-    while (!delivery.isOver && stillHolds() && this.#hasWorkingSteps()) {
-      if (performance.now() > until) break;
-      // A running step needs an outcome.
-      if ([...delivery.open.values()].some((call) => call.isNested)) delivery.held.clear();
-      delivery.poke();
+    while (!delivery.isOver && this.#hasWorkingSteps() && performance.now() < until) {
       await pause(LOOK);
     }
-    this.#isStopping = stillHolds();
-    if (!this.#isStopping || delivery.isOver) return;
+    await this.#decline(stop);
+  }
+
+  #ask(held: Held[], settled: boolean): Promise<Admission> {
+    const calls = held.map(({ call }) => ({ ...call, key_read: this.keysRead.has(call.name) }));
+    const unreached = [...this.#left.keys()].slice(0, NAMES_MAX);
+    return this.log.attempt.request<Admission>("admit", { unreached, settled, calls });
+  }
+
+  #release(held: Held, recorded = held.call.name): void {
+    this.#held.delete(held);
+    held.release(recorded);
+  }
+
+  async #decline({ reason, call, recorded, next }: Divergence): Promise<void> {
+    const { attempt, attempt: { choices, delivery } } = this.log;
     // If this fails, a later run makes these choices again.
     if (choices.unsent().length) {
       await delivery.blocked(() => attempt.store("begin", {})).catch(String);
     }
-    const next = `roll back, or deploy ${stop.advice}`;
-    const { call, key, reason } = stop;
-    const diverged = { build: path.build.digest, call, recorded: [key], next: cut(next) };
-    attempt.warn(`it is stopped: ${reason}; ${next}`);
-    attempt.stop("diverged", { action: "decline", fields: { reason: cut(reason), diverged } });
+    if (delivery.isOver) return;
+    attempt.worker.transport.log(`task ${attempt.assignment.id} is stopped: ${reason}\n${next}`);
+    const fields = { reason, diverged: { call, recorded, next } };
+    attempt.stop("diverged", { action: "decline", fields });
+  }
+
+  /** I4. A running step may need any outcome. */
+  #lastReplayable(): number {
+    const { choices } = this.log.attempt;
+    if (!this.#held.size || !this.#keepsOrder || this.#hasWorkingSteps()) return Infinity;
+    const kinds = new Set([...this.#held].map(({ call }) => call.kind));
+    for (const { name, kind } of this.#left.values()) {
+      if (kinds.has(kind)) return choices.indexOfOutcome(name);
+    }
+    return Infinity;
   }
 
   /** A step around a held call or an open wait cannot end by itself. */
@@ -130,21 +232,22 @@ export class Holding {
     const beginning = [...open.values()].filter((x) => x.kind === "step" && !x.outcome);
     const working = new Set([...running, ...beginning.filter((call) => !dormant.has(call))]);
     const waiting = [...listening.values()].map((call) => call.inside);
-    for (let step of [...waiting, ...this.#held.map((scope) => scope.step?.call)]) {
+    for (let step of [...waiting, ...[...this.#held].map(({ scope }) => scope.step?.call)]) {
       for (; step; step = step.inside) working.delete(step);
     }
     return working.size > 0;
   }
 
-  /** No code would read the answer to a question that has been replaced. */
-  #withdraw(name: string, { kind }: Wanted): void {
+  /** No code would read the outcome of a wait that has been replaced, or end its block. */
+  #withdraw(name: string): void {
     const { recorded, attempt: { choices } } = this.log;
-    if (kind !== "reservation") {
-      const isOpen = choices.isOpen(name) && !recorded.has(name);
-      if (isOpen) choices.note("gave_up", name, { open_ms: 0, kind }, true);
-    } else if (recorded.has(name) && !choices.latest("released", name)) {
+    const kind = this.#calls.get(name)?.kind ?? choices.latest("began", name)?.kind ?? "step";
+    if (!recorded.has(name)) {
+      if (kind === "step" || !choices.isOpen(name)) return;
+      choices.note("gave_up", name, { open_ms: 0, kind }, true);
+    } else if (["lock", "reservation"].includes(kind) && !choices.latest("released", name)) {
       // The new block settles what the old one has spent.
-      choices.note("released", name, { value: { spent: "0" } }, true);
+      choices.note("released", name, { value: kind === "lock" ? {} : { spent: "0" } }, true);
     }
   }
 }

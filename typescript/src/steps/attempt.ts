@@ -289,15 +289,16 @@ export class Attempt {
   };
 
   /** Repeats the request until the node accepts it under the newest epoch (I1). */
-  async request(action: string, fields: object, signal?: AbortSignal): Promise<BeginReport> {
+  async request<T = BeginReport>(action: string, fields: object, signal?: AbortSignal): Promise<T> {
     const { choices, delivery, worker: { transport } } = this;
     const headers = causeHeader(this.scope);
+    const hasChoices = action !== "await" && action !== "admit";
     let waits = action === "await" ? Infinity : undefined;
     while (!delivery.isOver && !transport.isClosed && !signal?.aborted) {
-      if (action !== "await" && this.output) await this.output.flush();
+      if (hasChoices && this.output) await this.output.flush();
       this.isSaving ||= action === "save" && this.output !== undefined;
       const [epoch, sentAt] = [this.epoch, Date.now()];
-      const batch = action === "await" ? undefined : choices.batch();
+      const batch = hasChoices ? choices.batch() : undefined;
       const now = batch?.hasMore ? "begin" : action;
       const body = { ...(batch?.hasMore ? {} : fields), ...batch?.fields, epoch };
       const sending =
@@ -323,7 +324,7 @@ export class Attempt {
       if (report.suspend) this.isDraining = true;
       if (batch?.hasMore) continue;
       if (action === "step" || action === "save") this.#confirmed = sentAt; // by a quorum
-      return report;
+      return report as T;
     }
     throw OVER;
   }

@@ -59,7 +59,7 @@ abstract class Block implements Guard {
         "after the block has ended", { hint: "put the block around the step" });
     }
     await this.wait(request.name);
-    request.name = log.path.nameOf(request.name);
+    request.name = log.holding.nameOf(request.name);
     this.scope = log.attempt.scope;
     this.isInside = true;
     this.onAcquired();
@@ -193,7 +193,7 @@ export class LockBlock extends Block {
   protected override async wait(name: string): Promise<void> {
     const { log, limits: { timeout, signal }, scope } = this;
     if (timeout === undefined) return super.wait(name, signal);
-    const [losers, within] = [new AbortController(), this.#timerName(name)];
+    const [losers, within] = [new AbortController(), this.#timerName(log.holding.nameOf(name))];
     const forget = onAbort(signal, () => losers.abort(signal?.reason));
     const read = (): never => {
       throw new TimedOut(`the lock "${this.lockedKey}" was not free within ${timeout} ms`);
@@ -243,7 +243,6 @@ export class LockBlock extends Block {
       `another task has held the lock "${lockedKey}" since the earlier steps of its block`;
     if (held !== lockedKey) {
       cause = `the block now locks "${lockedKey}", but the task holds "${String(held)}"`;
-      await log.holding.stopIfDeploy(name, cause, "code that locks the recorded key", scope);
     } else if (!first || this.oldest >= this.began(this.nameOf(first))) {
       return;
     }

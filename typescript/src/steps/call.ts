@@ -1,21 +1,10 @@
 // A step or wait of a run.
 
+import type { Mark } from "../deploys/marks.js";
 import type { NewWait, TaskChoice, TaskStep, TaskStepKind } from "../generated/routes.js";
 
 /** The result of a step, or how a wait has ended. */
 export type Result = Pick<TaskStep, "name" | "kind"> & Partial<TaskStep>;
-
-/** The value of a `began` choice (docs/internals/design/deploys.md). */
-export interface Mark {
-  build?: string;
-  work?: string;
-  literal?: string | boolean;
-  asked?: Record<string, unknown>;
-  inserted?: boolean;
-  replaces?: string;
-  changed?: string;
-  receipts?: unknown;
-}
 
 /** One try of a step, or one wait. */
 export class Call {

@@ -19,7 +19,7 @@ export async function stabilized<T>(
   const computed = [...leavesOf(output)].filter(([path, leaf]) =>
     !Object.is(again.get(path), leaf) ||
     (!given.has(path) && (typeof leaf !== "string" || TIME.test(leaf))));
-  const step = `starling/computed-${digestOf(log.path.nameOf(name))}`;
+  const step = `starling/computed-${digestOf(log.holding.nameOf(name))}`;
   if (!computed.length && !log.recorded.has(step)) return output;
   const recorded = new Map(await log.step<typeof computed>(step, () => computed, {}));
   return mapLeaves(output, (leaf, path) => {

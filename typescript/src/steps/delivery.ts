@@ -34,8 +34,6 @@ export class Delivery {
   readonly dormant = new Set<Call>();
   /** The steps and saves that need the slot. */
   readonly running = new Set<Call>();
-  /** The calls that a deploy holds, each with the index of the last outcome that may pass it. */
-  readonly held = new Map<object, number>();
   /** For the end of a call, of a step's function, or of the run. */
   readonly changed = new Condition();
   /** The branches of the handler that wait to be handed over. */
@@ -43,6 +41,8 @@ export class Delivery {
   isOver = false;
   /** The last outcome was a failure. */
   mayBeFailing = false;
+  /** While a call is held, the index of the last choice that may be replayed before it. */
+  lastReplayable = (): number => Infinity;
   readonly #replays: Queue = [];
   readonly #outcomes: Queue = [];
   #blocks = 0;
@@ -51,8 +51,9 @@ export class Delivery {
 
   constructor(private readonly attempt: Attempt, private readonly choices: Choices) {}
 
-  get isReplaying(): boolean {
-    return this.#isSettling || this.#deliverable() === this.#replays;
+  /** Whether calls begin, or an outcome can be delivered. */
+  get isActive(): boolean {
+    return this.isBlocked || this.fresh.size > 0 || this.#deliverable() !== undefined;
   }
 
   get isBlocked(): boolean {
@@ -187,7 +188,7 @@ export class Delivery {
       this.choices.note("began", call.name, { kind, inside: call.inside?.name, value: call.mark });
     }
     this.mayBeFailing = false;
-    const arePlain = calls.every((call) => call.kind === "step" && !call.mark?.changed);
+    const arePlain = calls.every((call) => call.kind === "step");
     if (arePlain && !this.choices.areUrgent && this.attempt.isCurrent()) {
       for (const call of calls) this.begun(call);
       if (this.open.size > calls.length) this.poke();
@@ -217,9 +218,9 @@ export class Delivery {
     for (const queue of [this.#replays, this.#outcomes]) {
       while (queue[0] && !this.isOpen(queue[0].call)) queue.shift();
     }
-    const [replay] = this.#replays;
-    if (replay) return replay.order <= Math.min(...this.held.values()) ? this.#replays : undefined;
-    return this.#outcomes[0]?.call.outcome && !this.held.size ? this.#outcomes : undefined;
+    const [[replay], last] = [this.#replays, this.lastReplayable()];
+    if (replay) return replay.order <= last ? this.#replays : undefined;
+    return this.#outcomes[0]?.call.outcome && last === Infinity ? this.#outcomes : undefined;
   }
 }
 

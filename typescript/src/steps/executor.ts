@@ -63,7 +63,6 @@ export class Executor {
     } catch (thrown) {
       if (cancelLimit) cancelLimit();
       if (call.aborted || thrown instanceof RunOver) return;
-      if (thrown instanceof CallChanged) return this.log.holding.stopInside(call, thrown, scope);
       if (call.retries) await this.#endNested(call, thrown);
       if (!hasReturned) delivery.returned(call);
       call.thrown = { value: thrown };
@@ -173,6 +172,7 @@ export async function retried<T>(
     } catch (cause) {
       const failure = log.failures.get(cause);
       if (!failure?.number || failure.isUnfit || isSignal(cause)) throw cause;
+      if (cause instanceof CallChanged) throw cause; // the node has stopped the task
       if (count === attempts) {
         const times = count === 1 ? "once" : `${count} times`;
         const message = `the step "${name}" failed ${times}: ${reasonOf(cause)}`;
@@ -182,7 +182,7 @@ export async function retried<T>(
       }
       if (!backoff) continue;
       const duration_ms = Math.min(backoff * 2 ** (count - 1), Math.max(backoff, BACKOFF_MAX));
-      const pause = `${log.path.nameOf(name)}/retry-${failure.number}`;
+      const pause = `${log.holding.nameOf(name)}/retry-${failure.number}`;
       await log.wait({ name: pause, kind: "sleep", duration_ms }, { read: () => null, signal });
     }
   }

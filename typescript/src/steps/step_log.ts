@@ -9,8 +9,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { Holding } from "../deploys/holding.js";
-import { type Wanted, wantedOf } from "../deploys/marks.js";
-import { Path } from "../deploys/path.js";
+import { markOf, type Wanted } from "../deploys/marks.js";
 import {
   cut, isSignal, NeedsKey, reasonOf, StepMalformed, StepRepeated, ValueMismatch,
 } from "../errors.js";
@@ -48,7 +47,6 @@ export interface Waiting<T> {
 export class StepLog {
   readonly recorded: Map<string, Result>;
   readonly failures = new Failures();
-  readonly path: Path;
   readonly holding: Holding;
   readonly executor = new Executor(this);
   /** The latest saved value. */
@@ -64,7 +62,6 @@ export class StepLog {
     this.recorded = new Map(steps.map((step) => [step.name, step]));
     this.saved = saved ?? undefined;
     this.#saves = [structuredClone(saved ?? null)];
-    this.path = new Path(attempt, this.recorded, attempt.worker.build);
     this.holding = new Holding(this);
   }
 
@@ -76,7 +73,7 @@ export class StepLog {
 
   /** Whether another award of the task has exactly the history that this run has made. */
   continuesAs(award: Assignment): boolean {
-    const { assignment, choices, delivery, isSaving } = this.attempt;
+    const { assignment, choices, isSaving } = this.attempt;
     const { sent } = this.executor;
     const steps = new Map((award.steps ?? []).map((step) => [step.name, step]));
     const isOwn = ({ name, kind, value }: Result): boolean => this.recorded.has(name) ||
@@ -86,8 +83,6 @@ export class StepLog {
       [...steps.values()].every(isOwn) &&
       this.#saves.some((each) => isDeepStrictEqual(each, award.saved ?? null)) &&
       (assignment.feedback ?? []).length === (award.feedback ?? []).length &&
-      // The node has lost what `changed` says about the receipts of a running step.
-      ![...delivery.running].some((call) => call.mark?.changed) &&
       choices.continueAs(award);
   }
 
@@ -97,12 +92,13 @@ export class StepLog {
     const { returns, signal } = options;
     const read = ({ value }: Result) => validated(returns, value, `the result of "${name}"`);
     return this.attempt.loose.make({ name }, scope, async () => {
-      const call = await this.#admit(wantedOf(name, run), scope, signal);
+      const call = await this.#admit({ name, kind: "step", mark: {} }, scope, signal);
       call.retries = options.retries === true;
       call.start = () => void this.executor.execute(call, run, scope, options);
       await this.#outcomeOf(call, scope, signal);
       if (!call.hasRun && !(call.outcome instanceof Error)) this.attempt.output?.replayed(call);
-      return this.#take(call, { read, unchecked: returns && ((x) => x.value) });
+      const unchecked = returns && ((result: Result) => result.value);
+      return this.#take(call, name, { read, unchecked }, () => this.step(name, run, options));
     }, signal);
   }
 
@@ -110,7 +106,7 @@ export class StepLog {
     const { read, signal, scope = this.scope } = waiting;
     const request = asStored(fields) as NewWait;
     return this.attempt.loose.make(request, scope, async () => {
-      const call = await this.#admit(wantedOf(fields.name, request), scope, signal);
+      const call = await this.#admit({ ...request, mark: markOf(request) }, scope, signal);
       const { name } = call;
       call.fields = { ...request, name };
       this.#opened.add(name);
@@ -123,7 +119,7 @@ export class StepLog {
         call.outcome = undefined;
         await this.#park(call, signal, () => this.attempt.delivery.begin(call));
       }
-      return this.#take(call, waiting);
+      return this.#take(call, fields.name, waiting, () => this.wait(fields, waiting));
     }, signal);
   }
 
@@ -260,18 +256,17 @@ export class StepLog {
     checkName(wanted.name);
     await this.check(what, scope);
     signal?.throwIfAborted();
-    if (this.path.hasCalls) await this.holding.follow(wanted, scope);
-    const [{ name, kind }, step] = [wanted, scope.step?.call];
+    const name = await this.holding.follow(wanted, scope);
+    const [{ kind, mark }, step] = [wanted, scope.step?.call];
     if (choices.awaitsStrikes(name)) await this.flush(scope);
     if (choices.failuresOf(name)) this.#checkNextTry(name);
     if (step) choices.nest(name, step.name);
-    else if (scope.guards && !this.#used.has(name)) await passGuards(scope, wanted);
+    else if (scope.guards && !this.#used.has(name)) await passGuards(scope, { name, kind });
     if (delivery.isOver) await this.freeze(scope);
     const earlier = this.recorded.get(name)?.kind ?? kind;
     let problem = this.#isTaken(name, step) ? "this run has already used the name" : "";
     if (!problem && earlier !== kind && !choices.willFail(name)) {
       problem = `an earlier run recorded the kind ${earlier}, not ${kind}, under the name`;
-      await this.holding.stopIfDeploy(name, `${problem} "${name}"`, "the recorded kind", scope);
     }
     if (problem) {
       const hint = "give each step and wait its own name, such as `turn-${n}`";
@@ -279,7 +274,7 @@ export class StepLog {
     }
     this.#used.add(name);
     choices.hasReplayed ||= choices.earlier.has(name);
-    return Object.assign(new Call(name, kind, step), { mark: this.path.markOf(wanted) });
+    return Object.assign(new Call(name, kind, step), { mark });
   }
 
   /** A handler that tries a step again, where it once went on to a fallback, would do both. */
@@ -297,7 +292,7 @@ export class StepLog {
     if (this.#used.has(name)) return true;
     const owner = this.attempt.choices.latest("began", name)?.inside;
     if (!owner || !this.#used.has(owner) || !this.recorded.has(owner)) return false;
-    return step ? step.name !== owner : !this.path.isInside;
+    return step ? step.name !== owner : !this.holding.owesCalls;
   }
 
   /** Returns when the call is delivered. */
@@ -357,15 +352,22 @@ export class StepLog {
     return (await reading.catch((error: unknown) => error)) instanceof ValueMismatch;
   }
 
-  /** Gives the handler the outcome. */
-  async #take<T>(call: Call, { read, unchecked }: Waiting<T>): Promise<T> {
+  /** Gives the handler the outcome of its call `given`, unless a deploy makes that run `anew`. */
+  async #take<T>(
+    call: Call, given: string, { read, unchecked }: Waiting<T>, anew: () => Promise<T>,
+  ): Promise<T> {
     const { name, outcome = new Error("a call was delivered without an outcome") } = call;
     const { choices, delivery } = this.attempt;
     const { scope } = this;
+    const isDropped = async (why: string): Promise<boolean> =>
+      name !== await this.holding.differs({ name: given, kind: call.kind }, `type: ${why}`, scope);
     delivery.remove(call);
     if (call.choice) choices.passTry(name);
     if (outcome instanceof Error) {
       this.#used.delete(name);
+      // Without the class, the handler would take another branch than the recorded one.
+      const missing = missingClass(call.choice?.value, this.attempt.worker.errors);
+      if (missing && await isDropped(`its error needs errors: { ${missing} }`)) return anew();
       return this.#fail(call, outcome, scope);
     }
     this.recorded.set(name, outcome);
@@ -375,9 +377,9 @@ export class StepLog {
     try {
       value = await delivery.blocked(async () => read(own));
     } catch (error) {
-      if (error instanceof ValueMismatch && (call.kind === "step" || call.choice?.how === "got")) {
-        const reason = `the recorded "${name}" does not fit its new schema: ${error.message}`;
-        await this.holding.stopIfDeploy(name, reason, "a schema that accepts it", scope);
+      const wasUsed = call.kind === "step" ? !call.hasRun : call.choice?.how === "got";
+      if (wasUsed && error instanceof ValueMismatch && await isDropped(error.message)) {
+        return anew();
       }
       call.isUnfit = call.kind === "step";
       if (!call.isUnfit && !call.choice) this.#used.delete(name);
@@ -394,12 +396,6 @@ export class StepLog {
     const cause = call.thrown ? call.thrown.value : error;
     const misled = call.choice ? undefined : this.failures.misled(cause, choices);
     if (misled) attempt.stop("lost", misled);
-    const missing = missingClass(call.choice?.value, attempt.worker.errors);
-    if (missing) { // the handler would take another branch than the recorded one
-      const reason = `the recorded error of "${call.name}" has the class ${missing}`;
-      const advice = `errors: { ${missing} }`;
-      await this.holding.stop({ reason, advice, call: call.name, key: call.name }, scope);
-    }
     if (attempt.stopped) await this.freeze(scope);
     attempt.delivery.mayBeFailing = true;
     const failure = this.#failureOf(call, cause);
@@ -413,6 +409,7 @@ export class StepLog {
   /** Frees the names of the calls inside a step that has failed. */
   #failureOf(call: Call, error: unknown): Failure {
     const { choices, delivery } = this.attempt;
+    if (!call.choice) this.holding.noteFailure(call.name);
     const nested = call.choice ? new Set<string>() : choices.rewind(call.name);
     for (const name of nested) if (!delivery.open.has(name)) this.#used.delete(name);
     const inner = this.failures.behind(error).filter((x) => nested.has(x.names.at(-1) ?? ""));
@@ -445,7 +442,7 @@ export class StepLog {
   }
 }
 
-async function passGuards(scope: Scope, { name, kind }: Wanted | Call): Promise<void> {
+async function passGuards(scope: Scope, { name, kind }: Omit<Wanted, "mark">): Promise<void> {
   for (const guard of scope.step ? [] : (scope.guards ?? [])) await guard.admit(name, kind);
 }
 

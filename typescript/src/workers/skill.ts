@@ -8,7 +8,8 @@ import type { Session } from "../client/session.js";
 import { Build, type Remedy } from "../deploys/build.js";
 import { rolloutDecline } from "../deploys/rollout.js";
 import {
-  cut, Decline, FinishUnknown, Invalid, isPassing, isSignal, reasonOf, Reject, Retry, StarlingError,
+  cut, Decline, FinishUnknown, Invalid, isPassing, isSignal, QueryMalformed, reasonOf, Reject,
+  Retry, StarlingError, UpgradeNeeded,
 } from "../errors.js";
 import type * as api from "../generated/routes.js";
 import { type Duration, type Fields, fieldsOf, milliseconds, type Schema } from "../options.js";
@@ -20,6 +21,7 @@ import { watchHandlers } from "../steps/loose_ends.js";
 import { StepLog } from "../steps/step_log.js";
 import type { ErrorClasses } from "../steps/stored_errors.js";
 import { Task } from "../task.js";
+import { pause } from "../timing.js";
 import { decode, digestOf, encode, isPlain, pathOf, queryOf } from "../values.js";
 import { inputOf, Serving, stackOf, UnfitInput } from "./serving.js";
 import { Slots } from "./slots.js";
@@ -31,6 +33,7 @@ const NO_RUN_LIMIT = 30 * 86_400_000; // the node sends this for a task without 
 const START_WITHIN = 1000; // of its run limit, and at most 5%, that a task may wait for a slot
 const REPORT_WITHIN = 500; // of its run limit that a failed run keeps for its report
 const ESCAPED_MAX = 1000;
+const UPGRADE_LOOK = 500;
 const UNREPORTED: Partial<Record<Report["action"], string>> = {
   finish: "the result cannot be stored", suspend: "it cannot be suspended",
 };
@@ -52,7 +55,9 @@ export interface SkillOptions<Input = unknown, Payload = Input> extends RetryOpt
   bid?: Bid | ((input: Input) => Bid | undefined | PromiseLike<Bid | undefined>);
   /** After this time, a handler that only waits is suspended. The default is 10 seconds. */
   suspendAfter?: Duration;
-  /** Continues the tasks that a deploy has stopped, as in `{ pay: "reuse" }`. */
+  /** Builds of one agent with the same revision continue each other's tasks unaccepted. */
+  revision?: string;
+  /** How this code differs from the records of earlier code, as in `{ pay: "reuse" }`. */
   changed?: Record<string, Remedy>;
   /** The classes that `instanceof` must find in the copy of a step's error: `{ Declined }`. */
   errors?: ErrorClasses;
@@ -72,6 +77,7 @@ interface Run {
 export class SkillWorker extends Serving<api.WorkerStream, Run> {
   readonly #worker: Worker;
   readonly #labels: Fields;
+  readonly #identity: Fields;
   readonly #newest = new Map<string, Run>(); // by the id of the task
   readonly #late = new Map<string, Report>();
 
@@ -79,23 +85,26 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
   constructor(
     session: Session, skill: string, private readonly options: SkillOptions,
     private readonly handler: (input: unknown, task: Task) => unknown, texts: string[],
-    version?: string,
+    ofAgent: { version?: string; revision?: string },
   ) {
-    const own = ["input", "slots", "labels", "bid", "suspendAfter", "changed", "errors"];
-    const fields = fieldsOf("agent.skill", options, [...RETRY_OPTIONS, "description"], own);
+    const own = ["input", "slots", "labels", "bid", "suspendAfter", "revision", "errors"];
+    const sent = [...RETRY_OPTIONS, "description", "changed"];
+    const fields = fieldsOf("agent.skill", options, sent, own);
     const [{ transport, agent, grace }, { slots = 1, bid, errors = {} }] = [session, options];
     if (!skill || skill.includes(",")) throw new Invalid(`invalid name of a skill: "${skill}"`);
     // The key of a class outlasts a minifier, and its name does not.
     if (!isPlain(errors) || Object.values(errors).some((Kind) => typeof Kind !== "function")) {
       throw new Invalid("the option errors is an object such as { Declined }", { field: "errors" });
     }
-    const build = new Build(texts, version, options.changed);
+    const build = new Build(texts, ofAgent.version);
+    const { revision = ofAgent.revision } = options;
+    const identity = { skill, build: build.digest, agent, revision };
     const schema = jsonSchemaOf(options.input);
     const code = { starling_build: build.digest, starling_payload: digestOf(schema ?? "", 8) };
     const labels = { ...options.labels, ...code };
     const target = "/v1/serve" + queryOf({
-      ...fields, skill, slots, agent, session: session.id, grace_ms: Math.max(1, grace), labels,
-      ...(typeof bid === "function" ? { bidder: true } : { bid }),
+      ...identity, exact: true, ...fields, slots, session: session.id, grace_ms: Math.max(1, grace),
+      labels, ...(typeof bid === "function" ? { bidder: true } : { bid }),
     });
     const whole = target + queryOf({ schema }).replace("?", "&");
     super(`skill ${skill}`, session, whole.length <= TARGET_MAX ? whole : target);
@@ -104,13 +113,37 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
       transport, agent, slots: new Slots(slots), grace, suspendAfter, build, errors,
       leftRunning: [],
     };
-    this.#labels = labels;
+    [this.#labels, this.#identity] = [labels, identity];
     this.farewell = ["/v1/session/drain", { session: session.id }];
     watchHandlers();
   }
 
   override get isIdle(): boolean {
     return super.isIdle && !this.#worker.leftRunning.some((isRunning) => isRunning());
+  }
+
+  /** It waits for a mesh that is still being upgraded, and then names the stranded tasks. */
+  override async serve(onReady: () => void): Promise<void> {
+    for (let hasSaid = false; !this.isClosed; await pause(UPGRADE_LOOK)) {
+      try {
+        return await super.serve(() => {
+          onReady();
+          void this.#warnOfStranded();
+        });
+      } catch (error) {
+        // A node of 0.3.0 does not know the field.
+        const isOld = error instanceof QueryMalformed && ["build", "exact"].includes(error.field);
+        if (!isOld && !(error instanceof UpgradeNeeded)) throw error;
+        if (!hasSaid) this.log("it waits for the mesh's upgrade; see `starling upgrade status`");
+        hasSaid = true;
+      }
+    }
+  }
+
+  async #warnOfStranded(): Promise<void> {
+    const target = `/v1/stranded${queryOf(this.#identity)}`;
+    const found = await this.session.transport.call<api.StrandedTasks>("GET", target).catch(String);
+    if (typeof found !== "string") for (const { message } of found.items) this.log(message);
   }
 
   override drain(ms: number): Promise<void> {
@@ -194,6 +227,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
           const watched = { ...attempt.scope, promises: attempt.loose.promises };
           const value = await scopes.run(watched, this.handler, input, new Task(log));
           await attempt.loose.checkReturn();
+          await log.holding.checkReturn();
           end = { value };
         } catch (error) {
           end = { error };
@@ -210,13 +244,10 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
     }
     if (attempt.stopped === "closed") return undefined;
     if (run.wasNotified) await this.#sendLateWork(run);
-    if (attempt.report?.action === "suspend") {
-      attempt.report.fields.diverged = log.path.report(false);
-    }
     // The attempt is over already, so this report only frees the slot.
     if (attempt.stopped || !end) return attempt.report ?? failure(`stopped: ${attempt.stopped}`);
     if ("error" in end) return this.#failureOf(run, end.error);
-    return { action: "finish", fields: { result: end.value, diverged: log.path.report(true) } };
+    return { action: "finish", fields: { result: end.value } };
   }
 
   async #awaitStop({ attempt }: Run, hasEnded: () => boolean): Promise<void> {
