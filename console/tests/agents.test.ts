@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import type * as Api from "../src/openapi";
-import { automatic, openAiResponse, record, runChat, runStopped } from "./agents";
+import { automatic, openAiResponse, record, runChat, runStranded } from "./agents";
 import { type Group, group, type Tab } from "./browser";
 import { reaches } from "./durable";
-import { inspect, ONE_LOOK } from "./inspect";
+import { inspect, ONE_LOOK, SMALL_LOOKS } from "./inspect";
 import { type Mesh, until } from "./mesh";
 
 const plain = (text: string) => text;
@@ -166,14 +166,30 @@ async function checkTroubles({ mesh, check }: Group, tab: Tab): Promise<void> {
     await row.getByRole("link").click();
     await page.getByRole("heading", { level: 2, name: "broken" }).waitFor();
   });
-  await check("the overview leads to a stopped task, its reason and the next step", async () => {
+  await check("the overview counts a sleeping task without its build, and accepts", async () => {
     await tab.go("overview");
-    const item = page.getByRole("listitem").filter({ hasText: "New code has stopped 1 task" });
+    const card = page.getByRole("region", { name: "Stranded tasks" });
+    await tab.reads(/1 task of pay-invoice.*starling task accept --skill pay-invoice/s);
+    await inspect(tab, "stranded", SMALL_LOOKS);
+    await card.getByRole("button", { name: "Accept…" }).click();
+    await tab.confirm();
+    await card.waitFor({ state: "detached" });
+  });
+  await check("a stopped task shows its builds, and goes on after the chosen rename", async () => {
+    await mesh.ask("POST /v1/events", { type: "invoice.sent" });
+    const item = page.getByRole("listitem").filter({ has: page.locator("[href*=diverged]") });
     await item.getByRole("link").click();
     await page.getByRole("button", { name: "Stopped 1" }).waitFor();
     const listed = page.getByRole("list", { name: "Tasks", exact: true }).getByRole("link");
     assert.match((await listed.textContent()) ?? "", /invoice-9stopped/);
-    await tab.reads(/would repeat the recorded 'pay'.*Next step: roll back.*changed=/s);
+    await tab.reads(/Build51b0c4ab.*Stopped atcharge 'card'.*9f2c41d7.*starling task accept/s);
+    await inspect(tab, "stopped", SMALL_LOOKS);
+    await page.getByRole("button", { name: "Accept…" }).click();
+    assert.equal(await page.getByRole("radio", { checked: true }).count(), 0);
+    await page.getByRole("radio", { name: /--rename/ }).check();
+    await inspect(tab, "accept", SMALL_LOOKS);
+    await tab.confirm();
+    await reaches(mesh, "invoice-9", (task) => task.result === "paid by pay");
   });
   await check("a task leads to the one that it waits behind, which is woken", async () => {
     await tab.go("tasks", { id: "chat-3" });
@@ -208,7 +224,7 @@ group("agents and deploys", async (context) => {
   const { mesh, open } = context;
   const tab = await open(mesh.link);
   await tab.shows("Overview");
-  await Promise.all([runChat(mesh, plain), runStopped(mesh, plain)]);
+  await Promise.all([runChat(mesh, plain), runStranded(mesh, plain)]);
   await checkMessages(context, tab);
   await checkTroubles(context, tab);
   await checkLargeTask(context, tab);

@@ -73,18 +73,44 @@ export async function runChat(mesh: Mesh, named: Named): Promise<string> {
   return done;
 }
 
-/** A task that the only worker stops, because its step `pay` has another name now. */
-export async function runStopped(mesh: Mesh, named: Named): Promise<string> {
-  const skill = named("pay-invoice");
-  const reason = named("'charge' would repeat the recorded 'pay'");
-  const diverged = { build: named("9f2c41d7"), call: named("charge"), recorded: [named("pay")] };
-  await mesh.serve({ skill, agent: named("billing") }, 1, {
-    task: async ({ id, epoch }: Api.Assignment) => {
-      await mesh.ask(`POST /v1/tasks/${id}/step`, { epoch, name: named("pay"), value: "paid" });
-      return mesh.ask(`POST /v1/tasks/${id}/decline`, { epoch, reason, diverged });
+/** Serves a build whose handler pays in the step `step`, and then waits for an event. */
+function deployBilling(mesh: Mesh, named: Named, build: string, step: string) {
+  const worker = { skill: named("pay-invoice"), agent: named("billing"), build: named(build) };
+  return mesh.serve(worker, 1, {
+    task: async ({ id, epoch, replay }: Api.Assignment) => {
+      const post = <T>(verb: string, fields: object) =>
+        mesh.ask<T>(`POST /v1/tasks/${id}/${verb}`, { epoch, ...fields });
+      const name = replay?.aliases.find((each) => each.name === step)?.recorded ?? step;
+      if (!replay?.path.length) {
+        await post("step", { name, value: "paid" });
+        return post("suspend", { wait: { name: "go", kind: "event", types: ["invoice.sent"] } });
+      }
+      const unreached = replay.path.filter((call) => call.owed).map((call) => call.name);
+      if (unreached.includes(name)) return post("finish", { result: `paid by ${name}` });
+      const calls = [{ name, kind: "step" }];
+      const { stop } = await post<Api.AdmitReport>("admit", { calls, unreached, settled: true });
+      const { reason, call, recorded, next } = stop as Api.Divergence;
+      return post("decline", { reason, diverged: { call, recorded, next } });
     },
   });
-  const { id } = await mesh.ask<Api.Task>("POST /v1/tasks", { skill, key: named("invoice-9") });
-  await reaches(mesh, id, (task) => task.why === "diverged");
+}
+
+/** A sleeping task whose worker was replaced by one that has renamed its step. */
+export async function runStranded(mesh: Mesh, named: Named): Promise<string> {
+  const stop = await deployBilling(mesh, named, "51b0c4ab", named("pay"));
+  const offer = { skill: named("pay-invoice"), key: named("invoice-9") };
+  const { id } = await mesh.ask<Api.Task>("POST /v1/tasks", offer);
+  await reaches(mesh, id, (task) => task.why === "event");
+  stop();
+  await deployBilling(mesh, named, "9f2c41d7", named("charge 'card'"));
+  return id;
+}
+
+/** The same task after an acceptance without differences. */
+export async function runStopped(mesh: Mesh, named: Named): Promise<string> {
+  const id = await runStranded(mesh, named);
+  await mesh.ask(`POST /v1/tasks/${id}/accept`, { to: named("9f2c41d7"), agent: named("billing") });
+  await mesh.ask("POST /v1/events", { type: "invoice.sent" });
+  await reaches(mesh, id, (task) => Boolean(task.diverged?.call));
   return id;
 }

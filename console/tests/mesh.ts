@@ -17,6 +17,7 @@ export const VIEWER = "dana";
 const PROGRAM = process.env.STARLING_PROGRAM ?? "starling";
 
 type Fields = Record<string, unknown>;
+type Stop = () => void;
 type Handlers<T> = Record<string, (data: T) => Promise<unknown>>;
 
 /** Returns the first result that is truthy. An exception counts as "not yet". */
@@ -110,8 +111,8 @@ export class Mesh {
     return JSON.parse(body);
   }
 
-  /** Passes the data of each event to the handler of its name, until the mesh stops. */
-  async follow<T>(route: string, fields: Fields, node: number, on: Handlers<T>): Promise<void> {
+  /** Passes the data of each event to the handler of its name, until the result is called. */
+  async follow<T>(route: string, fields: Fields, node: number, on: Handlers<T>): Promise<Stop> {
     const response = await this.send(route, fields, node);
     if (response.statusCode !== 200) throw new Error(`${route}: ${await text(response)}`);
     let name = "";
@@ -122,9 +123,10 @@ export class Mesh {
       // The tests wait for the handler's effect, so this report only explains their failure.
       on[name]?.(JSON.parse(line.slice(6))).catch((error) => console.warn(`${route}: ${error}`));
     });
+    return () => response.destroy();
   }
 
-  serve<T>(worker: Fields, node: number, on: Handlers<T>): Promise<void> {
+  serve<T>(worker: Fields, node: number, on: Handlers<T>): Promise<Stop> {
     return this.follow("GET /v1/serve", worker, node, on);
   }
 

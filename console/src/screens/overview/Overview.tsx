@@ -4,6 +4,7 @@ import { useContext } from "react";
 import type * as Api from "../../openapi";
 import { Summary } from "../../shell/summary";
 import { Loaded } from "../../ui/Loaded";
+import { Stranded } from "../tasks/Stranded";
 import { AgentTable } from "./AgentTable";
 import { Attention } from "./Attention";
 import { Gauges } from "./Gauges";
@@ -17,6 +18,7 @@ function Panels({ overview }: { overview: Api.Overview }) {
   const map = useCauseMap();
   return (
     <div className="pad stack">
+      <Stranded />
       <TaskTotals />
       <Gauges overview={overview} />
       <div className="wide-narrow">

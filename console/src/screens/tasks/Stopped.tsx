@@ -1,9 +1,10 @@
-// Why new code has stopped a task, and how the task can go on.
+// Why a task has stopped or waits for its build, and how it can go on.
 
 import type * as Api from "../../openapi";
 import { capital, sentence } from "../../text/format";
 import { Banner } from "../../ui/Banner";
 import { Facts } from "../../ui/Facts";
+import { Command } from "../../ui/Shell";
 
 const names = (list: string[]) => list.length > 0 && <code>{list.join(", ")}</code>;
 
@@ -11,25 +12,21 @@ export function Stopped({ stop }: { stop?: Api.Divergence }) {
   return (
     <div className="stack tight">
       <Banner tone="warn">
-        <b>New code has stopped this task.</b> {sentence(capital(stop?.reason ?? ""))} The task uses
-        no attempt meanwhile, but its deadline runs.
-        {stop && (
-          <>
-            <br />
-            <b>Next step:</b> {sentence(stop.next)}
-          </>
-        )}
+        <b>The task is stopped.</b> {sentence(capital(stop?.reason ?? ""))} It uses no attempt
+        meanwhile, but its deadline runs.
       </Banner>
       {stop && (
-        <Facts
-          rows={[
-            ["New call", stop.call && names([stop.call])],
-            ["Would repeat", names(stop.recorded)],
-            ["Not reached", names(stop.unused)],
-            ["Changed", names(stop.changed)],
-            ["Build", stop.build && names([stop.build])],
-          ]}
-        />
+        <>
+          <Facts
+            rows={[
+              ["Stopped at", stop.call && names([stop.call])],
+              ["Recorded", names(stop.recorded)],
+              ["Stopped by build", stop.build && names([stop.build])],
+            ]}
+          />
+          <h2>To continue it</h2>
+          <Command text={stop.next} />
+        </>
       )}
     </div>
   );

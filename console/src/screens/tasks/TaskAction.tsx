@@ -1,10 +1,11 @@
-// The change that fits a task's state: wake, cancel, requeue or offer again.
+// The change that fits a task's state: accept, wake, cancel, requeue or offer again.
 
 import { request, route, withQuery } from "../../api/client";
 import type * as Api from "../../openapi";
 import { go, link } from "../../shell/address";
 import { plural } from "../../text/format";
 import { ActionButton, SelectField, TextField } from "../../ui/ActionDialog";
+import { Accept } from "./Accept";
 import { hasEnded, taskName } from "./looks";
 
 function Cancel({ task }: { task: Api.Task }) {
@@ -146,6 +147,7 @@ export function TaskAction({ task, blocks }: { task: Api.Task; blocks: boolean }
   if (!hasEnded(task)) {
     return (
       <>
+        <Accept what={`${task.skill} ${taskName(task)}`} commands={task.diverged?.next ?? ""} />
         {isSuspended(task) && <Wake task={task} />}
         <Cancel task={task} />
       </>

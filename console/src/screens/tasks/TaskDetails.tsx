@@ -108,6 +108,8 @@ function Terms({ task }: { task: Api.Task }) {
         ["Took", took !== null && duration(took) + deadline],
         ["Deadline", task.deadline_left_ms > 0 && `in ${duration(task.deadline_left_ms)}`],
         ["Attempts", attemptsIn(task.attempts)],
+        ["Build", task.owner && <code key="build">{task.owner.build}</code>],
+        ["Revision", task.owner?.revision],
         ["Priority", offer?.priority],
         ["Id", <code key="id">{shortId(task.id)}</code>],
       ]}

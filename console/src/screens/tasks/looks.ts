@@ -19,7 +19,7 @@ const STUCK: Look = { name: "alert", tone: "warn", label: "Stuck" };
 
 const STOPPED: Look = { name: "pause", tone: "warn", label: "Stopped" };
 
-/** New code has stopped the task, because its run would have left the recorded path. */
+/** No attached worker has the task's build, or its run did not repeat the record. */
 export function isStopped(task: Api.Task): boolean {
   return isWaiting(task) && task.why === "diverged";
 }
@@ -102,7 +102,7 @@ export function tookMs(task: Api.Task): number | null {
 
 /** One line on where the task stands. */
 export function standing(task: Api.Task, names: Names): string {
-  if (isStopped(task)) return "Waits: new code could repeat its recorded work";
+  if (isStopped(task)) return "Waits: it needs its own build, or an acceptance";
   if (isWaiting(task)) return `Waits: ${waitReason(task)}`;
   if (task.state === "dead") return capital(deadReason(task));
   if (task.state === "cancelled") return task.why ? `Cancelled: ${task.why}` : "Cancelled";
