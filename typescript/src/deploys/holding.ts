@@ -10,7 +10,7 @@
 //   I4  A held call that takes over a record still wins the race that the record has won.
 
 import { cut, reasonOf } from "../errors.js";
-import type { Admission, Divergence, RecordedCall, TaskStepKind } from "../generated/routes.js";
+import type { AdmitReport, Divergence, RecordedCall, TaskStepKind } from "../generated/routes.js";
 import type { Scope } from "../scope.js";
 import type { StepLog } from "../steps/step_log.js";
 import { pause } from "../timing.js";
@@ -36,6 +36,7 @@ export class Holding {
   readonly #left: Map<string, RecordedCall>; // those that the run still owes
   readonly #aliases: Map<string, string>;
   readonly #held = new Set<Held>();
+  readonly #added = new Set<string>(); // the calls inside these steps are added too
   #keepsOrder = true; // I4
   #isDeciding = false;
   #isStopping = false;
@@ -77,6 +78,7 @@ export class Holding {
     const isKnown = this.#calls.has(name) || choices.earlier.has(name) ||
       choices.failuresOf(name) > 0 || choices.latest("began", name) !== undefined;
     if (!isKnown && !this.#mayBegin(scope)) name = await this.#hold(call, scope);
+    if (!isKnown && !this.#calls.has(name) && this.owesCalls) this.#added.add(name);
     this.#left.delete(name);
     const differs = this.#differenceOf(call, name);
     return differs ? this.differs(call, differs, scope) : name;
@@ -107,9 +109,10 @@ export class Holding {
     return differenceOf(Object(began?.value ?? record?.mark) as Mark, call.mark);
   }
 
-  /** I3 */
-  #mayBegin(scope: Scope): boolean {
-    return !this.owesCalls && !(this.#isStopping && !scope.step);
+  /** I3. No fallback may begin while a call that differs is held. */
+  #mayBegin({ step }: Scope): boolean {
+    if (step) return !this.owesCalls || this.#added.has(step.call.name);
+    return !(this.owesCalls || this.#isStopping || [...this.#held].some((x) => x.call.differs));
   }
 
   async #hold(call: Pick<Wanted, "name" | "kind">, scope: Scope, differs?: string) {
@@ -140,7 +143,7 @@ export class Holding {
         if (progress !== this.#progress || delivery.isActive) since = now;
         progress = this.#progress;
         const isSettled = now - since >= this.#patience(since);
-        const held = [...this.#held].filter((x) => isSettled || !x.wasAsked).slice(0, NAMES_MAX);
+        const held = this.#toAsk(isSettled);
         if (!held.length) continue;
         await this.#admit(held, isSettled);
         if (isSettled) progress = NaN;
@@ -151,6 +154,12 @@ export class Holding {
     }
     for (const each of this.#held) this.#release(each); // the run is over, so they never settle
     this.#isDeciding = false;
+  }
+
+  /** Without unreached calls, the node would admit those that only wait for one that differs. */
+  #toAsk(isSettled: boolean): Held[] {
+    const due = [...this.#held].filter((x) => x.call.differs ?? this.owesCalls);
+    return due.filter((x) => isSettled || !x.wasAsked).slice(0, NAMES_MAX);
   }
 
   /** It rises whenever the run reaches a record or makes a choice. */
@@ -192,10 +201,10 @@ export class Holding {
     await this.#decline(stop);
   }
 
-  #ask(held: Held[], settled: boolean): Promise<Admission> {
+  #ask(held: Held[], settled: boolean): Promise<AdmitReport> {
     const calls = held.map(({ call }) => ({ ...call, key_read: this.keysRead.has(call.name) }));
     const unreached = [...this.#left.keys()].slice(0, NAMES_MAX);
-    return this.log.attempt.request<Admission>("admit", { unreached, settled, calls });
+    return this.log.attempt.request<AdmitReport>("admit", { unreached, settled, calls });
   }
 
   #release(held: Held, recorded = held.call.name): void {

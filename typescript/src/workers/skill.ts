@@ -6,7 +6,7 @@
 import { RETRY_OPTIONS, type RetryOptions } from "../client/offers.js";
 import type { Session } from "../client/session.js";
 import { Build, type Remedy } from "../deploys/build.js";
-import { rolloutDecline } from "../deploys/rollout.js";
+import { type Code, rolloutDecline } from "../deploys/rollout.js";
 import {
   cut, Decline, FinishUnknown, Invalid, isPassing, isSignal, QueryMalformed, reasonOf, Reject,
   Retry, StarlingError, UpgradeNeeded,
@@ -76,7 +76,7 @@ interface Run {
 
 export class SkillWorker extends Serving<api.WorkerStream, Run> {
   readonly #worker: Worker;
-  readonly #labels: Fields;
+  readonly #code: Code;
   readonly #identity: Fields;
   readonly #newest = new Map<string, Run>(); // by the id of the task
   readonly #late = new Map<string, Report>();
@@ -98,10 +98,12 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
     }
     const build = new Build(texts, ofAgent.version);
     const { revision = ofAgent.revision } = options;
+    if (revision !== undefined && (typeof revision !== "string" || !revision)) {
+      throw new Invalid('the option revision is a string such as "1"', { field: "revision" });
+    }
     const identity = { skill, build: build.digest, agent, revision };
     const schema = jsonSchemaOf(options.input);
-    const code = { starling_build: build.digest, starling_payload: digestOf(schema ?? "", 8) };
-    const labels = { ...options.labels, ...code };
+    const labels = { ...options.labels, starling_payload: digestOf(schema ?? "", 8) };
     const target = "/v1/serve" + queryOf({
       ...identity, exact: true, ...fields, slots, session: session.id, grace_ms: Math.max(1, grace),
       labels, ...(typeof bid === "function" ? { bidder: true } : { bid }),
@@ -113,7 +115,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
       transport, agent, slots: new Slots(slots), grace, suspendAfter, build, errors,
       leftRunning: [],
     };
-    [this.#labels, this.#identity] = [labels, identity];
+    [this.#code, this.#identity] = [{ build: build.digest, labels }, identity];
     this.farewell = ["/v1/session/drain", { session: session.id }];
     watchHandlers();
   }
@@ -134,7 +136,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
         // A node of 0.3.0 does not know the field.
         const isOld = error instanceof QueryMalformed && ["build", "exact"].includes(error.field);
         if (!isOld && !(error instanceof UpgradeNeeded)) throw error;
-        if (!hasSaid) this.log("it waits for the mesh's upgrade; see `starling upgrade status`");
+        if (!hasSaid) this.log("it waits for the mesh's upgrade; see `starling upgrade`");
         hasSaid = true;
       }
     }
@@ -269,7 +271,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
     const reason = reasonOf(error);
     if (error instanceof Decline) return { action: "decline", fields: { reason } };
     if (error instanceof UnfitInput) {
-      const why = await rolloutDecline(this.session, attempt.assignment, this.#labels, reason)
+      const why = await rolloutDecline(this.session, attempt.assignment, this.#code, reason)
         .catch((cause: unknown) => (isPassing(cause) ? reason : undefined));
       if (why) return { action: "decline", fields: { reason: why } };
     }
