@@ -164,7 +164,7 @@ test("a record is not reused by a step whose key was read before", async (t) => 
 
 const asking = (more: string) => `await task.askHuman("x", ${more}, within: 1000 });`;
 const UNFIT: Record<string, [old: string, now: string]> = {
-  question: [asking('"Refund 5?", [], { to: ["eva"]'), asking('"Refund 50?", [], { to: ["eva"]')],
+  question: [asking('"Refund 5?", [], { to: "eva"'), asking('"Refund 50?", [], { to: "eva"')],
   details: [asking('"Refund?", [], { details: 5'), asking('"Refund?", [], { details: 50')],
   kind: ['await task.sleep("x", 1);', 'await task.step("x", String);'],
   key: ['await task.lock("x", "a", String);', 'await task.lock("x", "b", String);'],

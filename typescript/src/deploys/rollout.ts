@@ -41,6 +41,6 @@ export async function rolloutDecline(
 }
 
 function prefixOf({ build, labels }: Code): string {
-  const { starling_payload = "" } = (labels ?? {}) as Record<string, string>;
-  return `${PREFIX}${build}/${starling_payload}: `;
+  const { starling_build = "", starling_payload = "" } = (labels ?? {}) as Record<string, string>;
+  return `${PREFIX}${build || starling_build}/${starling_payload}: `;
 }

@@ -26,6 +26,9 @@ export class Unknown extends StarlingError {}
 /** A handler made a blocking call, which would deadlock. */
 export class WouldDeadlock extends StarlingError {}
 
+/** A skill has no room for another acceptance. */
+export class AcceptancesFull extends Overloaded {}
+
 /** An act id must be 1 to 200 bytes long. */
 export class ActMalformed extends Invalid {}
 
@@ -73,6 +76,9 @@ export class BreakingChange extends Conflict {}
 
 /** The value violates its contract and was rejected. */
 export class BrokenContract extends Invalid {}
+
+/** No attached worker has a build to accept. */
+export class BuildNotFound extends NotFound {}
 
 /** A step has altered or omitted a write of its earlier try, so the task has stopped. */
 export class CallChanged extends Conflict {}
@@ -149,7 +155,13 @@ export class EventGone extends NotFound {}
 /** The event is not valid. */
 export class EventMalformed extends Invalid {}
 
-/** The event log is full, and the policy refuses further events of this type. Nothing changed. */
+/** The event was published, but a consumer group that had to handle it has dead-lettered it. */
+export class EventRejected extends Failed {}
+
+/**
+ * The event log is full of events that a consumer group has not handled, or the policy refuses
+ * further events of this type. Nothing changed.
+ */
 export class EventsFull extends Overloaded {}
 
 /** The operation is too old for its outcome to be looked up. */
@@ -373,6 +385,9 @@ export class ReservationAmbiguous extends Invalid {}
 /** No node has a reservation with this id. */
 export class ReservationMissing extends NotFound {}
 
+/** The reservation with this id is already settled, so it cannot pay for more work. */
+export class ReservationSettled extends Conflict {}
+
 /** The reservation may be at a node that does not respond. */
 export class ReservationUnreachable extends NoQuorum {}
 
@@ -381,6 +396,9 @@ export class ResultGone extends NotFound {}
 
 /** The HTTP API has no route for this path. */
 export class RouteUnknown extends NotFound {}
+
+/** The new policy lacks a rule that is in effect, or hides it behind a longer prefix. */
+export class RuleDropped extends Conflict {}
 
 /** The schedule's previous task is unfinished, so no further one was offered. */
 export class ScheduleBusy extends Conflict {}
@@ -600,6 +618,7 @@ export class ShareUsed extends Refused {}
 
 /** The class for each name that an error of a node or of this package can have. */
 export const errorClasses: Readonly<Record<string, typeof StarlingError>> = {
+  acceptances_full: AcceptancesFull,
   act_malformed: ActMalformed,
   act_over: ActOver,
   address_unsupported: AddressUnsupported,
@@ -618,6 +637,7 @@ export const errorClasses: Readonly<Record<string, typeof StarlingError>> = {
   body_too_large: BodyTooLarge,
   breaking_change: BreakingChange,
   broken_contract: BrokenContract,
+  build_not_found: BuildNotFound,
   call_changed: CallChanged,
   call_unknown: CallUnknown,
   calls_waiting: CallsWaiting,
@@ -649,6 +669,7 @@ export const errorClasses: Readonly<Record<string, typeof StarlingError>> = {
   entry_too_large: EntryTooLarge,
   event_gone: EventGone,
   event_malformed: EventMalformed,
+  event_rejected: EventRejected,
   events_full: EventsFull,
   expired: Expired,
   failed: Failed,
@@ -731,9 +752,11 @@ export const errorClasses: Readonly<Record<string, typeof StarlingError>> = {
   register_table_full: RegisterTableFull,
   reservation_ambiguous: ReservationAmbiguous,
   reservation_missing: ReservationMissing,
+  reservation_settled: ReservationSettled,
   reservation_unreachable: ReservationUnreachable,
   result_gone: ResultGone,
   route_unknown: RouteUnknown,
+  rule_dropped: RuleDropped,
   schedule_busy: ScheduleBusy,
   schedule_malformed: ScheduleMalformed,
   schedule_missing: ScheduleMissing,
