@@ -136,7 +136,7 @@ def merge_keeps_other_rules_and_lifts_no_owner(place):
     place.refused(5, "rule_dropped", "apply", "--merge", given=drafts)
     signed = ("--root-key", place.path + "/node/root.key")
     assert place.json("apply", "--merge", "--force", *signed, given=drafts)["removed"]
-    assert place.http("PUT", "/v1/state/starling/policy", {"value": STRICT})[0] == 409
+    assert place.http("PUT", "/v1/state/starling/policy", {"value": STRICT})[0] == 412
     assert place.http("PUT", "/v1/state/other", {"value": 1, "force": True})[0] == 400
     forced = {"value": STRICT, "force": True}
     assert place.http("PUT", "/v1/state/starling/policy", forced)[0] == 200
