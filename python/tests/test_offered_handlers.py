@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import functools
 import gc
-import runpy
 import weakref
 from dataclasses import dataclass
 

@@ -166,7 +166,8 @@ async def test_unnamed_subtasks_reuse_their_records_in_order(
 async def test_a_step_that_is_added_before_a_renamed_one_does_not_take_its_result(
     sim: Simulation, tmp_path: Path
 ) -> None:
-    body, changed = ADDED.replace('step("pay"', 'step("charge"'), {"pay": "reuse", "charge": "reuse"}
+    body = ADDED.replace('step("pay"', 'step("charge"')
+    changed = {"pay": "reuse", "charge": "reuse"}
     async with opened(tmp_path) as shop:
         await shop.begin(PAY)
         await shop.stop(body, changed=changed)

@@ -10,22 +10,11 @@ from typing import TYPE_CHECKING
 
 from ..records import Document
 from ..transport.local_node import log as logger
+from .path import mismatch_of
 from .work_digests import asked_in
 
 if TYPE_CHECKING:
     from ..steps.step_log import StepLog
-
-NOUNS = {"human": "question", "vote": "vote", "reservation": "reservation", "lock": "lock"}
-
-
-def mismatch_of(name: str, kind: str, now: Document | None, asked: Document | None) -> str:
-    """Says how a question, vote, reservation or lock differs from its record."""
-    start = f"the {NOUNS[kind]} {name!r:.60}"
-    for member in {**asked, **now} if asked and now else ():
-        if asked and now and (new := now.get(member)) != (old := asked.get(member)):
-            what = {"question": "text", "to": "addressee"}.get(member, member)
-            return f"{start} now has the {what} {new!r:.70}, but it was recorded with {old!r:.70}"
-    return f"{start} differs from the recorded one"
 
 
 async def asked_question(log: StepLog, name: str, now: Document, id: str) -> tuple[str, list[str]]:

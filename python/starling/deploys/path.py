@@ -13,10 +13,10 @@ from ..codec.values import to_json
 from ..records import Document
 from ..steps.call_names import is_internal, position
 from ..steps.choices import Choices
-from .asked import NOUNS, mismatch_of
 from .work_digests import digest_of_data
 
 ASKED_BYTES = 15 * 1024  # the value of a choice has at most 16 KiB
+NOUNS = {"human": "question", "vote": "vote", "reservation": "reservation", "lock": "lock"}
 
 
 @dataclass(slots=True, eq=False)
@@ -124,3 +124,13 @@ def aliases_in(assignment: Document) -> dict[str, str]:
 def mark_in(record: Document) -> Document:
     mark = record.get("mark")
     return mark if isinstance(mark, dict) else {}
+
+
+def mismatch_of(name: str, kind: str, now: Document | None, asked: Document | None) -> str:
+    """Says how a question, vote, reservation or lock differs from its record."""
+    start = f"the {NOUNS[kind]} {name!r:.60}"
+    for member in {**asked, **now} if asked and now else ():
+        if asked and now and (new := now.get(member)) != (old := asked.get(member)):
+            what = {"question": "text", "to": "addressee"}.get(member, member)
+            return f"{start} now has the {what} {new!r:.70}, but it was recorded with {old!r:.70}"
+    return f"{start} differs from the recorded one"

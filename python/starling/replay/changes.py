@@ -10,9 +10,8 @@ import functools
 import re
 from collections.abc import Iterator, Mapping
 
-from ..deploys.asked import NOUNS
 from ..deploys.holding import QUIET, Holding
-from ..deploys.path import Path, Wanted, mark_in
+from ..deploys.path import NOUNS, Path, Wanted, mark_in
 from ..records import Document
 from ..steps.call_names import SKILL_IN_NAME, label_of
 from ..steps.delivery import Call, Link
