@@ -144,9 +144,14 @@ async def test_a_cancelled_step_begins_again_only_if_it_is_no_longer_cancelled(m
 
         if len(runs) == 3:
             monkeypatch.setattr(delivery, "PATIENCE", 0)
+            await asyncio.gather(task.step("quick", int), naps(task))
             return await task.step("slow", slow)
         await race(task.step("slow", slow), task.step("quick", int))
-        return await task.sleep(f"nap-{len(runs)}", 0.01)
+        return await naps(task)
+
+    async def naps(task):
+        for number in range(2):
+            await task.sleep(f"nap-{number}", 0.01)
 
     runs = []
     async with starling.connect("ann") as mesh:
@@ -243,7 +248,7 @@ async def test_a_step_uses_its_attempts_once_and_a_requeue_renews_them():
         await mesh.requeue_dead_letter(dead.id, from_step="pay")
         assert await mesh.result(dead.id) == "send"
     assert effects == {"draft": 1, "quote": 2, "send": 5}
-    assert [key == f"{dead.id}/pay" for key in keys] == [True] * 4 + [False]
+    assert [key.startswith(f"{dead.id}/pay@") for key in keys] == [True] * 4 + [False]
 
 
 async def test_a_run_limit_fails_a_try_and_wrong_options_are_refused():

@@ -53,7 +53,7 @@ EXPECTED = {
     "branches:same": ("same", ""),
     "remedied:same": ("same", ""),
     "moves:work": ("keeps", "'first'"),
-    "moves:wait": ("drops", "'gate'"),
+    "moves:wait": ("replaces", "'gate' with 'shipped'"),
     "moves:subject": ("keeps", "'gate'"),
     "pages:same": ("same", ""),
 }
@@ -179,7 +179,7 @@ def test_a_saved_file_is_checked_without_a_node(shop: Shop, tmp_path: Path) -> N
     assert file.stat().st_mode & 0o077 == 0
     code, out, _ = shop.replay("dry_shop", "--from", str(file), "--skill", "blocking")
     assert code == 1
-    assert all(x in out for x in ("1  adds", "(blocking:repeats)", "--add ship", "--reuse ship"))
+    assert all(x in out for x in ("1  adds", "(blocking:repeats)", "--drop ship", "--reuse ship"))
 
 
 @pytest.mark.parametrize("damage", ["cut", "altered", "appended", "empty"])

@@ -64,7 +64,7 @@ class DryLink:
         self.log.holding = self.changes
         if build.revision and owner.get("revision") and owner["revision"] != build.revision:
             self.changes.edited.append(f"the records of revision {owner['revision']!r}")
-        self._newest = next(
+        self.newest = next(
             (x for x in reversed(path.left) if not path.records[x].get("inside")), ""
         )
         self._run, self._node = run, node
@@ -83,7 +83,8 @@ class DryLink:
     @property
     def has_passed_newest(self) -> bool:
         """Whether it has looked beyond the newest recorded call, for one that has moved there."""
-        return self._ahead > 0
+        left = self.log.path.left
+        return self._ahead > 0 or (bool(left) and self.newest not in left)
 
     def end(self) -> None:
         self.ended.set()
@@ -221,7 +222,7 @@ class DryLink:
     def _invent(self, call: Call) -> None:
         self.invented.add(call)
         self.changes.note_invented(call.name)
-        self._ahead += self._newest not in self.log.path.left
+        self._ahead += self.newest not in self.log.path.left
         if not (call.kind in _WITHOUT_RESULT or is_internal(call.name, call.kind)):
             self.first_invented = self.first_invented or call.name
         details = {"id": "", **(call.fields or {}).get("reservation", {})}

@@ -29,6 +29,7 @@ from .verdicts import FINDINGS, HARMLESS, Choice, Verdict
 
 UNWIND_WITHIN = 1.0  # seconds for a stopped handler to end
 NAMES_SHOWN = 5
+NAMES_MAX = 256  # of an acceptance
 
 
 async def replay(
@@ -47,7 +48,7 @@ async def replay(
     second = _Pass(skill, from_json(text), Guess(False), node)
     both = verdict, await second.verdict(timeout)
     uses_changed = sorted({key for each in both for key in each.uses_changed})
-    order = ("stops", "keeps", *HARMLESS, *FINDINGS)
+    order = ("stops", "keeps", *HARMLESS, "replaces", *FINDINGS)
     verdict = min(both, key=lambda each: (order.index(each.verdict), len(each.detail)))
     verdict.uses_changed = uses_changed
     if all(each.verdict == "adds" for each in both):
@@ -156,32 +157,45 @@ class _Pass:
         lost = _shown([*map(_quoted, missing), *self._lost])
         if not (lost or added):
             return Verdict("keeps" if kept else "same", kept, [[]])
-        verdict = ("replaces" if added else "drops") if lost else "keeps" if kept else "adds"
-        detail = " with ".join(filter(None, (lost, _listed(added))))
+        renames = self._successors(added, missing)
+        new = _listed([*added, *renames.values()])
+        verdict = ("replaces" if new else "drops") if lost else "keeps" if kept else "adds"
+        detail = " with ".join(filter(None, (lost, new)))
         if kept:
             detail = f"{detail}, and keeps {kept}" if lost else f"{kept}, and adds {detail}"
-        return Verdict(verdict, detail, self._choices(added, missing))
+        return Verdict(verdict, detail, self._choices(added, missing, renames))
 
-    def _choices(self, added: list[str], missing: list[str]) -> list[Choice]:
-        """Only a person knows whether a call is renamed. Equal code makes that the first choice."""
+    def _successors(self, added: list[str], missing: list[str]) -> dict[str, str]:
+        """The new calls that may be the missing ones. Only a person knows, so this only hints."""
         records, new = self.link.log.path.records, dict(self.link.changes.new)
-        renames, is_same_code = dict[str, str](), True
-        for old in missing:
+        found = {}
+        for old in missing[:NAMES_MAX]:
             alike = [x for x, call in new.items() if call.kind == records[old]["kind"]]
-            work = mark_in(records[old]).get("work", "none")
-            same = [x for x in alike if new[x].mark.get("work") == work]
-            for name in (same or [x for x in alike if x in added])[:1]:
-                renames[old], is_same_code = new.pop(name).name, is_same_code and bool(same)
+            same = [x for x in alike if self._has_same_code(old, x)]
+            same += [x for x in alike if label_of(x) and label_of(x) == label_of(old)]
+            for name in (same or [x for x in alike if x in added or old == self.link.newest])[:1]:
+                found[old] = new.pop(name).name
+        return found
+
+    def _has_same_code(self, old: str, new: str) -> bool:
+        work = mark_in(self.link.log.path.records[old]).get("work")
+        return work is not None and work == self.link.changes.new[new].mark.get("work")
+
+    def _choices(
+        self, added: list[str], missing: list[str], renames: dict[str, str]
+    ) -> list[Choice]:
+        records = self.link.log.path.records
         plain = self._declared(added, missing)
         if not renames:
             return [plain]
-        renamed = self._declared([x for x in added if x in new], missing - renames.keys())
+        renamed = self._declared(set(added) - set(renames.values()), missing - renames.keys())
         for old, name in renames.items():
             pair = [pattern_for(each, records[old]["kind"]) for each in (old, name)]
             is_named = not (label_of(old) or label_of(name))
             renamed += (
                 [["--rename", "=".join(pair)]] if is_named else [["--reuse", x] for x in pair]
             )
+        is_same_code = all(self._has_same_code(*each) for each in renames.items())
         return [renamed, plain] if is_same_code else [plain, renamed]
 
     def _declared(self, added: Iterable[str], missing: Iterable[str]) -> Choice:

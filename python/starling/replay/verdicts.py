@@ -117,8 +117,10 @@ class Report:
                 for count, text in _groups_of([x for x in tasks if x.found.verdict == verdict]):
                     yield f"{count:>{width}}  {verdict:<8}  {text}".rstrip()
             if tasks and not self.is_safe:
-                for index, command in enumerate(self._commands(skill)):
-                    yield f"  {'or' if index else 'after you have checked that'}:\n    {command}"
+                for choice, command in zip(
+                    self.choices(skill), self._commands(skill), strict=False
+                ):
+                    yield f"  {_condition_of(choice)}:\n    {command}"
             for key in self._unneeded(skill, tasks):
                 yield f"  no task needs {key!r} in changed=, so you can remove it"
         if self.others:
@@ -127,6 +129,15 @@ class Report:
             yield f"accepted {_counted(sum(self.accepted.values()), 'task')} for this build"
         elif not self.is_safe:
             yield "nothing is accepted"
+
+
+def _condition_of(choice: Choice) -> str:
+    options = {option for option, _ in choice}
+    if options & {"--rename", "--reuse"}:
+        return "if the recorded outcomes still stand for the new calls"
+    if "--drop" in options:
+        return "if no new call repeats the effect of a dropped one"
+    return "if the new code may continue these tasks"
 
 
 def _counted(count: int, noun: str) -> str:
