@@ -122,6 +122,7 @@ class Column:
         self, node: int, handler: Handler = perform_in_handler, skill: str = "work", **options: Any
     ) -> AsyncIterator[starling.Mesh]:
         """Serves the skill whose payload is the name of an operation."""
+        options["revision"] = self.version or "first"  # each handler makes another build
         async with self.connect(node) as mesh:
 
             @mesh.skill(skill, slots=len(self.operations), **options)
