@@ -1,13 +1,20 @@
 #include "base/memory_room.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 
 namespace starling {
 namespace {
 
-constexpr Duration transfer_goes_alone_after = std::chrono::milliseconds{500};
+constexpr std::uint64_t unmeasured_memory_max = 32 * 1024 * 1024;
+constexpr Duration small_transfer_alone_after = std::chrono::milliseconds{20};
+constexpr Duration transfer_alone_after = std::chrono::milliseconds{500};
 constexpr Duration transfer_refused_after = std::chrono::seconds{5};
+
+bool is_small_transfer(MemoryUse memory, std::uint64_t cost) {
+    return cost <= memory.limit / 32;
+}
 
 Error no_memory_for(const std::string& transfer, MemoryUse memory, std::uint64_t cost,
                     Changed changed) {
@@ -30,16 +37,21 @@ std::uint64_t stream_backlog_max(std::uint64_t memory_limit) {
     return memory_limit == 0 ? 1ULL << 30U : memory_limit / 16;
 }
 
+// The measurement leaves out the program's code and the kernel's buffers, which the limit of a
+// container includes. A small transfer may use their share, so that a full node can still be read.
 bool fits_alone(MemoryUse memory, std::uint64_t cost) {
-    return memory.limit == 0 || memory.used + cost <= memory.limit / 100 * 97;
+    const std::uint64_t unmeasured =
+        is_small_transfer(memory, cost) ? 0 : std::min(unmeasured_memory_max, memory.limit / 8);
+    return memory.limit == 0 || memory.used + cost + unmeasured <= memory.limit / 100 * 97;
 }
 
 // Large transfers together stay below the 90% at which the node refuses small writes. One may pass
-// that mark for a moment, or a node that is half full could never move its largest values.
+// that mark for a moment, or a node that is nearly full could move no large value.
 Headroom headroom_for(MemoryUse memory, std::uint64_t cost, Duration stood) {
-    if (memory.used + cost <= memory.limit / 100 * 85 || memory.limit == 0) return Headroom::enough;
-    const bool may_go_alone = cost <= memory.limit / 32 || stood >= transfer_goes_alone_after;
-    if (may_go_alone && fits_alone(memory, cost)) return Headroom::enough;
+    const bool is_below_mark = memory.limit == 0 || memory.used + cost <= memory.limit / 100 * 85;
+    const bool is_alone = stood >= (is_small_transfer(memory, cost) ? small_transfer_alone_after
+                                                                    : transfer_alone_after);
+    if ((is_below_mark || is_alone) && fits_alone(memory, cost)) return Headroom::enough;
     const bool is_hopeless = cost > memory.limit || stood >= transfer_refused_after;
     return is_hopeless ? Headroom::none : Headroom::later;
 }

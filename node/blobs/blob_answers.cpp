@@ -10,6 +10,7 @@ namespace starling::node {
 namespace {
 
 constexpr std::size_t blob_bytes_sent_per_turn = 4 * 1024 * 1024;
+constexpr Duration reads_stand_after = std::chrono::seconds{1};
 constexpr Duration listed_blobs_retried_for = std::chrono::seconds{2};
 
 // The headers of a msgpack string of bytes: that of a reference, and one with 32 bits of length.
@@ -159,12 +160,14 @@ bool BlobAnswers::withdraw(CallId call, const std::string& lane) {
 }
 
 // I3. A response that has memory may ask for more out of turn, or the older ones would wait for it.
+// So may any other if the queue stands still, because its first response may never fit.
 bool BlobAnswers::has_memory(Held& held, BootTime now) {
     const std::uint64_t cost = transfer_cost(held.blob_bytes(), held.items.value_or(0));
     const bool is_covered = cost <= held.cost + held.cost / 16;
     if (held.blob_bytes() <= limits::frame_bytes || memory_.limit == 0 || is_covered) return true;
     if (!held.awaits_memory_since) held.awaits_memory_since = now;
-    if (awaits_memory_ && held.cost == 0) return false;
+    const bool is_out_of_turn = awaits_memory_;
+    if (is_out_of_turn && held.cost == 0 && now < admitted_at_ + reads_stand_after) return false;
     MemoryUse memory = memory_use();
     memory.used -= held.cost;
     const Headroom headroom =
@@ -183,7 +186,7 @@ bool BlobAnswers::has_memory(Held& held, BootTime now) {
     }
     read_cost_ += cost - std::exchange(held.cost, cost);
     held.awaits_memory_since.reset();
-    admitted_at_ = now;
+    if (!is_out_of_turn) admitted_at_ = now;
     return true;
 }
 

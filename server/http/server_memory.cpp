@@ -4,6 +4,7 @@
 #include <starling/local_nodes.hpp>
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 namespace starling::cli {
@@ -11,6 +12,7 @@ namespace {
 
 // A quick reader takes the largest event sooner.
 constexpr std::chrono::seconds stream_is_slow_after{1};
+constexpr std::chrono::seconds queue_stands_after{1};
 
 }  // namespace
 
@@ -38,27 +40,37 @@ bool HttpServer::queues_body(std::uint64_t id, Client& client) {
     return true;
 }
 
+// If the queue stands still, its first body may never fit, so smaller ones pass it. They do not
+// count as progress, or that body would wait for ever.
 void HttpServer::admit_queued() {
     constexpr std::uint64_t cost_ignored = 1024 * 1024;
-    while (!memory_queue_.empty()) {
-        const std::uint64_t id = memory_queue_.front();
+    std::optional<std::uint64_t> least_waiting;
+    for (auto next = memory_queue_.begin(); next != memory_queue_.end();) {
+        const std::uint64_t id = *next;
         const auto found = clients_.find(id);
         if (found == clients_.end() || found->second.gone) {
-            memory_queue_.pop_front();
+            next = memory_queue_.erase(next);
             continue;
         }
         Client& client = found->second;
         const auto now = Clock::now();
+        if (least_waiting && now - admitted_at_ < queue_stands_after) return;
         const std::uint64_t cost = client.reader.cost();
         // The measured memory includes what has been read.
-        auto claim = memory_.claim(cost - client.reader.body_bytes(),
-                                   now - std::max(client.since, admitted_at_));
-        if (claim && !*claim) return;
-        memory_queue_.pop_front();
+        auto claim = cost >= least_waiting.value_or(UINT64_MAX)
+                         ? std::shared_ptr<void>()
+                         : memory_.claim(cost - client.reader.body_bytes(),
+                                         now - std::max(client.since, admitted_at_));
+        if (claim && !*claim) {
+            least_waiting = std::min(cost, least_waiting.value_or(cost));
+            ++next;
+            continue;
+        }
+        next = memory_queue_.erase(next);
         if (claim) {
             client.claim = std::move(*claim);
             client.covered = cost + cost / 16 + cost_ignored;
-            admitted_at_ = now;
+            if (!least_waiting) admitted_at_ = now;
         } else {
             // The rest may show that the request is invalid, in which case a retry is pointless.
             client.refusal = std::make_unique<Error>(std::move(claim.error()));

@@ -147,7 +147,8 @@ class Loads:
             body = b'{"value":"%d%s"}' % (time.time_ns(), b"x" * size)
             return request(node, "PUT", f"/v1/state/{key}", body)
 
-        self.repeat("upload", 16, lambda: upload("file", 16_000_000))
+        self.repeat("largest upload", 8, lambda: upload("file", 16_000_000))
+        self.repeat("upload", 8, lambda: upload("file", 8_000_000))
         self.repeat("rewrite", 1, lambda: upload("doc/report", 4_000_000))
         self.repeat("oversized", 2, lambda: request(node, "PUT", "/v1/state/a", oversized))
         self.repeat("many items", 1, lambda: request(node, "PUT", "/v1/state/b", many_items))
@@ -167,7 +168,9 @@ def check(mesh: Mesh, is_limited: bool, seconds: float) -> None:
         each.words, each.log_level = ["--history-size", "8M"], "info"
     mesh.start(mesh.nodes)
     if not is_limited:
-        must("apply", '{"storage": {"memory": "256M"}}', "--node", f"unix:{writer.socket}")
+        policy = Path(mesh.root, "policy.json")
+        policy.write_text('{"storage": {"memory": "256M"}}')
+        must("apply", str(policy), "--node", f"unix:{writer.socket}")
     must_put(writer, "archive", "x" * 8_000_000)
     write_keys(writer, "a")
     await_keys(node, "a")
@@ -191,7 +194,7 @@ def check(mesh: Mesh, is_limited: bool, seconds: float) -> None:
     say(check="all loads", has_cgroup=is_limited, peak_mib=peak // MIB)
     assert is_limited or peak <= LIMIT
     refusals = {"ok", "memory_low", "disk_low"}
-    for name in ("upload", "rewrite", "many items", "read", "small"):
+    for name in ("largest upload", "upload", "rewrite", "many items", "read", "small"):
         assert set(loads.ends[name]) <= refusals, name
     assert set(loads.ends["oversized"]) == {"value_too_long"}
     assert loads.ends["small"]["ok"] > 0

@@ -60,7 +60,8 @@ struct Tight {
         server.stay_within({[] { return std::uint64_t{64} << 20U; },
                             [this](std::uint64_t cost, auto) -> Result<std::shared_ptr<void>> {
                                 if (refuses) return tl::unexpected(no_memory_for_request({}, cost));
-                                if (claim.use_count() > 1) return std::shared_ptr<void>();
+                                if (claim.use_count() > 1 || cost > most)
+                                    return std::shared_ptr<void>();
                                 costs.push_back(cost);
                                 return claim;
                             }});
@@ -106,6 +107,7 @@ struct Tight {
     TestPlace place;
     std::shared_ptr<void> claim = std::make_shared<int>();
     std::vector<std::uint64_t> costs;
+    std::uint64_t most = UINT64_MAX;
     bool refuses = false;
     int streams = 0;
     std::list<Caller> callers;
@@ -128,6 +130,15 @@ TEST_CASE("large bodies wait unread for their turn, and small ones pass", "[cli]
     CHECK_THAT(first.received, Catch::EndsWith("2000000"));
     CHECK(tight.costs.size() == 2);
     CHECK(tight.claim.use_count() == 1);
+}
+
+TEST_CASE("a body that does not fit lets smaller ones pass", "[cli][server]") {
+    Tight tight;
+    tight.most = transfer_cost(2'500'000);
+    const Caller& first = tight.put(std::string(3'000'000, '1'));
+    CHECK_THAT(tight.response_of(tight.put(std::string(2'000'000, '1'))),
+               Catch::Contains("200 OK"));
+    CHECK(first.received.empty());
 }
 
 TEST_CASE("a body with many items claims their memory before it is parsed", "[cli][server]") {
