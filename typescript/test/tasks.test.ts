@@ -46,7 +46,7 @@ test("each kind of wait suspends the task, and no step runs twice", async (t) =>
   await suspended(mesh, id);
   await mesh.answer(question.id, "no");
   assert.deepEqual(await mesh.result(id), [2n ** 60n, null, "yes", "no"]);
-  assert.deepEqual(seen, [`${id}/quote`, "finally"]);
+  assert.match(seen.join(), new RegExp(`^${id}/quote@[0-9a-f]{16},finally$`));
   await assert.rejects(mesh.offer("refund", { order: 17 }), /does not fit its schema at order/);
 });
 

@@ -182,10 +182,10 @@ export class LockBlock extends Block {
   /** The function must not run beside the branch that has won a race against the lock. */
   hold<T>(body: (lock: HeldLock) => T | PromiseLike<T>): Promise<T> {
     const { log, log: { attempt: { loose } }, limits: { signal }, request: { name }, scope } = this;
-    const result = this.run(() => {
+    const result: Promise<T> = this.run<T>(() => {
       const isAbandoned = loose.enterLock(name, result, signal);
       return isAbandoned ? log.freeze(scope) : body(this.lock);
-    }) as Promise<T>;
+    });
     return result;
   }
 
