@@ -182,6 +182,7 @@ async function checkTroubles({ mesh, check }: Group, tab: Tab): Promise<void> {
     await page.getByRole("button", { name: "Stopped 1" }).waitFor();
     const listed = page.getByRole("list", { name: "Tasks", exact: true }).getByRole("link");
     assert.match((await listed.textContent()) ?? "", /invoice-9stopped/);
+    await listed.click();
     await tab.reads(/Build51b0c4ab.*Stopped atcharge 'card'.*9f2c41d7.*starling task accept/s);
     await inspect(tab, "stopped", SMALL_LOOKS);
     await page.getByRole("button", { name: "Accept…" }).click();

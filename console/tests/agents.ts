@@ -75,7 +75,7 @@ export async function runChat(mesh: Mesh, named: Named): Promise<string> {
 
 /** Serves a build whose handler pays in the step `step`, and then waits for an event. */
 function deployBilling(mesh: Mesh, named: Named, build: string, step: string) {
-  const worker = { skill: named("pay-invoice"), agent: named("billing"), build: named(build) };
+  const worker = { skill: named("pay-invoice"), agent: named("billing"), build };
   return mesh.serve(worker, 1, {
     task: async ({ id, epoch, replay }: Api.Assignment) => {
       const post = <T>(verb: string, fields: object) =>
@@ -109,7 +109,7 @@ export async function runStranded(mesh: Mesh, named: Named): Promise<string> {
 /** The same task after an acceptance without differences. */
 export async function runStopped(mesh: Mesh, named: Named): Promise<string> {
   const id = await runStranded(mesh, named);
-  await mesh.ask(`POST /v1/tasks/${id}/accept`, { to: named("9f2c41d7"), agent: named("billing") });
+  await mesh.ask(`POST /v1/tasks/${id}/accept`, { to: "9f2c41d7", agent: named("billing") });
   await mesh.ask("POST /v1/events", { type: "invoice.sent" });
   await reaches(mesh, id, (task) => Boolean(task.diverged?.call));
   return id;

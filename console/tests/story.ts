@@ -153,7 +153,7 @@ export async function runStory(mesh: Mesh, named: Named = (text) => text): Promi
     view("Tasks", { state: "dead", id: blocking }, "page-finance"),
     view("Tasks", { state: "stuck", id: stuck }, "reading the scale"),
     view("Tasks", { id: chat }, "I am sorry.\nLet me look."),
-    view("Tasks", { state: "diverged", id: stopped }, "9f2c41d7"),
+    view("Tasks", { state: "diverged", id: stopped }, "charge 'card'"),
     view("Schedules", {}, "count-stock"),
     view("Events", { group: named("invoicing") }, "no address"),
     view("Records", { prefix: "promise/", key: promise }, "next-day"),

@@ -5,6 +5,7 @@ import type * as Api from "../../openapi";
 import { commandsIn, type Parsed } from "../../text/command";
 import { capital, plural, sentence } from "../../text/format";
 import { ActionButton } from "../../ui/ActionDialog";
+import { Command } from "../../ui/Shell";
 
 function send({ names, options }: Parsed): Promise<Api.AcceptedTasks> {
   const all = (name: string) => options.filter(([each]) => each === name).map(([, value]) => value);
@@ -28,10 +29,10 @@ export function Accept({ what, commands }: { what: string; commands: string }) {
   const fields = choices.map(({ text, comment }, index) => (
     <label key={text} className="choice">
       <input type="radio" name="choice" value={index} defaultChecked={!choices[1]} required />
-      <span className="stack tight described">
+      <div className="stack tight described">
         {comment && sentence(capital(comment))}
-        <code className="soft">{text}</code>
-      </span>
+        <Command text={text} />
+      </div>
     </label>
   ));
   return (

@@ -21,11 +21,13 @@ export function Stopped({ stop }: { stop?: Api.Divergence }) {
             rows={[
               ["Stopped at", stop.call && names([stop.call])],
               ["Recorded", names(stop.recorded)],
-              ["Stopped by build", stop.build && names([stop.build])],
+              ["Stopped by", stop.build && names([stop.build])],
             ]}
           />
           <h2>To continue it</h2>
-          <Command text={stop.next} />
+          {stop.next.split(/\n(?=starling )/).map((line) => (
+            <Command key={line} text={line} />
+          ))}
         </>
       )}
     </div>
