@@ -77,17 +77,14 @@ async def test_a_step_that_another_agent_repeats_at_another_node_has_each_effect
 
             @ann.skill("pay")
             async def pay(_, task):
-                await task.step("all", hang)
+                return await task.step("all", (lambda: effects(boss)) if first.done() else hang)
 
             offered = await boss.offer("pay", wait=False)
             await first
             while not await boss.get("replicated"):
                 await asyncio.sleep(0.02)
 
-        @boss.skill("pay")
-        async def pay_again(_, task):
-            return await task.step("all", lambda: effects(boss))
-
+        boss.skill("pay")(pay)
         assert await boss.result(offered.id) == first.result()
         assert [(await boss.get(key)).value for key in ("sum", "strict/sum", "counter")] == [2] * 3
         assert len(await boss.messages()) == 1
