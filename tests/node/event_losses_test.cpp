@@ -363,8 +363,8 @@ TEST_CASE("a full log takes events again once the group is deleted or long absen
         REQUIRE(shop.ask<GroupChanged>(0, GroupRemoveAsk{"billing"}));
     } else {
         shop.skip(8 * 24h);
+        shop.run(1s);
     }
-    shop.run(1s);
     shop.send("order", 12 * full);
 }
 

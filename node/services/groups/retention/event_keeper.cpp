@@ -119,8 +119,10 @@ bool EventKeeper::is_blocked() const {
         kept_.holders(), [this](const auto& each) { return blocks(each.first, each.second); });
 }
 
+// A refusal must not name a group that has just caught up or been deleted.
 std::optional<BootTime> EventKeeper::next_deadline() const {
-    return store_.events().is_full() ? kept_.next_review() : std::nullopt;
+    if (!store_.events().is_full()) return std::nullopt;
+    return kept_.next_review(is_exhausted_ && is_blocked());
 }
 
 void EventKeeper::review(const Turn& turn) {

@@ -70,8 +70,9 @@ void KeptVolumes::on_changed(const std::string& group) {
     has_news_ = has_news_ || (found != holders_.end() && found->first.group == group);
 }
 
-std::optional<BootTime> KeptVolumes::next_review() const {
+std::optional<BootTime> KeptVolumes::next_review(bool is_urgent) const {
     if (holders_.empty()) return std::nullopt;
+    if (has_news_ && is_urgent) return reviewed_;
     return reviewed_ + (has_news_ ? review_rest : review_period);
 }
 

@@ -62,8 +62,8 @@ public:
     }
 
     void on_changed(const std::string& group);
-    // Nothing: no group needs anything.
-    [[nodiscard]] std::optional<BootTime> next_review() const;
+    // Nothing: no group needs anything. An urgent review follows a change without a rest.
+    [[nodiscard]] std::optional<BootTime> next_review(bool is_urgent) const;
     // Returns whether it has forgotten a volume.
     bool review(const GroupSurvey& groups, Moment now);
 
