@@ -123,8 +123,19 @@ void report_when_settled(const Serving& request, Ask ask) {
     steps.when_ready(*run, std::move(report), request.turn);
 }
 
-// Ends a run that has met a call in doubt, however its handler has ended. Other code stops the
-// task, and missing receipts dead-letter it.
+// An acceptance names a build, so a worker without one cannot continue the task.
+std::string commands_after_write(const Serving& request, const auction::Award& award,
+                                 const std::string& step) {
+    const auction::Takeover* takeover = request.parts.auctions.workers().takeover_of(award);
+    const bool has_build = takeover != nullptr && takeover->is_exact();
+    const std::string first = has_build ? "" : "; first start a worker that has a build";
+    const std::string task = award.task.hex();
+    return accept_command(task, "--reuse", step, "to keep its earlier writes" + first) + '\n' +
+           accept_command(task, "--drop", step, "to let new writes take effect too" + first);
+}
+
+// Ends a run that has met a call in doubt, however its handler has ended. An altered or omitted
+// write stops the task, and missing receipts dead-letter it.
 template <class Ask>
 bool ends_in_doubt(const Serving& request, const Ask& ask) {
     const auto award = award_of(ask.award);
@@ -143,13 +154,8 @@ bool ends_in_doubt(const Serving& request, const Ask& ask) {
                 stop.reason = ask.reason;
             }
         }
-        const auction::Takeover* takeover = request.parts.auctions.workers().takeover_of(*award);
-        if (takeover != nullptr && takeover->is_exact()) {
-            const std::string& task = ask.award.task;
-            stop.next =
-                accept_command(task, "--reuse", stop.call, "to keep its earlier writes") + '\n' +
-                accept_command(task, "--drop", stop.call, "to let new writes take effect too");
-        }
+        if (request.parts.level.current() >= level_16)
+            stop.next = commands_after_write(request, *award, stop.call);
         stop_run(request, ask.award, ask.choices, stop);
         return true;
     }
