@@ -35,7 +35,7 @@ class Workers:
         self.folder.mkdir()
         if kind == "asyncio":
             write_module(self.folder / "ruled.py", cases, release or 0)
-        for case in cases * (kind == "shell"):
+        for case in (each for each in cases if kind == "shell" and not each.lacking(kind)):
             ledger = mesh.directory / f"shell-{case.number}"
             (self.folder / f"{case.number}.sh").write_text(script_of(case, ledger, release or 0))
         self.cpp = cpp
