@@ -75,6 +75,7 @@ class Deploy:
         self.ledger = mesh.directory / self.id
         self.ledger.touch()
         self.stage, self.flaw, self.runs = "", "", 0
+        self.is_asleep = any("day" in each for each in case.handler)
         self.waits: list[Any] = []
 
     @property
@@ -101,7 +102,10 @@ class Deploy:
         await self.client.offer(self.skill, PROBE.payload(self.ledger))
         if case.sleeps:
             return await self.accept(options)
-        await starling_says(self.mesh, "task", "wake", self.id)
+        if release == len(case.later) and not self.is_asleep:
+            await self.client.publish("go", subject=self.id)  # a stop may come behind the wait
+        else:
+            await starling_says(self.mesh, "task", "wake", self.id)
         is_rival = case.worker(release)["agent"] != case.worker(0)["agent"]
         if is_rival or "revision" not in case.declared:
             self.stage = "without an acceptance"
@@ -145,7 +149,7 @@ class Deploy:
 
     async def finish(self) -> None:
         self.stage = "at the end"
-        if any("day" in each for each in self.case.handler):
+        if self.is_asleep:
             assert (await self.client.task(self.id)).document["waits"] == self.waits
         else:
             await self.client.publish("go", subject=self.id)

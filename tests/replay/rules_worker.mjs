@@ -81,7 +81,7 @@ class Interpreter {
       note: () => this.count(key),
       read: () => (old ? this.count(old.value.v) : this.refuse()),
       delete: () => mesh.delete(key),
-      update: () => mesh.update(key, plus),
+      update: () => mesh.update(key, plus, { id: key }),
       patch: () => mesh.call("PATCH /v1/state/{key}", { path: { key }, body }),
     }[op.verb];
     try {

@@ -66,9 +66,7 @@ class Path:
         return Wanted(name, self.name_of(name), kind, mark)
 
     def is_new(self, name: str, kind: str) -> bool:
-        choices = self._choices
-        is_known = name in self.records or name in choices.earlier or choices.failures_of(name)
-        return not (is_known or is_internal(name, kind))
+        return not (self._choices.knows(name) or is_internal(name, kind))
 
     def reach(self, call: Wanted) -> str:
         """The run makes a call that is not new. Returns how it differs from its record."""

@@ -67,6 +67,12 @@ class Choices:
         self._first_own = len(self.all)
         calls = (*self.all, *assignment.get("steps", ()))
         self.earlier: Set[str] = {each["name"] for each in calls} if calls else _NO_NAMES
+        self._listed = {each["name"] for each in self._path}
+
+    def knows(self, name: str) -> bool:
+        """Whether an earlier try has begun the call. It may have left only receipts or a key."""
+        is_listed = name in self._listed or name in self._keys
+        return is_listed or name in self.earlier or self.failures_of(name) > 0
 
     def key_of(self, name: str) -> str:
         return self._keys.get(name) or f"{self._task}/{name}{self._suffix}"

@@ -68,7 +68,7 @@ class StepExecutor:
         step_pools.install()
         execution = step_ids.inside(context)
         execution.enclosing = log, call, {}
-        if context and (failures or call.name in choices.earlier):
+        if context and choices.knows(call.name):
             execution.before_request = getattr(self._link, "await_receipts", None)  # an Attempt
         token = started_by.set(execution.enclosing)
         call.is_in_function = True

@@ -75,8 +75,8 @@ export class Holding {
   async follow(call: Wanted, scope: Scope): Promise<string> {
     const { choices } = this.log.attempt;
     let name = this.nameOf(call.name);
-    const isKnown = this.#calls.has(name) || choices.earlier.has(name) ||
-      choices.failuresOf(name) > 0 || choices.latest("began", name) !== undefined;
+    const isKnown = this.#calls.has(name) || choices.knows(name) ||
+      choices.latest("began", name) !== undefined;
     if (!isKnown && !this.#mayBegin(scope)) name = await this.#hold(call, scope);
     if (!isKnown && !this.#calls.has(name) && this.owesCalls) this.#added.add(name);
     this.#left.delete(name);

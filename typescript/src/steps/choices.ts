@@ -37,6 +37,7 @@ export class Choices {
   readonly #path: RecordedCall[];
   readonly #first: number; // the number of this run's first choice
   readonly #firstOwn: number; // and its index in `all`
+  readonly #listed = new Set<string>();
   readonly #keys = new Map<string, string>();
   readonly #failures = new Map<string, number>();
   readonly #tries = new Map<string, number[]>(); // how each try ended, as indexes of `all`
@@ -66,6 +67,14 @@ export class Choices {
     for (const choice of replay?.choices ?? []) this.#add(choice);
     this.#firstOwn = this.all.length;
     for (const { name } of [...this.all, ...steps]) this.earlier.add(name);
+    for (const { name } of [...(replay?.path ?? []), ...(replay?.keys ?? [])]) {
+      this.#listed.add(name);
+    }
+  }
+
+  /** Whether an earlier try has begun the call. It may have left only receipts or a key. */
+  knows(name: string): boolean {
+    return this.#listed.has(name) || this.earlier.has(name) || this.failuresOf(name) > 0;
   }
 
   keyOf(name: string): string {

@@ -81,8 +81,7 @@ export class Executor {
       if (performance.now() > endsAt) return "";
       return `Starling-Step: ${encodeURIComponent(`${epoch};${failures};${key}`)}\r\n`;
     };
-    const mayHaveReceipts = failures > 0 || choices.earlier.has(call.name);
-    const prepare = mayHaveReceipts ? attempt.awaitReceipts : undefined;
+    const prepare = choices.knows(call.name) ? attempt.awaitReceipts : undefined;
     const step: StepScope = { call, key, headers, prepare, names: new Map() };
     const context = { key, get signal() { return call.controller.signal; } };
     call.isInFunction = true;
