@@ -53,7 +53,7 @@ def test_a_blocking_transaction_returns_its_values_in_each_try(nodes: PrivateMes
 
 
 @pytest.mark.parametrize("remedy", ["reuse", "drop"])
-def test_a_changed_call_stops_a_blocking_handler(nodes: PrivateMesh, remedy: Any) -> None:
+def test_a_changed_call_stops_a_blocking_handler(nodes: PrivateMesh, remedy: str) -> None:
     with starling.connect_sync("shop", node=nodes.address(1), timeout=PATIENCE) as mesh:
         build, caught = 1, list[Exception]()
 
@@ -85,9 +85,9 @@ def test_a_changed_call_stops_a_blocking_handler(nodes: PrivateMesh, remedy: Any
 
 def test_a_second_act_with_an_id_writes_nothing(nodes: PrivateMesh) -> None:
     for id, paid in ("a", 1), ("a", 2), ("b", 3), ("a", 4):
-        words = "act", "s/once", "pay", "--id", id, "--set", f"paid={paid}", "--", "true"
+        command = "act", "s/once", "pay", "--id", id, "--set", f"paid={paid}", "--", "true"
         environment = os.environ | {"STARLING_NODE": nodes.address(1)}
-        subprocess.run([os.environ["STARLING_PROGRAM"], *words], env=environment, check=True)
+        subprocess.run([os.environ["STARLING_PROGRAM"], *command], env=environment, check=True)
     with starling.connect_sync("shop", node=nodes.address(1), timeout=PATIENCE) as mesh:
         with mesh.act("s/once", "pay", id="b") as act:
             act.set(paid=5)
@@ -106,5 +106,5 @@ def test_a_repeated_command_discards_steps_only_on_request(nodes: PrivateMesh) -
         for _ in range(2):
             assert run(nodes, *offer, "--wait").returncode != 0
         assert json.loads(run(nodes, *offer, "--json").stdout)["state"] == "dead"
-        offer += "--if-dead", "restart"
-        assert json.loads(run(nodes, *offer, "--json").stdout)["discarded_steps"] == 1
+        restarted = run(nodes, *offer, "--if-dead", "restart", "--json")
+        assert json.loads(restarted.stdout)["discarded_steps"] == 1

@@ -29,7 +29,7 @@ async def start(mesh: Mesh, work: Try, effects: list[str] | None = None) -> None
             return result
 
         result = await task.step("work", once)
-        await task.step("next", lambda: effects is not None and effects.append("next"))
+        await task.step("next", lambda: ([] if effects is None else effects).append("next"))
         return result
 
     await mesh.offer("job", id="job", wait=False)
