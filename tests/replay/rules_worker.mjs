@@ -48,7 +48,7 @@ class Interpreter {
   }
 
   async subtask(op, name, seen) {
-    return seen + (await this.task.offer("child", op.payload, { name }));
+    return seen + (await this.task.offer("child", op.payload, name ? { name } : {}));
   }
 
   async sleep(_op, name, seen) {
