@@ -178,7 +178,7 @@ struct Programs {
                 findings),
           choices(step_setup(plan, plan.load.steps, lost, retention), plan, onlookers.epochs,
                   findings),
-          deploys(load_setup(plan, plan.load.deploys, tasks_settle), plan, findings),
+          deploys(step_setup(plan, plan.load.deploys, lost, retention), plan, findings),
           marks(writer_setup(plan, plan.load.marks, lost), plan, findings),
           expiries(slow_writer_setup(plan, plan.load.expiries, lost), plan, findings),
           walls(wall_setup(plan, lost), plan, findings),

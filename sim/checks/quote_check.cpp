@@ -81,9 +81,11 @@ void QuoteCheck::on_wanted(const Told& frame, const auction::QuoteWanted& messag
     const auction::TaskSpec& spec = message.spec;
     round = {message.request, message.epoch, spec.prefer.value_or(auction::cheapest), frame.made};
     findings_.looked(plain_tasks_skip_quotes);
-    const bool has_reason = spec.has_terms() || spec.skill == bidding_skill_ ||
-                            failed_tasks_.contains(message.task.prefix()) ||
-                            broken_skills_.contains(Hasher("skill").add(spec.skill).finish64());
+    const bool has_reason =
+        spec.has_terms() || spec.skill == bidding_skill_ ||
+        !auction::Binding{message.ownership, message.stopped_by}.is_open_to_all() ||
+        failed_tasks_.contains(message.task.prefix()) ||
+        broken_skills_.contains(Hasher("skill").add(spec.skill).finish64());
     if (has_reason) return;
     findings_.violated(plain_tasks_skip_quotes,
                        {frame.now, frame.host, "quotes were asked for task " + message.task.hex()});

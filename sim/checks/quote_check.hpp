@@ -2,7 +2,8 @@
 //
 // Invariants:
 //   plain_tasks_skip_quotes  quotes are asked only for a task that has `require` or `prefer`, whose
-//                            workers bid, whose skill had an open breaker, or that a worker failed
+//                            workers bid, whose skill had an open breaker, that a worker failed, or
+//                            that only some builds may take
 //   running_tasks_stay       a runner that hears that a node has the task already awards it to no
 //                            other worker in that round
 //   quotes_are_counted_down  a runner awards a worker no more tasks during a round than the free

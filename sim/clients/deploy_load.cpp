@@ -45,7 +45,7 @@ Differences differences_of_version(std::size_t version, const std::string& earli
 DeployLoad::DeployLoad(const LoadSetup& setup, const Plan& plan, Findings& findings)
     : WorkerLoad(setup, findings, Pace(setup, deploy_pace_stream),
                  Rng(setup.seed, deploy_draw_stream), {}),
-      patience_(2 * resumed_within(plan) + deploy_sleep_max) {
+      patience_(resumed_within(plan)) {
     if (setup.rate == 0) return;
     expect({builds_own_tasks, renames_pay_once, deployed_tasks_end});
     after(setup.from, [this] { operate(); });
