@@ -204,9 +204,10 @@ async def test_no_new_step_runs_after_a_deploy_has_changed_the_key(sim: Simulati
                 await task.sleep("rest", 1)
                 await task.step("write", lambda: ran.append(1))
 
-        with pytest.raises(starling.DeadLettered, match=r"lock_interrupted.*'customer/1'"):
-            await writer.offer("edit", id="a")
+        await writer.offer("edit", id="a", wait=False)
+        await asyncio.sleep(10)
+        assert "now has the key 'customer/1'" in (await writer.task("a")).diverged
         assert ran == []
-        await writer.requeue_dead_letter("a", from_step="customer")
+        await writer.accept_tasks("a", drop=["customer"])
         await writer.result("a")
     assert ran == [1]
