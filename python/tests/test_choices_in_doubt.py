@@ -49,7 +49,7 @@ async def test_the_node_stores_no_failure_release_or_fallback_after_a_changed_ca
             await mesh.offer("job", id="job", attempts=1)
         pay = function_in(tmp_path / "shop.py", "pay = lambda paid: 1200\n")
         await mesh.requeue_dead_letter("job")
-        await asyncio.sleep(10)
+        await asyncio.sleep(30)  # the node first holds the write
         task = await mesh.task("job")
         assert (task.why, len(refusals)) == ("diverged", 1)
         replay = (await mesh._node.call("GET", f"/v1/tasks/{task.id}/replay"))["replay"]
