@@ -22,6 +22,7 @@ nav:
       - concepts/choosing.md
       - concepts/consistency.md
       - concepts/failures.md
+      - concepts/durable-rules.md
       - concepts/known-limits.md
       - concepts/comparison.md
       - concepts/glossary.md
