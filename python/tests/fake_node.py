@@ -17,6 +17,7 @@ CONNECTING: dict[str, Any] = {
     "/v1/status": {"stalled_members": []},
     "/v1/session": [],
     "/v1/session/drain": {},
+    "/v1/stranded": {"items": []},  # a starting worker asks for it
 }
 
 
