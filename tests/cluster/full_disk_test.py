@@ -2,6 +2,7 @@
 
 Runs in a mount namespace of its own, on a tmpfs of a few MiB.
 """
+import contextlib
 import json
 import os
 import sys
@@ -11,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 import sandbox
-from mesh import Mesh, ask, await_true, must, say, starling
+from mesh import Mesh, UnixConnection, ask, await_true, must, say, starling
 from rounds import wait_member
 
 SIZE = 4 * 1024 * 1024
@@ -135,8 +136,9 @@ class LowDisk(unittest.TestCase):
     def upload_at_once(self, node, size, count):
         def upload(number):
             body = json.dumps({"value": str(number) + "x" * size})
-            status, text = ask(node.socket, f"/v1/state/{number}", "PUT", body)
-            return "ok" if status == 200 else json.loads(text)["name"]
+            with contextlib.closing(UnixConnection(node.socket, 60)) as connection:
+                connection.request("PUT", f"/v1/state/{number}", body)
+                return json.load(connection.getresponse()).get("name", "ok")
 
         with ThreadPoolExecutor(24) as pool:
             self.assertEqual(set(pool.map(upload, range(count))), {"ok", "disk_low"})
