@@ -8,6 +8,8 @@ from types import MappingProxyType, ModuleType, SimpleNamespace
 import pytest
 
 from starling.steps.stored_errors import replayed_error, stored_error
+from starling.workers.runs import reason_of
+from starling.workers.tracebacks import traceback_of
 
 
 class Fields:
@@ -136,3 +138,21 @@ def test_no_request_body_or_credential_is_stored(attached):
     copy = replayed_error(stored)
     assert (copy.args, copy.key, copy.max_tokens) == (error.args, "order/17", 90)
     assert copy.request_id == "r-1"
+
+
+@pytest.mark.parametrize(
+    ("url", "shown"),
+    [
+        ("https://model/v1?alt=sse&key=hidden&n=2", "https://model/v1?alt=sse&key=***&n=2"),
+        ("/file?X-Amz-Signature=hidden", "/file?X-Amz-Signature=***"),
+        ("postgres://shop:hidden@hidden@db:5432/shop", "postgres://shop:***@db:5432/shop"),
+        ("https://shop:8443/a@b?max_tokens=9", "https://shop:8443/a@b?max_tokens=9"),
+    ],
+)
+def test_the_text_of_an_error_is_stored_without_the_secrets_of_its_url(url, shown):
+    error = ConnectionError(f"503 for url '{url}'")
+    error.__cause__ = OSError(url)
+    stored = stored_error(error)
+    assert "hidden" not in str(stored) + reason_of(error) + traceback_of(error)
+    copy = replayed_error(stored)
+    assert (type(copy), str(copy)) == (ConnectionError, f"503 for url '{shown}'")

@@ -82,10 +82,18 @@ export function cut(text: string, bytes = 256): string {
   return new TextDecoder().decode(encoded.subarray(0, bytes), { stream: true });
 }
 
+const URL_SECRET =
+  /(:\/\/[^/\s:]*:)[^/\s]*(?=@)|([?&][\w.-]*(?:key|token|secret|password|signature)=)[^&\s'"]+/gi;
+
+/** The errors of HTTP clients quote their URL, with its password and the keys in its query. */
+export function withoutSecrets(text: string): string {
+  return text.replace(URL_SECRET, "$1$2***");
+}
+
 /** A reason that the node accepts, for anything that a handler can throw. */
 export function reasonOf(error: unknown, bytes?: number): string {
   try {
-    return cut(isSignal(error) ? error.message : String(error), bytes);
+    return cut(withoutSecrets(isSignal(error) ? error.message : String(error)), bytes);
   } catch {
     return "an error that has no text";
   }

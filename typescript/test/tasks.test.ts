@@ -82,7 +82,8 @@ test("every run gets the same copy of an error, without credentials", async (t) 
   class Unlisted extends Error {}
   const [agent, seen] = [agentAt(t, nodes.address()), [] as unknown[]];
   agent.skill("card", { ...QUICK, errors: { Listed } }, async (_, task) => {
-    const one = await task.step("one", () => Promise.reject(new Listed("no"))).catch((x) => x);
+    const refused = new Listed("no: https://shop:secret@bank/pay?key=secret&n=2");
+    const one = await task.step("one", () => Promise.reject(refused)).catch((x) => x);
     const two = await task.step("two", () => Promise.reject(new Unlisted())).catch((x) => x);
     const slow = await task.step("slow", ({ signal }) => sleep(1e6, 0, { signal }), {
       runLimit: 5, attempts: 2, backoff: 0,
@@ -94,7 +95,7 @@ test("every run gets the same copy of an error, without credentials", async (t) 
   await mesh.offer("card");
   const attached = { config: { method: "post" }, client: { maxTokens: 9 } };
   const members = { status: 402, headers: { server: "bank" }, ...attached };
-  const expected = [true, "no", members, false, true];
+  const expected = [true, "no: https://shop:***@bank/pay?key=***&n=2", members, false, true];
   assert.deepEqual(seen, [expected, expected]);
   assert.match(agent.lines.join(), /add errors: \{ Unlisted \}/);
 });

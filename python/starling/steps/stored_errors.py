@@ -26,7 +26,7 @@ from ..errors import Error, timeout_of
 from ..layout import MOVED
 from ..records import Document
 from ..sorted_sets import SortedFrozenSet, SortedSet
-from ..workers.runs import reason_of
+from ..workers.runs import reason_of, without_secrets
 from .credentials import holds_credential, is_credential, is_request, without_request_body
 from .late_classes import adopt_later, class_name, watch_subclasses
 
@@ -125,7 +125,8 @@ def _packed_attribute(name: str, value: Any, levels: int, room: int, masks: bool
     if not masks or name == "_content":  # the body of a response
         return _packed(value, levels, room)
     if name == "args" and type(value) is tuple:  # its texts make up the error's own
-        return ["tuple", [_packed(x, levels, room, type(x) is not str) for x in value]]
+        shown = (without_secrets(x) if type(x) is str else x for x in value)
+        return ["tuple", [_packed(x, levels, room, type(x) is not str) for x in shown]]
     if is_credential(value if name == "key" else (name, value)):
         raise ValueError("a credential")
     if name[:1] == "_":

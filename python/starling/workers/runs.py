@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import os
+import re
 import signal
 import sys
 import threading
@@ -35,6 +36,11 @@ CLOSED = "closed"  # why a run is stopped when its own client stops
 DATA_TYPES = {dict, list, str, int, float, bool, type(None)}  # quicker to test than Awaitable
 _GENERATORS = (GeneratorType, AsyncGeneratorType)
 _T = TypeVar("_T")
+_URL_SECRET = re.compile(
+    r"(://[^/\s:]*:)[^/\s]*(?=@)"
+    r"""|([?&][\w.-]*(?:key|token|secret|password|signature)=)[^&\s'"]+""",
+    re.IGNORECASE,
+)
 
 current_run: ContextVar[Run | None] = ContextVar("starling_run", default=None)
 
@@ -284,7 +290,12 @@ def reason_of(cause: object, most: int = REASON_BYTES) -> str:
         text = str(cause)
     except Exception:
         text = "(its __str__ raised)"
-    return text.encode(errors="backslashreplace")[:most].decode(errors="ignore")
+    return without_secrets(text).encode(errors="backslashreplace")[:most].decode(errors="ignore")
+
+
+def without_secrets(text: str) -> str:
+    """The errors of HTTP clients quote their URL, with its password and the keys in its query."""
+    return _URL_SECRET.sub(r"\1\2***", text)
 
 
 def is_ctrl_c(error: BaseException) -> bool:

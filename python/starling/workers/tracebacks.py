@@ -7,6 +7,7 @@ import re
 import traceback
 
 from ..layout import FOLDER
+from .runs import without_secrets
 
 TRACEBACK_BYTES = 16 * 1024  # a node keeps no more
 
@@ -20,6 +21,7 @@ def traceback_of(error: BaseException) -> str:
     while start is not None and start.tb_frame.f_code.co_filename.startswith(FOLDER):
         start = start.tb_next
     text = "".join(traceback.format_exception(type(error), error, start or error.__traceback__))
+    text = without_secrets(text)
     if len(_encoded(text)) > TRACEBACK_BYTES:
         text = _without_libraries(text)
     return _encoded(text)[-TRACEBACK_BYTES:].decode(errors="ignore")

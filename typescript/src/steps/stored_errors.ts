@@ -4,7 +4,9 @@
 // comes from this package, or is listed in the skill's `errors`. The first run gets the copy too,
 // so that a handler which depends on more does not only fail after a restart.
 
-import { cut, Decline, errorClasses, Reject, Retry, StarlingError } from "../errors.js";
+import {
+  cut, Decline, errorClasses, Reject, Retry, StarlingError, withoutSecrets,
+} from "../errors.js";
 import type { Fields } from "../options.js";
 import { decode, encode, isPlain } from "../values.js";
 
@@ -56,7 +58,7 @@ export function storedError(
 ): StoredError {
   try {
     if (typeof thrown !== "object" || thrown === null) {
-      return { type: "Error", message: cut(String(thrown), TEXT_BYTES) };
+      return { type: "Error", message: cut(withoutSecrets(String(thrown)), TEXT_BYTES) };
     }
     const { name = "Error", message = "", cause } = thrown as Partial<Error>;
     const known = Object.entries({ ...OWN, ...listed });
@@ -66,7 +68,7 @@ export function storedError(
     const hasRoom = room > PARTS_BYTES / 8;
     if (cause instanceof Error && hasRoom) parts.cause = storedError(cause, listed, room / 4);
     parts.members = fitting(thrown, room - Buffer.byteLength(encode(parts)));
-    const text = cut(String(message), room === PARTS_BYTES ? TEXT_BYTES : 256);
+    const text = cut(withoutSecrets(String(message)), room === PARTS_BYTES ? TEXT_BYTES : 256);
     return { type: cut(String(name)), message: text, javascript: encode(parts) };
   } catch {
     return { type: "Error", message: "an error that cannot be read" };
