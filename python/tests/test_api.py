@@ -32,9 +32,10 @@ INTERNAL = {"of", "begin", "end", "conclude"}  # only the package calls these me
 # its other parameters.
 ROUTES = [
     ("get", "get /v1/state/{key}", ""),
-    ("set", "put /v1/state/{key}", ""),
-    ("update", "put /v1/state/{key}", "value"),
-    ("patch", "patch /v1/state/{key}", "value if"),
+    # Only the policy takes `force`, and apply_policy and merge_policy have it.
+    ("set", "put /v1/state/{key}", "force"),
+    ("update", "put /v1/state/{key}", "value force"),
+    ("patch", "patch /v1/state/{key}", "value if force"),
     ("delete", "delete /v1/state/{key}", ""),
     # The steps of these four have no conditions, so the node would refuse `local`.
     ("write", "post /v1/state", "local"),
