@@ -45,7 +45,8 @@ Differences differences_of_version(std::size_t version, const std::string& earli
 DeployLoad::DeployLoad(const LoadSetup& setup, const Plan& plan, Findings& findings)
     : WorkerLoad(setup, findings, Pace(setup, deploy_pace_stream),
                  Rng(setup.seed, deploy_draw_stream), {}),
-      patience_(resumed_within(plan)) {
+      patience_(resumed_within(plan)),
+      has_clock_steps_(std::ranges::count(plan.faults, FaultKind::step_clock, &Fault::kind) > 0) {
     if (setup.rate == 0) return;
     expect({builds_own_tasks, renames_pay_once, deployed_tasks_end});
     after(setup.from, [this] { operate(); });
@@ -113,7 +114,8 @@ void DeployLoad::replace_workers() {
 void DeployLoad::survey(Duration /*now*/, Clients& /*clients*/) {
     for (const auto& each : tasks_) {
         ask(any_host(), node::TaskShowAsk{each.first}, [this, id = each.first](const auto& info) {
-            if (info && !auction::is_final(info->state))
+            const bool may_sleep = info && has_clock_steps_ && info->why == "sleep";
+            if (info && !auction::is_final(info->state) && !may_sleep)
                 tasks_[id].unfinished = std::string(name_of(info->state)) + " (" + info->why + ")";
         });
     }

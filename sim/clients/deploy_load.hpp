@@ -69,6 +69,7 @@ private:
     void give_back(const Run& run);
 
     Duration patience_;
+    bool has_clock_steps_;  // they move the end of a sleep
     Duration progress_at_{};
     std::size_t version_ = 0;
     std::optional<std::size_t> accepted_;  // the last version whose acceptance was confirmed
