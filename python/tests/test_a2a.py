@@ -135,14 +135,14 @@ async def clients(
         yield [await create_client(f"{url}/{skill}", config) for url in urls]
 
 
-def request(content: str | Part, id: str = "", **fields: str) -> types.SendMessageRequest:
+def request(content: str | Part, id: str = "", **fields: Any) -> types.SendMessageRequest:
     part = Part(text=content) if isinstance(content, str) else content
     message = types.Message(message_id=id or uuid.uuid4().hex, role="ROLE_USER", parts=[part])
     message.MergeFrom(types.Message(**fields))
     return types.SendMessageRequest(message=message)
 
 
-async def send(client: Client, content: str | Part, id: str = "", **fields: str) -> types.Task:
+async def send(client: Client, content: str | Part, id: str = "", **fields: Any) -> types.Task:
     (response,) = [each async for each in client.send_message(request(content, id, **fields))]
     return response.task
 
@@ -291,6 +291,20 @@ async def test_caller_cannot_answer_a_question_that_is_not_addressed_to_it(
         assert read.status.state == TaskState.TASK_STATE_WORKING
         with pytest.raises(errors.UnsupportedOperationError, match="does not wait for input"):
             await send(one, "aisle", task_id=task.id)
+
+
+async def test_a_late_answer_does_not_meet_the_next_question(
+    mesh: PrivateMesh, urls: list[str]
+) -> None:
+    async with clients(urls, "book") as (one, _), mesh.connect() as control:
+        task = await send(one, "")
+        await control.answer_question(task.status.message.metadata["question"], "aisle")
+        while get_message_text(task.status.message) != "Which name?":
+            task = await one.get_task(types.GetTaskRequest(id=task.id))
+        with pytest.raises(errors.InvalidParamsError, match="earlier question"):
+            await send(one, "window", task_id=task.id)
+        done = await send(one, "Ann", task_id=task.id, metadata=task.status.message.metadata)
+        assert done.artifacts[0].parts[0].text == "aisle for Ann"
 
 
 async def test_cancel_at_one_gateway_ends_the_stream_at_the_other(urls: list[str]) -> None:

@@ -126,6 +126,7 @@ class Settings:
         {"client": SimpleNamespace(api_key="hidden", retries=2)},
         {"access_token": "hidden"},
         {"url": "https://bank/login?api_key=hidden"},
+        {"url": "https://bank/login?code=hidden"},
         {"settings": Settings({"password": "hidden"})},
     ],
 )
@@ -143,10 +144,10 @@ def test_no_request_body_or_credential_is_stored(attached):
 @pytest.mark.parametrize(
     ("url", "shown"),
     [
-        ("https://model/v1?alt=sse&key=hidden&n=2", "https://model/v1?alt=sse&key=***&n=2"),
+        ("https://model/v1?alt=sse&key=hidden&n=2", "https://model/v1?alt=***&key=***&n=***"),
         ("/file?X-Amz-Signature=hidden", "/file?X-Amz-Signature=***"),
         ("postgres://shop:hidden@hidden@db:5432/shop", "postgres://shop:***@db:5432/shop"),
-        ("https://shop:8443/a@b?max_tokens=9", "https://shop:8443/a@b?max_tokens=9"),
+        ("https://shop:8443/a@b?sig=hidden", "https://shop:8443/a@b?sig=***"),
     ],
 )
 def test_the_text_of_an_error_is_stored_without_the_secrets_of_its_url(url, shown):

@@ -82,10 +82,9 @@ export function cut(text: string, bytes = 256): string {
   return new TextDecoder().decode(encoded.subarray(0, bytes), { stream: true });
 }
 
-const URL_SECRET =
-  /(:\/\/[^/\s:]*:)[^/\s]*(?=@)|([?&][\w.-]*(?:key|token|secret|password|signature)=)[^&\s'"]+/gi;
+const URL_SECRET = /(:\/\/[^/\s:]*:)[^/\s]*(?=@)|([?&][\w.-]+=)[^&\s'"]+/g;
 
-/** The errors of HTTP clients quote their URL, with its password and the keys in its query. */
+/** The errors of HTTP clients quote their URL, where any field of the query may be a key. */
 export function withoutSecrets(text: string): string {
   return text.replace(URL_SECRET, "$1$2***");
 }

@@ -95,7 +95,7 @@ test("every run gets the same copy of an error, without credentials", async (t) 
   await mesh.offer("card");
   const attached = { config: { method: "post" }, client: { maxTokens: 9 } };
   const members = { status: 402, headers: { server: "bank" }, ...attached };
-  const expected = [true, "no: https://shop:***@bank/pay?key=***&n=2", members, false, true];
+  const expected = [true, "no: https://shop:***@bank/pay?key=***&n=***", members, false, true];
   assert.deepEqual(seen, [expected, expected]);
   assert.match(agent.lines.join(), /add errors: \{ Unlisted \}/);
 });

@@ -6,6 +6,7 @@ Invariants:
       the reason of the answer that it gave. The same id with other content is refused.
   I3  A gateway that cannot know the state of a task returns a retryable error, and a stream waits.
   I4  A caller sees and answers only the questions that are addressed to it.
+  I5  An answer counts only if it cannot be meant for an earlier question.
 """
 
 from __future__ import annotations
@@ -52,6 +53,8 @@ CONTEXT_BYTES = 128
 LISTED_MAX = 1000  # the newest tasks of a caller
 LOOK_FIRST, LOOK_LAST = 0.05, 0.5  # seconds between two reads of a task that does not change
 
+_REASON = "A2A message "  # and the digest of its id
+
 _ENDS = {
     "done": TaskState.TASK_STATE_COMPLETED,
     "dead": TaskState.TASK_STATE_FAILED,
@@ -71,6 +74,20 @@ def _check_repetition(stored: Any, value: Any) -> None:
 
 def _is_open(question: HumanQuestion[Any]) -> bool:
     return question.state == "open"
+
+
+def _check_target(
+    question: HumanQuestion[Any], asked: list[HumanQuestion[Any]], named: Any
+) -> None:
+    """I5. A caller that has not answered the question before this one may still see that."""
+    ended = [each for each in asked if not _is_open(each)]
+    last = max(ended, key=lambda each: each.document["ended_at"], default=None)
+    is_plain = last is None or last.reason.startswith(_REASON)
+    if named != question.id and (named is not None or not is_plain):
+        raise errors.InvalidParamsError(
+            "this may be an answer to an earlier question; get the task, and copy the metadata "
+            "'question' of its status message into the answer"
+        )
 
 
 def _position(task: types.Task) -> str:
@@ -222,7 +239,8 @@ class SkillHandler(RequestHandler):
             info = await self._own(message.task_id, context)
             if message.context_id not in ("", context_id(info)):
                 raise errors.InvalidParamsError(f"task {info.id} belongs to another context")
-            await self._answer(info, value, f"A2A message {digest}")
+            named = message.metadata["question"] if "question" in message.metadata else None
+            await self._answer(info, value, _REASON + digest, named)
             return info.id
         if (size := len(message.context_id.encode())) > CONTEXT_BYTES:
             raise errors.InvalidParamsError(
@@ -239,7 +257,7 @@ class SkillHandler(RequestHandler):
                 return info.id
         return (await self._mesh.offer(self._skill, value, id=key, wait=False)).id
 
-    async def _answer(self, info: TaskInfo, answer: Any, reason: str) -> None:
+    async def _answer(self, info: TaskInfo, answer: Any, reason: str, named: Any) -> None:
         question = next(filter(_is_open, await self._awaited_questions(info)), None)
         # The listing may be stale, and an earlier try of this message may just have taken effect.
         asked = [
@@ -261,6 +279,7 @@ class SkillHandler(RequestHandler):
             raise errors.UnsupportedOperationError(
                 f"task {info.id} does not wait for input now; follow it with GetTask"
             )
+        _check_target(question, asked, named)
         await self._mesh.answer_question(question.id, answer, reason=reason)
 
     # ---- tasks
@@ -299,6 +318,7 @@ class SkillHandler(RequestHandler):
                     context_id=task.context_id,
                     role=types.Role.ROLE_AGENT,
                     parts=[part_of(text), *parts],
+                    metadata={"question": about} if about else None,
                 )
             )
         if at := _status_time(info, questions):

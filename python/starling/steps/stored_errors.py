@@ -156,7 +156,7 @@ def _packed(value: Any, levels: int, room: int, masks: bool = False) -> Any:
     if masks and is_credential(value):
         raise ValueError("a credential")
     if kind in _PLAIN:
-        return value
+        return without_secrets(value) if masks and kind is str else value
     if kind in (SortedSet, SortedFrozenSet):
         kind = kind.__mro__[1]
     if kind is dict or kind in _COLLECTIONS.values():

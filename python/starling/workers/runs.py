@@ -36,11 +36,7 @@ CLOSED = "closed"  # why a run is stopped when its own client stops
 DATA_TYPES = {dict, list, str, int, float, bool, type(None)}  # quicker to test than Awaitable
 _GENERATORS = (GeneratorType, AsyncGeneratorType)
 _T = TypeVar("_T")
-_URL_SECRET = re.compile(
-    r"(://[^/\s:]*:)[^/\s]*(?=@)"
-    r"""|([?&][\w.-]*(?:key|token|secret|password|signature)=)[^&\s'"]+""",
-    re.IGNORECASE,
-)
+_URL_SECRET = re.compile(r"""(://[^/\s:]*:)[^/\s]*(?=@)|([?&][\w.-]+=)[^&\s'"]+""")
 
 current_run: ContextVar[Run | None] = ContextVar("starling_run", default=None)
 
@@ -294,7 +290,7 @@ def reason_of(cause: object, most: int = REASON_BYTES) -> str:
 
 
 def without_secrets(text: str) -> str:
-    """The errors of HTTP clients quote their URL, with its password and the keys in its query."""
+    """The errors of HTTP clients quote their URL, where any field of the query may be a key."""
     return _URL_SECRET.sub(r"\1\2***", text)
 
 

@@ -152,7 +152,9 @@ function member(key: string, value: unknown, levels: number): unknown {
 }
 
 function plain(value: unknown, levels: number): unknown {
-  if (typeof value === "string") return HAS_CREDENTIAL.test(value) ? undefined : value;
+  if (typeof value === "string") {
+    return HAS_CREDENTIAL.test(value) ? undefined : withoutSecrets(value);
+  }
   if (typeof value === "function" || typeof value === "symbol") return undefined;
   if (typeof value !== "object" || value === null) return value;
   if (!levels) return undefined;
