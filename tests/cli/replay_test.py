@@ -57,7 +57,7 @@ def dead_letter_shows_its_steps_and_is_requeued_from_one(place: Place) -> None:
         (folder / "fixed").touch()
         place.json("dead", "requeue", "refund", "--from-step", "pay")
         reaches(place, task, "done")
-    draft, pay, again = text(folder / "keys").split()
+    draft, pay, again = (key.partition("@")[0] for key in text(folder / "keys").split())
     assert (draft, pay) == (f"{task}/draft", f"{task}/pay")
     assert again.startswith(f"{pay}/"), again
 

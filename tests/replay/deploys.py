@@ -10,7 +10,7 @@ under the line `== NAME: HARM, OUTCOME`. HARM is what a plain replay would do: `
 an effect, `skips` one or hangs, or `fails`. No kind may do anything without an acceptance. Then
 `replay --accept` runs, and the OUTCOME is one of these:
 
-  accepted  It exits with 0. A harmless change then finishes its task, and a harmful one must not.
+  accepted  It exits with 0. A harmless change finishes its task, and a harmful one has no effect.
   refused   It refuses a harmless change, and the command that it prints finishes the task.
   stops     It refuses a harmful change. After a careless `task accept` without differences, the
             worker stops the task before any effect, and a rollback finishes it.
@@ -48,13 +48,15 @@ from starling.testing import PrivateMesh  # noqa: E402
 LOOK = 0.2  # seconds between two polls
 PATIENCE = 120  # seconds for one kind, or one of the ten deploys
 LANES = 4
+# Their runs differ, so even the old code stops them, and each stop needs its printed --drop.
+UNSTEADY = ("loop-over-outside-state", "handed-names-by-attempt")
 # The target of `replay`. It has the state of the application, and no effect may happen in it.
 AGENT = """
-import shop, starling
+import os, shop, starling
 from orders import order
 if {has_bot}:
     shop.bot()
-shop.effect = lambda *_: open({trap!r}, "a").close()
+os.environ["EFFECT_TRAP"] = {trap!r}
 shop.ledger.update({ledger})
 shop.deployed.add({name!r})
 agent = starling.Agent("shop")
@@ -129,6 +131,8 @@ class Order:
     def rests(self, task):
         if self.skill == "open-subtask-field":
             return task.why == "subtask" and self.effects
+        if self.skill in UNSTEADY:
+            return task.why == "diverged"
         waits = [each.name for each in task.waits]
         return task.state == "waiting" and (self.id in shop.drained or waits == ["gate"])
 
@@ -162,8 +166,15 @@ class Order:
             self.said = replay.stdout
             if kind.harm == "harmless":
                 if replay.returncode:
-                    command = re.search(r"starling (task accept .*)", replay.stdout)
-                    assert command, "no command was printed"
+                    commands = re.findall(r"starling (task accept .*)", replay.stdout)
+                    assert commands, "no command was printed"
+                    await self.accept(*shlex.split(commands[0], comments=True))
+                while kind.name in UNSTEADY:
+                    task = await self.until("a drop", lambda now, runs=runs: has_halted(now, runs))
+                    if task.why != "diverged":
+                        break
+                    runs, printed = task.document["executions"], task.document["diverged"]["next"]
+                    command = re.search(r"starling (task accept .* --drop .*)", printed)
                     await self.accept(*shlex.split(command[1], comments=True))
                 await self.finishes("the acceptance", runs)
                 return "refused" if replay.returncode else "accepted"
@@ -173,6 +184,7 @@ class Order:
             task = await self.until("the acceptance", lambda now: has_halted(now, runs, "event"))
         if not replay.returncode:
             assert task.state != "done", "a harmful change was accepted"
+            assert self.effects == before, "a harmful change has had an effect"
             return "accepted"
         if task.why != "diverged" or self.effects != before:
             return "runs"
@@ -204,7 +216,8 @@ async def deploy_ten_times(mesh, client):
         body = f'await task.step("check-{number}", lambda: effect(o, "check-{number}"))\n' + body
         release = Release(mesh, "ten", body)
         async with asyncio.timeout(PATIENCE):
-            assert not number or (await release.replay()).returncode == 0
+            replay = await release.replay()
+            assert replay.returncode == 0, replay.stdout
             async with release.serving():
                 orders.append(Order(mesh, client, "ten", f"ten-{number}"))
                 await orders[-1].begin()

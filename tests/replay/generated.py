@@ -66,6 +66,7 @@ async def play_all(mesh, options):
                 if trial.difference:
                     report(trial, counts["differences"] < options.show)
                 counts.update(trials=1, faults=trial.faults, runs=trial.runs, stops=trial.stops,
+                              reordered=int(trial.is_reordered),
                               differences=int(bool(trial.difference)))
 
     await asyncio.gather(*map(play, range(options.lanes)))

@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import os
 import time
 import uuid
 from collections import defaultdict
@@ -20,6 +21,8 @@ deployed = set()  # the orders whose old worker has gone
 
 
 def effect(order, what, *more):
+    if trap := os.environ.get("EFFECT_TRAP"):  # a replay, in which this must not happen
+        open(trap, "a").close()
     ledger[order["id"]].append(what)
     return {"id": what, "ok": True, "n": 2, "items": ["x", "y"]}
 

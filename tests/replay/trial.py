@@ -8,6 +8,9 @@ A trial fails unless all of this holds:
   - No run stops unless its code was edited, although each worker has a build of its own. They have
     one revision. After a stop, a rollback or an acceptance of the new names continues the task.
 
+Before a run stops at a renamed step, it lets other outcomes pass, because they may lead to the
+record. The reference does not know that order, so such a trial ends there without a verdict.
+
 The workers live in this process, because a process for each would cost more than the trial. A kill
 closes all of a worker's connections at once, which is what its node sees of kill -9.
 """
@@ -56,7 +59,7 @@ class TaskPort:
     """The calls of one run."""
 
     def __init__(self, trial, worker, task, renamed):
-        self.renamed, self.latest = renamed, {}
+        self.renamed, self.latest, self.is_accepted = renamed, {}, trial.remedy
         self.trial, self.worker, self.task, self.path = trial, worker, task, task.data["path"]
         self.tries = Counter()
         self.expected = iter(trial.script.deliveries[self.path])
@@ -132,6 +135,8 @@ class TaskPort:
 
     async def receive(self, call, outcome):
         expected = next(self.expected, None)
+        if call is not expected and self.renamed and not self.is_accepted:
+            self.trial.is_reordered |= not self.trial.difference
         await self.require(call is expected, f"{call} ends instead of {expected}")
         await self.require(outcome == call.outcome, f"{call} ends with {outcome}")
         self.trial.note(self.trial.delivered, call, "is delivered")
@@ -173,6 +178,7 @@ class Trial:
         self.history, self.difference, self.runs, self.faults = [], None, 0, 0
         self.worker, self.workers, self.changed = None, [], asyncio.Event()
         self.renamed, self.remedy = frozenset(), False  # of the deployed code
+        self.is_reordered = False
         self.builds, self.stops, self.needs_repair = 0, 0, False
 
     # ---- for the handler
@@ -209,7 +215,6 @@ class Trial:
         await port.require(self.tasks.setdefault(port.path, task.id) == task.id,
                            f"subtask {port.path} has a second id")
         self.runs += 1
-        is_accepted = self.remedy
         self.tell(f"a run of {port.path or '/'} starts")
         try:
             return await handle(port, self.script.trees[port.path])
@@ -221,7 +226,7 @@ class Trial:
         finally:
             self.faults += self.fault == SUSPEND and task.stopped == "suspended"
             if task.stopped == "diverged":
-                self.note_stop(renamed, is_accepted)
+                self.note_stop(renamed, port.is_accepted)
             self.tell(f"a run of {port.path or '/'} ends {task.stopped}")
 
     def note_stop(self, renamed, is_accepted):
@@ -256,7 +261,7 @@ class Trial:
                 self.tell(f"task {path or '/'} is {task.state} ({task.why})")
             await client.cancel(self.id)
         finally:
-            self.worker = None
+            self.worker, self.difference = None, None if self.is_reordered else self.difference
             await self.close_workers()
 
     async def make(self, n, move):
@@ -286,13 +291,15 @@ class Trial:
         await self.until(lambda: call in self.delivered)
 
     async def recorded_steps(self):
-        """A result is stored before it is delivered, but a failure only with the next request."""
+        """A result is stored before it is delivered, but a failure is owed only with a fallback."""
         for call in [x for x in self.delivered if x.kind in (*GATED, "instant", "timeout")]:
-            if call.outcome in (FAILED, "late"):
-                task = await self.client.request("GET", f"/v1/tasks/{self.tasks[call.path]}/replay")
-                if all(each["name"] != call.name for each in task["replay"]["path"]):
-                    continue
-            yield call.path, call.name
+            with suppress(starling.TaskNotFound):  # its subtask has ended
+                if call.outcome in (FAILED, "late"):
+                    target = f"/v1/tasks/{self.tasks[call.path]}/replay"
+                    path = (await self.client.request("GET", target))["replay"]["path"]
+                    if not any(each["name"] == call.name and each.get("owed") for each in path):
+                        continue
+                yield call.path, call.name
 
     async def publish(self, move):
         if move.event and move not in self.published:
@@ -371,7 +378,7 @@ class Trial:
                 return self.register(self.worker)
             self.tell("== repair with an acceptance")
             for id in list(self.tasks.values()):
-                if (await self.client.task(id)).state not in ("done", "dead", "cancelled"):
+                with suppress(starling.TaskNotFound):  # it has ended
                     await self.client.request("POST", f"/v1/tasks/{id}/accept",
                                               {"rename": {"*": "*-edited"}})
             self.remedy, self.needs_repair = True, False
