@@ -246,7 +246,7 @@ def main():
     logging.disable(logging.CRITICAL)  # handlers fail and stop on purpose
     table = list(read_kinds())
     harmless = [each.outcome for each in table if each.harm == "harmless"]
-    assert len(table) >= 107
+    assert len(table) >= 112
     assert 2 * harmless.count("accepted") >= len(harmless)
     kinds = [x for x in table[::options.every] if not options.only or x.name in options.only]
     with PrivateMesh(1) as mesh:
