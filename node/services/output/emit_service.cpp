@@ -20,11 +20,15 @@ constexpr Duration output_written_after = std::chrono::seconds{2};
 constexpr Duration output_wish_kept = std::chrono::seconds{3};
 constexpr std::size_t output_slice_bytes = 128;  // besides its chunks
 
-// A step's key is the id of its task, its name, and perhaps the number of a restart.
+// A step's key is the id of its task, its name, perhaps the number of a restart, and the mesh.
 std::string step_around_call(const TaskId& task, const auction::Epoch& epoch, const Turn& turn) {
     const auto step = step_of_call(turn);
     if (!step || step->task != task) return {};
-    const std::string name = step->key.substr(step->key.find('/') + 1);
+    constexpr std::size_t mesh_suffix_bytes = 17;
+    std::string name = step->key.substr(step->key.find('/') + 1);
+    const std::size_t at = name.find_last_not_of("0123456789abcdef");
+    if (at != std::string::npos && name[at] == '@' && name.size() == at + mesh_suffix_bytes)
+        name.resize(at);
     return epoch.life() == 0 ? name : name.substr(0, name.rfind("/restart-"));
 }
 
