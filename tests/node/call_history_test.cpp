@@ -57,7 +57,7 @@ struct WrittenLog {
 
     [[nodiscard]] CallHistory history() const { return {entries, life}; }
 
-    [[nodiscard]] TaskReplay replay() const { return history().replay({}, 0); }
+    [[nodiscard]] TaskReplay replay() const { return history().replay({}, {}); }
 
     [[nodiscard]] std::string script() const { return script_of(replay().choices); }
 
