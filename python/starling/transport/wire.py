@@ -246,13 +246,12 @@ class Connection(asyncio.Protocol):
             return
         self._head = b""
         reply = status, body[:length]
-        if self.remote is not None:
-            is_lost = _needs_reconnection(self.remote, self._token, reply)
-            if closes or is_lost:
-                self.is_open = False
-                self.close()
-            if is_lost:
-                return
+        is_lost = _needs_reconnection(self.remote, self._token, reply)
+        if closes or is_lost:
+            self.is_open = False
+            self.close()
+        if is_lost:
+            return
         answer, self._answer = self._answer, None
         if answer is None:
             self._early = reply
