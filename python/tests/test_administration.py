@@ -33,6 +33,12 @@ def test_the_policy_is_checked_applied_and_read() -> None:
             merged = mesh.merge_policy({"voters": {"count": 1}})
             assert mesh.policy().value == {**policy, "voters": {"count": 1}}
             assert mesh.merge_policy(policy) == merged
+            with pytest.raises(starling.Invalid, match="recrods: unknown field"):
+                mesh.merge_policy({"recrods": None})
+            with pytest.raises(starling.Invalid, match="onwers: unknown field"):
+                mesh.merge_policy({"records": {"stock/": {"onwers": None}}})
+            absent = {"events": None, "records": {"other/": None, "stock/": {"owners": None}}}
+            assert mesh.merge_policy(absent) == merged
             mesh.apply_policy({}, force=True)
             assert "starling_" in mesh.metrics()
 

@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace starling::node {
 namespace {
@@ -26,8 +27,29 @@ struct PolicyMerge {
 
 void begin_merge(const PolicyMerge& merge);
 
+// A removal leaves no trace in the merged policy, so the parser is given each one alone. It may
+// object to the null too, but only an unknown field matters here.
+std::optional<Error> unknown_removal(const Value& patch, std::vector<std::string> path = {}) {
+    if (const auto* fields = patch.as<Value::Map>()) {
+        for (const auto& [name, change] : *fields) {
+            path.push_back(name);
+            if (auto fault = unknown_removal(change, path)) return fault;
+            path.pop_back();
+        }
+    }
+    if (!patch.is_null()) return std::nullopt;
+    Value alone;
+    for (; !path.empty(); path.pop_back()) alone = Value(Value::Map{{path.back(), alone}});
+    const auto parsed = Policy::parse(alone);
+    if (parsed || parsed.error().message.find(": unknown field") == std::string::npos)
+        return std::nullopt;
+    return parsed.error();
+}
+
 void write_merged(const PolicyMerge& merge, const Entry& present, const Turn& turn) {
     const WriteStep& patch = merge.ask.steps.front();
+    if (const auto fault = unknown_removal(patch.value))
+        return turn.out.answer(merge.call, Failed{*fault});
     const Value stored = present.value();
     WriteAsk write = merge.ask;
     WriteStep& step = write.steps.front();
