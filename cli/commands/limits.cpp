@@ -245,7 +245,10 @@ const std::vector<Command> limit_table{
      .group = "agreement",
      .summary = "enter what a node that is gone really spent, and free its share",
      .usage = "NAME NODE SPENT",
-     .options = {{"stopped", "", "confirm that the node does not run, although it has not left"}},
+     .options = {{.name = "stopped",
+                  .value = "",
+                  .help = "confirm that the node does not run, although it has not left",
+                  .only_flag = true}},
      .examples = {"starling limit reconcile credit/acme dev-3 120 --stopped"},
      .notes = "SPENT is the total that was spent from the node's share in this period, including "
               "what the node had reported. A node that is only partitioned can still grant from "

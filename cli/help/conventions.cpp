@@ -25,7 +25,7 @@ constexpr auto read_variables = std::to_array<Variable>({
     {"STARLING_DEV", "the name of the dev mesh to use, as given to starling dev --name"},
     {"STARLING_TIMEOUT", "how long to wait for a response, like --timeout"},
     {"STARLING_OPTION",
-     "sets any option: STARLING_LOG_FILE sets --log-file; flags take precedence"},
+     "sets most options: STARLING_LOG_FILE sets --log-file; flags take precedence"},
     {"TRACEPARENT", "the cause of what the command does, as a W3C traceparent"},
     {"XDG_RUNTIME_DIR",
      "sockets are in its starling subdirectory; if unset, in TMPDIR/starling-UID"},

@@ -159,11 +159,22 @@ def a_policy_file_can_be_an_argument(place):
     assert place.json("policy", "show")["records"]["stock/"] == {"strict": True}
 
 
+def the_environment_drops_no_rule(place):
+    version = place.json("apply", "--merge", given='{"records": {"a/": {"ttl": "1h"}}}')["version"]
+    with open(place.path + "/empty.json", "w", encoding="utf-8") as file:
+        file.write("{}")
+    for variables in ({"STARLING_FORCE": "1"}, {"STARLING_IF_VERSION": version}):
+        done = run(place, "apply empty.json", STARLING_NODE="unix:" + place.socket, **variables)
+        assert done.returncode != 0, done
+        assert "would drop" in done.stderr, done
+
+
 PARTS = (flags_without_effect_are_rejected, environment_may_set_options_that_are_not_used,
          switches_can_be_turned_off, verbose_shows_the_options_in_effect,
          fields_without_effect_are_rejected, types_that_do_not_fit_a_strict_key_are_rejected,
          patterns_that_match_no_event_are_rejected, a_list_of_event_types_gets_a_warning,
-         files_of_another_syntax_are_refused, a_policy_file_can_be_an_argument)
+         files_of_another_syntax_are_refused, a_policy_file_can_be_an_argument,
+         the_environment_drops_no_rule)
 
 if __name__ == "__main__":
     with Place() as one:
