@@ -8,6 +8,7 @@ namespace starling {
 namespace {
 
 constexpr std::uint64_t unmeasured_memory_max = 32 * 1024 * 1024;
+constexpr std::uint64_t idle_memory_max = 16 * 1024 * 1024;
 constexpr Duration small_transfer_alone_after = std::chrono::milliseconds{20};
 constexpr Duration transfer_alone_after = std::chrono::milliseconds{500};
 constexpr Duration transfer_refused_after = std::chrono::seconds{5};
@@ -16,9 +17,12 @@ bool is_small_transfer(MemoryUse memory, std::uint64_t cost) {
     return cost <= memory.limit / 32;
 }
 
+std::string mib(std::uint64_t bytes) {
+    return std::to_string(bytes >> 20U) + " MiB";
+}
+
 Error no_memory_for(const std::string& transfer, MemoryUse memory, std::uint64_t cost,
                     Changed changed) {
-    const auto mib = [](std::uint64_t bytes) { return std::to_string(bytes >> 20U) + " MiB"; };
     return {ErrorCode::overloaded, "memory_low",
             "the " + transfer + " needs " + mib(cost) + " of memory, but the node uses " +
                 mib(memory.used) + " of its " + mib(memory.limit),
@@ -56,8 +60,15 @@ Headroom headroom_for(MemoryUse memory, std::uint64_t cost, Duration stood) {
     return is_hopeless ? Headroom::none : Headroom::later;
 }
 
+// Workers repeat a report after memory_low. If even a node without data would have no room, the
+// error must be one that they do not repeat, or the run would keep its slot for ever.
 Error no_memory_for_request(MemoryUse memory, std::uint64_t cost) {
-    return no_memory_for("request", memory, cost, Changed::no);
+    const MemoryUse idle{memory.limit, std::min(idle_memory_max, memory.limit / 8)};
+    if (fits_alone(idle, cost)) return no_memory_for("request", memory, cost, Changed::no);
+    return {ErrorCode::invalid, "value_too_long",
+            "the request needs " + mib(cost) + " of memory, which a node with a limit of " +
+                mib(memory.limit) + " can never spare",
+            "use a smaller value, or give the node more memory (storage.memory)", Changed::no};
 }
 
 // The request may have had an effect, such as a task whose result is too large.

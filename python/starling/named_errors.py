@@ -126,7 +126,7 @@ class KeyMissing(NotFound):
 
 
 class ValueTooLong(Invalid):
-    """A value exceeds 16 MiB, or 64 KiB where large values are not supported."""
+    """A value exceeds 16 MiB, 64 KiB where large ones are not supported, or the memory limit."""
 
 
 class TextTooLong(Invalid):

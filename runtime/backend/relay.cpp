@@ -82,6 +82,12 @@ private:
         for (const BootTime began = read_clocks().boot_time;;) {
             auto claim = memory.claim(transfer_cost(request.size()) - request.size(),
                                       read_clocks().boot_time - began);
+            if (!claim) {
+                // The claim left out the request's own bytes, which every retry needs too.
+                Error whole =
+                    no_memory_for_request({memory.limit()}, transfer_cost(request.size()));
+                if (whole.code == ErrorCode::invalid) return tl::unexpected(std::move(whole));
+            }
             if (!claim || *claim || is_dismissed_) return claim;
             std::this_thread::sleep_for(std::chrono::milliseconds(10));
         }

@@ -134,7 +134,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "The key does not exist on this node, or the key file does not exist.",
      "list keys with starling ls; create a key file with starling id new"},
     {"E304", "value_too_long", Kind::invalid, Exit::usage,
-     "A value exceeds 16 MiB, or 64 KiB where large values are not supported.",
+     "A value exceeds 16 MiB, 64 KiB where large ones are not supported, or the memory limit.",
      "store the data elsewhere and save a reference to it"},
     {"E305", "text_too_long", Kind::invalid, Exit::usage,
      "An agent name, reason or trace id is longer than 256 bytes.", "use a shorter string"},

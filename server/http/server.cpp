@@ -1,5 +1,6 @@
 #include "server/http/server.hpp"
 
+#include "base/memory_room.hpp"
 #include "server/http/channel.hpp"
 
 #include <poll.h>
@@ -349,7 +350,11 @@ void HttpServer::read_request(std::uint64_t id, Client& client) {
     client.in_request = false;
     client.since = Clock::now();
     if (reading != Reading::complete) return turn_away(client, error_of(reading));
-    if (client.refusal) return turn_away(client, *client.refusal);
+    if (client.refusal) {
+        // The claim that failed covered a part of the body. The whole may be too large for a retry.
+        const Error whole = no_memory_for_request({memory_.limit()}, client.reader.cost());
+        return turn_away(client, whole.code == ErrorCode::invalid ? whole : *client.refusal);
+    }
     HttpRequest request = client.reader.take();
     request.claim = std::move(client.claim);
     client.covered = 0;

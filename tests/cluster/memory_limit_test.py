@@ -194,9 +194,10 @@ def check(mesh: Mesh, is_limited: bool, seconds: float) -> None:
     say(check="all loads", has_cgroup=is_limited, peak_mib=peak // MIB)
     assert is_limited or peak <= LIMIT
     refusals = {"ok", "memory_low", "disk_low"}
-    for name in ("largest upload", "upload", "rewrite", "many items", "read", "small"):
+    for name in ("largest upload", "upload", "rewrite", "read", "small"):
         assert set(loads.ends[name]) <= refusals, name
-    assert set(loads.ends["oversized"]) == {"value_too_long"}
+    for name in ("many items", "oversized"):
+        assert set(loads.ends[name]) == {"value_too_long"}, name
     assert loads.ends["small"]["ok"] > 0
     assert loads.ends["read"]["ok"] > 0
 

@@ -544,7 +544,7 @@ export class ValueMismatch extends Invalid {}
 /** The value has more than 15 levels of nested lists and maps. */
 export class ValueTooDeep extends Invalid {}
 
-/** A value exceeds 16 MiB, or 64 KiB where large values are not supported. */
+/** A value exceeds 16 MiB, 64 KiB where large ones are not supported, or the memory limit. */
 export class ValueTooLong extends Invalid {}
 
 /** This node could not fetch a large value from any reachable node. */
