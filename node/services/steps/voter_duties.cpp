@@ -100,18 +100,24 @@ void VoterDuties::test_waits(const LookPtr& look, const Turn& turn) {
 
 std::optional<auction::Wakeup> VoterDuties::end_of_deadlock(const auction::Custody& task,
                                                             BootTime now) const {
-    const auto is_order = [](const auto& each) { return each.owned == auction::Owned::order; };
-    const auto wait = std::ranges::find_if(task.head->waits, is_order);
-    if (wait == task.head->waits.end() ||
-        !auction::may_close_cycle(task.record.spec.key, task.highest)) {
-        return std::nullopt;
+    const std::vector<auction::Wait>& waits = task.head->waits;
+    const std::string& key = task.record.spec.key;
+    const auto order = std::ranges::find(waits, auction::Owned::order, &auction::Wait::owned);
+    const auto dependency =
+        std::ranges::find(waits, TaskStepKind::dependency, &auction::Wait::kind);
+    std::vector<TaskId> cycle;
+    std::string rest = ", and has to end before it";
+    if (order != waits.end() && auction::may_close_cycle(key, task.highest)) {
+        cycle = queues_.deadlock_of(task.record.id, order->subject, order->since_ms, now);
+        rest = ", and runs first under the key '" + printable(order->subject) + "'";
+    } else if (dependency != waits.end() && auction::parent_in(key)) {
+        constexpr std::uint64_t earliest_ms = 1;  // any other victim goes first
+        cycle = queues_.deadlock_of(task.record.id, "", earliest_ms, now);
     }
-    const auto cycle = queues_.deadlock_of(task.record.id, wait->subject, wait->since_ms, now);
     if (cycle.size() < 2) return std::nullopt;
     const std::string why = auction::reason_for(
         TaskCause::deadlock, "task " + cycle[1].hex() + " waits for this task in a cycle of " +
-                                 std::to_string(cycle.size()) + ", and runs first under the key '" +
-                                 printable(wait->subject) + "'");
+                                 std::to_string(cycle.size()) + rest);
     return auction::Wakeup{
         .seen = task.head,
         .ending = auction::Outcome{auction::Ending::dead, {}, auction::cut_text(why), {}, {}}};

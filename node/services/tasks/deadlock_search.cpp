@@ -1,5 +1,7 @@
 #include "node/services/tasks/deadlock_search.hpp"
 
+#include "auction/task/subtasks.hpp"
+
 #include <algorithm>
 #include <functional>
 
@@ -51,6 +53,20 @@ std::vector<TaskId> DeadlockSearch::deadlock_of(const TaskId& task, const std::s
 
 void DeadlockSearch::visit(Search& search, const auction::TaskView& view, const Turn& turn) const {
     if (auction::is_final(view.state)) return;
+    if (search.is_of_dependent()) {
+        const auto is_dependency = [](const auction::Wait& wait) {
+            return wait.kind == TaskStepKind::dependency;
+        };
+        if (view.id == search.own.from) {
+            search.has_started = !view.waits.empty()
+                                     ? std::ranges::none_of(view.waits, is_dependency)
+                                     : view.state == TaskState::running;
+            if (search.has_started) return;
+        } else if (search.reached.at(view.id).from == search.own.from &&
+                   auction::parent_in(view.key)) {
+            return;  // I4
+        }
+    }
     for (const auction::Wait& wait : view.waits) {
         if (wait.owned == auction::Owned::order) {
             // Many tasks may wait for the first of one queue, so the walk goes on there.
@@ -70,8 +86,17 @@ void DeadlockSearch::visit(Search& search, const auction::TaskView& view, const 
 
 void DeadlockSearch::begin_walk(CallId call, const Turn& turn) {
     Search& search = searches_.at(call);
+    const TaskId task = search.own.from;
+    search.visits = 0;
+    if (search.is_of_dependent()) {
+        if (search.has_started || !duties_.custodian().has_unfinished(task)) {
+            queued_.erase(task);
+            return remove(call);
+        }
+        search.unvisited = {task};
+        return walk(call, turn);
+    }
     if (!search.order_key.empty()) {
-        const TaskId task = search.own.from;
         const auto first = queues_.first(search.order_key, turn);
         if (first == task || !duties_.custodian().has_unfinished(task)) {
             queued_.erase(task);
@@ -82,7 +107,6 @@ void DeadlockSearch::begin_walk(CallId call, const Turn& turn) {
     }
     search.reached = {{search.awaited, search.own}};
     search.unvisited = {search.awaited};
-    search.visits = 0;
     walk(call, turn);
 }
 

@@ -1,5 +1,6 @@
 // Finds the cycles in which tasks wait for each other's results, or for their turns under an order
-// key. It searches for local handlers, and on a voter for tasks that wait for their turn.
+// key. It searches for local handlers, and on a voter for tasks that wait for their turn, and for
+// subtasks that wait for their predecessors.
 //
 //   a wait has lasted 2 s ──> walk: what does the awaited task wait for, and so on ──> rest
 //
@@ -8,7 +9,10 @@
 //       rank in that cycle. So the nodes of a cycle choose one victim.
 //   I2  A walk visits at most 64 tasks, and the rests between walks double up to 30 s.
 //   I3  A handler's call ranks above a wait for a turn, because its end leaves all tasks alive.
-//       Otherwise the later wait ranks higher.
+//       Otherwise the later wait ranks higher. A subtask's wait for its predecessors ranks lowest,
+//       and alike for all, so each such subtask of a cycle may be a victim.
+//   I4  The search of such a subtask does not follow a predecessor that is a subtask too. A cycle
+//       through an order key then has another searcher, and a large graph stays cheap.
 //
 // Not thread safe.
 #pragma once
@@ -69,6 +73,10 @@ private:
         std::size_t visits = 0;
         std::vector<TaskId> last_cycle{};
         bool is_victim = false;
+        bool has_started = false;  // of a dependent
+
+        // The task is a subtask that waits for the predecessors in its `after`.
+        [[nodiscard]] bool is_of_dependent() const { return !own.is_call && order_key.empty(); }
     };
 
     [[nodiscard]] std::vector<TaskId> deadlock_of(const TaskId& task, const std::string& key,

@@ -154,6 +154,30 @@ async def test_one_of_two_tasks_that_await_each_others_order_keys_fails(
         assert sorted(results) == ["credited", "deadlock"]
 
 
+@pytest.mark.parametrize("suspend_after", [1, 600])
+@simulate(seeds=0, faults=())
+async def test_a_subtask_after_a_later_task_of_its_parents_key_is_a_deadlock(
+    sim: Simulation, suspend_after: int
+) -> None:
+    async with starling.connect("web") as mesh:
+        mesh.skill("echo", slots=4)(lambda text: text)
+
+        @mesh.skill(slots=4, suspend_after=suspend_after)
+        async def parent(text: str, task: starling.Task) -> object:
+            async def add() -> None:
+                await mesh.offer("echo", text, id="later", order_key="chat", wait=False)
+
+            await task.step("add", add)
+            try:
+                return await task.offer("echo", text, name="child", after=["later"])
+            except starling.DeadLettered as error:
+                return error.why.partition(":")[0]
+
+        await mesh.offer("parent", "hello", id="first", order_key="chat", wait=False)
+        assert await mesh.result("first", timeout=120) == "deadlock"
+        assert await mesh.result("later", timeout=60) == "hello"
+
+
 @simulate(seeds=0, faults=())
 async def test_a_subtask_that_waits_long_for_its_turn_is_no_deadlock(sim: Simulation) -> None:
     start(sim)
