@@ -174,6 +174,7 @@ target_sources(starling_node PRIVATE
   services/groups/delivery/slot_queue_checkpoints.cpp
   services/groups/delivery/subject_hashes.cpp
   services/groups/group_service.cpp
+  services/groups/group_waits.cpp
   services/groups/mail/mail.cpp
   services/groups/mail/mail_commits.cpp
   services/groups/mail/mail_index.cpp

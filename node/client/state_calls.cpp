@@ -105,8 +105,14 @@ Request<EventPage> events(const EventQuery& query) {
 }
 
 Request<GroupsUnseen> seen_by(const SeenQuery& query) {
-    return detail::request_of(node::GroupSeenAsk{
-        query.groups, WriteStep::publish(query.event).value, query.version, query.within});
+    Value contents = WriteStep::publish(query.event).value;
+    if (const auto* attributes = contents.as<Value::Map>()) {
+        Value::Map typed = *attributes;  // the wait needs the event's type
+        typed["type"] = Value(query.event.type);
+        contents = Value(std::move(typed));
+    }
+    return detail::request_of(
+        node::GroupSeenAsk{query.groups, contents, query.version, query.within});
 }
 
 }  // namespace starling::calls

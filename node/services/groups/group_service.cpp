@@ -42,12 +42,6 @@ Failed of_other_group(const std::string& what, const std::string& own, const std
                   "name the group " + own, Changed::no}};
 }
 
-Error event_rejected(const std::string& group, const std::string& why) {
-    return {ErrorCode::failed, "event_rejected",
-            "the group " + group + " has dead-lettered the event: " + why,
-            "fix the cause, and run starling dead requeue " + group + " --all", Changed::yes};
-}
-
 std::optional<Error> fault_in_types(const GroupOptions& options) {
     const std::string& type = options.type;
     const std::string& out = options.out;
@@ -119,9 +113,10 @@ GroupService::GroupService(const Cores& cores)
       losses_(cores.records),
       lender_(cores, losses_),
       inheritance_(cores, losses_),
-      context_{cores.store,     cores.gossip, cores.quorum,   cores.rules,       cores.calls,
-               cores.decisions, cores.causes, cores.blobs,    cores.hooks,       cores.health,
-               losses_,         inheritance_, cores.departed, cores.gossip.id(), cores.setup.boot},
+      context_{cores.store,    cores.gossip,    cores.quorum,      cores.rules,
+               cores.calls,    cores.decisions, cores.causes,      cores.blobs,
+               cores.hooks,    cores.health,    losses_,           inheritance_,
+               cores.departed, cores.level,     cores.gossip.id(), cores.setup.boot},
       liveness_(cores.gossip, cores.quorum, cores.setup.boot),
       outputs_(cores.store),
       sets_(cores.store, cores.quorum),
@@ -287,7 +282,7 @@ void GroupService::find_event(GroupChange change, const std::string& place, cons
 void GroupService::take_found(std::uint64_t tag, std::span<const FetchedRecord> records,
                               const Turn& turn) {
     const auto found = finding_.extract(tag);
-    if (!found) return;
+    if (!found) return take_sought(tag, records, turn);
     GroupChange& change = found.mapped();
     Decoder decoder;
     const auto event =
@@ -300,57 +295,47 @@ void GroupService::take_found(std::uint64_t tag, std::span<const FetchedRecord> 
     }
     change.event = {floor_at(event->dot), subject_of(detail::unpacked(event->contents))};
     change.spread = crdt::spread_in(event->contents);
+    change.published_ms = event->time.ms();
     changes_.begin(std::move(change), turn.now.boot_time);
 }
 
 // ------------------------------------------------------------------------------ waits for groups
 
-void GroupService::on(CallId call, const GroupSeenAsk& ask, const Turn& turn) {
-    const auto version = detail::version_of(ask.version);
-    if (!version) {
-        return turn.out.answer(
-            call, Failed{Error{ErrorCode::invalid, "invalid",
-                               "'" + ask.version + "' is not a valid version",
-                               "pass the version that publish returned", Changed::no}});
+// The event is recent, so the search goes from the end of the log to its start, in growing windows.
+void GroupService::seek(Seeing& seeing, Effects& out) {
+    constexpr std::uint64_t window_min = 8;
+    constexpr std::uint64_t window_max = 512;
+    Seeing::Search& search = seeing.search;
+    const crdt::EventLog& log = store_.events();
+    if (search.tag == 0) search = {finish_tags | ++last_find_, log.end(), log.end(), log.end()};
+    if (search.next >= search.end) {
+        search.end = search.from;
+        search.is_over = search.end <= log.first();
+        if (search.is_over) return;
+        const std::uint64_t window = std::clamp(log.end() - search.end, window_min, window_max);
+        search.next = search.from = search.end - std::min(window, search.end - log.first());
     }
-    const crdt::Dot dot{{version->node, version->boot}, version->counter};
-    Seeing seeing{call,
-                  {floor_at(dot), subject_of(ask.contents)},
-                  ask.groups,
-                  turn.now.boot_time + ask.within,
-                  ask.spread};
-    if (look(seeing, turn)) seeing_.push_back(std::move(seeing));
+    out.fetch(search.tag, Table::events, crdt::key_of(search.next), crdt::key_of(search.end - 1));
 }
 
-bool GroupService::look(Seeing& seeing, const Turn& turn) {
-    const Floor& place = seeing.event.place;
-    std::optional<Error> rejection;
-    std::erase_if(seeing.groups, [&](const std::string& name) {
-        const auto group = context_.departed.group(group_key(name), turn.out).first;
-        if (!group) return false;
-        const std::uint64_t subject =
-            group->subject_for(seeing.event.subject, seeing.spread, place);
-        const std::string key = slot_key(name, slot_for(subject));
-        auto slot = context_.departed.slot(key, turn.out).first.value_or(SlotRecord());
-        if (!slot.checkpoint.has(place, UINT64_MAX, subject)) {
-            seeing.pages_epochs[name] = slot.pages_epoch;
-            return false;
-        }
-        const auto known = seeing.pages_epochs.find(name);
-        if (known != seeing.pages_epochs.end() && known->second == slot.pages_epoch)
-            slot.pages.clear();
-        const auto letters = DeadLetters(store_, key, turn.out).all(slot);
-        const auto own = std::ranges::find(letters, place, &DeadEvent::place);
-        if (own != letters.end() && !own->is_requeued) rejection = event_rejected(name, own->why);
-        return own == letters.end();
-    });
-    if (rejection) {
-        turn.out.answer(seeing.call, Failed{std::move(*rejection)});
-        return false;
+void GroupService::take_sought(std::uint64_t tag, std::span<const FetchedRecord> records,
+                               const Turn& turn) {
+    const auto is_asker = [&](const Seeing& each) { return each.search.tag == tag; };
+    const auto seeing = std::ranges::find_if(seeing_, is_asker);
+    if (seeing == seeing_.end()) return;
+    Seeing::Search& search = seeing->search;
+    for (const FetchedRecord& record : records) {
+        Decoder decoder;
+        auto event = fetched_event(decoder, record, turn.out);
+        if (auto twin = event ? crdt::twin_in(*event) : std::nullopt) event = twin->event;
+        if (!event || floor_at(event->dot) != seeing->event.place) continue;
+        seeing->published_ms = event->time.ms();
+        search.is_over = true;
+        break;
     }
-    if (!seeing.groups.empty() && turn.now.boot_time < seeing.until) return true;
-    turn.out.answer(seeing.call, Ok{GroupsUnseen{seeing.groups}});
-    return false;
+    search.next = records.empty() ? search.end : event_number_of(records.back()) + 1;
+    if (!search.is_over) seek(*seeing, turn.out);
+    if (search.is_over && !look(*seeing, turn)) seeing_.erase(seeing);
 }
 
 // ---------------------------------------------------------------------------------- what is agreed

@@ -105,6 +105,19 @@ private:
         std::uint32_t spread = 0;
         // Of each group's partition when it lacked the event, so these pages cannot list it.
         std::map<std::string, std::uint64_t> pages_epochs{};
+        std::string type{};  // empty: the caller has not named it
+
+        // The event's time is read from the log, and only if a group has left out events by time.
+        struct Search {
+            std::uint64_t tag;   // 0: it has not begun
+            std::uint64_t from;  // the window of event numbers that is being read
+            std::uint64_t next;
+            std::uint64_t end;
+            bool is_over = false;
+        };
+
+        Search search{0, 0, 0, 0, false};
+        std::optional<std::uint64_t> published_ms{};
     };
 
     void on_copy(const crdt::Change& copy, const Turn& turn);
@@ -113,6 +126,10 @@ private:
     [[nodiscard]] std::vector<GroupProgress> progress() const;
     // False: it was answered.
     [[nodiscard]] bool look(Seeing& seeing, const Turn& turn);
+    // False: not yet. Errors: event_rejected, and not_seen if the group will never show it.
+    [[nodiscard]] Result<bool> has_handled(const std::string& name, Seeing& seeing, Effects& out);
+    void seek(Seeing& seeing, Effects& out);
+    void take_sought(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
     void find_event(GroupChange change, const std::string& place, const Turn& turn);
     void take_found(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
     void settle_losses(const std::string& group, Effects& out);

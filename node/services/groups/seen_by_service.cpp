@@ -23,6 +23,11 @@ void SeenByService::write(CallId call, const WriteAsk& ask, const Turn& turn) {
     WriteAsk plain = ask;
     GroupSeenAsk seen{
         std::exchange(plain.options.seen_by, {}), event->value, {}, ask.options.seen_within};
+    if (const auto* attributes = seen.contents.as<Value::Map>()) {
+        Value::Map typed = *attributes;  // the wait needs the event's type
+        typed["type"] = Value(event->key);
+        seen.contents = Value(std::move(typed));
+    }
     const std::string write_id = is_sourced_event(plain)
                                      ? sourced_id(plain, store_, turn.now).value_or("")
                                      : plain.options.id;

@@ -238,7 +238,13 @@ std::optional<GroupSeenAsk> StateService::notice_of(
     const Policy::Notice* notice = rules_.policy().notice_of(operations.back().key);
     if (notice == nullptr) return std::nullopt;
     const Bytes& event = operations.back().value;
-    return {{notice->groups, detail::unpacked(event), {}, notice->within, crdt::spread_in(event)}};
+    Value contents = detail::unpacked(event);
+    if (const auto* attributes = contents.as<Value::Map>()) {
+        Value::Map typed = *attributes;  // the wait needs the event's type
+        typed["type"] = Value(operations.back().key);
+        contents = Value(std::move(typed));
+    }
+    return {{notice->groups, std::move(contents), {}, notice->within, crdt::spread_in(event)}};
 }
 
 void StateService::tell_written(const Waiting& writer, std::uint64_t copies, const Turn& turn) {

@@ -28,6 +28,15 @@ bool cannot_commit(const GroupPartition& slot, const ConsumerLiveness& liveness)
     return !slot.is_mailbox && (liveness.is_cut_off() || (slot.has_failed && !slot.done.empty()));
 }
 
+// A new page may displace the oldest, whose letters were all published by now.
+std::optional<GroupWrite> tended(const DeadLetters& letters, const SlotRecord& record,
+                                 const GroupContext& context, const Turn& turn) {
+    if (record.pages.size() < DeadLetters::pages_max) return letters.tend(record);
+    SlotRecord next = record;
+    context.note_discarded(next, wall_ms(turn.now.mesh_time()));
+    return letters.tend(next);
+}
+
 }  // namespace
 
 void GroupShare::join(CallId call, const GroupServeAsk& ask) {
@@ -401,7 +410,7 @@ std::optional<GroupWrite> GroupShare::tend_owned(std::uint32_t number, GroupCons
     if (!slot.is_spread && gave_out && !slot.can_carry()) return write_of(number, slot.record);
     if (!slot.record.dead.empty() || !slot.record.pages.empty()) {
         const DeadLetters letters(context_.store, slot_key(name_, number), turn.out, slot.version);
-        if (auto write = letters.tend(slot.record)) return write;
+        if (auto write = tended(letters, slot.record, context_, turn)) return write;
     }
     const bool may_gather = stays && !context_.is_draining && !slot.is_mailbox;
     if (may_gather && slot.is_gathering(now)) return std::nullopt;
@@ -410,15 +419,18 @@ std::optional<GroupWrite> GroupShare::tend_owned(std::uint32_t number, GroupCons
         deliveries_.on_commit(number);
         SlotRecord next = slot.commit(feed_.may_pass(slot), turn.now.mesh_time());
         feed_.pass_departed(slot, next.checkpoint);
-        if (reports)
-            report_losses(next, {name_, number}, feed_.source().losses(), turn.now.mesh_time());
+        if (reports) {
+            const auto losses = feed_.source().losses();
+            context_.note_discarded(
+                next, report_losses(next, {name_, number}, losses, turn.now.mesh_time()));
+        }
         // The last commit also releases the slot. The next owner's write replicates its outputs.
         if (!stays && slot.done.empty() && slot.queue.in_hand() == 0) next.owner = {};
         GroupWrite write = write_of(number, next);
         write.trace = deliveries_.trace_of_sets(number, next.sets);
         return write;
     }
-    if (stays) return tidy(number);
+    if (stays) return tidy(number, turn.now.mesh_time());
     if (slot.queue.in_hand() > 0) return std::nullopt;
     return write_of(number, slot.released());
 }
@@ -441,7 +453,7 @@ std::optional<GroupWrite> GroupShare::take(std::uint32_t number, Effects& out) {
     return write_of(number, next);
 }
 
-std::optional<GroupWrite> GroupShare::tidy(std::uint32_t number) {
+std::optional<GroupWrite> GroupShare::tidy(std::uint32_t number, WallTime now) {
     GroupPartition& slot = slots_[number];
     const Checkpoint& checkpoint = slot.record.checkpoint;
     const bool may_shrink = !checkpoint.again.empty() || !slot.queue.tries().empty() ||
@@ -449,7 +461,8 @@ std::optional<GroupWrite> GroupShare::tidy(std::uint32_t number) {
     if (slot.is_tidy || !may_shrink || !feed_.may_pass(slot) || feed_.unread() > 0) {
         return std::nullopt;
     }
-    const auto next = slot.tidied(slot.queue.is_complete() ? feed_.all_received() : Checkpoint());
+    auto next = slot.tidied(slot.queue.is_complete() ? feed_.all_received() : Checkpoint());
+    if (next && next->dropped > slot.record.dropped) context_.note_discarded(*next, wall_ms(now));
     return next ? std::optional(write_of(number, *next)) : std::nullopt;
 }
 

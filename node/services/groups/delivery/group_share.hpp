@@ -97,7 +97,7 @@ private:
     [[nodiscard]] std::optional<GroupWrite> tend_owned(std::uint32_t number, GroupConsumer& owner,
                                                        const Turn& turn);
     [[nodiscard]] std::optional<GroupWrite> take(std::uint32_t number, Effects& out);
-    [[nodiscard]] std::optional<GroupWrite> tidy(std::uint32_t number);
+    [[nodiscard]] std::optional<GroupWrite> tidy(std::uint32_t number, WallTime now);
     [[nodiscard]] GroupWrite write_of(std::uint32_t number, const SlotRecord& record) const;
     void write_slot(std::uint32_t number, GroupWrite write);
 

@@ -37,6 +37,7 @@ struct GroupChange {
     std::string type{};          // finish: of the group, if it has to be created
     SubjectPlace event{};        // requeue, drop and finish; its subject in an ordered group
     std::uint32_t spread = 0;    // of that event
+    std::uint64_t published_ms = 0;
 };
 
 class GroupChanges {

@@ -158,9 +158,10 @@ void SlotRecord::add_output(GroupOutput output) {
 
 void SlotRecord::encode(Writer& out) const {
     const std::size_t without_stream = lost == 0 ? 3U : 1U;
-    write_all_but(stream == 0 ? without_stream : 0U, out, reset, owner, deaths, repeated,
+    const std::size_t without_discarded = 1 + (stream == 0 ? without_stream : 0U);
+    write_all_but(discarded_ms == 0 ? without_discarded : 0U, out, reset, owner, deaths, repeated,
                   checkpoint, dead, last_ms, first_output, outputs, sets, dropped, gathered, tries,
-                  pages, pages_epoch, lost, reported, stream);
+                  pages, pages_epoch, lost, reported, stream, discarded_ms);
 }
 
 bool SlotRecord::decode(Reader& in, SlotRecord& record) {
@@ -171,6 +172,7 @@ bool SlotRecord::decode(Reader& in, SlotRecord& record) {
     if (in.remaining() > 0) read_fields(in, record.tries, record.pages, record.pages_epoch);
     if (in.remaining() > 0) read_fields(in, record.lost, record.reported);
     if (in.remaining() > 0) read_fields(in, record.stream);
+    if (in.remaining() > 0) read_fields(in, record.discarded_ms);  // since level 16
     return in.ok();
 }
 

@@ -235,6 +235,9 @@ struct SlotRecord {
     // A mailbox can be forgotten and begin again, so the time of its first output tells
     // its stream of outputs from the earlier ones. 0 for other groups.
     std::uint64_t stream = 0;
+    // No event that the slot has given up unhandled, in any reset, was published after this time.
+    // The checkpoint covers such events too, so it proves only that later ones were handled.
+    std::uint64_t discarded_ms = 0;
 
     [[nodiscard]] std::uint64_t next_output() const { return first_output + outputs.size(); }
 

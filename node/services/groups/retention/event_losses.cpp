@@ -121,8 +121,8 @@ std::uint64_t unsettled(const Loss& loss, const SlotRecord& slot, std::uint64_t 
     return is_part ? std::min(loss.events.count, loss.last.counter - settled) : loss.events.count;
 }
 
-void report_losses(SlotRecord& next, const GroupPlace& place, std::span<const Loss> losses,
-                   WallTime now) {
+std::uint64_t report_losses(SlotRecord& next, const GroupPlace& place, std::span<const Loss> losses,
+                            WallTime now) {
     LostEvents lost;
     std::vector<ReportedLoss> reported = next.reported;
     for (const Loss& loss : losses) {
@@ -135,7 +135,7 @@ void report_losses(SlotRecord& next, const GroupPlace& place, std::span<const Lo
         });
         reported.push_back({loss.type, loss.last});
     }
-    if (lost.count == 0) return;
+    if (lost.count == 0) return 0;
     std::erase_if(reported, [&](const ReportedLoss& each) {
         return handled_up_to(next.checkpoint, each.last) >= each.last.counter;
     });
@@ -151,6 +151,7 @@ void report_losses(SlotRecord& next, const GroupPlace& place, std::span<const Lo
                                       {"data", lost.data()}};
     next.add_output(
         {gap_type(place.group), value_bytes(contents), std::string(mesh_agent), {}, wall_ms(now)});
+    return lost.to_ms;
 }
 
 std::uint64_t count_of(std::span<const Loss> losses) {

@@ -73,9 +73,10 @@ struct Loss {
 [[nodiscard]] std::uint64_t unsettled(const Loss& loss, const SlotRecord& slot,
                                       std::uint64_t reset);
 
-// I1. Adds a gap event about the unsettled losses of the slot to its next record.
-void report_losses(SlotRecord& next, const GroupPlace& place, std::span<const Loss> losses,
-                   WallTime now);
+// I1. Adds a gap event about the unsettled losses of the slot to its next record. Returns when
+// the last of those events was published, or 0.
+std::uint64_t report_losses(SlotRecord& next, const GroupPlace& place, std::span<const Loss> losses,
+                            WallTime now);
 
 class EventLosses {
 public:
