@@ -218,7 +218,7 @@ TEST_CASE("calls and records differ from the released ones only by later fields"
     for (Words released : lines_of("layouts.txt")) {
         // 0.4.0 has changed this default on purpose. No response has the new value of the enum.
         std::ranges::replace(released, std::string("if_dead:IfDead=00"), "if_dead:IfDead=03");
-        if (released.front() == "IfDead") released.emplace_back(name_of(IfDead::not_given));
+        if (released.front() == "IfDead") released.emplace_back("not_given");
         const bool is_extended = layouts.extends(released);
         CAPTURE(released, layouts.lines[released.front()]);
         CHECK(is_extended);

@@ -114,10 +114,10 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     [[maybe_unused]] const auto& [puts, swaps, tasks, leases, decisions, edits, workers, facts,
                                   records, events, mail, subjects, bids, joint, asks, questions,
                                   votes, conflicts, updates, reservations, features, tokens, steps,
-                                  marks, expiries, walls, fleet, transactions, outputs, large,
-                                  schedules, limited, progress, progress_within] = load;
+                                  marks, expiries, walls, fleet, transactions, outputs, deploys,
+                                  large, schedules, limited, progress, progress_within] = load;
     [[maybe_unused]] const auto& [fail, silent, late, twice, poison] = workers;
-    CHECK(plan_fields().size() == 6 + 11 + 9 + 15 + 33 + 5);
+    CHECK(plan_fields().size() == 6 + 11 + 9 + 15 + 34 + 5);
 
     Plan before = drawn_plan(100);
     before.faults.clear();
