@@ -23,6 +23,17 @@ std::string cut(const std::string& text) {
     return shortened(text, 60);
 }
 
+// Further lines are indented more than any field, so that they cannot pass for one.
+std::string reason_lines(const std::string& reason) {
+    std::string text;
+    for (const std::string& line : split(reason, '\n')) {
+        const std::size_t start = line.find_first_not_of(' ');
+        if (start != std::string::npos)
+            text += (text.empty() ? "" : "\n      ") + printable(line.substr(start));
+    }
+    return text;
+}
+
 std::string in_quotes(const std::string& text) {
     return text.empty() ? "" : fmt::format(", \"{}\"", printable(text));
 }
@@ -56,7 +67,7 @@ std::string attempt_text(const Value& attempt) {
     return fmt::format("  {}  {}  {}{}{}\n", worker_text(attempt, "node"),
                        text_at(attempt, "outcome"), age_at(attempt, "took_ms"),
                        flag_at(attempt, "executed") ? "  ran" : "",
-                       reason.empty() ? "" : "  " + printable(reason));
+                       reason.empty() ? "" : "  " + reason_lines(reason));
 }
 
 std::string brief_name(const Value& item) {
@@ -220,7 +231,7 @@ std::string decisions_text(const Value::List& decisions) {
 std::string task_text(const Value& task) {
     // The `why` of a running task repeats its progress note.
     const std::string note = printable(text_at(task, "note"));
-    const std::string why = note.empty() ? printable(text_at(task, "why")) : "";
+    const std::string why = note.empty() ? reason_lines(text_at(task, "why")) : "";
     std::string text =
         fmt::format("{}  {}  {}{}\n", text_at(task, "id"), printable(text_at(task, "skill")),
                     text_at(task, "state"), why.empty() ? "" : " (" + why + ")");

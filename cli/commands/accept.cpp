@@ -1,4 +1,5 @@
 // Passing tasks to a new build: task accept and task stranded.
+#include "base/characters.hpp"
 #include "cli/client/asking.hpp"
 #include "cli/commands.hpp"
 #include "cli/commands/tasks.hpp"
@@ -74,14 +75,32 @@ std::string stranded_text(const Value& stranded) {
     return text;
 }
 
+// The node leaves out skills without a worker, which must not read as if their tasks could go on.
+Result<std::string> none_stranded_text(const std::string& skill, const HttpClient& client) {
+    if (skill.empty())
+        return std::string("no task needs an acceptance; skills without a worker are not checked");
+    const auto agents = all_pages(client, [&](const std::string& after) {
+        return "/v1/agents" + query_of({{"skill", skill}, {"after", after}});
+    });
+    if (!agents) return tl::unexpected(agents.error());
+    if (!agents->empty()) return std::string("no task needs an acceptance");
+    return "the skill '" + printable(skill) +
+           "' has no worker, so none of its unfinished tasks can continue; to list them, run: "
+           "starling task ls --skill " +
+           printable(shell_word(skill));
+}
+
 Result<Exit> task_stranded(const Invocation& call, Terminal& terminal) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
     const std::string skill = call.text("skill");
     const auto stranded =
         client->get("/v1/stranded" + (skill.empty() ? "" : "?skill=" + percent_encoded(skill)));
-    if (stranded && list_at(*stranded, "items").empty())
-        terminal.note("no task needs an acceptance");
+    if (stranded && list_at(*stranded, "items").empty()) {
+        const auto text = none_stranded_text(skill, *client);
+        if (!text) return tl::unexpected(text.error());
+        terminal.note(*text);
+    }
     return print(stranded, terminal, stranded_text);
 }
 

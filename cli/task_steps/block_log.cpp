@@ -120,7 +120,7 @@ Value BlockLog::interruption() {
         if (first == 0 || (since >= 0 && number_at(oldest, "number") >= since)) continue;
         const std::string reason = fmt::format(
             "lock_interrupted: another task has held the lock '{}' since the earlier steps of its "
-            "block; to repeat the block and its effects, requeue it with --from-step {}",
+            "block; to repeat the block and all later steps, requeue it with --from-step {}",
             printable(text_at(details_of(name, 0), "key")), shell_word(name));
         return Value::Map{
             {"reason", reason}, {"retry", false}, {"step", name}, {"escaped", Value::List{name}}};

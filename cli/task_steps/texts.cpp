@@ -132,7 +132,10 @@ std::string task_waits_text(const Value& task) {
         text += '\n';
     }
     if (const Value& stop = at(task, "diverged"); !stop.is_null()) {
-        text += "  stopped: " + printable(text_at(stop, "reason")) + '\n';
+        const char* lead = "  stopped: ";
+        std::istringstream reason(text_at(stop, "reason"));
+        for (std::string line; std::getline(reason, line); lead = "      ")
+            text += lead + printable(line) + '\n';
         std::istringstream commands(text_at(stop, "next"));
         for (std::string line; std::getline(commands, line);)
             text += "  next: " + printable(line) + '\n';

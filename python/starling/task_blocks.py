@@ -18,6 +18,7 @@ import threading
 from collections.abc import Callable, Coroutine
 from contextlib import AbstractAsyncContextManager, ExitStack
 from decimal import Decimal
+from itertools import dropwhile
 from typing import Any, Generic, NoReturn, Protocol, TypeAlias, TypeVar
 
 from .deploys.asked import warn_if_unmarked
@@ -40,6 +41,7 @@ V_co = TypeVar("V_co", covariant=True)
 Block: TypeAlias = AbstractAsyncContextManager[V]
 
 CALLS_LISTED = 48  # so many names fit into a choice
+STEPS_NAMED = 5  # in the reason of a dead letter
 LINGER_LOOK = 0.05  # seconds between two checks whether the steps of a block have ended
 
 
@@ -121,6 +123,8 @@ class _Block:
         async with self._reopening:
             self._pass_openings()
             while self._is_inside and self._has_ended and not self._has_outlived_block(name):
+                if self._request[0] == "lock":
+                    log.holding.note_reopening(self._name, name)
                 await self._wait(self._name_of(self._number + 1), *self._request)
                 self._number += 1
                 if self._is_inside:
@@ -265,9 +269,14 @@ class LockBlock(_Block):
     async def _interrupt(self, cause: str) -> None:
         link, name = self._task._log.link, self._given_name
         reason = (
-            f"lock_interrupted: {cause}; to repeat the block and its effects, requeue it with "
+            f"lock_interrupted: {cause}; to repeat the block and all later steps, requeue it with "
             f"--from-step {shlex.quote(name)}"
         )
+        since = dropwhile(lambda each: each["name"] != name, self._task._log.path.records.values())
+        later = (x for x in since if x["kind"] == "step" and x["name"] not in self._calls)
+        if done := [repr(each["name"]) for each in later if each.get("has_result")]:
+            shown = done[:STEPS_NAMED] + ["..."] * (len(done) > STEPS_NAMED)
+            reason += f" (also repeats {', '.join(shown)})"
         fields = {"reason": reason, "retry": False, "step": name, "escaped": [name]}
         link.locks.end_run("fail", fields)
         await link.check()

@@ -335,3 +335,43 @@ def test_only_additions_are_accepted_and_the_printed_command_continues_the_rest(
             finally:
                 worker.terminate()
     assert (shop.folder / "ledger").read_text().split() == ["step"] * runs
+
+
+LOCKED = """
+import starling
+agent = starling.Agent("clerk")
+
+@agent.skill(suspend_after=0)
+async def order(place, task):
+    async with task.lock("customer", place):
+        if %(new)s and place == "first":
+            await task.step("audit", list)
+        await task.step("read", list)
+        if %(new)s and place in ("last", "open"):
+            await task.step("audit", list)
+        if place == "open":
+            await task.wait_event("inner", "go")
+    if %(new)s and place == "after":
+        await task.step("audit", list)
+    await task.wait_event("gate", "go")
+"""
+
+
+def test_a_call_that_is_added_to_an_ended_lock_block_is_refused(empty_shop: Shop) -> None:
+    shop, source = empty_shop, empty_shop.folder / "clerk.py"
+    stops, adds = ("stops", "'audit' inside the lock 'customer'"), ("adds", "'audit'")
+    places = {"first": stops, "last": stops, "open": adds, "after": adds}
+    expected = {f"order:{place}": verdict for place, verdict in places.items()}
+    source.write_text(LOCKED % {"new": False})
+    with shop.mesh.connect_sync(timeout=PATIENCE) as mesh, shop.start("run", "clerk") as worker:
+        deadline = time.monotonic() + PATIENCE
+        try:
+            for key in expected:
+                mesh.offer(*key.split(":"), id=key, wait=False)
+                while mesh.task(key).why != "event" and time.monotonic() < deadline:
+                    time.sleep(0.02)
+        finally:
+            worker.terminate()
+    source.write_text(LOCKED % {"new": True})
+    code, out, _ = shop.replay("clerk", "--accept", "--json")
+    assert (mismatches(out, expected), code, json.loads(out)["accepted"]) == ({}, 1, None)

@@ -120,7 +120,7 @@ std::optional<RunFailure> TaskBlocks::interruption() {
         return RunFailure{.reason = "lock_interrupted: another task has held the lock '" +
                                     printable(key) +
                                     "' since the earlier steps of its block; to repeat the block "
-                                    "and its effects, requeue it with "
+                                    "and all later steps, requeue it with "
                                     "--from-step " +
                                     shell_word(block.name),
                           .retry = false,

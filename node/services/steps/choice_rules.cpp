@@ -32,6 +32,18 @@ bool is_urgent(const TaskChoice& choice) {
     return choice.how == ChoiceKind::got ? choice.concurrent : choice.how != ChoiceKind::began;
 }
 
+// The note takes the number before the failure, so that it uses none of the client's.
+std::optional<Error> choose_after_writes(RunSteps& run, const TaskChoice& failure) {
+    if (failure.number > 0) {
+        const TaskChoice note{.number = failure.number - 1,
+                              .how = ChoiceKind::began,
+                              .name = failure.name,
+                              .value = Value("starling/wrote")};
+        if (auto fault = run.choose(note)) return fault;
+    }
+    return run.choose(failure);
+}
+
 std::vector<auction::LoggedChoices> report_of_failure(const CallHistory& history,
                                                       const FailureTrace& trace) {
     FailureTrace kept{{}, auction::cut_text(trace.step), end_of_traceback(trace.traceback)};

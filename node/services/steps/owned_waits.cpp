@@ -205,7 +205,7 @@ void OwnedWaits::resume(const RunSteps& run, const NamedStep& step, const Starte
         if (probed || probed.error().name != "lock_interrupted") return;
         const std::string why =
             probed.error().message +
-            "; to repeat the block and its effects, requeue it with --from-step " +
+            "; to repeat the block and all later steps, requeue it with --from-step " +
             shell_word(name);
         // A failure that names no escaped call would strike the failures that the handler caught.
         calls_.ask(

@@ -382,6 +382,13 @@ Receipts::Found Receipts::match(const Receipt& call, std::uint64_t mesh_ms, bool
     return found;
 }
 
+// While the outcome is unknown, the earlier write may have been refused, so the service decides.
+bool Receipts::uses_id_again(const Receipt& call, const Receipt& known) {
+    const auto used = execution_of(call).arguments.try_emplace(known.id, call.arguments).first;
+    if (known.state != ReceiptState::taken) used->second = call.arguments;
+    return used->second != call.arguments;
+}
+
 const Receipt* Receipts::omitted_by(std::uint64_t execution) const {
     const auto found = executions_.find(execution);
     if (reuses_ || found == executions_.end() || found->second.unclaimed.empty()) return nullptr;

@@ -86,6 +86,10 @@ public:
     // The same below level 16.
     [[nodiscard]] Found find(const Receipt& call);
 
+    // Whether the execution has already made another write under this call's chosen id. `known` is
+    // the receipt that the call has found.
+    [[nodiscard]] bool uses_id_again(const Receipt& call, const Receipt& known);
+
     // The receipt that makes this call different, or null.
     [[nodiscard]] const Receipt* owed_before(const Receipt& call, std::uint64_t mesh_ms);
 
@@ -99,6 +103,8 @@ public:
 
     // Whether this overwrite would cancel a receipt that later executions could claim.
     [[nodiscard]] bool cancels(const Receipt& call) const;
+
+    [[nodiscard]] bool is_empty() const { return kept_.empty(); }
 
     // Null if there is none.
     [[nodiscard]] Receipt* at(const std::string& id);
@@ -119,10 +125,11 @@ private:
     using Index = std::set<std::pair<std::uint64_t, std::uint64_t>>;
 
     struct Execution {
-        std::uint64_t began = 0;               // orders the executions
-        std::set<std::uint64_t> unclaimed{};   // places
-        Index open{};                          // the same, under open_tags()
-        std::map<std::string, Found> found{};  // I2, by the id of the call
+        std::uint64_t began = 0;                           // orders the executions
+        std::set<std::uint64_t> unclaimed{};               // places
+        Index open{};                                      // the same, under open_tags()
+        std::map<std::string, Found> found{};              // I2, by the id of the call
+        std::map<std::string, std::uint64_t> arguments{};  // of its writes, by a chosen receipt
 
         void add(const Kept& kept);
         void remove(const Kept& kept);

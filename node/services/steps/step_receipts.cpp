@@ -20,6 +20,13 @@ constexpr Duration different_write_held = std::chrono::seconds{10};
 constexpr std::size_t small_response_bytes = 1024;  // larger ones get half of the room
 constexpr std::size_t receipt_node_digits = 16;
 
+// The id of an offer is its key.
+Error error_for_used_id(const OnceCall& once) {
+    return {ErrorCode::conflict, once.id_lasts ? "key_differs" : "id_differs",
+            "this try of the step has already used the id for a different " + once.label,
+            "use a new id for each distinct write", Changed::no};
+}
+
 }  // namespace
 
 StepReceipts::StepReceipts(const Cores& cores)
@@ -128,6 +135,12 @@ const Doubt* StepReceipts::doubt_of(const auction::Award& award) {
     return run->second.award == award && run->second.doubt ? &*run->second.doubt : nullptr;
 }
 
+bool StepReceipts::has_written(const auction::Award& award, const std::string& key) {
+    std::ignore = doubt_of(award);  // it reads the receipts of earlier runs
+    const Step* step = find_step(award, key);
+    return step != nullptr && compares_writes() && !step->receipts.is_empty();
+}
+
 void StepReceipts::on_failures(const TaskId& task, const StepKey& step) {
     step_of(runs_.at(task), step.key).failures = step.failures;
 }
@@ -230,6 +243,11 @@ ReceiptVerdict StepReceipts::recall(CallId call, const StepContext& context, Onc
                           : step.receipts.find(fresh);
     const Receipt* known = kind == Found::nothing ? nullptr : step.receipts.at(id);
     if (kind == Found::doubt) return {stop(*run, context.key, fresh, *known, turn)};
+    const bool is_claimed = kind == Found::earlier || kind == Found::declared;
+    if (is_claimed && once.is_chosen && !once.is_probe && compares_writes() &&
+        step.receipts.uses_id_again(fresh, *known)) {
+        return {error_for_used_id(once)};
+    }
     if (kind == Found::declared) return {.is_done = true, .response = known->response, .id = id};
     if (kind == Found::different) {  // I5
         held_.insert_or_assign(call, HeldCall{run->award, context.key, std::move(fresh),

@@ -57,6 +57,9 @@ public:
     // Takes the `changed` from the mark of a step that begins.
     void on_began(const TaskId& task, const std::string& step, const Value& changed);
 
+    // Whether a try of the step with this key has written. False below level 16.
+    [[nodiscard]] bool has_written(const auction::Award& award, const std::string& key);
+
     [[nodiscard]] bool has_run_of(const TaskId& task) const { return runs_.contains(task); }
 
     // The tries of the step with fewer failures have ended. REQUIRES: has_run_of(task).

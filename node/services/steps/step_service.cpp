@@ -138,7 +138,9 @@ std::optional<Error> StepService::take_choices(RunSteps& run, const std::optiona
         }
         const bool fails = choice.how == ChoiceKind::failed || choice.how == ChoiceKind::gave_up;
         if (fails) receipts_.write(run.award.task, turn);
-        if (auto fault = run.choose(choice)) return fault;
+        const bool wrote = fails && receipts_.has_written(run.award, run.key_of(choice.name));
+        if (auto fault = wrote ? choose_after_writes(run, choice) : run.choose(choice))
+            return fault;
         if (fails && receipts_.has_run_of(run.award.task))
             receipts_.on_failures(run.award.task, run.step_key(choice.name));
         if (is_urgent(choice) || run.is_batch_full()) run.urgent = write(run, {}, turn);

@@ -25,6 +25,30 @@ std::string failed_try_in_words(const TaskChoice& choice) {
     return words.empty() ? "failed" : auction::cut_text(std::move(words));
 }
 
+// The node adds this before the failure of a step that has receipts (steps/choice_rules.cpp).
+bool says_step_wrote(const TaskChoice& choice) {
+    return choice.how == ChoiceKind::began && choice.value == Value("starling/wrote");
+}
+
+// The last place before all failures that are nested in the call, or `place` if that is earlier.
+std::size_t before_nested_failures(const CallHistory& history, const CallRecord& call,
+                                   const std::map<std::string, std::size_t>& failed,
+                                   std::size_t place) {
+    std::set<std::string> seen;
+    for (std::vector<const CallRecord*> left{&call}; !left.empty();) {
+        const CallRecord* outer = left.back();
+        left.pop_back();
+        for (const std::string& name : outer->nested) {
+            const CallRecord* inner = history.find(name);
+            if (inner == nullptr || !seen.insert(name).second) continue;
+            left.push_back(inner);
+            if (const auto failure = failed.find(name); failure != failed.end())
+                place = std::min(place, failure->second - 1);
+        }
+    }
+    return place;
+}
+
 }  // namespace
 
 bool is_handler_entry(const auction::LogEntry& entry) {
@@ -126,6 +150,14 @@ void CallHistory::add(TaskChoice choice) {
     }
     const std::string name = choice.name;
     CallRecord& call = call_named(name);
+    // A step that has written builds on earlier failures for good, although a strike removes its
+    // choices. It is no fallback for the calls inside its own earlier tries.
+    if (says_step_wrote(choice)) {
+        if (!ends_with(call, ChoiceKind::began)) return;
+        const std::size_t built = before_nested_failures(*this, call, failed_, call.choices.back());
+        completed_until_ = std::max(completed_until_, built);
+        return;
+    }
     if (discards(choice) && call.result != nullptr) {
         discarded_.push_back(std::exchange(call.result, nullptr));
         call.opening = nullptr;
@@ -299,7 +331,8 @@ void CallHistory::fail_attempt(const std::vector<std::string>& escaped) {
 void CallHistory::reject_result() {
     last_failure_ = {};
     last_rejection_ = ++place_;
-    if (rules_ >= second_rules) completed_until_ = blocks_.last_completed();
+    if (rules_ >= second_rules)
+        completed_until_ = std::max(completed_until_, blocks_.last_completed());
     fail_attempt({});
 }
 

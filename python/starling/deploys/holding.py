@@ -69,6 +69,9 @@ class Holding:
         if differs := path.reach(call):
             await self.resolve(call, differs, step)
 
+    def note_reopening(self, lock: str, call: str) -> None:
+        """The block `lock` has ended, and is opened again for this call."""
+
     async def resolve(self, call: Wanted, differs: str, step: Call | None) -> bool:
         """Returns whether a call that does not fit its record begins again under a new name."""
         name, path, choices = call.name, self._path, self._delivery.choices

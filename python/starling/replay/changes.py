@@ -54,6 +54,7 @@ class Changes(Holding):
         self.edited: list[str] = []  # whatever keeps its recorded value under other code
         self.new: dict[str, Wanted] = {}
         self.made: set[str] = set()
+        self.in_ended_lock = ""  # the first call that is added to the block of a released lock
         self.is_deploy = is_deploy
         self._changed = changed
         self._applied: set[str] = set()
@@ -80,6 +81,13 @@ class Changes(Holding):
     def note_invented(self, name: str) -> None:
         if name in self.new:
             self._invented.append(name)
+
+    def note_reopening(self, lock: str, call: str) -> None:
+        """Another task may hold the lock before this one goes on, which no record can tell."""
+        block = lock.partition("/again-")[0]
+        if self.is_deploy and call in self.new and block in self._owed and not self.in_ended_lock:
+            added, left = (repr(label_of(each) or each) for each in (call, block))
+            self.in_ended_lock = f"adds {added} inside the lock {left}, whose block has ended"
 
     async def follow(self, call: Wanted, step: Call | None) -> None:
         path = self._path

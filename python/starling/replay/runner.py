@@ -144,6 +144,10 @@ class _Pass:
             if path.left:
                 return self._unknown(f"raises Retry: {outcome.reason}")
         verdict = self._compared()
+        if added := link.changes.in_ended_lock:
+            if verdict.verdict in HARMLESS:
+                return Verdict("stops", added, verdict.choices)
+            verdict.detail += f"; it {added}"
         verdict.detail = verdict.detail or link.remark
         return verdict
 

@@ -139,8 +139,21 @@ class Choices:
         exempt = {each["name"] for each in later if is_failure(each)} | self._called
         exempt |= {each["name"] for each in self._path if not each.get("left", True)}
         began = (x for x in later if x["how"] == "began" and (x.get("inside") or "") == inside)
-        names = (each["name"] for each in began if each.get("kind") != "sleep")
-        return next((x for x in names if x not in exempt and not x.startswith("starling/")), None)
+        names = [each["name"] for each in began if each.get("kind") != "sleep"]
+        missed = (x for x in names if x not in exempt and not x.startswith("starling/"))
+        return next(missed, None) or self._missed_writer(name, inside)
+
+    def _missed_writer(self, name: str, inside: str) -> str | None:
+        """A fallback that has written and then failed may have no choices left."""
+        is_later = False
+        for each in self._path:
+            is_missed = each["name"] not in self._called and (each.get("inside") or "") == inside
+            mark = each.get("mark")
+            has_written = each.get("owed") and isinstance(mark, dict) and "receipts" in mark
+            if is_later and is_missed and has_written:
+                return str(each["name"])
+            is_later = is_later or (each["name"] == name and bool(each.get("built_on")))
+        return None
 
     # ---- strikes
 

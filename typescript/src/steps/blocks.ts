@@ -246,8 +246,8 @@ export class LockBlock extends Block {
     } else if (!first || this.oldest >= this.began(this.nameOf(first))) {
       return;
     }
-    log.attempt.refuse(name, `lock_interrupted: ${cause}; to repeat the block and its effects, ` +
-      `requeue it with --from-step ${shellWord(name)}`);
+    log.attempt.refuse(name, `lock_interrupted: ${cause}; to repeat the block and all later ` +
+      `steps, requeue it with --from-step ${shellWord(name)}`);
     await log.freeze(scope);
   }
 

@@ -151,7 +151,16 @@ export class Choices {
     const exempt = new Set([...this.#called, ...passedOver.map((each) => each.name)]);
     return later.find((each) =>
       each.how === "began" && (each.inside ?? "") === inside && each.kind !== "sleep" &&
-      !exempt.has(each.name) && !each.name.startsWith("starling/"))?.name;
+      !exempt.has(each.name) && !each.name.startsWith("starling/"))?.name ??
+      this.#missedWriter(name, inside);
+  }
+
+  /** A fallback that has written and then failed may have no choices left. */
+  #missedWriter(name: string, inside: string): string | undefined {
+    const own = this.#path.findIndex((each) => each.name === name && each.built_on);
+    return own < 0 ? undefined : this.#path.slice(own + 1).find((each) =>
+      each.owed && "receipts" in Object(each.mark) && (each.inside ?? "") === inside &&
+      !this.#called.has(each.name))?.name;
   }
 
   /** Whether an earlier run made a call while this one was open, and this run has not. */
