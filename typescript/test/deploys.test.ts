@@ -130,6 +130,14 @@ for (const [remedy, [payments, apply]] of Object.entries(REMEDIES)) {
   });
 }
 
+test("two calls that would get one record stop their task", async (t) => {
+  const task = new Deploys(t);
+  await task.replace(PAY + WAIT, CHECK + PAY + WAIT, { changed: { pay: "reuse" } });
+  assert.match(await task.stopped(), /--rename pay=pay --add check/);
+  await task.accept({ rename: { pay: "pay" }, add: ["check"] });
+  assert.deepEqual(await task.finished(), ["paid", "checked"]);
+});
+
 test("a handler that returns before a recorded step stops its task", async (t) => {
   const task = new Deploys(t);
   await task.replace(PAY + WAIT, WAIT);

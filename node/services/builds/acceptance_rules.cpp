@@ -111,6 +111,17 @@ void prune_entries(Acceptances& record, const AcceptanceEntry& next, const Spent
     std::vector<AcceptanceEntry>& entries = record.entries;
     std::erase_if(entries, [&](const auto& each) { return spent.numbers.contains(each.number); });
     if (!next.task.is_zero()) return;
+    // A build that has served after a drop may have reached the record again, without a trace. So
+    // no further build inherits that drop.
+    for (AcceptanceEntry& each : entries) {
+        const auto has_served = [&](const std::string& build) {
+            const auto active = spent.active_ms.find(build);
+            return active != spent.active_ms.end() && active->second > each.at_ms;
+        };
+        if (each.to.agent == next.to.agent && each.to.build != next.to.build &&
+            std::ranges::any_of(each.from, has_served))
+            each.differences.drop.clear();
+    }
     std::size_t newer = 0;
     for (auto each = entries.rbegin(); each != entries.rend(); ++each) {
         const bool is_old = each->task.is_zero() && ++newer > acceptances_kept_whole;

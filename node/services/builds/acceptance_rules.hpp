@@ -10,6 +10,7 @@
 #include "auction/steps/builds.hpp"
 #include "node/services/builds/build_survey.hpp"
 
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -29,6 +30,8 @@ struct SpentEntries {
     std::optional<std::set<std::string>> except_builds{};  // nothing: any build may own a task
     std::set<std::uint64_t> numbers{};
     std::uint64_t before = 0;  // only entries up to this number are judged
+    // For each build, when it last attached or when the newest of its tasks was offered.
+    std::map<std::string, std::uint64_t> active_ms{};
 };
 
 // Adding the same entries again only renumbers them.

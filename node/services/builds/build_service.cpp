@@ -20,6 +20,10 @@ bool will_not_run(TaskState state) {
     return state == TaskState::done || state == TaskState::cancelled;
 }
 
+void note_active(SpentEntries& spent, const std::string& build, std::uint64_t at_ms) {
+    spent.active_ms[build] = std::max(spent.active_ms[build], at_ms);
+}
+
 // The last accepted build may have no worker at the moment, and a survey that is incomplete may
 // have missed any earlier one. Their tasks need the new declarations too.
 void add_accepted_builds(SkillBuilds& builds, const auction::Acceptances& record,
@@ -116,7 +120,8 @@ void BuildService::survey(const AcceptingPtr& accepting, const Turn& turn) {
     plan.ignores = [](const SkillBuilds&, const std::string&, const WorkerCode& owner) {
         return owner.build.empty();
     };
-    plan.counts = [](const SkillBuilds&, const TaskInfo& task) {
+    plan.counts = [accepting](const SkillBuilds&, const TaskInfo& task) {
+        if (task.owner) note_active(accepting->spent, task.owner->build, task.offered_ms);
         return task.state != TaskState::dead;
     };
     plan.is_wanted = [this, call = accepting->call] { return open_.contains(call); };
@@ -134,6 +139,8 @@ void BuildService::store(const AcceptingPtr& accepting, const BuildSurvey& surve
     if (accepting->owner) builds.owners[*accepting->owner] = 1;
     if (!accepting->owner)
         add_accepted_builds(builds, auctions_.acceptances_of(skill), survey.has_all_builds);
+    for (const AttachedBuild& each : builds.attached)
+        note_active(accepting->spent, each.code.build, each.since_ms);
     auto entries = entries_for(accepting->acceptance, builds);
     if (!entries) return refuse(call, entries.error(), turn);
     for (auction::AcceptanceEntry& entry : *entries) entry.at_ms = wall_ms(turn.now.wall);

@@ -18,7 +18,8 @@ using auction::pattern_for_call;
 using auction::Takeover;
 using CallNames = std::vector<std::string>;
 
-constexpr std::size_t listed_options_bytes = 400;  // a longer list of names becomes a star
+constexpr std::size_t listed_options_bytes = 400;       // a longer list of names becomes a star
+constexpr std::string_view shared_prefix = "shared: ";  // of HeldCall::differs
 
 std::string call_in_words(const std::string& name) {
     return '\'' + printable(shortened(name, 60)) + '\'';
@@ -57,6 +58,8 @@ public:
                 decide_unfit(call);
             } else if (may_begin(call)) {
                 report_.admitted.push_back({call.name, call.name});
+                if (is_declared(takeover_.patterns.add, call.name))
+                    takeover_.kinds.emplace(call.name, call.kind);
             }
         }
         const bool is_stuck = report_.admitted.empty() && !report_.stop && held_.settled;
@@ -110,8 +113,28 @@ private:
         report_.admitted.push_back({call.name, recorded});
     }
 
+    // Two calls of the handler have come to one record, through a rename or a pairing.
+    void stop_at_shared(const HeldCall& call) {
+        const CallNames names = names_of_call(takeover_, call.name);
+        std::string next;
+        for (const std::string& name : names) {
+            CallNames others = names;
+            std::erase(others, name);
+            std::string options = "--rename " + shell_word(pattern_for_call(call.name) + '=' +
+                                                           pattern_for_call(name));
+            if (!others.empty()) options += ' ' + options_for("--add", others);
+            if (!next.empty()) next += '\n';
+            next += command(options, "if the record is that of " + call_in_words(name));
+        }
+        report_.stop = {.reason = call.differs.substr(shared_prefix.size()),
+                        .call = call.name,
+                        .recorded = {call.name},
+                        .next = std::move(next)};
+    }
+
     // The outcome of another kind, type or lock is of no use to the call.
     void decide_unfit(const HeldCall& call) {
+        if (call.differs.starts_with(shared_prefix)) return stop_at_shared(call);
         const bool may_reuse = kind_of(call.name) == call.kind && call.kind != "lock" &&
                                !call.differs.starts_with("type:");
         const std::optional<bool> reuses = takeover_.reuses_writes(call.name);
@@ -138,6 +161,17 @@ private:
         });
     }
 
+    // While a declared addition has not come, the held call may be another one, and the call that
+    // was taken for added may be the renamed one.
+    [[nodiscard]] bool awaits_addition() const {
+        return std::ranges::any_of(takeover_.patterns.add, [&](const std::string& text) {
+            const CallPattern pattern(text);
+            const auto is_covered = [&](const auto& each) { return pattern.covers(each.first); };
+            return std::ranges::none_of(takeover_.kinds, is_covered) &&
+                   std::ranges::none_of(takeover_.aliases, is_covered);
+        });
+    }
+
     // The first record of the call's kind, and of its label if there is one.
     [[nodiscard]] CallNames::const_iterator closest(const CallNames& records,
                                                     const HeldCall& call) const {
@@ -160,7 +194,7 @@ private:
                 !label_of_call(call.name).empty() && !label_of_call(*record).empty();
             const bool is_alone = std::ranges::count(held_.calls, call.kind, &HeldCall::kind) == 1;
             if (!are_unnamed && !is_declared(patterns, call.name) &&
-                (!is_alone || awaits_marked_name()))
+                (!is_alone || awaits_marked_name() || awaits_addition()))
                 continue;
             if (call.key_read) {
                 report_.stop = {.reason = "the handler has read the step key of " +

@@ -59,44 +59,67 @@ void append_patterns(std::vector<std::string>& to, const std::vector<std::string
     to.insert(to.end(), patterns.begin(), patterns.end());
 }
 
+bool is_step_result(const auction::LogEntry& entry) {
+    return entry.kind == TaskStepKind::step && !entry.is_choices() && !entry.is_opening;
+}
+
+// When the task's owner last finished a step or opened a wait.
+std::uint64_t last_record_ms(const auction::LogEntries& log) {
+    std::uint64_t last = 0;
+    for (const auction::LogEntry& entry : log) {
+        if (entry.is_opening || is_step_result(entry)) last = std::max(last, entry.recorded_ms);
+    }
+    return last;
+}
+
 // Applies declarations to the calls of one task, in their order.
 class DeclaredCalls {
 public:
     explicit DeclaredCalls(Takeover& takeover) : takeover_(takeover) {}
 
-    void read(const std::vector<Bytes>& logged) {
+    // A drop does not excuse a call that the task has made since. It still covers the writes of a
+    // step, until that ends.
+    void read(const auction::LogEntries& log) {
         Decoder decoder;
-        for (const Bytes& bytes : logged) {
-            const auto part = decoded<Declared>(decoder, bytes);
-            if (!part) continue;
-            fresh_.accepted = std::max(fresh_.accepted, part->accepted);
-            for (const CallAlias& each : part->aliases)
-                takeover_.aliases[each.name] = each.recorded;
-            for (const std::string& name : part->dropped) takeover_.is_reused[name] = false;
-            for (const std::string& name : part->reused) takeover_.is_reused[name] = true;
-            excused_.insert(part->excused.begin(), part->excused.end());
-            if (part->build != takeover_.worker.build) continue;
-            append_patterns(takeover_.patterns.add, part->add_patterns);
-            append_patterns(takeover_.patterns.reuse, part->reuse_patterns);
+        for (const auction::LogEntry& entry : log) {
+            if (is_step_result(entry)) note_made(entry.name, true);
+            if (!entry.is_choices()) continue;
+            const auto logged = decoded<auction::LoggedChoices>(decoder, entry.details);
+            if (!logged) continue;
+            for (const TaskChoice& choice : logged->choices) {
+                if (choice.how == ChoiceKind::began || choice.how == ChoiceKind::got)
+                    note_made(choice.name, choice.how == ChoiceKind::got);
+            }
+            if (logged->declared.empty()) continue;
+            if (const auto part = decoded<Declared>(decoder, logged->declared)) read(*part);
+        }
+        std::erase_if(made_, [&](const auto& each) { return is_replaced(each.first); });
+        for (const auto& [name, has_ended] : made_) {
+            if (!has_ended) continue;
+            takeover_.is_reused.erase(name);
+            dropped_for_.erase(name);
         }
         logged_aliases_ = takeover_.aliases;
         logged_verdicts_ = takeover_.is_reused;
     }
 
-    void accept(const auction::AcceptanceEntry& entry) {
+    // Another build inherits a drop only if the task has recorded nothing since. Otherwise its
+    // owner has stayed or come back, and the person who gave the drop has not seen that record.
+    void accept(const auction::AcceptanceEntry& entry, std::uint64_t recorded_ms) {
         if (entry.number <= fresh_.accepted) return;
         const bool is_new =
             entry.first_number > std::exchange(fresh_.accepted, entry.number);  // I2
         const Differences& differences = entry.differences;
         if (is_new && !differences.rename.empty()) rename(differences);
-        judge(differences);
+        judge(differences, entry.to.build,
+              recorded_ms <= entry.at_ms || auction::is_same_code(entry.to, takeover_.worker));
         append_patterns(takeover_.patterns.add, differences.add);
         append_patterns(fresh_.add_patterns, differences.add);
         append_patterns(takeover_.patterns.reuse, differences.reuse);
         append_patterns(fresh_.reuse_patterns, differences.reuse);
     }
 
-    void judge(const Differences& differences) {
+    void judge(const Differences& differences, const std::string& build, bool may_drop = true) {
         if (differences.drop.empty() && differences.reuse.empty()) return;
         std::map<std::string, std::vector<std::string>> names;
         for (const auto& [name, kind] : takeover_.kinds) names[name] = {name};
@@ -105,8 +128,35 @@ public:
         }
         for (const auto& [recorded, all] : names) {
             const auto reuses = auction::is_reused_by(differences, all);
-            if (reuses) takeover_.is_reused[recorded] = *reuses;
+            if (!reuses) continue;
+            note_build(recorded, *reuses, build);
+            if (!*reuses && !may_drop) continue;
+            takeover_.is_reused[recorded] = *reuses;
+            if (made_.erase(recorded) > 0) logged_verdicts_.erase(recorded);
         }
+    }
+
+    [[nodiscard]] bool is_dropped(const std::string& name) const {
+        const auto verdict = takeover_.is_reused.find(name);
+        return verdict != takeover_.is_reused.end() && !verdict->second && !made_.contains(name);
+    }
+
+    // The replay command must know for which builds a person has judged a call.
+    void add_verdicts(RecordedCall& call, bool is_only_dropped) const {
+        const auto add = [&](const char* member, Value value) {
+            const auto* given = call.mark.as<Value::Map>();
+            Value::Map members = given == nullptr ? Value::Map{} : *given;
+            members[member] = std::move(value);
+            call.mark = Value(std::move(members));
+        };
+        const auto add_builds = [&](const char* member, const BuildsOfCalls& all) {
+            if (const auto builds = all.find(call.name); builds != all.end())
+                add(member, Value(Value::List(builds->second.begin(), builds->second.end())));
+        };
+        if (is_replaced(call.name)) return;
+        add_builds("dropped_for", dropped_for_);
+        add_builds("reused_for", reused_for_);
+        if (is_only_dropped) add("excused", Value(true));
     }
 
     void excuse(const std::string& name) {
@@ -131,6 +181,56 @@ public:
     }
 
 private:
+    using BuildsOfCalls = std::map<std::string, std::set<std::string>>;
+
+    void read(const Declared& part) {
+        fresh_.accepted = std::max(fresh_.accepted, part.accepted);
+        for (const CallAlias& each : part.aliases) takeover_.aliases[each.name] = each.recorded;
+        for (const bool reuses : {false, true}) {
+            for (const std::string& name : reuses ? part.reused : part.dropped) {
+                takeover_.is_reused[name] = reuses;
+                made_.erase(name);
+                note_build(name, reuses, part.build);
+            }
+        }
+        excused_.insert(part.excused.begin(), part.excused.end());
+        if (part.build != takeover_.worker.build) return;
+        append_patterns(takeover_.patterns.add, part.add_patterns);
+        append_patterns(takeover_.patterns.reuse, part.reuse_patterns);
+    }
+
+    void note_build(const std::string& name, bool reuses, const std::string& build) {
+        (reuses ? dropped_for_ : reused_for_).erase(name);
+        (reuses ? reused_for_ : dropped_for_)[name].insert(build);
+    }
+
+    void note_made(const std::string& name, bool has_ended) {
+        const auto verdict = takeover_.is_reused.find(name);
+        if (verdict != takeover_.is_reused.end() && !verdict->second)
+            made_[name] = made_[name] || has_ended;
+    }
+
+    // Whether a call under a fresh name has taken the place of this one.
+    [[nodiscard]] bool is_replaced(const std::string& name) const {
+        const auto alias = takeover_.aliases.find(name);
+        if (alias != takeover_.aliases.end() && alias->second != name) return true;
+        return name.find("/changed-") == name.npos && takeover_.kinds.contains(name + "/changed-1");
+    }
+
+    // A second rename of a call corrects the first, and a name that is declared as added gives the
+    // record up as well. Otherwise two calls would get one record.
+    void release_other_names(const Differences& differences, const std::string& name,
+                             const std::string& recorded,
+                             const std::map<std::string, std::string>& moved) {
+        for (auto& [other, target] : takeover_.aliases) {
+            if (target != recorded || other == recorded || moved.contains(other)) continue;
+            const bool is_corrected = renamed_.contains(name) && renamed_.at(name) == other;
+            if (is_corrected ||
+                std::ranges::count(differences.add, auction::pattern_for_call(other)) > 0)
+                target = takeover_.kinds.contains(other) ? replacing_name(takeover_, other) : other;
+        }
+    }
+
     // Each name that a handler may have used, with its recorded one. A step that a crash has
     // interrupted has left no trace, so an exact name counts in any case.
     [[nodiscard]] std::map<std::string, std::string> used_names(const Differences& next) const {
@@ -163,6 +263,15 @@ private:
             const bool is_added =
                 std::ranges::count(differences.add, auction::pattern_for_call(name)) > 0;
             if (is_added) takeover_.aliases[name] = replacing_name(takeover_, name);
+            release_other_names(differences, name, used.at(name), moved);
+            renamed_[name] = next;
+        }
+        // A rename that names a call also corrects its drop.
+        for (const CallRename& each : differences.rename) {
+            const CallPattern from(each.from);
+            if (from.stars() > 0 || !is_dropped(used.at(from.filled({})))) continue;
+            takeover_.is_reused.erase(used.at(from.filled({})));
+            dropped_for_.erase(used.at(from.filled({})));
         }
         for (const auto& [name, next] : moved) {
             const bool is_taken = takeover_.kinds.contains(next) && !moved.contains(next) &&
@@ -177,6 +286,10 @@ private:
     std::set<std::string> excused_;
     std::map<std::string, std::string> logged_aliases_;
     std::map<std::string, bool> logged_verdicts_;
+    std::map<std::string, bool> made_;            // since their drop; true: the call has ended
+    std::map<std::string, std::string> renamed_;  // by the acceptances that are not in the log
+    BuildsOfCalls dropped_for_;
+    BuildsOfCalls reused_for_;
 };
 
 // The calls that began between a failure and its strike, by their places.
@@ -234,17 +347,18 @@ void mark_owed(TaskReplay& replay, const CallHistory& history, const Takeover& t
     std::set<std::string> around_owed;
     for (auto call = replay.path.rbegin(); call != replay.path.rend(); ++call) {
         const CallRecord* record = history.find(call->name);
-        const auto verdict = takeover.is_reused.find(call->name);
-        const bool is_dropped = verdict != takeover.is_reused.end() && !verdict->second;
-        call->owed = call->left && !is_dropped && !declared.is_excused(call->name) &&
+        call->owed = call->left && !declared.is_excused(call->name) &&
                      (has_consequence(*call, history) || around_owed.contains(call->name)) &&
                      !is_call_of_client(call->name, takeover.kinds.at(call->name)) &&
                      !(record != nullptr && reactions.contains(record->first)) &&
                      !is_released_by_outer(*call, history, takeover);
+        const bool is_only_dropped = call->owed && declared.is_dropped(call->name);
+        if (!takeover.is_exact()) declared.add_verdicts(*call, is_only_dropped);
         if (!call->owed) continue;
-        around_owed.insert(call->inside);
         call->unless_saved = call->before_save || call->kind == TaskStepKind::sleep ||
                              call->kind == TaskStepKind::event;
+        call->owed = !is_only_dropped;
+        if (call->owed) around_owed.insert(call->inside);
     }
 }
 
@@ -280,14 +394,15 @@ Takeover take_over(TaskReplay& replay, const auction::Assignment& awarded,
     for (const RecordedCall& call : replay.path)
         takeover.kinds[call.name] = call.owned.empty() ? name_of(call.kind) : call.owned;
     DeclaredCalls declared(takeover);
-    declared.read(history.declared());
+    const bool has_log = awarded.log != nullptr;
+    if (has_log && !history.declared().empty()) declared.read(*awarded.log);
     if (!binding.has_owner()) read_earlier_releases(replay, history, takeover, declared);
     for (const auto* entry : terms.acceptances.declared_for(awarded.record, binding, terms.worker))
-        declared.accept(*entry);
+        declared.accept(*entry, has_log ? last_record_ms(*awarded.log) : 0);
     // The owner has its `changed` in every run, and the next build declares its own.
-    if (takeover.owner.build != takeover.worker.build) declared.judge(changed);
+    if (takeover.owner.build != takeover.worker.build) declared.judge(changed, terms.worker.build);
     declared.log();
-    declared.judge(changed);
+    declared.judge(changed, terms.worker.build);
     append_patterns(takeover.patterns.add, changed.add);
     append_patterns(takeover.patterns.reuse, changed.reuse);
     takeover.patterns.drop = changed.drop;

@@ -53,6 +53,7 @@ class Holding:
         self._path, self._link, self._delivery = path, link, link.delivery
         self._held: dict[_Held, None] = {}
         self._added: set[str] = set()  # the calls inside these steps are added too
+        self._takers: dict[str, str] = {}  # the handler's name for the first call of each record
         self._decider: asyncio.Task[None] | None = None
         self._keeps_order = True  # I3
         self._outcomes: deque[tuple[int, str]] | None = None  # of `left`, in their order
@@ -66,11 +67,21 @@ class Holding:
                 await self._hold(call, step)
             if path.is_new(call.name, call.kind):
                 return
+        self._takers.setdefault(call.name, call.given)
         if differs := path.reach(call):
             await self.resolve(call, differs, step)
 
     def note_reopening(self, lock: str, call: str) -> None:
         """The block `lock` has ended, and is opened again for this call."""
+
+    async def stop_if_shared(self, call: Wanted, step: Call | None) -> None:
+        """The call's record is taken. If another name has it, a declaration is wrong."""
+        if (first := self._takers.get(call.name, call.given)) != call.given:
+            call.differs = (
+                f"shared: both {first!r:.60} and {call.given!r:.60} would get the record of "
+                f"{call.name!r:.60}"
+            )
+            await self._hold(call, step)
 
     async def resolve(self, call: Wanted, differs: str, step: Call | None) -> bool:
         """Returns whether a call that does not fit its record begins again under a new name."""

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import functools
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
+from ..deploys.builds import Build
 from ..deploys.holding import QUIET, Holding
 from ..deploys.path import NOUNS, Path, Wanted, mark_in
 from ..records import Document
@@ -45,23 +46,43 @@ def lost_fields(stored: object, kept: object, depth: int = 16) -> Iterator[str]:
 
 
 class Changes(Holding):
-    """`is_deploy` says that another build has made the record, so code is compared."""
+    """`is_deploy` says that another build has made the record, so code is compared.
+
+    `may_guess` lets a marked record go to a call that is not marked, as in a worker.
+    """
 
     unseen = QUIET
 
-    def __init__(self, path: Path, link: Link, changed: Mapping[str, str], is_deploy: bool) -> None:
+    def __init__(
+        self, path: Path, link: Link, build: Build, *, is_deploy: bool, may_guess: bool
+    ) -> None:
         super().__init__(path, link)
         self.edited: list[str] = []  # whatever keeps its recorded value under other code
         self.new: dict[str, Wanted] = {}
         self.made: set[str] = set()
         self.in_ended_lock = ""  # the first call that is added to the block of a released lock
         self.is_deploy = is_deploy
-        self._changed = changed
+        self.guessed: dict[str, str] = {}  # the records that unmarked calls have got
+        self._changed, self._build, self._may_guess = build.changed, build.digest, may_guess
+        self._replacing: set[str] = set()  # the new names of dropped calls that do not fit
         self._applied: set[str] = set()
         self._invented: list[str] = []  # the new calls that the handler has had to wait for
         self._needed = 0  # so many of them came before a record
         self._owed = [name for name, record in path.records.items() if record.get("owed")]
-        path.pass_over(name for name in self._owed if self._keys(name, "repeat"))
+        accepted = {x for x in path.records if self._is_accepted(x, "dropped_for")}
+        self._repeated = [x for x in self._owed if self._keys(x, "repeat") and x not in accepted]
+        path.pass_over([*accepted, *self._repeated])
+        # A person has dropped these for another build, and has not seen the new calls of this one.
+        self.inherited: set[str] = set()
+        for name, record in path.records.items():
+            mark = mark_in(record)
+            if not mark.get("excused") or name in accepted or not is_deploy:
+                continue
+            if self._applies(name, "repeat"):
+                self._repeated.append(name)
+            elif not mark.get("position"):
+                self.inherited.add(name)
+        path.left.update(dict.fromkeys(x for x in path.records if x in self.inherited))
 
     @property
     def is_holding(self) -> bool:
@@ -70,7 +91,17 @@ class Changes(Holding):
     def added(self, *, is_cut_short: bool = False) -> list[str]:
         """The undeclared calls that must end before the run can reach some record."""
         names = list(self.new) if is_cut_short else self._invented[: self._needed]
-        return [name for name in names if not self._keys(name, "add")]
+        return [x for x in names if not (self._keys(x, "add") or x in self._replacing)]
+
+    def missing(self, *, is_cut_short: bool) -> list[str]:
+        """The unreached records that need a person, because a new call may repeat them.
+
+        An entry of `changed=` may be older than the code, so it excuses none before an undeclared
+        addition.
+        """
+        has_new = is_cut_short or bool(self.new.keys() - self._replacing)
+        left = [x for x in self._path.left if has_new or x not in self.inherited]
+        return left + [x for x in self._repeated if x not in self.made and self.added()]
 
     def applied(self) -> list[str]:
         """The entries of `changed=` that this pass has needed."""
@@ -93,7 +124,10 @@ class Changes(Holding):
         path = self._path
         is_owed = call.name in path.left
         record = path.records.get(call.name)
+        name = call.name
         await super().follow(call, step)
+        if call.name in self._replacing:
+            self.made.add(name)
         if path.is_new(call.name, call.kind):
             self.new[call.name] = call
             return
@@ -102,7 +136,8 @@ class Changes(Holding):
             self._needed = len(self._invented)
         is_compared = record is not None and self.is_deploy and call.name == call.given
         is_edited = record and is_compared and self._is_edited(call, record)
-        if is_edited and not self._applies(call.name, "reuse"):
+        is_declared = is_edited and self._applies(call.name, "reuse")
+        if is_edited and not (is_declared or self._is_accepted(call.name, "reused_for")):
             self.edited.append(repr(label_of(call.name) or call.name))
 
     def _is_edited(self, call: Wanted, record: Document) -> bool:
@@ -124,7 +159,7 @@ class Changes(Holding):
         calls = fields["calls"]
         for call in (each for each in calls if "differs" in each):
             return self._on_difference(call)
-        marked = [x for x in fields["unreached"] if self._keys(x, "reuse")]
+        marked = [x for x in fields["unreached"] if self._is_reused(x)]
         if marked and not fields["settled"]:
             return {}
         for call in calls:
@@ -139,24 +174,51 @@ class Changes(Holding):
     def _on_difference(self, call: Document) -> Document:
         name, record = call["name"], self._path.records[call["name"]]
         may_reuse = record["kind"] == call["kind"] and not call["differs"].startswith("type: ")
-        if self._applies(name, "repeat"):
+        if call["differs"].startswith("shared: "):
+            return self._on_shared(name, call["differs"].removeprefix("shared: "))
+        if self._applies(name, "repeat") or self._is_accepted(name, "dropped_for"):
+            self._replacing.add(f"{name}/changed")
             return {"admitted": [{"name": name, "recorded": f"{name}/changed"}]}
-        if may_reuse and self._applies(name, "reuse"):
+        if may_reuse and (self._applies(name, "reuse") or self._is_accepted(name, "reused_for")):
             return {"admitted": [{"name": name, "recorded": name}]}
         options = ["--drop", "--reuse"] if may_reuse else ["--drop"]
         return _stop(call, call["differs"].removeprefix("type: "), options)
+
+    def _on_shared(self, record: str, reason: str) -> Document:
+        names = [record, *(x for x, each in self._path.aliases.items() if each == record != x)]
+        old, *_ = patterns = [pattern_for(x, self._path.records[record]["kind"]) for x in names]
+        choices = [
+            [["--rename", f"{old}={each}"], *(["--add", x] for x in patterns if x != each)]
+            for each in patterns
+        ]
+        return {"stop": {"reason": reason, "choices": choices}}
 
     def _record_for(self, call: Document, calls: list[Document], marked: list[str]) -> str:
         records, name = self._path.records, call["name"]
         alike = [each for each in marked if records[each]["kind"] == call["kind"]]
         if not alike or self._keys(name, "add"):
             return ""
-        if label_of(name) or self._keys(name, "reuse"):
+        if self._keys(name, "reuse"):
             return alike[0]
+        if label_of(name):
+            same = [each for each in alike if label_of(each) == label_of(name)]
+            if same or self._is_accepted(alike[0], "reused_for"):
+                return (same or alike)[0]
         reused = {key for key, remedy in self._changed.items() if remedy == "reuse"}
         has_heir = bool(reused - {key for each in records for key in self._keys(each, "reuse")})
         is_only = sum(each["kind"] == call["kind"] for each in calls) == 1
-        return alike[0] if is_only and not has_heir else ""
+        if not (self._may_guess and (label_of(name) or (is_only and not has_heir))):
+            return ""
+        self.guessed[name] = alike[0]
+        return alike[0]
+
+    def _is_accepted(self, name: str, member: str) -> bool:
+        """Whether an acceptance has dropped or reused the record for this build."""
+        builds = mark_in(self._path.records.get(name, {})).get(member, ())
+        return self._build in builds or (bool(builds) and not self.is_deploy)
+
+    def _is_reused(self, name: str) -> bool:
+        return bool(self._keys(name, "reuse")) or self._is_accepted(name, "reused_for")
 
     def _keys(self, name: str, remedy: str) -> list[str]:
         label = label_of(name)

@@ -17,7 +17,6 @@ from typing import Any, NoReturn
 from ..codec.stable_values import Stable
 from ..codec.stored import as_stored
 from ..codec.values import from_json
-from ..deploys.builds import Build
 from ..deploys.holding import QUIET
 from ..errors import Error
 from ..records import Document
@@ -28,6 +27,7 @@ from ..steps.step_log import StepLog
 from ..transport.local_node import LocalNode
 from ..transport.wire import path_of
 from ..workers.runs import Run, current_run
+from ..workers.skills import Skill
 from .changes import Changes, lost_fields
 from .placeholder import Guess, Placeholder
 
@@ -45,8 +45,7 @@ class DryLink:
         self,
         assignment: Document,
         run: Run,
-        agent: str,
-        build: Build,
+        skill: Skill,
         guess: Guess,
         node: LocalNode | None,
     ) -> None:
@@ -58,15 +57,16 @@ class DryLink:
         self.remark = ""  # on a verdict that covers only a part of the code
         self.ended = asyncio.Event()
         self.delivery = Delivery(self, Choices(assignment), run)
-        self.log = _DryLog(assignment, self, agent)
+        self.log = _DryLog(assignment, self, skill._agent)
         owner, path = (assignment.get("replay") or {}).get("owner") or {}, self.log.path
-        self.changes = Changes(path, self, build.changed, owner.get("build") != build.digest)
+        build = skill.build
+        is_deploy = owner.get("build") != build.digest
+        self.changes = Changes(path, self, build, is_deploy=is_deploy, may_guess=guess.pairs)
         self.log.holding = self.changes
         if build.revision and owner.get("revision") and owner["revision"] != build.revision:
             self.changes.edited.append(f"the records of revision {owner['revision']!r}")
-        self.newest = next(
-            (x for x in reversed(path.left) if not path.records[x].get("inside")), ""
-        )
+        owed = (x for x in reversed(path.left) if x not in self.changes.inherited)
+        self.newest = next((x for x in owed if not path.records[x].get("inside")), "")
         self._run, self._node = run, node
         self._ahead = 0
         self._claimed = -1, 0.0  # the count of reached calls, and when it was first seen

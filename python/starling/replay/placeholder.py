@@ -13,6 +13,7 @@ class Guess:
 
     truth: bool
     tested: str = ""  # the first call whose result the handler has tested
+    pairs: bool = True  # "reuse" may give a record to a call that it does not name
 
 
 class Placeholder:

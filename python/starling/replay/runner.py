@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
+import itertools
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any
 
@@ -30,6 +31,7 @@ from .verdicts import FINDINGS, HARMLESS, Choice, Verdict
 UNWIND_WITHIN = 1.0  # seconds for a stopped handler to end
 NAMES_SHOWN = 5
 NAMES_MAX = 256  # of an acceptance
+PAIRINGS_MAX = 6  # each is a printed command
 
 
 async def replay(
@@ -41,12 +43,32 @@ async def replay(
     If the handler tests an invented result, a second pass takes the other branch. One of them may
     rightly leave the path, as after a failed fraud check, so the milder verdict counts.
     """
-    first = _Pass(skill, assignment, Guess(True), node)
-    verdict = await first.verdict(timeout)
+
+    async def check(stored: Document, guess: Guess) -> tuple[Verdict, _Pass]:
+        paired = _Pass(skill, stored, guess, node)
+        verdict = await paired.verdict(timeout)
+        guessed = paired.link.changes.guessed
+        if not guessed or paired.is_stuck:
+            return verdict, paired
+        # "reuse" has given a record to a call that it does not name. A pass without that pairing
+        # shows whether any other call could be meant.
+        guess.pairs = False
+        plain = _Pass(skill, from_json(text), guess, node)
+        other = await plain.verdict(timeout)
+        if set(guessed.values()) & plain.link.changes.made:  # the code still makes that call
+            return other, plain
+        pairs = _shown(f"{_quoted(old)} to {_quoted(new)}" for new, old in guessed.items())
+        new = paired.link.changes.new.keys() | plain.link.changes.new.keys()
+        if new - guessed.keys() and other.verdict in FINDINGS:
+            other.uses_changed, verdict = verdict.uses_changed, other
+        verdict.detail = "; ".join(filter(None, (verdict.detail, f'"reuse" gives {pairs}')))
+        return verdict, plain
+
+    verdict, first = await check(assignment, Guess(True))
     if not first.link.guess.tested or first.is_stuck:
         return verdict, first.is_stuck
-    second = _Pass(skill, from_json(text), Guess(False), node)
-    both = verdict, await second.verdict(timeout)
+    other, second = await check(from_json(text), Guess(False))
+    both = verdict, other
     uses_changed = sorted({key for each in both for key in each.uses_changed})
     order = ("stops", "keeps", *HARMLESS, "replaces", *FINDINGS)
     verdict = min(both, key=lambda each: (order.index(each.verdict), len(each.detail)))
@@ -62,7 +84,7 @@ class _Pass:
     ) -> None:
         self._skill, self._loop = skill, asyncio.get_running_loop()
         self._run = run = Run(f"task {assignment['id']}", None)
-        self.link = DryLink(assignment, run, skill._agent, skill.build, guess, node)
+        self.link = DryLink(assignment, run, skill, guess, node)
         self._task = run.item = Task._of(assignment, skill._skill, self.link.log)
         self._outcome: Outcome | None = None  # if the handler has raised
         self._obstacle = ""  # why the replay could not go on
@@ -156,56 +178,85 @@ class _Pass:
         return Verdict("unknown", detail, [self._declared(added, [])])
 
     def _compared(self) -> Verdict:
-        changes, missing = self.link.changes, list(self.link.log.path.left)
+        changes = self.link.changes
+        missing = changes.missing(is_cut_short=bool(self._obstacle or self._outcome))
         added, kept = changes.added(), _shown(changes.edited)
         lost = _shown([*map(_quoted, missing), *self._lost])
         if not (lost or added):
             return Verdict("keeps" if kept else "same", kept, [[]])
-        renames = self._successors(added, missing)
-        new = _listed([*added, *renames.values()])
+        pairings = self._pairings(added, missing)
+        beside = changes.new if changes.inherited.intersection(missing) else ()
+        new = _listed([*added, *(x for each in pairings for x in each.values()), *beside])
         verdict = ("replaces" if new else "drops") if lost else "keeps" if kept else "adds"
         detail = " with ".join(filter(None, (lost, new)))
         if kept:
             detail = f"{detail}, and keeps {kept}" if lost else f"{kept}, and adds {detail}"
-        return Verdict(verdict, detail, self._choices(added, missing, renames))
+        return Verdict(verdict, detail, self._choices(added, missing, pairings))
 
-    def _successors(self, added: list[str], missing: list[str]) -> dict[str, str]:
-        """The new calls that may be the missing ones. Only a person knows, so this only hints."""
-        records, new = self.link.log.path.records, dict(self.link.changes.new)
-        found = {}
+    def _pairings(self, added: list[str], missing: list[str]) -> list[dict[str, str]]:
+        """The ways in which new calls may be the missing ones. Only a person knows which is right.
+
+        Of too many, it keeps the one in which the same code stays in its order, if there is one.
+        """
+        records, new = self.link.log.path.records, self.link.changes.new
+        likely, heirs = dict[str, list[str]](), dict[str, list[str]]()
         for old in missing[:NAMES_MAX]:
             alike = [x for x, call in new.items() if call.kind == records[old]["kind"]]
-            same = [x for x in alike if self._has_same_code(old, x)]
-            same += [x for x in alike if label_of(x) and label_of(x) == label_of(old)]
-            for name in (same or [x for x in alike if x in added or old == self.link.newest])[:1]:
-                found[old] = new.pop(name).name
-        return found
+            likely[old] = [x for x in alike if self._has_same_code(old, x)]
+            likely[old] += [x for x in alike if label_of(x) and label_of(x) == label_of(old)]
+            others = [x for x in alike if x in added or old == self.link.newest]
+            if names := list(dict.fromkeys(likely[old] + others)):
+                heirs[old] = names
+        found = list(itertools.islice(_matchings(list(heirs.items()), {}), PAIRINGS_MAX + 1))
+        if len(found) <= PAIRINGS_MAX:
+            return [each for each in found if each]
+        ordered = next(_matchings([x for x in likely.items() if x[1]], {}))
+        is_whole = all(x in ordered.values() for names in likely.values() for x in names)
+        is_unnamed = all(map(label_of, ordered))  # --reuse pairs these in order anyway
+        return [ordered] if ordered and (is_whole or is_unnamed) else []
 
     def _has_same_code(self, old: str, new: str) -> bool:
         work = mark_in(self.link.log.path.records[old]).get("work")
         return work is not None and work == self.link.changes.new[new].mark.get("work")
 
     def _choices(
-        self, added: list[str], missing: list[str], renames: dict[str, str]
+        self, added: list[str], missing: list[str], pairings: list[dict[str, str]]
     ) -> list[Choice]:
         records = self.link.log.path.records
-        plain = self._declared(added, missing)
-        if not renames:
-            return [plain]
-        renamed = self._declared(set(added) - set(renames.values()), missing - renames.keys())
-        for old, name in renames.items():
-            pair = [pattern_for(each, records[old]["kind"]) for each in (old, name)]
-            is_named = not (label_of(old) or label_of(name))
-            renamed += (
-                [["--rename", "=".join(pair)]] if is_named else [["--reuse", x] for x in pair]
-            )
-        is_same_code = all(self._has_same_code(*each) for each in renames.items())
-        return [renamed, plain] if is_same_code else [plain, renamed]
+        before, after = list[Choice](), list[Choice]()
+        for renames in pairings:
+            renamed = self._declared(set(added) - set(renames.values()), missing - renames.keys())
+            for old, name in renames.items():
+                pair = [pattern_for(each, records[old]["kind"]) for each in (old, name)]
+                is_named = not (label_of(old) or label_of(name))
+                renamed += (
+                    [["--rename", "=".join(pair)]] if is_named else [["--reuse", x] for x in pair]
+                )
+            is_same_code = all(self._has_same_code(*each) for each in renames.items())
+            (before if is_same_code else after).append(renamed)
+        return [*before, self._declared(added, missing), *after]
 
     def _declared(self, added: Iterable[str], missing: Iterable[str]) -> Choice:
         records, new = self.link.log.path.records, self.link.changes.new
         adds = [["--add", pattern_for(x, new[x].kind)] for x in added]
         return adds + [["--drop", pattern_for(x, records[x]["kind"])] for x in sorted(missing)]
+
+
+def _matchings(
+    heirs: list[tuple[str, list[str]]], taken: dict[str, str]
+) -> Iterator[dict[str, str]]:
+    """A record stays without a call only if the other records take all of its candidates."""
+    if not heirs:
+        yield taken
+        return
+    (old, names), *rest = heirs
+    free = [x for x in names if x not in taken.values()]
+    for name in free:
+        yield from _matchings(rest, taken | {old: name})
+    wanted = {x for _, later in rest for x in later}
+    if len(free) <= len(rest) and wanted.issuperset(free):
+        others = itertools.islice(_matchings(rest, taken), PAIRINGS_MAX + 1)
+        yield from (x for x in others if set(free) <= set(x.values()))
 
 
 async def _ends_within(job: asyncio.Task[Any], seconds: float) -> bool:

@@ -63,11 +63,12 @@ class Report:
         return [key for key in self.skills.get(skill, {}).get("changed", ()) if key not in used]
 
     def choices(self, skill: str) -> list[Choice]:
-        """The first and the second choices of all tasks of a skill."""
+        """The first choices of all tasks of a skill, then the second ones, and so on."""
         found = [x.found.choices for x in self.tasks if x.skill == skill and x.found.choices]
         merged: list[Choice] = []
-        for index in (0, -1):
-            options = sorted({(x[0], x[1]) for choices in found for x in choices[index]})
+        for index in range(max(map(len, found), default=1)):
+            chosen = (choices[min(index, len(choices) - 1)] for choices in found)
+            options = sorted({(x[0], x[1]) for choice in chosen for x in choice})
             if len(options) > OPTIONS_MAX:
                 starred = ((x, re.sub(r"[0-9a-f]*\d[0-9a-f]*", "*", name)) for x, name in options)
                 options = sorted(set(starred))

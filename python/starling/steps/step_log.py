@@ -339,6 +339,8 @@ class StepLog:
                 await pass_guards(self.guards, name, kind)
         recorded = self.recorded.get(name)
         if self._is_taken(name, step):
+            if self.path.aliases:
+                await self.holding.stop_if_shared(wanted, step)
             problem = "this run has already used the name"
         elif recorded and recorded["kind"] != kind and not self.choices.will_fail(name):
             earlier = recorded["kind"]

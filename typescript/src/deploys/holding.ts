@@ -37,6 +37,7 @@ export class Holding {
   readonly #aliases: Map<string, string>;
   readonly #held = new Set<Held>();
   readonly #added = new Set<string>(); // the calls inside these steps are added too
+  readonly #takers = new Map<string, string>(); // the handler's first name for each record
   #keepsOrder = true; // I4
   #isDeciding = false;
   #isStopping = false;
@@ -80,6 +81,7 @@ export class Holding {
     if (!isKnown && !this.#mayBegin(scope)) name = await this.#hold(call, scope);
     if (!isKnown && !this.#calls.has(name) && this.owesCalls) this.#added.add(name);
     this.#left.delete(name);
+    if (this.#calls.has(name) && !this.#takers.has(name)) this.#takers.set(name, call.name);
     const differs = this.#differenceOf(call, name);
     return differs ? this.differs(call, differs, scope) : name;
   }
@@ -89,6 +91,15 @@ export class Holding {
     const [old, name] = [this.nameOf(call.name), await this.#hold(call, scope, cut(why))];
     if (name !== old) this.#withdraw(old);
     return name;
+  }
+
+  /** The call's record is taken. If another name has it, a declaration is wrong. */
+  async stopIfShared(call: Wanted, scope: Scope): Promise<void> {
+    const name = this.nameOf(call.name);
+    const first = this.#takers.get(name) ?? call.name;
+    if (first === call.name) return;
+    const why = `shared: both "${first}" and "${call.name}" would get the record of "${name}"`;
+    await this.#hold(call, scope, cut(why));
   }
 
   /** Stops the run of a handler that has returned before a recorded call. */

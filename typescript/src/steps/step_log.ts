@@ -269,6 +269,7 @@ export class StepLog {
       problem = `an earlier run recorded the kind ${earlier}, not ${kind}, under the name`;
     }
     if (problem) {
+      await this.holding.stopIfShared(wanted, scope);
       const hint = "give each step and wait its own name, such as `turn-${n}`";
       throw new StepRepeated(`${problem} "${name}"`, { hint });
     }
