@@ -204,7 +204,8 @@ class _Pass:
             alike = [x for x, call in new.items() if call.kind == records[old]["kind"]]
             likely[old] = [x for x in alike if self._has_same_code(old, x)]
             likely[old] += [x for x in alike if label_of(x) and label_of(x) == label_of(old)]
-            others = [x for x in alike if x in added or old == self.link.newest]
+            may_be_later = old == self.link.newest or old in self.link.changes.inherited
+            others = [x for x in alike if x in added or may_be_later]
             if names := list(dict.fromkeys(likely[old] + others)):
                 heirs[old] = names
         found = list(itertools.islice(_matchings(list(heirs.items()), {}), PAIRINGS_MAX + 1))
