@@ -278,7 +278,7 @@ def test_an_edited_or_renamed_step_that_is_half_done_is_found(empty_shop: Shop) 
     code, skill = check({"count": "reuse"}, 333)
     assert (code, skill["unneeded_changed"]) == (0, [])
     code, skill = check({}, 1, "tally")
-    assert (code, skill["tasks"][0]["verdict"]) == (1, "drops")
+    assert (code, skill["tasks"][0]["verdict"]) == (1, "replaces")
 
 
 ORDER = """
