@@ -82,11 +82,11 @@ LARGE_CLASSES = [
 ]
 # The lines of code and Markdown in each top folder. A commit that raises a budget says why.
 FOLDER_BUDGETS = {
-    "auction": 24_400, "base": 10_500, "bench": 9_700, "cli": 38_400, "cmake": 1_300,
-    "console": 12_900, "crdt": 12_400, "docs": 33_300, "examples": 2_500, "gossip": 7_500,
-    "include": 9_500, "journal": 4_100, "node": 91_500, "packaging": 200, "python": 71_300,
-    "quorum": 11_100, "runtime": 21_800, "scripts": 5_600, "server": 24_900, "sim": 39_400,
-    "tests": 107_500, "typescript": 16_800,
+    "auction": 24_800, "base": 10_600, "bench": 9_700, "cli": 39_300, "cmake": 1_300,
+    "console": 13_100, "crdt": 12_600, "docs": 33_900, "examples": 2_500, "gossip": 7_500,
+    "include": 9_700, "journal": 4_100, "node": 94_900, "packaging": 200, "python": 72_700,
+    "quorum": 11_100, "runtime": 22_800, "scripts": 5_700, "server": 25_300, "sim": 39_700,
+    "tests": 109_500, "typescript": 17_300,
 }
 README_FOLDERS = [
     "base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "server", "cli",

@@ -45,7 +45,7 @@ SECTIONS = {
     "claims",
     "Agents": "agents, session",
     "Tools for language models": "tools",
-    "Tasks": "tasks, task-locks, skills, serve, output, GET /v1/watch/output/{task}, "
+    "Tasks": "tasks, stranded, task-locks, skills, serve, output, GET /v1/watch/output/{task}, "
     "dead-letters, pauses",
     "Schedules": "schedules",
     "Asks": "ask, ask-all",
