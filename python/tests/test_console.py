@@ -29,8 +29,10 @@ ACTIONS = {
     "POST /v1/questions/{id}/answer",
     "POST /v1/reservations/{reservation}/settle",
     "POST /v1/resolutions/{key}",
+    "POST /v1/skills/{skill}/accept",
     "PUT /v1/state/{key}",
     "POST /v1/tasks",
+    "POST /v1/tasks/{task}/accept",
     "POST /v1/tasks/{task}/wake",
     "DELETE /v1/tasks/{task}",
 }

@@ -111,7 +111,7 @@ async def test_streams_outlast_the_connections_of_their_heartbeats(node, url):
         while access.read_text().count("/v1/endpoints") < 6:
             await asyncio.sleep(0.05)
         assert "/v1/watch" not in access.read_text()
-        assert "skill=echo" not in access.read_text()
+        assert "/v1/serve" not in access.read_text()
         assert access.read_text().count("/v1/endpoints?max=0") >= 4
 
 

@@ -79,7 +79,7 @@ def test_a_retried_handler_repeats_its_offers_without_restarting_the_task(dev):
         async def outer(_, task):
             for _ in range(2):
                 with contextlib.suppress(starling.DeadLettered):
-                    await mesh.offer(name, id=name)
+                    await mesh.offer(name, id=name, if_dead="restart")
             if task.attempt == 1:
                 raise starling.Retry(after=0.01)
 

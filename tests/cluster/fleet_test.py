@@ -77,7 +77,10 @@ class Fleet(FleetCase):
         say(check="join", seconds=time.monotonic() - began)
 
     def test_locks_survive_three_voters_that_stop(self):
-        hosts = self.fleet(8, voters=5)
+        hosts = self.fleet(8, voters=3)  # no node is listed, so five need a rule
+        with hosts[0].connect() as mesh:
+            mesh.merge_policy({"voters": {"count": 5}})
+        hosts[-1].shows(voters=5, voters_available=5)
         voters = [host for host in hosts if host.status()["voter"]]
         for host in voters[:3]:
             self.assertEqual(host.stop(), 0)

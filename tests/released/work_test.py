@@ -209,12 +209,11 @@ async def check(name, real_date, apart):
         await read_everywhere(nodes, release, now, highest)
         if now < RETAINED_UNTIL:
             code, report = replay(nodes[1])
-            # From level 15 a step records a mark of its code, which differs from the code here.
-            verdicts = {"refund": "keeps" if release.level >= 15 else "same", "hold": "same"}
+            # A recorded step has no digest of its code, or one that differs from the code here.
+            verdicts = {"refund": "keeps", "hold": "same"}
             counts = {each["skill"]: each["counts"][verdicts[each["skill"]]]
                       for each in report["skills"]}
-            expect("replay", (code, counts),
-                   (int(release.level >= 15), {"refund": 1, "hold": int(release.level >= 14)}))
+            expect("replay", (code, counts), (1, {"refund": 1, "hold": int(release.level >= 14)}))
             async with client_of(nodes[release.worker_node]) as mesh:
                 if release.level >= 14:
                     await complete_work_of_level_14(mesh)
