@@ -56,9 +56,10 @@ async def test_holds_count_until_they_are_settled_or_returned(dev: PrivateMesh) 
             await returns.settle("o/1", 1)
         with pytest.raises(starling.AmountInvalid, match="counts only 380"):
             await orders.return_amount("o/1", 381)
-        with pytest.raises(starling.ReservationSettled, match="already settled with 380"):
+        with pytest.raises(starling.ReservationSettled, match="already settled with 380") as again:
             async with returns.reserve("credit/a", 600, id="o/1"):
                 pytest.fail("the block has run")
+        assert again.value.name == "reservation_settled"
         async with returns.reserve("credit/a", 20) as held:
             held.settle(700)
         limit = await orders.limit("credit/a")

@@ -243,6 +243,8 @@ def test_no_field_names_another_agent(mesh: TokenMesh) -> None:
         # These name the subject of a query or of a new token, and not the actor.
         if route in ("POST /v1/console/codes", "GET /v1/tasks"):
             continue
+        if route.endswith(("/accept", "/stranded")):  # these name the agent of a build
+            continue
         if not names or route in ("POST /v1/tokens", "GET /v1/mail/x", "GET /v1/mail/receipts"):
             continue
         fields = {name: samples[schemas[name].get("type", "any")] for name in required}

@@ -160,11 +160,11 @@ def a_policy_file_can_be_an_argument(place):
 
 
 def the_environment_drops_no_rule(place):
+    with open(place.path + "/before.json", "w", encoding="utf-8") as file:
+        json.dump(place.json("policy", "show"), file)
     version = place.json("apply", "--merge", given='{"records": {"a/": {"ttl": "1h"}}}')["version"]
-    with open(place.path + "/empty.json", "w", encoding="utf-8") as file:
-        file.write("{}")
     for variables in ({"STARLING_FORCE": "1"}, {"STARLING_IF_VERSION": version}):
-        done = run(place, "apply empty.json", STARLING_NODE="unix:" + place.socket, **variables)
+        done = run(place, "apply before.json", STARLING_NODE="unix:" + place.socket, **variables)
         assert done.returncode != 0, done
         assert "would drop" in done.stderr, done
 

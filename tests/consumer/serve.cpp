@@ -19,8 +19,9 @@ using namespace std::chrono_literals;
 co::Async<starling::Result<int>> twice(co::Task& task, int number) {
     const auto locked = [] { return co::with_lock("aisle", co::sleep(1ms)); };
     const auto rested = STARLING_AWAIT(task.step(task.assignment().skill, locked));
-    if (!rested) task.ctx().log_failure(rested.error());
-    co_return rested.map([&] { return 2 * number; });
+    if (rested) co_return 2 * number;
+    task.ctx().log_failure(rested.error());
+    co_return task.raise(task.assignment().skill);
 }
 
 co::Async<starling::Result<int>> ask(starling::Ctx& c) {

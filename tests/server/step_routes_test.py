@@ -70,7 +70,7 @@ class StepRoutesTest(unittest.TestCase):
             self.post(run, "begin", status=400, choices=wrong)
         begun = self.post(run, "begin", choices=choices, steps=["bank"],
                           waits=[{"name": "e", "kind": "event"}])
-        self.assertEqual(begun["keys"][0]["key"], run["id"] + "/bank")
+        self.assertRegex(begun["keys"][0]["key"], f"^{run['id']}/bank@[0-9a-f]{{16}}$")
         self.assertEqual(begun["refused"][0]["error"]["name"], "step_malformed")
         self.post(run, "step", choices=choices, name="bank", value=9, took_ms=12)
         self.post(run, "suspend", choices=[])

@@ -26,7 +26,7 @@ async def test_seen_by_fails_for_a_dead_letter_until_it_is_handled(sim: Simulati
         for number in [*range(40), 1]:  # by then, the repeated one has moved to a page
             with pytest.raises(starling.EventRejected, match="billing") as rejected:
                 await order(number)
-            assert rejected.value.changed == "yes"
+            assert (rejected.value.name, rejected.value.changed) == ("event_rejected", "yes")
         is_broken = False
         await mesh.requeue_events("billing")
         await order(1)
