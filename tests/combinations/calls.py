@@ -274,8 +274,7 @@ class RegisterCas(Operation):
 
     async def do(self, site: Site) -> None:
         """A repetition has the same arguments, and an id has at most 64 bytes."""
-        old = await site.mesh.register_get("counted")
-        version = old.version if site.round else 0
+        version = (await site.mesh.register_get("counted")).version if site.round else 0
         id = site.id and site.id[-64:]
         await site.mesh.register_cas("counted", site.round + 1, if_version=version, id=id)
 

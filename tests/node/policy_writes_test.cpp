@@ -14,10 +14,6 @@ using Map = Value::Map;
 
 const std::string key(policy_key);
 
-Value json(const std::string& text) {
-    return Value::from_json(text).value();
-}
-
 Value record_rule(const std::string& prefix, const Map& rule) {
     return Map{{"records", Map{{prefix, rule}}}};
 }
@@ -25,28 +21,32 @@ Value record_rule(const std::string& prefix, const Map& rule) {
 const Value payroll = record_rule("pay/", {{"owners", "clerk"}});
 
 TEST_CASE("removed fields, lost elements and hidden rules count as dropped", "[node][rules]") {
-    const auto [before, after, fields] = GENERATE(table<std::string, std::string, std::string>({
-        {R"({"records": {}, "skills": {"a": {}}})", "{}", ""},
-        {R"({"events": {"e": {"keep": "1h"}}})", R"({"events": {"e": {"keep": "2h"}}})", ""},
-        {R"({"events": {"e": {"keep": "1h"}}})", "{}", "events.e.keep "},
-        {R"({"may_apply": "a"})", R"({"may_apply": ["b", "a"]})", ""},
-        {R"({"may_apply": ["a", "b"]})", R"({"may_apply": "a"})", "may_apply "},
-        {R"({"records": {"a/": {}}})", "{}", "records.a/ "},
-        {R"({"records": {"a/": {"owners": "x"}}})", R"({"records": {"a/": {"owners": {}}}})",
-         "records.a/.owners "},
-        {R"({"records": {"a": {"owners": "x"}}})",
-         R"({"records": {"a": {"owners": "x"}, "ab": {"owners": "y"}, "abc": {}, "b": {}}})",
+    const auto records = [](const Map& rules) { return Value(Map{{"records", rules}}); };
+    const auto owners = [](const Value& names) { return Value(Map{{"owners", names}}); };
+    const auto appliers = [](const Value& names) { return Value(Map{{"may_apply", names}}); };
+    const auto keep = [](const char* time) {
+        return Value(Map{{"events", Map{{"e", Map{{"keep", time}}}}}});
+    };
+    const Value none = Map{};
+    const Value x = owners("x");
+    const Value both = owners(Map{{"f", "x"}, {"g", "y"}});
+    const auto [before, after, fields] = GENERATE_COPY(table<Value, Value, std::string>({
+        {Value(Map{{"records", none}, {"skills", Map{{"a", none}}}}), none, ""},
+        {keep("1h"), keep("2h"), ""},
+        {keep("1h"), none, "events.e.keep "},
+        {appliers("a"), appliers(Value::List{"b", "a"}), ""},
+        {appliers(Value::List{"a", "b"}), appliers("a"), "may_apply "},
+        {records({{"a/", none}}), none, "records.a/ "},
+        {records({{"a/", x}}), records({{"a/", owners(none)}}), "records.a/.owners "},
+        {records({{"a", x}}), records({{"a", x}, {"ab", owners("y")}, {"abc", none}, {"b", none}}),
          "records.abc.owners "},
-        {R"({"records": {"a": {"owners": "x"}, "ab": {}}})",
-         R"({"records": {"a": {"owners": "x"}, "ab": {}, "abc": {"ttl": "1h"}}})", ""},
-        {R"({"records": {"a": {"owners": {"f": "x", "g": "y"}}}})",
-         R"({"records": {"a": {"owners": {"f": "x", "g": "y"}}, "ab": {"owners": {"f": "x"}}}})",
+        {records({{"a", x}, {"ab", none}}),
+         records({{"a", x}, {"ab", none}, {"abc", Map{{"ttl", "1h"}}}}), ""},
+        {records({{"a", both}}), records({{"a", both}, {"ab", owners(Map{{"f", "x"}})}}),
          "records.ab.owners.g "},
     }));
     std::string found;
-    for (const DroppedRule& each : dropped_rules(json(before), json(after)))
-        found += each.field + ' ';
-    CAPTURE(before, after);
+    for (const DroppedRule& each : dropped_rules(before, after)) found += each.field + ' ';
     CHECK(found == fields);
 }
 

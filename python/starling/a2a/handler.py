@@ -239,7 +239,7 @@ class SkillHandler(RequestHandler):
             info = await self._own(message.task_id, context)
             if message.context_id not in ("", context_id(info)):
                 raise errors.InvalidParamsError(f"task {info.id} belongs to another context")
-            named = message.metadata["question"] if "question" in message.metadata else None
+            named = dict(message.metadata.items()).get("question")
             await self._answer(info, value, _REASON + digest, named)
             return info.id
         if (size := len(message.context_id.encode())) > CONTEXT_BYTES:
