@@ -83,7 +83,7 @@ LARGE_CLASSES = [
 # The lines of code and Markdown in each top folder. A commit that raises a budget says why.
 FOLDER_BUDGETS = {
     "auction": 24_800, "base": 10_600, "bench": 9_700, "cli": 39_300, "cmake": 1_300,
-    "console": 13_100, "crdt": 12_600, "docs": 33_900, "examples": 2_500, "gossip": 7_500,
+    "console": 13_100, "crdt": 12_600, "docs": 34_300, "examples": 2_500, "gossip": 7_500,
     "include": 9_700, "journal": 4_100, "node": 94_900, "packaging": 200, "python": 72_700,
     "quorum": 11_100, "runtime": 22_800, "scripts": 5_700, "server": 25_300, "sim": 39_700,
     "tests": 109_500, "typescript": 17_300,

@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """A mesh of 346b8df2 upgrades while that release's workers run refunds under kills.
 
     scripts/released 346b8df2 && python3 tests/released/refunds_test.py [--refunds N] [--seed N]
