@@ -134,6 +134,7 @@ struct Ownership {
     bool is_requeued = false;      // since then
     std::uint64_t stopped_at = 0;  // the newest acceptance that the stopping builds have known
 
+    // NOLINTNEXTLINE(readability-implicit-bool-conversion): clang 14 reports the generated code
     friend auto operator<=>(const Ownership&, const Ownership&) = default;
 
     STARLING_FIELDS(owner, is_requeued, stopped_at)

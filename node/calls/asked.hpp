@@ -45,7 +45,7 @@ struct MadeCall {
     };
     for (const auto& [member, value] : *asked) {
         if (plain(member, value) != plain(member, mark["asked"][member]))
-            return start + "with another value of `" + member + "`";
+            return std::string(start).append("with another value of `").append(member).append("`");
     }
     return {};
 }

@@ -88,7 +88,8 @@ TEST_CASE("the reservations of a node that has left can be settled and returned"
     mesh.give_back(2, "settled", 100);
     mesh.give_back(2, "returned", 20);
     CHECK(mesh.totals() == "240 0 0");
-    mesh.reserve(1, "settled", 300);
+    const ReserveAsk again{"credit", LimitAmount::whole(300), {.id = "settled"}};
+    CHECK(mesh.ask<ReserveOutcome>(1, again).error().name == "reservation_settled");
     mesh.run(3s);
     CHECK(mesh.totals() == "240 0 0");
     mesh.reserve(2, "all", 9760);

@@ -251,9 +251,16 @@ TEST_CASE("a node that was away reports what its peers deleted meanwhile", "[nod
     REQUIRE(shop.is_ready_soon(2));
     shop.run(3s);
     REQUIRE(shop.traced(Event::events_missed) > 0);
+    // One peer may give an event that the other reports as deleted, which then counts twice.
+    const auto kept = [&](std::size_t node) {
+        const EventsAsk all{{.type = "order", .after = "0"}};
+        return std::ssize(shop.ask<EventPage>(node, all).value().events);
+    };
+    const std::int64_t twice = std::abs(kept(0) - kept(1));
     shop.lost = {Kind::group_log_given};  // as if they had been replaced
     shop.consume(2);
-    CHECK(std::ssize(shop.got) + shop.counted() == shop.orders);
+    CHECK(std::ssize(shop.got) + shop.counted() >= shop.orders);
+    CHECK(std::ssize(shop.got) + shop.counted() <= shop.orders + twice);
 }
 
 TEST_CASE("a group without a consumer for a week is told of expired events", "[node][losses]") {
@@ -284,6 +291,7 @@ TEST_CASE("every event is handled or counted, wherever the consumer moves",
             REQUIRE(shop.try_publish(rng.chance(1, 4) ? "log" : "order", rng.below(3)));
             if (works && rng.chance(1, 3)) shop.handle(program);
         }
+        shop.handle(program);  // an event that three consumers abandon becomes a dead letter
         shop.end_call(program.node, program.call);
         if (rng.chance(1, 3)) shop.restart(rng.below(3));
         shop.run(100ms);

@@ -60,6 +60,7 @@ private:
         std::uint64_t since_ms = 0;  // zero for a wait that is never a victim
         TaskId from;
 
+        // NOLINTNEXTLINE(readability-implicit-bool-conversion): clang 14 reports the generated code
         friend auto operator<=>(const Edge&, const Edge&) = default;  // I3
     };
 

@@ -29,6 +29,7 @@ struct KeptVolume {
         bool is_dead_letter = false;
         bool is_protected = false;  // these events are not dropped when the log is twice full
 
+        // NOLINTNEXTLINE(readability-implicit-bool-conversion): clang 14 reports the generated code
         friend auto operator<=>(const Holder&, const Holder&) = default;
     };
 
