@@ -19,7 +19,7 @@ struct Office {
     cli::TestPlace place;
     Node node = *Node::open({.data_dir = place / "node", .log_level = LogLevel::off});
     std::deque<Task> runs;
-    Watch worker = *node.serve({.skills = {"edit"}, .grace = 1ms},
+    Watch worker = *node.serve({.skills = {"edit"}, .grace = 1ms, .changed = {{"added", "add"}}},
                                [this](Task&& task) { runs.push_back(std::move(task)); });
 
     Task next_run() {

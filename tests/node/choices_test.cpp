@@ -130,7 +130,7 @@ TEST_CASE("a step needs a write before it begins only after an urgent choice", "
     CHECK((mesh.answers(call).empty() && mesh.answers(awaiting).empty()));
     mesh.drops = {};
     REQUIRE(mesh.run_until([&] { return !mesh.answers(call).empty(); }));
-    CHECK(must(mesh.answer<BeginReport>(call, 0)).keys.at(0).key == mesh.task.award.task + "/d");
+    CHECK(must(mesh.answer<BeginReport>(call, 0)).keys.at(0).key == mesh.key("d").key);
 }
 
 TEST_CASE("a worker that was cut off and replaced begins no step", "[choices]") {
@@ -321,15 +321,15 @@ TEST_CASE("a requeue from a step forgets the later calls, and changes their keys
     mesh.fail_at({}, false);
     CHECK(error_of(mesh.reply(1, DeadLetterRequeueAsk{"job", "d"})) == "step_not_found");
     CHECK(mesh.requeue("b/y") == "+a +b/x");
-    CHECK(mesh.key("a").key == id + "/a");
+    const std::string key = mesh.key("a").key;
+    const std::string of_mesh = key.substr(key.find('@'));
+    CHECK(key == id + "/a" + of_mesh);
     CHECK(mesh.show().step_count == 2);
     mesh.step("c", 2);
     mesh.fail_at({}, false);
     mesh.requeue();
     CHECK(values_of(mesh.task.steps) == R"({"a":1,"b/x":1,"c":2})");
-    const std::string key = mesh.key("c").key;
-    const std::string of_mesh = key.substr(key.find('@'));
-    CHECK(key == id + "/c/restart-1" + of_mesh);
+    CHECK(mesh.key("c").key == id + "/c/restart-1" + of_mesh);
     mesh.fail_at({}, false);
     TaskOffer again = job();
     again.if_dead = IfDead::restart;

@@ -50,7 +50,7 @@ struct Shop : group_mesh::Mesh {
     }
 
     Program consumer(std::size_t index) {
-        return join(index, {.group = "billing", .type = "order"});
+        return join(index, billing);
     }
 
     void create_group() {
@@ -106,6 +106,7 @@ struct Shop : group_mesh::Mesh {
     }
 
     std::vector<std::uint64_t> sizes;
+    GroupOptions billing{.group = "billing", .type = "order"};
     int orders = 0;
     std::set<std::int64_t> got;
     std::map<std::string, std::int64_t> gaps;     // by id
@@ -291,7 +292,6 @@ TEST_CASE("every event is handled or counted, wherever the consumer moves",
             REQUIRE(shop.try_publish(rng.chance(1, 4) ? "log" : "order", rng.below(3)));
             if (works && rng.chance(1, 3)) shop.handle(program);
         }
-        shop.handle(program);  // an event that three consumers abandon becomes a dead letter
         shop.end_call(program.node, program.call);
         if (rng.chance(1, 3)) shop.restart(rng.below(3));
         shop.run(100ms);
@@ -426,6 +426,7 @@ TEST_CASE("every accepted event is handled, whatever restarts while the log is f
           "[node][losses][bulk]") {
     Rng rng(GENERATE(range<std::uint64_t>(1, 5)), 0);
     FullShop shop(3);
+    shop.billing.max_attempts = 0;  // otherwise an event that three consumers abandon is dead
     for (int round = 0; round < 6; ++round) {
         Program program = shop.consumer(rng.below(3));
         const bool works = rng.chance(1, 3);

@@ -325,7 +325,9 @@ TEST_CASE("an offer retries a dead letter with steps only with the right to requ
     REQUIRE(mesh.end_of("job", 0).state == TaskState::dead);
     mesh.run(50ms);
     CHECK(error_of(mesh.vendor(TaskOfferAsk{job()})) == "key_differs");
-    const CallId offer = mesh.as_vendor(request_bytes(TaskOfferAsk{order("job"), true}));
+    TaskOffer again = order("job");
+    again.if_dead = IfDead::restart;
+    const CallId offer = mesh.as_vendor(request_bytes(TaskOfferAsk{again, true}));
     const bool is_spared = has_steps && scope == "work";
     CHECK(mesh.next_within(own, 500ms).has_value() == !is_spared);
     if (!is_spared) return;

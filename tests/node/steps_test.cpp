@@ -223,7 +223,7 @@ TEST_CASE("a step resets the count of failed attempts", "[steps]") {
     CHECK(dead.executions == 5);
 }
 
-TEST_CASE("a requeue keeps the steps, and a new offer of the key starts without", "[steps]") {
+TEST_CASE("a requeue keeps the steps, and an offer that restarts the task drops them", "[steps]") {
     Mesh mesh;
     Worker ann = mesh.serve(3);
     const auto run_to_death = [&](const Run& run, const std::string& name) {
@@ -239,7 +239,9 @@ TEST_CASE("a requeue keeps the steps, and a new offer of the key starts without"
     CHECK(requeued.saved == Value("a"));
     run_to_death(requeued, "b");
 
-    const Run fresh = mesh.begin(ann, job(), GENERATE(0U, 2U, 3U));
+    TaskOffer again = job();
+    again.if_dead = IfDead::restart;
+    const Run fresh = mesh.begin(ann, again, GENERATE(0U, 2U, 3U));
     CHECK((fresh.steps.empty() && fresh.saved.is_null()));
     run_to_death(fresh, "c");
     must(mesh.reply(1, DeadLetterRequeueAsk{"job"}));

@@ -115,7 +115,8 @@ TEST_CASE("a node that drains gives its worker no task, and ends what runs", "[n
 
 TEST_CASE("everything that an offer says is kept with its task", "[node][task]") {
     Three mesh;
-    const TaskOffer offer = full_offer(mesh);
+    TaskOffer offer = full_offer(mesh);
+    offer.if_dead = IfDead::keep;  // it is not stored, and is shown as this
     const auto taken = mesh.ask<TaskInfo>(0, TaskOfferAsk{offer, false});
     REQUIRE(taken.has_value());
     mesh.run(2s);
