@@ -104,15 +104,6 @@ async def opened(folder: Path, node: str | None = None) -> AsyncIterator[Shop]:
 
 
 @scripted
-async def test_an_acceptance_that_the_record_cannot_hold_is_refused(sim: Simulation) -> None:
-    async with starling.connect("boss") as mesh:
-        names = [f"{number:0250}" for number in range(256)]
-        with pytest.raises(starling.Error) as refused:
-            await mesh.accept_tasks(skill="order", to="b", agent="shop", add=names)
-        assert refused.value.name == "acceptances_full"
-
-
-@scripted
 async def test_another_build_continues_a_task_only_after_an_acceptance(
     sim: Simulation, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -431,6 +431,9 @@ TEST_CASE("a malformed acceptance or declaration is refused", "[builds]") {
     CHECK(refusal({.skill = "work"}) == "build_not_found");
     CHECK(refusal({.skill = "work", .to = {"typo"}}) == "build_not_found");
     CHECK(refusal({.task = "none"}) == "task_not_found");
+    const Differences many{.add = Names(256, std::string(250, 'x'))};
+    CHECK(refusal({.skill = "work", .differences = many, .to = {"b", "shop"}}) ==
+          "acceptances_full");
     for (const Worker& worker :
          {shop.attach({"a"}, {{"pay", "skip"}}), shop.attach({"", "shop", "1"})})
         CHECK(error_of(shop.answer<AssignmentNews>(worker.call)) == "worker_refused");

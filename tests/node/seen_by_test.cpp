@@ -28,6 +28,17 @@ TEST_CASE("a write with seen_by is answered once the group has handled the event
     CHECK(village.answer<Written>(write));
 }
 
+TEST_CASE("a write with seen_by fails if the group rejects the event", "[node][seen_by]") {
+    CallingVillage village(1);
+    const CallId consumer = village.call(0, GroupServeAsk{{.group = "ship", .type = "order"}});
+    REQUIRE(village.answer<GroupWork>(consumer));
+    const CallId write = village.call(0, order_seen_by("ship"));
+    const auto work = village.answer<GroupWork>(consumer, 1);
+    REQUIRE(work);
+    village.value(0, GroupReportAsk{{.id = work->id, .end = WorkEnd::reject}});
+    CHECK(village.answer<Written>(write).error().name == "event_rejected");
+}
+
 TEST_CASE("a failed wait for seen_by says that the event was published", "[node][seen_by]") {
     CallingVillage village(1);
     const Error error = village.error(0, order_seen_by("nobody"));
