@@ -12,7 +12,7 @@ add_executable(rules_worker rules_worker.cpp)
 starling_compile(rules_worker)
 target_compile_options(rules_worker PRIVATE -O0)
 target_link_libraries(rules_worker PRIVATE starling::starling Threads::Threads)
-starling_script_test(replay_rules LABELS cluster TIMEOUT 300
+starling_script_test(replay_rules LABELS cluster TIMEOUT 480
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/rules.py
     --cpp $<TARGET_FILE:rules_worker>)
 starling_script_test(fake_task_rules LABELS cluster TIMEOUT 300

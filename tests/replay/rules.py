@@ -53,6 +53,7 @@ class Trial:
         self.ledger.touch()
         self.requeues = list(case.requeues)
         self.crashes = self.stops = 0
+        self.stopped_in = ""  # the epoch of the run that has stopped last
         self.ends: dict[str, str] = {}
         self.has_ended = False
         self.result: str | None = None
@@ -61,6 +62,14 @@ class Trial:
     @property
     def awaits_crash(self) -> bool:
         return lines_of(self.ledger).count("#crash") > self.crashes
+
+    def is_new_stop(self, task: starling.TaskInfo) -> bool:
+        """An accepted task shows its old stop until a worker has recorded for it."""
+        runs = [each for each in task.document["attempts"] if each["executed"]]
+        if task.why != "diverged" or runs[-1]["outcome"] != "suspended":
+            return False
+        earlier, self.stopped_in = self.stopped_in, runs[-1]["epoch"]
+        return earlier != self.stopped_in
 
     async def play(self, mesh: PrivateMesh, client: starling.Mesh) -> None:
         case = self.case
@@ -74,7 +83,7 @@ class Trial:
             try:
                 self.result = (await client.result(self.id, timeout=STOP_LOOK)).strip()
             except TimeoutError:
-                if (await client.task(self.id)).why != "diverged":
+                if not self.is_new_stop(await client.task(self.id)):
                     continue
                 self.stops += 1
                 self.why = await starling_says(mesh, "task", "show", self.id)

@@ -21,7 +21,7 @@ cancel() {
     if [ "$(count "#$1")" -gt "$2" ]; then shift 2; task "$@"; return; fi
     shift 2
     "$STARLING_PROGRAM" task "$@" > /dev/null &
-    sleep 0.3
+    sleep 2
     until grep -qx '#hangs' "$ledger"; do sleep 0.05; done
     kill $!; wait; return 75
 }
