@@ -88,10 +88,10 @@ void DoctorService::diagnose(CallId call, const ProtocolRefusals& refusals,
     count({.max = 1, .counts = true, .stuck = true}, &Round::stuck_tasks);
     count({.max = 1, .counts = true, .diverged = true}, &Round::diverged_tasks);
     calls_.ask(StrandedTasksAsk{},
-               [this, number = last_round_](const Result<StrandedTasks>& found, const Turn& later) {
+               [this, number = last_round_](const Result<StrandedTasks>& tasks, const Turn& later) {
                    const auto open = rounds_.find(number);
                    if (open == rounds_.end()) return;
-                   open->second.stranded = found.value_or(StrandedTasks{});
+                   open->second.stranded = tasks.value_or(StrandedTasks{});
                    advance(number, open->second, later);
                });
 }
