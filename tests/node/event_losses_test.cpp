@@ -49,9 +49,7 @@ struct Shop : group_mesh::Mesh {
         run(20ms);
     }
 
-    Program consumer(std::size_t index) {
-        return join(index, billing);
-    }
+    Program consumer(std::size_t index) { return join(index, billing); }
 
     void create_group() {
         end_call(0, consumer(0).call);
