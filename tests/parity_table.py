@@ -316,7 +316,7 @@ TABLE = [
     row("Cancel a task", "TaskCancelAsk", "cancel",
         "DELETE /v1/tasks/{task}", "task cancel", "cancel", "task_cancel"),
     Row("Serve a skill", "TaskServeAsk", "Node::serve", "Ctx::serve",
-        "GET /v1/serve", "run --skill", "skill", "task_take"),
+        "GET /v1/serve, POST /v1/serve", "run --skill", "skill", "task_take"),
     row("Finish or fail a task", "TaskFinishAsk TaskFailAsk", "finish, fail",
         "POST /v1/tasks/{task}/finish, POST /v1/tasks/{task}/fail", "run --skill",
         "skill, starling.Retry, starling.Reject", "task_finish, task_fail"),
@@ -389,7 +389,8 @@ TABLE = [
         "POST /v1/bids/{request}, POST /v1/bids/{request}/fail, POST /v1/bid-answers",
         "run --bid-with", "skill", NO_HANDLERS),
     row("Answer requests to an agent", "ConsultServeAsk ConsultAnswerAsk ConsultDrainAsk",
-        "consultations, answer_consultation, fail_consultation, drain_consultations",
+        "consultations, answer_consultation, fail_consultation, retry_consultation, "
+        "drain_consultations",
         "GET /v1/consultations, POST /v1/consultations/{consultation}, "
         "POST /v1/consultations/{consultation}/fail, POST /v1/session/drain-consultations",
         "run --on-conflict", "on_conflict", NO_HANDLERS),

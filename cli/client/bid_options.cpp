@@ -99,20 +99,16 @@ Result<Value> preference_of(const Invocation& call) {
     return pairs_of(call, weight_pairs);
 }
 
-Result<std::string> worker_parameters(const Invocation& call) {
+Result<Value::Map> worker_terms(const Invocation& call) {
     const auto labels = pairs_of(call, label_pairs);
     if (!labels) return tl::unexpected(labels.error());
     const auto bid = pairs_of(call, bid_pairs);
     if (!bid) return tl::unexpected(bid.error());
-    std::string query = query_of({{"description", call.text("description")},
-                                  {"labels", call.has("label") ? json_text(*labels) : ""},
-                                  {"bid", call.has("bid") ? json_text(*bid) : ""},
-                                  {"bidder", call.has("bid-with") ? "true" : ""}});
-    if (!query.empty()) query.front() = '&';
-    Value::Map retries;
-    if (const auto added = add_retries(call, retries); !added) return tl::unexpected(added.error());
-    for (const auto& [field, number] : retries) query += '&' + field + '=' + json_text(number);
-    return query;
+    Value::Map terms{{"description", call.text("description")}, {"bidder", call.has("bid-with")}};
+    if (call.has("label")) terms["labels"] = *labels;
+    if (call.has("bid")) terms["bid"] = *bid;
+    if (const auto added = add_retries(call, terms); !added) return tl::unexpected(added.error());
+    return terms;
 }
 
 }  // namespace starling::cli

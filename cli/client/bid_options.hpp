@@ -17,8 +17,8 @@ namespace starling::cli {
 // --prefer: the name of a rule, or weights; null without the option. Error: bad_option.
 [[nodiscard]] Result<Value> preference_of(const Invocation& call);
 
-// The query parameters of /v1/serve for --description, --label, --bid and --bid-with, each after an
-// ampersand. Error: bad_option.
-[[nodiscard]] Result<std::string> worker_parameters(const Invocation& call);
+// The fields of /v1/serve for --description, --label, --bid, --bid-with and the retries.
+// Error: bad_option.
+[[nodiscard]] Result<Value::Map> worker_terms(const Invocation& call);
 
 }  // namespace starling::cli

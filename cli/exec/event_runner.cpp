@@ -17,7 +17,6 @@
 namespace starling::cli {
 namespace {
 
-constexpr int again_later = 75;
 constexpr const char* stopped_by_limit = "it exceeded --run-limit";
 constexpr std::size_t printed_max = 64 * 1024;
 constexpr std::size_t reason_max = 256;
@@ -64,7 +63,7 @@ Value::Map report_of_end(ProgramEnd end, const EventRunner::Setup& setup) {
         case ProgramEnd::How::not_started:  // this is not the event's fault
             return {{"end", "retry"}, {"after_ms", 1000}};
     }
-    if (end.number == again_later) {
+    if (end.number == exit_retry) {
         const auto wait = parse_duration(without_newline(end.output));
         return {{"end", "retry"}, {"after_ms", std::int64_t{wait ? wait->count() : 1000}}};
     }

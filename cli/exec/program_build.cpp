@@ -61,11 +61,8 @@ Result<ProgramBuild> ProgramBuild::of(const Invocation& call) {
     return build;
 }
 
-std::string ProgramBuild::parameters() const {
-    return '&' + query_of({{"build", hash_},
-                           {"revision", revision_},
-                           {"changed", changed_.empty() ? "" : json_text(changed_)}})
-                     .substr(1);
+Value::Map ProgramBuild::fields() const {
+    return {{"build", hash_}, {"revision", revision_}, {"changed", changed_}};
 }
 
 Value ProgramBuild::stop_for(const Value& task) const {

@@ -19,7 +19,7 @@ public:
     // Error: bad_option.
     [[nodiscard]] static Result<ProgramBuild> of(const Invocation& call);
 
-    [[nodiscard]] std::string parameters() const;  // to append to the query of /v1/serve
+    [[nodiscard]] Value::Map fields() const;  // of /v1/serve
 
     // Every run reads its script anew, so an edit would continue old tasks under the old build.
     // Returns the stop of such a task, or null.

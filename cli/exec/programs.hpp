@@ -43,6 +43,9 @@ namespace starling::cli {
 // Waits for a program of start_program(), and returns its status as waitpid does.
 [[nodiscard]] int reap_program(pid_t pid);
 
+// The exit code of a program that cannot do its work now. It may print a delay, such as 30s.
+inline constexpr int exit_retry = 75;
+
 struct ProgramEnd {
     enum class How : std::uint8_t {
         exited,

@@ -31,7 +31,6 @@
 namespace starling::cli {
 namespace {
 
-constexpr int retry_later = 75;
 constexpr std::size_t output_max = 6 * limits::long_result_value_bytes;  // JSON escapes take room
 
 Report failed(std::string reason, bool retry) {
@@ -81,7 +80,7 @@ Report report_of(ProgramEnd end) {
         case ProgramEnd::How::not_started:
             return failed("the program could not be started", true);
     }
-    if (end.number == retry_later) return put_off(end);
+    if (end.number == exit_retry) return put_off(end);
     if (end.number == exit_declined) {
         return {"decline", {{"reason", printable(end.last_words)}}, reason_with("declined", end)};
     }
@@ -151,7 +150,7 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
     if (!suspend_after) return tl::unexpected(suspend_after.error());
     auto words = words_of(call);
     if (!words) return tl::unexpected(words.error());
-    const auto terms = worker_parameters(call);
+    auto terms = worker_terms(call);
     if (!terms) return tl::unexpected(terms.error());
     auto bid_words = call.has("bid-with") ? Programs::check({call.text("bid-with")})
                                           : std::vector<std::string>();
@@ -164,12 +163,11 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
     const auto status = client->get("/v1/status");
     if (!status) return tl::unexpected(status.error());
     const std::string session = random_name();
-    const std::string target = "/v1/serve" +
-                               query_of({{"skill", call.text("skill")},
-                                         {"slots", std::to_string(*slots)},
-                                         {"agent", call.text("as")},
-                                         {"session", session}}) +
-                               *terms + build->parameters();
+    terms->merge(build->fields());
+    terms->insert({{"skill", call.text("skill")},
+                   {"slots", static_cast<std::int64_t>(*slots)},
+                   {"agent", call.text("as")},
+                   {"session", session}});
     const Worker::Work work{.words = std::move(*words),
                             .slots = *slots,
                             .output_max = output_max,
@@ -183,7 +181,7 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
     Worker worker(*client, work, results_of(*client, text_at(*status, "mesh"), call.text("skill")),
                   terminal);
     const std::jthread warner([&] { build->warn_of_stranded_tasks(*client, call, worker); });
-    return serve_with(worker, *client, call, {target, "tasks", *grace}, *signals);
+    return serve_with(worker, *client, call, {"/v1/serve", "tasks", *grace, *terms}, *signals);
 }
 
 const std::vector<Command> run_table{
@@ -288,7 +286,8 @@ const std::vector<Command> run_table{
          "one line for each line that it reads, before it reads the next. The line is accepted "
          "when the program reads again or exits with 0; a second line fails the event. "
          "Log to standard error. With --vote and --on-conflict the program receives "
-         "the request as one line of JSON and prints its answer. Any exit code but 0 means that "
+         "the request as one line of JSON and prints its answer. After exit code 75 it is asked "
+         "again while the request has time left. Any other code but 0 means that "
          "the agent has no answer. The program is stopped if the request is withdrawn.",
      .run = run},
 };

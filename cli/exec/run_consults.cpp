@@ -75,6 +75,13 @@ private:
         const std::string id = text_at(request, "id");
         const std::string target = "/v1/consultations/" + percent_encoded(id);
         std::string why = answer_failure(end);
+        if (end.how == ProgramEnd::How::exited && end.number == exit_retry) {
+            const auto wait = parse_duration(without_newline(end.output));
+            const Value::Map fields{{"reason", why},
+                                    {"retry_after_ms", std::int64_t{wait ? wait->count() : 0}}};
+            static_cast<void>(client_.post(target + "/fail", fields));
+            return "retry: " + why;
+        }
         if (why.empty()) {
             const Value answer = chosen_answer(request, printed_value(std::move(end.output)).value);
             const auto accepted = client_.post(target, Value::Map{{"value", answer}});

@@ -35,7 +35,9 @@ public:
               {.take = [this](std::string_view event, const Value& item) { take(event, item); },
                .ended = [this](const Error& why) { error_ = error_.value_or(why); },
                .away = [this] { on_away(); },
-               .back = [this] { on_back(); }}) {}
+               .back = [this] { on_back(); }}) {
+        if (!work.body.is_null()) stream_.set_body(json_text(work.body));
+    }
 
     std::optional<Error> run(const Signals& signals) {
         Polled signalled(signals.fd(), POLLIN, [&] { on_signal(signals); });

@@ -83,6 +83,7 @@ struct WorkStream {
     std::string target;
     std::string_view noun;  // what it delivers: tasks, events or messages
     std::chrono::milliseconds grace{};
+    Value body{};  // with it, the request is a POST
 };
 
 // Returns after a signal, or with an error that reconnecting does not cure.

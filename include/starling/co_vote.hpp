@@ -48,7 +48,8 @@ namespace co {
 
 // Votes as `agent` with `choose(request)`, for up to `slots` requests at a time. The function gives
 // a VoteChoice or a Result of one, and may be a coroutine, which is cancelled when its round ends.
-// After an error or an exception, Decision::missing has the elector and the reason.
+// After an error with the code `overloaded`, it is asked again until the round ends. After another
+// error or an exception, Decision::missing has the elector and the reason.
 // It returns only with an error, which it also logs.
 template <class Choose>
 [[nodiscard]] Async<Result<void>> elect(const std::string& agent, Choose choose,

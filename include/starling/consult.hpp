@@ -59,6 +59,12 @@ namespace calls {
 [[nodiscard]] STARLING_EXPORT Request<Unit> fail_consultation(const std::string& id,
                                                               const std::string& reason);
 
+// Reports that the handler cannot answer now. The node asks again after `after`, or after its own
+// backoff if that is longer. If the request's time ends before that, this is a failure.
+[[nodiscard]] STARLING_EXPORT Request<Unit> retry_consultation(const std::string& id,
+                                                               const std::string& reason,
+                                                               std::chrono::nanoseconds after = {});
+
 // The session's handlers of the topic get no new requests. They can still answer open ones.
 [[nodiscard]] STARLING_EXPORT Request<Unit> drain_consultations(const std::string& session,
                                                                 const std::string& topic);

@@ -6,6 +6,7 @@
 #include "node/calls/call.hpp"
 #include <starling/consult.hpp>
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -78,9 +79,10 @@ struct ConsultAnswerAsk {
     Value value{};
     bool failed = false;
     std::string reason{};
+    std::optional<Duration> retry_after{};  // with `failed`: the handler is asked again
 
     Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
-    STARLING_FIELDS(id, value, failed, reason)
+    STARLING_FIELDS_LATER((id, value, failed, reason), retry_after)
 };
 
 struct ConsultDrainAsk {

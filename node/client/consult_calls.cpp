@@ -16,6 +16,11 @@ Request<Unit> fail_consultation(const std::string& id, const std::string& reason
     return detail::request_of(node::ConsultAnswerAsk{id, {}, true, reason}, detail::unit);
 }
 
+Request<Unit> retry_consultation(const std::string& id, const std::string& reason,
+                                 std::chrono::nanoseconds after) {
+    return detail::request_of(node::ConsultAnswerAsk{id, {}, true, reason, after}, detail::unit);
+}
+
 Request<Unit> drain_consultations(const std::string& session, const std::string& topic) {
     return detail::request_of(node::ConsultDrainAsk{session, topic}, detail::unit);
 }

@@ -19,8 +19,13 @@ co::Async<> answer_vote(Ctx& c, ElectorCoroutine& choose, VoteRequest request) {
     } catch (...) {
         choice = failure(ErrorCode::failed, "failed", text_of_exception());
     }
-    c.ask(choice ? calls::cast_vote(id, *choice)
-                 : calls::fail_consultation(id, choice.error().message));
+    if (choice) {
+        c.ask(calls::cast_vote(id, *choice));
+    } else if (choice.error().code == ErrorCode::overloaded) {
+        c.ask(calls::retry_consultation(id, choice.error().message));
+    } else {
+        c.ask(calls::fail_consultation(id, choice.error().message));
+    }
 }
 
 }  // namespace

@@ -104,7 +104,8 @@ TEST_CASE("electors vote, and one that fails or is slow is missing", "[coroutine
             STARLING_AWAIT(calls::set("looked", request.data));
             co_return VoteChoice{"yes"};
         };
-        const auto first = [](const VoteRequest& request) {
+        const auto first = [tries = 0](const VoteRequest& request) mutable -> Result<VoteChoice> {
+            if (++tries == 1) return failure(ErrorCode::overloaded, "overloaded", "no model");
             return VoteChoice{request.options[0]};
         };
         const auto ann = co::spawn(c, co::elect("ann", first));

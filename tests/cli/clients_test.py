@@ -315,7 +315,7 @@ def tasks(ask):
 
 
 def steps(ask):
-    worker = ask.stream("GET /v1/serve", skill="order")
+    worker = ask.stream("POST /v1/serve", skill=["order"], schema={"type": "object"})
     task = ask("POST /v1/tasks", skill="order", key=TEXT)["id"]
     ask("POST /v1/tasks", skill="nobody", key="second", after=[TEXT])
     run = {"epoch": worker("task")["epoch"]}

@@ -76,6 +76,38 @@ TEST_CASE("a request survives a restart, and is withdrawn from its handler", "[n
           "agent_elsewhere");
 }
 
+TEST_CASE("a handler that cannot answer now is asked again, and holds no slot meanwhile",
+          "[node][consults]") {
+    Mesh mesh;
+    const CallId stream = mesh.call(2, ConsultServeAsk{{"judge", "vote", "", 1}});
+    const CallId asking = mesh.call(0, ConsultAsk{"judge", "vote", {}, 10min});
+    const std::string id = mesh.item(stream, 1).id;
+    REQUIRE(mesh.ask<Done>(2, ConsultAnswerAsk{id, {}, true, "no model", 20s}));
+    mesh.call(0, ConsultAsk{"judge", "vote", {}, 10min});
+    const std::string other = mesh.item(stream, 2).id;
+    CHECK(other != id);
+    REQUIRE(mesh.ask<Done>(2, ConsultAnswerAsk{other, 1}));
+    mesh.run(18s);
+    CHECK(mesh.answers(stream).size() == 3);
+    CHECK(mesh.item(stream, 3).id == id);
+    REQUIRE(mesh.ask<Done>(2, ConsultAnswerAsk{id, 2}));
+    CHECK(mesh.answer<Consulted>(asking)->value == Value(2));
+}
+
+TEST_CASE("a request whose time ends before the next retry fails with the handler's reason",
+          "[node][consults]") {
+    Mesh mesh;
+    const CallId stream = mesh.serve(2);
+    const CallId asking = mesh.call(0, ConsultAsk{"judge", "conflict", {}, 10s});
+    const std::string id = mesh.item(stream, 1).id;
+    REQUIRE(mesh.ask<Done>(2, ConsultAnswerAsk{id, {}, true, "no model", 0s}));
+    CHECK(mesh.item(stream, 2).id == id);
+    REQUIRE(mesh.ask<Done>(2, ConsultAnswerAsk{id, {}, true, "still no model", 10s}));
+    const auto end = mesh.answer<Consulted>(asking);
+    CHECK(end->end == ConsultEnd::failed);
+    CHECK(end->reason == "still no model");
+}
+
 TEST_CASE("the time of a conflict begins when it gets a slot", "[node][consults]") {
     Mesh mesh;
     const CallId stream = mesh.call(2, ConsultServeAsk{{"judge", "conflict", "", 1}});

@@ -16,6 +16,8 @@ constexpr Duration seeker_kept = std::chrono::seconds{10};
 constexpr std::size_t seekers_max = 16'384;
 constexpr Duration unpolled_kept = std::chrono::seconds{15};
 constexpr std::uint32_t handler_slots_max = 256;
+constexpr Duration consult_backoff_min = std::chrono::milliseconds{200};
+constexpr Duration consult_backoff_max = std::chrono::seconds{5};
 
 // The ids of one node sort in the order of its requests, which is the order of delivery.
 std::string consultation_id(const NodeId& from, const ConsultNumber& number) {
@@ -85,6 +87,10 @@ void HandlerService::on(CallId call, const ConsultAnswerAsk& ask, const Turn& tu
         return turn.out.answer(call, Failed{*fault});
     }
     Request& request = found->second;
+    free_slot(request);
+    if (ask.failed && ask.retry_after && back_off(request, *ask.retry_after, turn.now.boot_time)) {
+        return turn.out.answer(call, Ok{Done{}});
+    }
     ConsultReplied reply{request.frame.number, ConsultState::answered, ask.value};
     if (ask.failed) {
         reply = {request.frame.number,
@@ -94,7 +100,6 @@ void HandlerService::on(CallId call, const ConsultAnswerAsk& ask, const Turn& tu
     }
     turn.out.send(request.from, reply);
     request.reply = std::move(reply);
-    free_slot(request);
     answered_.push_back(ask.id);
     if (answered_.size() > consults_open_max) answered_.pop_front();
     turn.out.answer(call, Ok{Done{}});
@@ -186,6 +191,8 @@ bool HandlerService::dispatch(const std::string& id, Request& request, const Tur
     ConsultOpened& frame = request.frame;
     const auto handler = best_handler(frame.handler);
     if (handler == handlers_.end()) return false;
+    if (request.retry_at && now < *request.retry_at) return true;
+    request.retry_at.reset();
     if (request.look_at) {
         const Sight sight = position_.look(frame.position, request.from, request.since, turn);
         request.look_at = Position::next_look(request.since, now);
@@ -216,6 +223,17 @@ bool HandlerService::dispatch(const std::string& id, Request& request, const Tur
         ConsultPhase::asked,      id,           frame.data,         request.until - now,
         plain_trace(frame.trace), frame.behind, traceparent_of(own)};
     turn.out.stream(handler->first, Ok{asked}, Gate::open);
+    return true;
+}
+
+// The backoff shrinks towards the deadline, so that the handler also gets a late chance.
+bool HandlerService::back_off(Request& request, Duration least, BootTime now) {
+    const Duration left = request.until - now;
+    request.backoff = std::clamp(std::min<Duration>(2 * request.backoff, left / 2),
+                                 consult_backoff_min, consult_backoff_max);
+    const Duration delay = std::max(least, request.backoff);
+    if (delay >= left) return false;
+    request.retry_at = now + delay;
     return true;
 }
 
@@ -274,6 +292,7 @@ std::optional<BootTime> HandlerService::next_deadline() const {
     for (const auto& [id, request] : requests_) {
         next = earlier(next, std::min(request.until, request.polled + unpolled_kept));
         next = earlier(next, request.look_at);
+        next = earlier(next, request.retry_at);
     }
     return next;
 }

@@ -2,10 +2,13 @@
 // the requests for them.
 //
 //   early ──causal dependencies arrived──> queued ──free slot──> running ──answer──> answered
-//                                            ^──── its stream ended ────┘
+//                                            ^─ stream ended, or retry ─┘
 //
 // A request is dropped when its node closes it, dies or restarts, stops polling for 15 s, or when
 // its deadline passes. A handler that runs it then gets `withdrawn`.
+//
+// A handler that cannot answer now is asked again after a backoff, in which it holds no slot. If
+// the deadline comes first, the request fails at once, so that the requester learns the reason.
 //
 // A vote has one deadline for all electors. The time of a conflict begins when it gets a slot.
 //
@@ -83,6 +86,8 @@ private:
         std::optional<ConsultReplied> reply{};
         bool is_queued = false;  // its time has not begun
         bool has_started = false;
+        Duration backoff{};                  // the latest; zero before the first retry
+        std::optional<BootTime> retry_at{};  // while it backs off
     };
 
     using Handlers = std::map<CallId, Handler>;
@@ -92,6 +97,8 @@ private:
     [[nodiscard]] Handlers::iterator best_handler(const HandlerName& name);
     // Returns false if the request cannot be served here.
     [[nodiscard]] bool dispatch(const std::string& id, Request& request, const Turn& turn);
+    // Returns false if the request's time ends first.
+    [[nodiscard]] static bool back_off(Request& request, Duration least, BootTime now);
     static void pause_clock(Request& request, const Turn& turn);
     static void start_clock(Request& request, const Turn& turn);
     void free_slot(Request& request);

@@ -56,9 +56,13 @@ void submit_consult_answer(Node& node, const HttpRequest& request, const Exchang
 void submit_consult_failure(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     const std::string reason = in.text("reason");
+    const bool retries = in.has("retry_after_ms");
+    const auto after = in.duration("retry_after_ms", {});
     if (const auto error = in.error()) return exchange.fail(*error);
     const std::string id = path_rest(request, consultation_path, "/fail");
-    confirm_consult_call(node, calls::fail_consultation(id, reason), exchange);
+    auto report = retries ? calls::retry_consultation(id, reason, after)
+                          : calls::fail_consultation(id, reason);
+    confirm_consult_call(node, std::move(report), exchange);
 }
 
 void drain_consult_handler(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -97,7 +101,11 @@ const std::vector<Route> consult_route_table{
      "Empty",
      "reports that the agent has no answer to an `asked` event",
      submit_consult_failure,
-     {{"reason", "why, for people"}}},
+     {{"reason", "why, for people"},
+      {"retry_after_ms",
+       "ask again after this time, or after a backoff if that is longer, unless the request's "
+       "time ends first",
+       Field::duration}}},
     {"POST",
      "/v1/session/drain-consultations",
      needs(scope::work),

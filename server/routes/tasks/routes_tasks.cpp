@@ -128,7 +128,7 @@ void begin_worker_stream(const std::weak_ptr<WorkerStream>& weak) {
 // A worker for as long as the client listens.  Events: `task`, an assignment; `stop` {id, epoch,
 // why}, no report of it is accepted any more; `bid`, a request for a bid; `error`.
 void serve_tasks(Node& node, const HttpRequest& request, const Exchange& exchange) {
-    Fields in = Fields::of_query(request);
+    Fields in = request.method == "POST" ? Fields::of_body(request) : Fields::of_query(request);
     ServeOptions options;
     options.skills = in.texts("skill");
     options.slots = static_cast<std::uint32_t>(in.number("slots", 1, {1, 256}));
@@ -196,6 +196,35 @@ void requeue_letter(Node& node, const HttpRequest& request, const Exchange& exch
 void drop_letter(Node& node, const HttpRequest& request, const Exchange& exchange) {
     answer_with(node.drop_dead_letter(path_rest(request, dead_letter_path)), exchange,
                 shown_document);
+}
+
+// A query has the text of a JSON object, so the kind of those fields depends on the method.
+std::vector<Field> worker_fields(Field::Kind object) {
+    return {
+        {"skill", "the skills that the worker serves", Field::texts, Field::required},
+        {"slots", "number of concurrent tasks", Field::number},
+        {"agent", "the agent name to act as"},
+        {"session", "the session from /v1/session, if the client has one"},
+        {"grace_ms", "how long dependents wait for a stopped handler to report; default 30 s",
+         Field::duration},
+        {"attempts",
+         "dead-letter a task after this many failures; an offer or the policy overrides it",
+         Field::number},
+        {"retry_for_ms", "retry a task until this long after its first failure", Field::duration},
+        {"backoff_min_ms", "delay after a task's first failure", Field::duration},
+        {"backoff_max_ms", "maximum delay after a failure", Field::duration},
+        {"build", "identifies the worker's code; without it, the worker owns no task"},
+        {"revision", "builds with the same agent name and revision continue each other's tasks"},
+        {"changed", R"(a JSON object from names of calls to "add", "repeat" or "reuse")", object},
+        {"exact", "fail with upgrade_needed while the mesh cannot give tasks an owner",
+         Field::flag},
+        {"description", "what the skills do, for people and models"},
+        {"schema", "the JSON Schema of the payloads, for the tool of a skill without a contract",
+         object},
+        {"labels", R"(a JSON object for the `require` of tasks, such as {"gpu": 24})", object},
+        {"bid", R"(a JSON object with the worker's bid for every task, such as {"cost": 2})",
+         object},
+        {"bidder", "send a `bid` event for each task that the worker may bid for", Field::flag}};
 }
 
 const std::vector<Route> task_route_table{
@@ -326,34 +355,13 @@ const std::vector<Route> task_route_table{
      "reports the progress of a task",
      report_task,
      {epoch_field, {"note", "a human-readable progress note"}}},
-    {"GET",
-     "/v1/serve",
-     needs(scope::work),
-     "WorkerStream",
-     "registers a worker and streams its assigned tasks",
-     serve_tasks,
-     {{"skill", "the skills that the worker serves", Field::texts, Field::required},
-      {"slots", "number of concurrent tasks", Field::number},
-      {"agent", "the agent name to act as"},
-      {"session", "the session from /v1/session, if the client has one"},
-      {"grace_ms", "how long dependents wait for a stopped handler to report; default 30 s",
-       Field::duration},
-      {"attempts",
-       "dead-letter a task after this many failures; an offer or the policy overrides it",
-       Field::number},
-      {"retry_for_ms", "retry a task until this long after its first failure", Field::duration},
-      {"backoff_min_ms", "delay after a task's first failure", Field::duration},
-      {"backoff_max_ms", "maximum delay after a failure", Field::duration},
-      {"build", "identifies the worker's code; without it, the worker owns no task"},
-      {"revision", "builds with the same agent name and revision continue each other's tasks"},
-      {"changed", R"(a JSON object from names of calls to "add", "repeat" or "reuse")"},
-      {"exact", "fail with upgrade_needed while the mesh cannot give tasks an owner", Field::flag},
-      {"description", "what the skills do, for people and models"},
-      {"schema", "the JSON Schema of the payloads, for the tool of a skill without a contract"},
-      {"labels", R"(a JSON object for the `require` of tasks, such as {"gpu": 24})"},
-      {"bid", R"(a JSON object with the worker's bid for every task, such as {"cost": 2})"},
-      {"bidder", "send a `bid` event for each task that the worker may bid for", Field::flag}},
+    {"GET", "/v1/serve", needs(scope::work), "WorkerStream",
+     "registers a worker and streams its assigned tasks", serve_tasks, worker_fields(Field::text),
      Answer::events},
+    {"POST", "/v1/serve", needs(scope::work), "WorkerStream",
+     "registers a worker like GET, with its fields in the body, as proxies limit the length of a "
+     "URL",
+     serve_tasks, worker_fields(Field::object), Answer::events},
     {"GET",
      "/v1/dead-letters",
      needs(scope::read),

@@ -8,6 +8,7 @@ void use_all_consultations(starling::Node& node) {
     static_cast<void>(node.follow(calls::consultations({"judge", "conflict"}), [](const auto&) {}));
     use(node.ask(calls::answer_consultation("id", 1)));
     use(node.ask(calls::fail_consultation("id", "why")));
+    use(node.ask(calls::retry_consultation("id", "why")));
     use(node.ask(calls::drain_consultations("session", "conflict")));
     use(node.ask(calls::escalations()));
     use(node.ask(calls::resolve_conflict("key", {.value = 1})));
