@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+import socket
 import time
 from pathlib import Path
 from typing import Any
@@ -14,7 +15,7 @@ import pytest
 from fake_node import DROP, HANG, fake_node
 
 import starling
-from starling.transport.wire import Connection, EventStream, path_of
+from starling.transport.wire import Broken, Connection, EventStream, Unsent, path_of
 
 
 def drops_once(answer: Any) -> Any:
@@ -52,6 +53,21 @@ async def test_a_write_that_may_have_happened_is_not_repeated() -> None:
             await mesh.set("a", 1)
         assert lost.value.changed == "unknown"
         assert len(node.asked) == 1
+
+
+@pytest.mark.parametrize("closes", ["before the request", "without reading", "after reading"])
+async def test_a_request_that_the_node_has_not_read_counts_as_unsent(closes: str) -> None:
+    loop, (near, far) = asyncio.get_running_loop(), socket.socketpair()
+    _, connection = await loop.create_unix_connection(lambda: Connection(loop, id), sock=near)
+    with far:
+        if closes == "before the request":
+            far.close()
+        answer = connection.ask(b"request")
+        if closes == "after reading":
+            assert far.recv(100) == b"request"
+    with pytest.raises(Broken) as broken:
+        await answer
+    assert isinstance(broken.value, Unsent) == (closes != "after reading")
 
 
 async def test_what_has_a_name_is_repeated_under_it() -> None:

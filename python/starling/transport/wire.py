@@ -63,7 +63,7 @@ class Broken(Exception):
 
 
 class Unsent(Broken):
-    """The connection ended before the request was sent."""
+    """The connection ended before the node had read the request."""
 
 
 def path_of(*parts: str) -> str:
@@ -262,7 +262,10 @@ class Connection(asyncio.Protocol):
         self.is_open = False
         answer, self._answer = self._answer, None
         if answer is not None and not answer.done():
-            answer.set_exception(Broken())
+            # A full node closes idle connections. A Unix socket reports an error only if the other
+            # end has closed without reading everything, so the request had no effect.
+            is_unread = self.remote is None and isinstance(cause, ConnectionError)
+            answer.set_exception(Unsent() if is_unread else Broken())
         self._lost(self)
 
 
