@@ -6,9 +6,9 @@
     tests/replay/rules.py --workers typescript    only on request, as it needs typescript/dist
     tests/replay/rules.py --random 0..499    compares FakeTask with a node on random handlers
 
-All cases run at once on one node. When each task of a worker has ended or waits for its crash, the
-worker is killed and started again. STARLING_PROGRAM names the program, else it is the release
-build.
+All cases run on one node, several at a time. When each task of a worker has ended or waits for its
+crash, the worker is killed and started again. STARLING_PROGRAM names the program, else it is the
+release build.
 """
 
 from __future__ import annotations
@@ -39,6 +39,7 @@ from rules_workers import Workers, starling_says  # noqa: E402
 from starling.testing import FakeTask, PrivateMesh, call  # noqa: E402
 
 PATIENCE = 240.0  # seconds for all cases together
+AT_ONCE = 12  # cases for each process, because a request that times out adds a try
 LOOK = 0.1
 STOP_LOOK = 3.0  # seconds between two looks for a stop
 
@@ -70,6 +71,15 @@ class Trial:
             return False
         earlier, self.stopped_in = self.stopped_in, runs[-1]["epoch"]
         return earlier != self.stopped_in
+
+    async def play_in_turn(
+        self, mesh: PrivateMesh, client: starling.Mesh, turns: asyncio.Semaphore
+    ) -> None:
+        async with turns:
+            playing = asyncio.create_task(self.play(mesh, client))
+            while not (playing.done() or self.awaits_crash):
+                await asyncio.wait([playing], timeout=LOOK)
+        await playing
 
     async def play(self, mesh: PrivateMesh, client: starling.Mesh) -> None:
         case = self.case
@@ -167,10 +177,11 @@ async def play_all(mesh: PrivateMesh, chosen: list[Case], trials: list[Trial], c
         await client.apply_policy({"records": {"books/": {"strict": True}}})
         client.skill("child", slots=8)(child)
         client.skill("review", slots=8)(review)
-        jobs = [each.play_fake(module) if each.worker == "fake" else each.play(mesh, client)
-                for each in trials]
+        jobs = [each.play_fake(module) for each in trials if each.worker == "fake"]
         for kinds in Workers.KINDS:
             own = [each for each in trials if each.worker in kinds]
+            turns = asyncio.Semaphore(AT_ONCE)
+            jobs += [each.play_in_turn(mesh, client, turns) for each in own]
             jobs.append(supervise(Workers(mesh, kinds[0], chosen, cpp), own))
         try:
             await asyncio.wait_for(asyncio.gather(*jobs), PATIENCE)

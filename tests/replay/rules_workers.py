@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-import shutil
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -40,9 +39,11 @@ class Workers:
             (self.folder / f"{case.number}.sh").write_text(script_of(case, ledger, release or 0))
         self.cpp = cpp
         if kind == "cpp" and release:
-            self.cpp = str(shutil.copy(cpp, self.folder))
-            with open(self.cpp, "a") as program:
-                program.write(f"release {release}")
+            # A child writes the copy. If we did, a process that another thread starts could
+            # inherit the open file, and the copy would be busy.
+            self.cpp = str(self.folder / "rules_worker")
+            copy = f'cp "$0" "$1" && echo release {release} >> "$1"'
+            subprocess.run(["sh", "-c", copy, cpp, self.cpp], check=True)
 
     def command(self, options: dict[str, Any]) -> list[str]:
         """The options are `agent`, a `suffix` for the skill, `revision` and `changed`."""
