@@ -1,7 +1,7 @@
 // Whether a large request or response fits into a node's memory. The HTTP server, the relay of C++
 // clients and the node itself all use this rule.
 //
-// Error: memory_low. Pure functions, thread safe.
+// Errors: memory_low, and value_too_long if it never can. Pure functions, thread safe.
 #pragma once
 
 #include "base/moment.hpp"

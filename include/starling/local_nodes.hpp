@@ -94,7 +94,7 @@ STARLING_EXPORT void forget_killed_nodes();
 
 // Reserves memory of an embedded node for a large request, until the last copy of the pointer ends.
 // Null: ask again soon. `stood` is how long the request has waited while no other one began.
-// Error: memory_low.
+// Errors: memory_low, value_too_long.
 [[nodiscard]] STARLING_EXPORT Result<std::shared_ptr<void>> claim_memory(
     Node& node, std::uint64_t cost, std::chrono::nanoseconds stood);
 

@@ -160,7 +160,7 @@ bool BlobAnswers::withdraw(CallId call, const std::string& lane) {
 }
 
 // I3. A response that has memory may ask for more out of turn, or the older ones would wait for it.
-// So may any other if the queue stands still, because its first response may never fit.
+// So may any other if the queue is stalled, because its first response may never fit.
 bool BlobAnswers::has_memory(Held& held, BootTime now) {
     const std::uint64_t cost = transfer_cost(held.blob_bytes(), held.items.value_or(0));
     const bool is_covered = cost <= held.cost + held.cost / 16;

@@ -30,7 +30,7 @@ public:
     [[nodiscard]] std::uint64_t claimed() const { return claimed_.load(std::memory_order_relaxed); }
 
     // The claim ends with the last copy of the pointer. Null: ask again soon. `stood` is as in
-    // headroom_for(). Error: memory_low.
+    // headroom_for(). Errors: memory_low, value_too_long.
     [[nodiscard]] Result<std::shared_ptr<void>> claim(std::uint64_t cost, Duration stood);
 
     // Returns the allocator's free pages to the system, unless that would take more than a tenth

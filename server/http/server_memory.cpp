@@ -40,7 +40,7 @@ bool HttpServer::queues_body(std::uint64_t id, Client& client) {
     return true;
 }
 
-// If the queue stands still, its first body may never fit, so smaller ones pass it. They do not
+// If the queue is stalled, its first body may never fit, so smaller ones pass it. They do not
 // count as progress, or that body would wait for ever.
 void HttpServer::admit_queued() {
     constexpr std::uint64_t cost_ignored = 1024 * 1024;

@@ -169,7 +169,7 @@ private:
     std::size_t last_setback_ = 0;
     std::size_t last_save_ = 0;
     std::size_t last_rejection_ = 0;
-    std::size_t completed_until_ = 0;  // the last block that a rejected result has built on
+    std::size_t completed_until_ = 0;  // a write or a rejected result has built on all before
     std::uint32_t life_ = 0;
     std::uint32_t rules_ = first_rules;
     std::uint32_t saved_at_ = 0;
