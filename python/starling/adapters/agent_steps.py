@@ -27,7 +27,7 @@ from ..steps.sections import working_steps
 from ..steps.step_retries import run_step
 from ..task import Task
 from ..workers.runs import current_run, in_loop
-from .outages import note_outage
+from .outages import note_failure
 
 # Of one run, between two requeues. Each new step resets the task's count of failed attempts, so
 # that count cannot end them.
@@ -122,7 +122,7 @@ async def model_step(task: Task[Any], name: str, body: Callable[[], Awaitable[An
     try:
         return await step(task, name, body)
     except Exception as error:
-        note_outage(error)
+        note_failure(error)
         raise
 
 

@@ -11,7 +11,7 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langgraph.errors import GraphInterrupt
 
 from ..errors import Reject
-from .outages import note_outage
+from .outages import note_failure
 
 
 @dataclass(slots=True)
@@ -35,7 +35,7 @@ class Guards(BaseCallbackHandler):
         self._calls: dict[UUID, _ToolCall] = {}
 
     def on_llm_error(self, error: BaseException, **run: Any) -> None:
-        note_outage(error)
+        note_failure(error)
 
     def on_tool_start(self, serialized: Any, *_: Any, **run: Any) -> None:
         job = asyncio.current_task() if asyncio._get_running_loop() else None

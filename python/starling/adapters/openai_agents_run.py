@@ -28,7 +28,7 @@ from ..steps.step_log import SIGNALS, current_step
 from ..task import Task
 from . import agent_steps
 from .agent_steps import AgentRun
-from .outages import note_outage, outage_delay
+from .outages import note_failure, outage_delay
 
 _SESSION_CALLS = "get_items", "add_items", "pop_item", "clear_session"
 
@@ -74,7 +74,7 @@ async def ending(run: DurableRun) -> AsyncIterator[None]:
             await agent_steps.discard_response(run.task, run, error)
         raise
     except ModelTimeoutError as error:  # the SDK has cancelled the step
-        note_outage(error)
+        note_failure(error)
         raise
     except UserError as error:  # the SDK wraps the exception of a tool
         if error.__cause__ is None or not is_for_handler(error.__cause__):
