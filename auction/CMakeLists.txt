@@ -83,6 +83,7 @@ target_sources(starling_auction PRIVATE
   steps/closing_logs.cpp
   steps/log_reads.cpp
   steps/log_writer.cpp
+  steps/spending.cpp
   steps/step_log.cpp
   task/attempts.cpp
   task/members.cpp

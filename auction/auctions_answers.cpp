@@ -34,6 +34,17 @@ QueryAnswer Auctions::answer_of(const Query& query, BootTime now) const {
     if (custody != nullptr) answer.record = custody->record;
     if (custody != nullptr && query.wants_head) answer.head = custody->head;
     answer.has_handlers = query.seeks_handlers && participant_.has_handlers(task, now);
+    if (!query.wants_spending) return answer;
+    // The frame needs the room for the subtasks.
+    for (TaskView& each : answer.views) {
+        each.result.clear();
+        each.waits.clear();
+        for (Attempt& attempt : each.attempts) attempt.bids.clear();
+    }
+    if (custody == nullptr) return answer;
+    answer.record->spec.payload.clear();
+    answer.head = remains_of(custody->head);
+    answer.subtasks = custodian_.subtasks().children_of(custody->record);
     return answer;
 }
 

@@ -224,7 +224,9 @@ struct Auctions::Receiver {
     }
 
     Verdict handle(const Query& frame) {
-        if (const auto awaited = core.custodian_.await_contents(from, frame, out)) return *awaited;
+        const auto awaited =
+            frame.wants_spending ? std::nullopt : core.custodian_.await_contents(from, frame, out);
+        if (awaited) return *awaited;
         if (frame.task) {
             core.archive_.send(from, core.answer_of(frame, now.boot_time), out);
         } else {

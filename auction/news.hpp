@@ -59,6 +59,12 @@ struct Awarded {
     Duration queued{};    // the part of `after` spent waiting for a worker, a permit or quotes
 };
 
+// How long after its offer the result of a task was accepted.
+struct Completion {
+    std::string skill;
+    Duration after{};
+};
+
 // An award that followed a round of bids.
 struct Ranked {
     TaskId task;
@@ -127,9 +133,10 @@ struct Shown {
     std::optional<TaskView> view;
     bool partial = false;  // a node that may know more did not answer
     std::optional<Record> record{};
-    bool by_majority = false;   // of the custodians in `record`; without a view, of the voters
-    bool has_handlers = false;  // as in QueryAnswer
-    HeadPtr head{};             // the greatest one, if it was asked for
+    bool by_majority = false;        // of the custodians in `record`; without a view, of the voters
+    bool has_handlers = false;       // as in QueryAnswer
+    HeadPtr head{};                  // the greatest one, if it was asked for
+    std::vector<TaskId> subtasks{};  // if its spending was asked for
 };
 
 struct Listed {

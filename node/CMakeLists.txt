@@ -217,6 +217,7 @@ target_sources(starling_node PRIVATE
   services/limits/local_share.cpp
   services/limits/share_draws.cpp
   services/limits/share_keeper.cpp
+  services/listings/cost_service.cpp
   services/listings/find_service.cpp
   services/listings/task_search.cpp
   services/scan/scan_service.cpp
@@ -261,6 +262,7 @@ target_sources(starling_node PRIVATE
   services/questions/question_service.cpp
   services/questions/question_steps.cpp
   services/state/state_steps.cpp
+  services/tasks/task_spending.cpp
   services/tasks/task_steps.cpp
   services/voters/stopping_voter.cpp
   services/voters/voter_service.cpp
@@ -313,6 +315,7 @@ target_sources(starling_node PRIVATE
   services/steps/graph_service.cpp
   services/steps/owned_waits.cpp
   services/steps/receipts.cpp
+  services/steps/run_spending.cpp
   services/steps/run_steps.cpp
   services/steps/step_receipts.cpp
   services/steps/step_service.cpp

@@ -166,6 +166,8 @@ public:
 
     [[nodiscard]] std::vector<Setback> take_setbacks() { return take(replies_.setbacks); }
 
+    [[nodiscard]] std::vector<Completion> take_completions() { return take(replies_.completions); }
+
     [[nodiscard]] std::vector<CancelAnswer> take_cancelled() { return take(replies_.cancelled); }
 
     // Calls that wait for a task which another node runs now.

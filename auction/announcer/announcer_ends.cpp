@@ -7,12 +7,24 @@
 
 namespace starling::auction {
 
+namespace {
+
+// The clock that dated the offer may be ahead of this one.
+Duration age_of_offer(const Record& record, Moment now) {
+    const std::uint64_t now_ms = wall_ms(now.wall);
+    return std::chrono::milliseconds(now_ms - std::min(now_ms, record.offered_ms));
+}
+
+}  // namespace
+
 // The outcome is accepted: everybody who waits for it is told, and the task is no longer run here.
 void Announcer::conclude(Work& work, const Outcome& outcome, Moment now, Effects& out) {
     const TaskId task = work.record.id;
     switch (outcome.is_shelved ? Ending::cancelled : outcome.ending) {
         case Ending::done:
             ++shared_.counters.completed;
+            replies_.completions.push_back(
+                {work.record.spec.skill, age_of_offer(work.record, now)});
             out.trace(Event::task_accepted, task.prefix(), outcome.origin.round,
                       outcome.executor.prefix());
             break;

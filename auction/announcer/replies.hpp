@@ -16,6 +16,7 @@ struct Replies {
     std::vector<Finished> finished;
     std::vector<CancelAnswer> cancelled;
     std::vector<Setback> setbacks;
+    std::vector<Completion> completions;
 
     void answer_offers(Work& work, AckVerdict verdict = AckVerdict::recorded);
     void expire_calls(Work& work);

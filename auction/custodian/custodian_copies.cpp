@@ -45,7 +45,8 @@ std::size_t large_size_of(const Custody& entry) {
     const ByteView result = entry.held ? ByteView(entry.held->outcome.result) : ByteView();
     if (entry.contents) return std::min<std::size_t>(entry.contents->bytes, limits::result_bytes);
     const std::size_t bytes = entry.record.spec.payload.size() + result.size();
-    if (head_to_copy(entry) != nullptr) return bytes + encoded(*entry.head).size();
+    const bool has_log = entry.head != nullptr && head_to_copy(entry) == entry.head;
+    if (has_log) return bytes + encoded(*entry.head).size();
     return bytes > copy_small_bytes || is_piece_list(result) ? bytes : 0;
 }
 

@@ -141,7 +141,8 @@ void Custodian::restore_archived(Custody entry, BootTime now, Effects& out) {
     entry.retained = row.retained;
     entry.counted_log_bytes = row.log_bytes;
     if (row.result_bytes == 0) entry.contents.reset();
-    if (entry.head != nullptr && entry.head->bytes != row.log_bytes) entry.head.reset();
+    if (entry.head != nullptr && entry.head->bytes != row.log_bytes)
+        entry.head = remains_of(entry.head);
     members_.update_custodians(entry.record);
     Custody& restored = entries_[task] = std::move(entry);
     finished_rows_.put(restored);

@@ -149,7 +149,8 @@ void Custodian::store_log(Custody& entry, const HeadPtr& head, std::span<const B
 bool Custodian::wants_head(const Custody& entry, const HeadPtr& head) {
     return head != nullptr && head->outranks(entry.head.get()) &&
            (!entry.accepted || has_ended_early(entry) ||
-            (head->has_output && !entry.held->outcome.dropped)) &&
+            (head->has_output && !entry.held->outcome.dropped) ||
+            (head->segments == 0 && !head->spending.empty())) &&
            head->epoch.life() >= entry.record.first_life &&
            head->epoch.life() <= entry.record.home.life;
 }
@@ -202,10 +203,11 @@ void Custodian::erase_segments(const TaskId& task, std::uint32_t count, Effects&
     }
 }
 
+// The task still knows its cost afterwards.
 void Custodian::drop_log(Custody& entry, Effects& out) {
     if (entry.head == nullptr) return;
     erase_segments(entry.record.id, entry.head->segments, out);
-    entry.head.reset();
+    entry.head = remains_of(entry.head);
 }
 
 // A dead letter keeps what its next life needs, and any other task only what people look at.

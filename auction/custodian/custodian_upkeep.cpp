@@ -157,6 +157,7 @@ void Custodian::erase(const TaskId& task, Effects& out) {
         entries_.erase(known);
     }
     payloads_.remove(task);
+    subtasks_.forget(task);
     erase_dormant(task, out);
     erase_archived(task, out);
     unfinished_.erase(task);
@@ -192,6 +193,7 @@ void Custodian::keep_record(const Custody& entry, Effects& out) const {
 void Custodian::keep_state(Custody& entry, BootTime now, Effects& out) {
     if (entry.head != nullptr && entry.head->epoch.life() < entry.record.first_life) {
         drop_log(entry, out);
+        entry.head.reset();  // the cost of a new offer begins at zero
     }
     reindex(entry, now);
     persist_state(entry, now, out);
@@ -243,6 +245,7 @@ void Custodian::load_state(Custody& entry, Moment now) {
                                                        std::chrono::milliseconds{passed});
     }
     if (entry.accepted) {
+        subtasks_.set(record, false);
         if (!entry.held->outcome.is_dead_letter()) retain(entry, now, true);
         index_payload(entry);
         return archive_idle(now.boot_time);

@@ -49,12 +49,14 @@ struct Custody {
     }
 };
 
-// Voters copy the step log of a task that may run again, and one that holds output.
+// Voters copy the step log of a task that may run again, and one that holds output. Of any other
+// log they copy the totals.
 template <class Replica>
 [[nodiscard]] HeadPtr head_to_copy(const Replica& replica) {
     const bool may_run = !replica.accepted || replica.held->outcome.ending == Ending::dead;
-    return may_run || (replica.head != nullptr && replica.head->has_output) ? replica.head
-                                                                            : nullptr;
+    return may_run || (replica.head != nullptr && replica.head->has_output)
+               ? replica.head
+               : remains_of(replica.head);
 }
 
 // Whether a peer names a round that no task can have reached from here.

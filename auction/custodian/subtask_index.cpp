@@ -7,6 +7,23 @@ void SubtaskIndex::set(const Record& record, bool is_unfinished) {
         if (is_unfinished) below_.emplace(ancestor, record.id);
         if (!is_unfinished) erase(ancestor, record.id);
     }
+    const auto parent = parent_in(record.spec.key);
+    if (parent && parents_.try_emplace(record.id, parent->task).second)
+        children_.emplace(std::pair(parent->task, record.id), parent->life);
+}
+
+void SubtaskIndex::forget(const TaskId& task) {
+    if (const auto parent = parents_.extract(task)) children_.erase({parent.mapped(), task});
+}
+
+std::vector<TaskId> SubtaskIndex::children_of(const Record& parent) const {
+    std::vector<TaskId> found;
+    auto child = children_.lower_bound({parent.id, TaskId{}});
+    for (; child != children_.end() && child->first.first == parent.id; ++child) {
+        if (child->second >= parent.first_life) found.push_back(child->first.second);
+        if (found.size() == limits::task_steps) break;
+    }
+    return found;
 }
 
 std::optional<bool> SubtaskIndex::has_ended(const Parent& parent) const {

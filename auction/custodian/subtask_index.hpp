@@ -14,6 +14,7 @@
 #include <optional>
 #include <set>
 #include <utility>
+#include <vector>
 
 namespace starling::auction {
 
@@ -37,6 +38,12 @@ public:
 
     void erase(const TaskId& ancestor, const TaskId& task) { below_.erase({ancestor, task}); }
 
+    // The custodian no longer stores this task.
+    void forget(const TaskId& task);
+
+    // The stored subtasks and checks of this offer of a task, at most limits::task_steps.
+    [[nodiscard]] std::vector<TaskId> children_of(const Record& parent) const;
+
     // Nothing: this voter does not have the parent.
     [[nodiscard]] std::optional<bool> has_ended(const Parent& parent) const;
     // Whether the parent can still run with the steps of that life.
@@ -52,7 +59,9 @@ public:
 private:
     Tasks tasks_;
     Alarms& alarms_;
-    std::set<std::pair<TaskId, TaskId>> below_;  // ancestor, unfinished subtask
+    std::set<std::pair<TaskId, TaskId>> below_;                    // ancestor, unfinished subtask
+    std::map<TaskId, TaskId> parents_;                             // of all stored subtasks
+    std::map<std::pair<TaskId, TaskId>, std::uint32_t> children_;  // and the life of the parent
 };
 
 }  // namespace starling::auction

@@ -63,6 +63,10 @@ public:
 
     [[nodiscard]] std::vector<Setback> take_setbacks() { return announcer_.take_setbacks(); }
 
+    [[nodiscard]] std::vector<Completion> take_completions() {
+        return announcer_.take_completions();
+    }
+
     [[nodiscard]] std::vector<BidsCollected> take_bids_collected() {
         return announcer_.take_bids_collected();
     }

@@ -133,6 +133,7 @@ void Ledger::ask(std::uint64_t request, const NodeId& node, Effects& out) {
         query.watches = inquiry.purpose == Purpose::watch;
         query.seeks_handlers = inquiry.purpose == Purpose::handlers;
         query.wants_head = inquiry.purpose == Purpose::head;
+        query.wants_spending = inquiry.purpose == Purpose::spending;
     }
     out.send(node, query);
 }
@@ -166,6 +167,9 @@ Verdict Ledger::on_answer(const NodeId& from, const QueryAnswer& message, Moment
         inquiry.has_handlers = inquiry.has_handlers || message.has_handlers;
         if (message.head != nullptr && message.head->outranks(inquiry.head.get()))
             inquiry.head = message.head;
+        for (const TaskId& subtask : message.subtasks) {
+            if (inquiry.subtasks.size() < limits::task_steps) inquiry.subtasks.insert(subtask);
+        }
         // Who runs it knows more than its custodians.
         if (inquiry.view && !is_final(inquiry.view->state)) {
             const NodeId& runner = inquiry.view->epoch.granter;
@@ -232,8 +236,10 @@ void Ledger::end(std::uint64_t request, Moment now) {
         case Purpose::show:
         case Purpose::handlers:
         case Purpose::head:
+        case Purpose::spending:
             shown_.push_back({inquiry.call, inquiry.task, inquiry.view, partial, inquiry.record,
-                              by_majority, inquiry.has_handlers, inquiry.head});
+                              by_majority, inquiry.has_handlers, inquiry.head,
+                              std::vector(inquiry.subtasks.begin(), inquiry.subtasks.end())});
             break;
         case Purpose::list:
             end_list(inquiry);

@@ -43,6 +43,7 @@ public:
         show,
         handlers,  // as show, and every member says whether it still has handlers of the task
         head,      // as show, with the head of its step log
+        spending,  // as show, with its totals and subtasks, but without its payload and result
         watch,     // the outcome of a task that another node runs
         cancel,  // the record of a task that is to be cancelled, or why there is nothing to cancel
         list,
@@ -98,6 +99,7 @@ private:
         bool too_many_nodes = false;
         bool has_handlers = false;
         HeadPtr head;
+        std::set<TaskId> subtasks;
     };
 
     AskVerdict begin(Inquiry inquiry, Moment now, Effects& out);

@@ -425,7 +425,8 @@ bool Progress::decode(Reader& in, Progress& message) {
 }
 
 void Query::encode(Writer& out) const {
-    const unsigned flags = wants_head ? 3U : seeks_handlers ? 2U : watches ? 1U : 0U;
+    const unsigned older = wants_head ? 3U : seeks_handlers ? 2U : watches ? 1U : 0U;
+    const unsigned flags = wants_spending ? 4U : older;
     out.list(5 + flags);
     out.uint(request);
     if (task) {
@@ -439,6 +440,7 @@ void Query::encode(Writer& out) const {
     if (flags >= 1) out.boolean(watches);
     if (flags >= 2) out.boolean(seeks_handlers);
     if (flags >= 3) out.boolean(wants_head);
+    if (flags >= 4) out.boolean(wants_spending);
 }
 
 bool Query::decode(Reader& in, Query& message) {
@@ -455,17 +457,20 @@ bool Query::decode(Reader& in, Query& message) {
     if (in.remaining() > 0) message.watches = in.boolean();
     if (in.remaining() > 0) message.seeks_handlers = in.boolean();
     if (in.remaining() > 0) message.wants_head = in.boolean();
+    if (in.remaining() > 0) message.wants_spending = in.boolean();
     return in.ok();
 }
 
 void QueryAnswer::encode(Writer& out) const {
-    out.list(head != nullptr ? 6 : has_handlers ? 5 : 4);
+    const unsigned later = !subtasks.empty() ? 3U : head != nullptr ? 2U : has_handlers ? 1U : 0U;
+    out.list(4 + later);
     out.uint(request);
     put_list(out, views);
     out.boolean(more);
     put_optional(out, record);
-    if (has_handlers || head != nullptr) out.boolean(has_handlers);
-    if (head != nullptr) put_head(out, head);
+    if (later >= 1) out.boolean(has_handlers);
+    if (later >= 2) put_head(out, head);
+    if (later >= 3) write_field(out, subtasks);
 }
 
 bool QueryAnswer::decode(Reader& in, QueryAnswer& message) {
@@ -475,6 +480,9 @@ bool QueryAnswer::decode(Reader& in, QueryAnswer& message) {
     take_optional(in, message.record);
     if (in.remaining() > 0) message.has_handlers = in.boolean();
     if (in.remaining() > 0) message.head = take_head(in);
+    if (in.remaining() == 0) return in.ok();
+    for (Reader ids = in.list(limits::task_steps); ids.remaining() > 0;)
+        message.subtasks.push_back(ids.id<TaskId>());
     return in.ok();
 }
 

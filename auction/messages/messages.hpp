@@ -409,6 +409,7 @@ struct Query {
     bool watches = false;  // whoever runs the task answers once more when it has ended
     bool seeks_handlers = false;
     bool wants_head = false;
+    bool wants_spending = false;  // its totals and subtasks, instead of its payload and result
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Query& message);
@@ -423,7 +424,8 @@ struct QueryAnswer {
     std::optional<Record> record;  // of the one task that was asked for
     // If the query seeks handlers: a local one still works on the task, or on a task below it.
     bool has_handlers = false;
-    HeadPtr head{};  // if the query wants it
+    HeadPtr head{};                  // if the query wants it
+    std::vector<TaskId> subtasks{};  // if the query wants the spending
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, QueryAnswer& message);

@@ -114,6 +114,7 @@ std::uint64_t Participant::write_log(const Award& award, LogChange change, BootT
     if (!job->writer) job->writer.emplace(award.task, job->epoch, nullptr);
     if (!job->writer->has_pending()) write_timers_.set(award.task, now);
     job->is_active = true;
+    change.spent.set_agent(job->name.agent);
     if (change.binds) {
         change.owner = job->takeover.worker;
         for (LogEntry& entry : std::exchange(job->takeover.unwritten, {})) {
@@ -144,6 +145,8 @@ ReportVerdict Participant::suspend(const Award& award, LogChange change, Afterwa
                         .run = job->run,
                         .worker = job->name}};
     change.stopped_at = job->takeover.accepted;
+    const bool is_checked = !change.waits.empty() && change.waits[0].kind == TaskStepKind::check;
+    if (is_checked && job->record.key_scope().mesh != 0) ++change.spent.subtasks;
     write_log(award, std::move(change), now.boot_time);
     free_worker(award, afterwards, now.boot_time);
     job->is_suspending = true;
@@ -208,7 +211,8 @@ void Participant::begin_closing(const Job& job, bool has_worker) {
                     job.log,
                     job.payload_bytes,
                     job.writer.value_or(LogWriter(job.record.id, job.epoch, nullptr)),
-                    has_worker ? std::optional(job.worker) : std::nullopt});
+                    has_worker ? std::optional(job.worker) : std::nullopt,
+                    job.name.agent});
 }
 
 // From now on, only a closing log can store what is not confirmed.

@@ -38,12 +38,16 @@ std::optional<RunState> ClosingLogs::state_of(const Award& award) const {
     return RunState{&run.record, award.epoch, run.writer.confirmed(), run.log, run.payload_bytes};
 }
 
-void ClosingLogs::add(const Award& award, LogEntry entry) {
+void ClosingLogs::add(const Award& award, std::optional<LogEntry> entry, Spending spent) {
     if (!is_open(award)) return;
     Closing& closing = logs_.at(award.task);
     if (!closing.run.writer.has_pending()) timers_.set(award.task, BootTime{});
     closing.until.reset();
-    closing.run.writer.add({.position = {}, .entry = std::move(entry), .is_progress = false});
+    spent.set_agent(closing.run.agent);
+    closing.run.writer.add({.position = {},
+                            .entry = std::move(entry),
+                            .is_progress = false,
+                            .spent = std::move(spent)});
 }
 
 std::vector<Award> ClosingLogs::open_awards() const {

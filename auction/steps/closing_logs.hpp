@@ -36,6 +36,7 @@ struct ClosingRun {
     std::size_t payload_bytes = 0;
     LogWriter writer;
     std::optional<WorkerId> worker;  // nothing: it is sealed
+    std::string agent{};
 };
 
 class ClosingLogs {
@@ -52,7 +53,7 @@ public:
     // Nothing unless the log is open.
     [[nodiscard]] std::optional<RunState> state_of(const Award& award) const;
     // Does nothing unless the log is open.
-    void add(const Award& award, LogEntry entry);
+    void add(const Award& award, std::optional<LogEntry> entry, Spending spent = {});
 
     [[nodiscard]] std::vector<Award> open_awards() const;
     [[nodiscard]] bool is_writing_under(const TaskId& task) const;  // I2

@@ -33,7 +33,8 @@ std::uint64_t LogWriter::add(LogChange change) {
 LogWriter::Pending LogWriter::next_write(Moment now) {
     // Empty changes only test the epoch. Voters confirm a head that they have without a sync.
     const auto is_empty = [](const LogChange& change) {
-        return change.position.empty() && !change.entry && !change.saved && change.waits.empty();
+        return change.position.empty() && !change.entry && !change.saved && change.waits.empty() &&
+               change.spent.empty();
     };
     if (confirmed_ != nullptr && confirmed_->epoch == epoch_ &&
         std::ranges::all_of(queue_, is_empty)) {
@@ -57,6 +58,7 @@ LogWriter::Pending LogWriter::next_write(Moment now) {
         if (change.entry) entries.push_back(std::move(*change.entry));
         if (change.saved) head.saved = std::move(*change.saved);
         if (!change.position.empty()) head.position = std::move(change.position);
+        head.spending.add(change.spent);
         head.waits = std::move(change.waits);
         stopped_by = change.stopped_by;
         stopped_at = change.stopped_at;

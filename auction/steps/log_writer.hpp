@@ -34,6 +34,7 @@ struct LogChange {
     std::uint64_t stopped_at = 0;               // see Ownership
     bool binds = false;                         // it makes the run's build the owner of the task
     std::optional<WorkerCode> owner{};          // that build, which the participant fills in
+    Spending spent{};                           // it is added to the totals of the head
 };
 
 class LogWriter {

@@ -18,7 +18,7 @@ constexpr std::size_t log_entry_overhead = 64;
 constexpr std::uint64_t question_topic_key = 1;
 constexpr std::uint64_t event_topic_key = 2;
 constexpr std::size_t log_head_bytes_max =
-    limits::saved_in_head + limits::waits_in_head_bytes + 3072;
+    limits::saved_in_head + limits::waits_in_head_bytes + spending_bytes_max + 3072;
 
 std::uint32_t take_count(Reader& in) {
     return static_cast<std::uint32_t>(in.uint(UINT32_MAX - 1));
@@ -140,10 +140,12 @@ Bytes LogHead::append(const LogEntries& entries) {
 void LogHead::encode(Writer& out) const {
     const unsigned unset = has_only_choices ? 1U : 2U;
     const unsigned unowned = !stopped_by.empty() ? 1U : 2U + (has_output ? 0U : unset);
-    const unsigned omitted = ownership == Ownership{} ? unowned : 0U;
+    const unsigned unspent = 1U + (ownership == Ownership{} ? unowned : 0U);
+    const unsigned omitted = spending.empty() ? unspent : 0U;
     write_all_but(omitted, out, epoch, version, segments, hash, previous, steps, bytes, saved,
                   waits, position, written_ms, progress, suspensions, wakeups, rejections,
-                  has_started, has_questions, has_only_choices, has_output, stopped_by, ownership);
+                  has_started, has_questions, has_only_choices, has_output, stopped_by, ownership,
+                  spending);
 }
 
 bool LogHead::decode(Reader& in, LogHead& head) {
@@ -161,11 +163,19 @@ bool LogHead::decode(Reader& in, LogHead& head) {
     if (in.remaining() > 0) read_field(in, head.has_output);
     if (in.remaining() > 0) read_field(in, head.stopped_by);
     if (in.remaining() > 0) read_field(in, head.ownership);
+    if (in.remaining() > 0) read_field(in, head.spending);
+    if (!head.spending.empty() && encoded(head.spending).size() > spending_bytes_max) in.fail();
     if (head.stopped_by.size() > stopping_builds_max) in.fail();
     // A head is sent on in other frames, which must have room for it.
     const bool may_be_long = !head.waits.empty() || head.saved.size() > limits::saved_in_head;
     if (may_be_long && encoded(head).size() > log_head_bytes_max) in.fail();
     return in.ok();
+}
+
+HeadPtr remains_of(const HeadPtr& head) {
+    if (head == nullptr || head->spending.empty()) return nullptr;
+    return std::make_shared<const LogHead>(
+        LogHead{.epoch = head->epoch, .version = head->version, .spending = head->spending});
 }
 
 void put_head(Writer& out, const HeadPtr& head) {

@@ -15,6 +15,7 @@
 // Values and pure functions: thread safe to read.
 #pragma once
 
+#include "auction/steps/spending.hpp"
 #include "auction/task/task.hpp"
 #include "base/fields.hpp"
 #include "base/step_kinds.hpp"
@@ -196,6 +197,7 @@ struct LogHead {
     // a worker of another one, or for an acceptance.
     Builds stopped_by{};
     Ownership ownership{};
+    Spending spending{};
 
     // Custodians keep the greatest head, and a coordinator continues from it.
     [[nodiscard]] bool outranks(const LogHead* other) const;
@@ -221,6 +223,9 @@ struct LogHead {
 
 // Null: the task has no head.
 using HeadPtr = std::shared_ptr<const LogHead>;
+
+// The head that remains of a log without its segments. Null if the task has spent nothing.
+[[nodiscard]] HeadPtr remains_of(const HeadPtr& head);
 
 void put_head(Writer& out, const HeadPtr& head);
 [[nodiscard]] HeadPtr take_head(Reader& in);

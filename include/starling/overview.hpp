@@ -114,6 +114,12 @@ struct OverviewSkill {
     std::optional<std::chrono::nanoseconds> duration_p50{};
     std::optional<std::chrono::nanoseconds> duration_p95{};
     std::optional<std::chrono::nanoseconds> duration_max{};
+    // Its tasks that were done within the window, and their times from offer to result. These
+    // include queues, retries, waits and subtasks.
+    std::uint64_t tasks = 0;
+    std::optional<std::chrono::nanoseconds> task_p50{};
+    std::optional<std::chrono::nanoseconds> task_p95{};
+    std::optional<std::chrono::nanoseconds> task_max{};
 };
 
 struct AttentionItem {

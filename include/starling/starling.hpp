@@ -62,6 +62,7 @@
 #include <starling/task.hpp>
 #include <starling/task_build.hpp>
 #include <starling/task_choice.hpp>
+#include <starling/task_cost.hpp>
 #include <starling/task_output.hpp>
 #include <starling/task_retry.hpp>
 #include <starling/task_step.hpp>

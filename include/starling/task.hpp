@@ -272,6 +272,7 @@ struct Assigned;
 }  // namespace detail
 
 struct Assignment;
+struct ModelUsage;
 struct TaskWait;
 
 // A task that this program runs now.  Movable; any thread may end it, one at a time.  A task that
@@ -392,6 +393,9 @@ public:
     // See calls::record_step and calls::save_task. Wait for the answer before the next effect.
     Pending<TaskReport> record(const std::string& name, const Value& value);
     Pending<TaskReport> save(const Value& value);
+
+    // See calls::report_usage (task_cost.hpp). Call it inside the step that has made the request.
+    Pending<TaskReport> report_usage(const ModelUsage& usage);
 
     // Ends the run. The task runs again when the wait has ended, and recorded() then has its value.
     // If the node refuses the wait, the answer has the error and the attempt fails.

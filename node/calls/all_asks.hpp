@@ -14,6 +14,7 @@
 #include "node/calls/conflicts.hpp"
 #include "node/calls/consults.hpp"
 #include "node/calls/contracts.hpp"
+#include "node/calls/costs.hpp"
 #include "node/calls/diagnosis.hpp"
 #include "node/calls/events.hpp"
 #include "node/calls/features.hpp"
@@ -77,6 +78,6 @@ using AllAsks = AskList<
     ApiCertificateAsk, ClusterOptionsAsk, OverviewAsk, FeedAsk, EscalationsAsk, ConflictResolveAsk,
     TraceBeginAsk, WhyAsk, CauseMapAsk, AuditAsk, UpgradeStatusAsk, UpgradeFinishAsk,
     UpgradeCancelAsk, OwnAddressesAsk, PeerHintAsk, EmitAsk, OutputAsk, TaskWakeAsk, BackupFetchAsk,
-    TasksAcceptAsk, StrandedTasksAsk, CallsAdmitAsk>;
+    TasksAcceptAsk, StrandedTasksAsk, CallsAdmitAsk, UsageReportAsk, TaskCostAsk, SpendingAsk>;
 
 }  // namespace starling::node

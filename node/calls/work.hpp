@@ -445,10 +445,12 @@ struct TaskReplayAsk {
     STARLING_FIELDS(task)
 };
 
-using TaskAsks =
-    std::tuple<TaskOfferAsk, TaskListAsk, TaskShowAsk, TaskCancelAsk, DeadLetterListAsk,
-               DeadLetterShowAsk, DeadLetterRequeueAsk, DeadLetterDropAsk, BidsAsk, TaskWatchAsk,
-               TaskPeekAsk, TaskStepAsk, TaskReplayAsk, SubtaskResumeAsk, OutputPlaceAsk>;
+struct SpendingAsk;  // costs.hpp
+
+using TaskAsks = std::tuple<TaskOfferAsk, TaskListAsk, TaskShowAsk, TaskCancelAsk,
+                            DeadLetterListAsk, DeadLetterShowAsk, DeadLetterRequeueAsk,
+                            DeadLetterDropAsk, BidsAsk, TaskWatchAsk, TaskPeekAsk, TaskStepAsk,
+                            TaskReplayAsk, SubtaskResumeAsk, OutputPlaceAsk, SpendingAsk>;
 using WorkerAsks = std::tuple<TaskServeAsk, TaskFinishAsk, TaskFailAsk, TaskProgressAsk,
                               BidAnswerAsk, BidAnswersAsk, TaskDeclineAsk, TaskHandBackAsk,
                               WorkersDrainAsk, SlotLendAsk, TaskFailAndPauseAsk, PermitYieldAsk>;

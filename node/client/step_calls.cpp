@@ -1,5 +1,6 @@
 // The requests for the steps and waits of tasks, and the names of their enumerations.
 #include "node/calls/builds.hpp"
+#include "node/calls/costs.hpp"
 #include "node/calls/steps.hpp"
 #include "node/client/questions.hpp"
 
@@ -32,6 +33,12 @@ std::string_view name_of(ChoiceKind how) {
         std::to_array<std::string_view>({"began", "got", "failed", "gave_up", "struck", "rejected",
                                          "released", "settled", "reserved"});
     return names.at(static_cast<std::size_t>(how));
+}
+
+std::string_view name_of(CostGap gap) {
+    constexpr auto names = std::to_array<std::string_view>(
+        {"forgotten", "unreachable", "unrecorded", "old_runs", "too_large"});
+    return names.at(static_cast<std::size_t>(gap));
 }
 
 StepKey step_key(const std::string& task, const TaskReplay& replay, const std::string& name) {
@@ -145,6 +152,14 @@ Request<WokenTasks> wake_task(const std::string& id) {
 
 Request<WokenTasks> wake_skill(const std::string& skill, const std::string& after) {
     return detail::request_of(node::TaskWakeAsk{.skill = skill, .after = after});
+}
+
+Request<TaskReport> report_usage(const Award& award, const ModelUsage& usage) {
+    return detail::request_of(node::UsageReportAsk{award, usage});
+}
+
+Request<TaskCost> task_cost(const std::string& id) {
+    return detail::request_of(node::TaskCostAsk{id});
 }
 
 Request<TaskReport> record_step(const Award& award, const std::string& name, const Value& value,

@@ -1,6 +1,7 @@
 #include "node/core/admission.hpp"
 
 #include "node/calls/builds.hpp"
+#include "node/calls/costs.hpp"
 #include "node/core/low_disk.hpp"
 #include "node/kit/pools.hpp"
 #include "node/kit/reserved.hpp"
@@ -151,7 +152,7 @@ void count_action(const Serving& request, const Call& call, const Actor& actor) 
     Activity& activity = request.parts.decisions.activity();
     if (is_one_of_calls<TaskProgressAsk, DeadLetterRequeueAsk, DeadLetterDropAsk, StepRecordAsk,
                         WaitOpenAsk, CallsBeginAsk, TaskSuspendAsk, GraphRequeueAsk, TaskWakeAsk,
-                        TasksAcceptAsk>(call)) {
+                        TasksAcceptAsk, UsageReportAsk>(call)) {
         ++activity.changes.tasks;
     } else if (is_one_of_calls<ReserveAsk, SettleAsk>(call)) {
         ++activity.changes.limits;

@@ -25,7 +25,8 @@
         MarkService, QuestionService, ConsultService, HandlerService, VoteService, LimitService,   \
         ScheduleService, DeadlineService, StepService, GraphService, DoctorService,                \
         OverviewService, FeedService, LadderService, CauseService, UpgradeService, StorageService, \
-        AddressService, EphemeralService, EmitService, OutputService, WakeService, BuildService
+        AddressService, EphemeralService, EmitService, OutputService, WakeService, BuildService,   \
+        CostService
 
 namespace starling::node {
 

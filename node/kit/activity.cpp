@@ -161,6 +161,7 @@ void Activity::advance(BootTime now) {
         slots.back().tally.add(open_->tally);
         add_named_tallies(slots.back().agents, open_->agents);
         add_named_tallies(slots.back().skills, open_->skills);
+        add_named_tallies(slots.back().tasks, open_->tasks);
         while (slots.front().number + points_max <= number) slots.pop_front();
     }
     open_.reset();
@@ -184,6 +185,10 @@ SkillTally& Activity::skill(std::string_view name) {
     return tally_named(open_slot().skills, name);
 }
 
+SkillTally& Activity::tasks_of(std::string_view skill) {
+    return tally_named(open_slot().tasks, skill);
+}
+
 ActivityWindow Activity::window_of(Duration length, BootTime now) const {
     const auto points_in = [&](std::size_t ring) {
         return static_cast<std::uint64_t>((length + steps.at(ring) - Duration{1}) / steps.at(ring));
@@ -203,6 +208,7 @@ Activity::Recent Activity::recent(ActivityWindow window, BootTime now) const {
         recent.history[window.points - 1 - age].add(slot.tally);
         add_named_tallies(recent.agents, slot.agents);
         add_named_tallies(recent.skills, slot.skills);
+        add_named_tallies(recent.tasks, slot.tasks);
     };
     if (!rings_.empty()) {
         for (const Slot& slot : rings_[window.ring]) include(slot, slot.number);

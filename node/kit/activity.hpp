@@ -71,7 +71,7 @@ struct AgentTally {
 
 using AgentTallies = std::map<std::string, AgentTally, std::less<>>;
 
-// The runs of a skill's handlers that ended with a result or a failure.
+// The runs of a skill's handlers that ended with a result or a failure, or its tasks that are done.
 struct SkillTally {
     // Four buckets cover each doubling of the microseconds.
     struct Bucket {
@@ -137,6 +137,7 @@ public:
         std::vector<StepTally> history{};
         AgentTallies agents{};
         SkillTallies skills{};
+        SkillTallies tasks{};
         Duration covered{};  // the part of the window in which this node was running
     };
 
@@ -156,6 +157,7 @@ public:
     [[nodiscard]] StepTally& current();
     [[nodiscard]] AgentTally& agent(std::string_view name);
     [[nodiscard]] SkillTally& skill(std::string_view name);
+    [[nodiscard]] SkillTally& tasks_of(std::string_view skill);  // from offer to result
 
     // The finest steps that cover this duration, up to the running one. REQUIRES: at most 30 h.
     [[nodiscard]] ActivityWindow window_of(Duration length, BootTime now) const;
@@ -177,6 +179,7 @@ private:
         StepTally tally{};
         AgentTallies agents{};
         SkillTallies skills{};
+        SkillTallies tasks{};
     };
 
     [[nodiscard]] std::uint64_t step_number(std::size_t ring, BootTime now) const;

@@ -1,6 +1,7 @@
 #include "runtime/api/assigned.hpp"
 #include "runtime/api/node_inside.hpp"
 #include "runtime/api/task_handling.hpp"
+#include <starling/task_cost.hpp>
 #include <starling/task_wait.hpp>
 
 #include <algorithm>
@@ -336,6 +337,10 @@ Pending<TaskReport> Task::record(const std::string& name, const Value& value) {
     assigned_->choices->note_outcome({stored});
     assigned_->note_need_of_key(stored);
     return assigned_->report(calls::record_step(award(), stored, value, choices));
+}
+
+Pending<TaskReport> Task::report_usage(const ModelUsage& usage) {
+    return assigned_->report(calls::report_usage(award(), usage));
 }
 
 Pending<TaskReport> Task::save(const Value& value) {

@@ -111,6 +111,7 @@ ActivityReport ActivityService::report_of(const ActivityWanted& wanted, const Tu
     if (activity_.group_progress) report.groups = activity_.group_progress();
     if (report.groups.size() > reported_groups_max) report.groups.resize(reported_groups_max);
     for (auto& [skill, tally] : recent.skills) report.skills.push_back({skill, std::move(tally)});
+    for (auto& [skill, tally] : recent.tasks) report.tasks.push_back({skill, std::move(tally)});
     return report;
 }
 

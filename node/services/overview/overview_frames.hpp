@@ -72,10 +72,11 @@ struct ActivityReport {
     std::vector<NodeId> links{};  // empty in a large mesh
     std::vector<GroupProgress> groups{};
     std::vector<SkillActivity> skills{};
+    std::vector<SkillActivity> tasks{};  // that this node has concluded, from offer to result
 
     STARLING_FIELDS_LATER((round, uptime_ms, covered_ms, history, agents, tasks_waiting,
                            tasks_running, is_disk_full, links, groups),
-                          skills)
+                          skills, tasks)
 };
 
 // The changes that only the sender knows of. The figures are totals, so a later pulse makes up for

@@ -239,15 +239,23 @@ void keep_notable_agents(std::vector<OverviewAgent>& agents) {
 // The skills with the fewest failures, and then runs, are the first to be left out.
 std::vector<OverviewSkill> summed_skills(const MeshSurvey& survey) {
     SkillTallies sums;
+    SkillTallies tasks;
     for (const auto& [id, received] : survey.reports) {
         for (const SkillActivity& each : received.report.skills)
             sums[shortened(each.skill, limits::name_bytes)].add(each.tally);
+        for (const SkillActivity& each : received.report.tasks) {
+            const std::string name = shortened(each.skill, limits::name_bytes);
+            sums.try_emplace(name);
+            tasks[name].add(each.tally);
+        }
     }
     std::vector<OverviewSkill> skills;
     skills.reserve(sums.size());
     for (const auto& [name, sum] : sums) {
+        const SkillTally& whole = tasks[name];
         skills.push_back({name, sum.done, sum.failed, sum.percentile(50), sum.percentile(95),
-                          sum.percentile(100)});
+                          sum.percentile(100), whole.done, whole.percentile(50),
+                          whole.percentile(95), whole.percentile(100)});
     }
     if (skills.size() <= summary_skills_max) return skills;
     std::ranges::stable_sort(skills, std::greater{}, [](const OverviewSkill& each) {

@@ -19,8 +19,9 @@ void ClosingSteps::keep(RunSteps run, const Turn& turn) {
 }
 
 void ClosingSteps::write_choices(RunSteps& run, const Turn& turn) {
-    if (auto entry = run.take_unwritten(wall_ms(turn.now.wall)))
-        logs_.add(run.award, std::move(*entry));
+    auto entry = run.take_unwritten(wall_ms(turn.now.wall));
+    auction::Spending spent = run.spent.take();
+    if (entry || !spent.empty()) logs_.add(run.award, std::move(entry), std::move(spent));
 }
 
 RunSteps* ClosingSteps::take_choices(const Award& named, const std::optional<RunChoices>& sent,
@@ -56,6 +57,13 @@ void ClosingSteps::take(const StepRecordAsk& ask, const Turn& turn) {
     if (run->admit(entry)) return;
     (*step)->result = entry;
     logs_.add(run->award, std::move(entry));
+}
+
+void ClosingSteps::take(const UsageReportAsk& ask, const Turn& turn) {
+    RunSteps* run = take_choices(ask.award, std::nullopt, turn);
+    if (run == nullptr) return;
+    run->spent.report(ask.usage);
+    write_choices(*run, turn);
 }
 
 void ClosingSteps::forget_sealed() {

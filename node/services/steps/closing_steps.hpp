@@ -27,6 +27,7 @@ public:
 
     // These do nothing unless the award has a closing log.
     void take(const StepRecordAsk& ask, const Turn& turn);
+    void take(const UsageReportAsk& ask, const Turn& turn);
 
     template <class Ask>
     void take(const Ask& ask, const Turn& turn) {

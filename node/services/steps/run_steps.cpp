@@ -101,6 +101,7 @@ RunSteps::RunSteps(const auction::Award& given, const auction::RunState& state)
       key_scope(state.record->key_scope()),
       log(state.log),
       history(history_of(log, epoch)),
+      spent(log, key_scope),
       bytes_(state.payload_bytes) {
     if (state.head != nullptr) {
         bytes_ += state.head->bytes;
@@ -172,6 +173,7 @@ std::optional<Error> RunSteps::choose(const TaskChoice& choice) {
     if (is_new && (choice.kind != TaskStepKind::step || history.has_failures()))
         has_binding_choice_ = has_binding_choice_ || binds_task(choice.name, choice.kind);
     history.add(choice);
+    spent.on_choice(choice);
     return std::nullopt;
 }
 
@@ -242,6 +244,7 @@ std::optional<Error> RunSteps::admit(const auction::LogEntry& entry) {
     const std::size_t bytes = bytes_ + entry.whole_bytes();
     if (bytes + saved_bytes_ > limits::task_steps_bytes) return too_many_step_bytes();
     bytes_ = bytes;
+    spent.on_entry(entry);
     note_event(entry);
     note_lock(entry);
     return std::nullopt;

@@ -11,9 +11,11 @@
 #include "auction/news.hpp"
 #include "auction/steps/log_writer.hpp"
 #include "base/invariants.hpp"
+#include "node/calls/costs.hpp"
 #include "node/calls/steps.hpp"
 #include "node/kit/turn.hpp"
 #include "node/services/steps/event_topics.hpp"
+#include "node/services/steps/run_spending.hpp"
 #include "node/services/tasks/call_history.hpp"
 
 #include <cstdint>
@@ -129,6 +131,7 @@ public:
     auction::KeyScope key_scope;
     std::shared_ptr<const auction::LogEntries> log;  // as it was assigned
     CallHistory history;                             // that log, and the choices of this run
+    RunSpending spent;
     auction::LoggedChoices unwritten;
     std::uint64_t urgent = 0;  // no call begins before this change is confirmed
     std::map<std::string, auction::Wait> releasing;  // nor before these given-up waits are released

@@ -25,6 +25,8 @@ StepService::StepService(const Cores& cores)
       blobs_(cores.blobs),
       permits_(cores.permits),
       clock_(cores.clock),
+      level_(cores.level),
+      gossip_(cores.gossip),
       here_(cores.store),
       probes_(cores),
       owned_(cores),
@@ -85,6 +87,7 @@ std::uint64_t StepService::write(RunSteps& run, auction::LogChange change, const
     change.position = here_.here(turn);
     change.is_progress = run.makes_progress;
     change.binds = run.take_binding(change);
+    change.spent = run.spent.take();
     if (auto choices = run.take_unwritten(wall_ms(turn.now.wall))) {
         workers_.write_log(
             run.award,

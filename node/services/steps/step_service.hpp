@@ -38,7 +38,7 @@ namespace starling::node {
 class StepService final : public Service {
 public:
     using Asks = std::tuple<StepRecordAsk, TaskSaveAsk, WaitOpenAsk, WaitsAwaitAsk, CallsBeginAsk,
-                            TaskLocksAsk>;
+                            TaskLocksAsk, UsageReportAsk>;
 
     // Gets the waits on which the run is to be suspended: none if it is over.
     using Suspend = std::function<void(const auction::Award& award,
@@ -51,6 +51,7 @@ public:
     void on(CallId call, const TaskSaveAsk& ask, const Turn& turn);
     void on(CallId call, const WaitOpenAsk& ask, const Turn& turn);
     void on(CallId call, const WaitsAwaitAsk& ask, const Turn& turn);
+    void on(CallId call, const UsageReportAsk& ask, const Turn& turn);  // run_spending.cpp
     // The worker service ends the run. This answers the call only if its award is malformed.
     void prepare(CallId call, const TaskSuspendAsk& ask, const Suspend& suspend, const Turn& turn);
     // Writes the last choices of a run, and its failure if it has one. The worker service then ends
@@ -174,6 +175,8 @@ private:
     Blobs& blobs_;
     Permits& permits_;
     VoterClock& clock_;
+    const MeshLevel& level_;
+    const gossip::Gossip& gossip_;
     Position here_;
     WaitProbes probes_;
     OwnedWaits owned_;

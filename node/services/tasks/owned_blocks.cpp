@@ -12,9 +12,12 @@ bool is_about_block(const TaskChoice& choice) {
 }
 
 std::optional<LimitAmount> spent_in(const TaskChoice& choice) {
-    const Value& spent = choice.value["spent"];
-    const auto* whole = spent.as<std::int64_t>();
-    const auto* text = spent.as<std::string>();
+    return amount_in(choice.value["spent"]);
+}
+
+std::optional<LimitAmount> amount_in(const Value& value) {
+    const auto* whole = value.as<std::int64_t>();
+    const auto* text = value.as<std::string>();
     if (whole == nullptr && text == nullptr) return std::nullopt;
     const auto amount = LimitAmount::parse_cost(text != nullptr ? *text : std::to_string(*whole));
     return amount ? std::optional(*amount) : std::nullopt;

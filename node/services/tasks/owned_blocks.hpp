@@ -22,6 +22,8 @@ namespace starling::node {
 
 // Whether it is `released`, `settled` or `reserved`.
 [[nodiscard]] bool is_about_block(const TaskChoice& choice);
+// Nothing unless it is a whole number, or a decimal one as text.
+[[nodiscard]] std::optional<LimitAmount> amount_in(const Value& value);
 [[nodiscard]] std::optional<LimitAmount> spent_in(const TaskChoice& choice);
 
 class OwnedBlocks {

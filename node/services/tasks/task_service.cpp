@@ -234,6 +234,7 @@ bool TaskService::ask_custodians(CallId call, const TaskId& task, Wanted wanted,
     using Purpose = auction::Ledger::Purpose;
     Purpose purpose = wanted == Wanted::handlers ? Purpose::handlers : Purpose::show;
     if (wanted == Wanted::replay) purpose = Purpose::head;
+    if (wanted == Wanted::spending) purpose = Purpose::spending;
     const auto verdict =
         wanted == Wanted::cancel
             ? tasks_.cancel({call, lookups_.at(call).reason, lookups_.at(call).shelves}, task,
@@ -297,6 +298,11 @@ void TaskService::on_tick(const Turn& turn) {
         count_latency(queue_times_, awarded.queued);
         count_latency(auction_times_, awarded.after - awarded.queued);
         decisions_.record(DecisionKind::award, awarded.agent, awarded.after);
+    }
+    for (const auction::Completion& done : tasks_.take_completions()) {
+        if (level_.current() < level_16) break;  // older nodes do not know this part of a report
+        decisions_.activity().advance(turn.now.boot_time);
+        decisions_.activity().tasks_of(done.skill).count(done.after, false);
     }
     for (const auction::Ranked& ranked : tasks_.take_ranked())
         record_auction(causes_, ranked, turn);
@@ -405,6 +411,10 @@ void TaskService::tell_shown(const Turn& turn) {
         const std::string step = named ? named.mapped() : std::string();
         if (wanted == Wanted::watch || wanted == Wanted::output) {
             wanted == Wanted::watch ? tell_watched(shown, turn) : tell_output_place(shown, turn);
+            continue;
+        }
+        if (wanted == Wanted::spending) {
+            tell_spending(shown, turn);
             continue;
         }
         const bool awaits_handlers = wanted == Wanted::handlers && shown.view &&

@@ -19,6 +19,7 @@
 #pragma once
 
 #include "auction/auctions.hpp"
+#include "node/calls/costs.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/service.hpp"
@@ -77,6 +78,7 @@ public:
     void on(CallId call, const TaskStepAsk& ask, const Turn& turn);
     void on(CallId call, const TaskReplayAsk& ask, const Turn& turn);
     void on(CallId call, const SubtaskResumeAsk& ask, const Turn& turn);
+    void on(CallId call, const SpendingAsk& ask, const Turn& turn);
     void on_call_ended(CallId call) override;
 
     // Tells programs what the auctions did since the last call.
@@ -112,6 +114,7 @@ private:
         cancel,
         peek,
         output,
+        spending,
         handlers
     };
 
@@ -207,6 +210,9 @@ private:
     static void tell_output_place(const auction::Shown& shown, const Turn& turn);
     void tell_peeked(const auction::Shown& shown, const Turn& turn);
     void tell_read_details(const Turn& turn);
+
+    // task_spending.cpp
+    void tell_spending(const auction::Shown& shown, const Turn& turn) const;
 
     // task_waits.cpp
     [[nodiscard]] bool hears_no_replica() const;

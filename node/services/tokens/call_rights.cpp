@@ -7,6 +7,7 @@
 #include "node/calls/conflicts.hpp"
 #include "node/calls/consults.hpp"
 #include "node/calls/contracts.hpp"
+#include "node/calls/costs.hpp"
 #include "node/calls/diagnosis.hpp"
 #include "node/calls/features.hpp"
 #include "node/calls/limits.hpp"
@@ -231,7 +232,7 @@ void token_rule(CallCheck& check, Ask& ask) {
     check.presents({Presented::award, ask.award.task, ask.award.epoch});
 }
 
-template <AnyOfAsks<StepRecordAsk, TaskSaveAsk, WaitsAwaitAsk, CallsAdmitAsk> Ask>
+template <AnyOfAsks<StepRecordAsk, TaskSaveAsk, WaitsAwaitAsk, CallsAdmitAsk, UsageReportAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.needs(scope::work);
     check.presents({Presented::award, ask.award.task, ask.award.epoch});
@@ -443,7 +444,7 @@ std::vector<RightsRow> all_rights_rows() {
     add_scoped<CauseMapAsk, AuditAsk>(rows, scope::read);
     add_ruled<ScanAsk, WhyAsk, TraceBeginAsk>(rows);
     add_scoped<ScheduleListAsk>(rows, scope::read);
-    add_scoped<ScheduleFindAsk, OutputAsk>(rows, scope::read | scope::work);
+    add_scoped<ScheduleFindAsk, OutputAsk, TaskCostAsk>(rows, scope::read | scope::work);
     add_ruled<ScheduleSetAsk, SchedulePauseAsk, ScheduleRunAsk, ScheduleRemoveAsk>(rows);
     add_scoped<SettleAsk>(rows, scope::work);
     add_scoped<DiagnoseAsk, UpgradeStatusAsk>(rows, scope::read | scope::metrics);
@@ -464,7 +465,7 @@ std::vector<RightsRow> all_rights_rows() {
               TaskServeAsk, TaskFinishAsk, TaskFailAsk, TaskProgressAsk, TaskDeclineAsk,
               TaskHandBackAsk, BidAnswerAsk, BidAnswersAsk, WorkersDrainAsk>(rows);
     add_ruled<StepRecordAsk, TaskSaveAsk, WaitOpenAsk, WaitsAwaitAsk, TaskSuspendAsk, CallsBeginAsk,
-              CallsAdmitAsk>(rows);
+              CallsAdmitAsk, UsageReportAsk>(rows);
     add_ruled<TaskFailAndPauseAsk, PermitYieldAsk, SkillPauseAsk>(rows);
     add_scoped<SkillPausesAsk, StrandedTasksAsk>(rows, scope::read | scope::work);
     add_ruled<ConsultServeAsk, ConsultAnswerAsk, ConsultDrainAsk, FeatureServeAsk, FeatureReportAsk,
