@@ -251,6 +251,8 @@ target_sources(starling_node PRIVATE
   services/overview/overview_service.cpp
   services/overview/stranded_shares.cpp
   services/overview/summary.cpp
+  services/owned/hold_queue.cpp
+  services/owned/hold_turns.cpp
   services/owned/owners.cpp
   services/owned/task_holds.cpp
   services/owned/task_locks.cpp
@@ -319,6 +321,7 @@ target_sources(starling_node PRIVATE
   services/steps/run_steps.cpp
   services/steps/step_receipts.cpp
   services/steps/step_service.cpp
+  services/steps/step_spending.cpp
   services/steps/step_waits.cpp
   services/steps/suspension.cpp
   services/steps/voter_duties.cpp

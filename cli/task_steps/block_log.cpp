@@ -104,7 +104,9 @@ Value BlockLog::wait_before(const std::string& call) {
             return Value::Map{{"name", next}, {"kind", "lock"}, {"key", at(held, "key")}};
         }
         const Value::Map wanted{{"limit", at(held, "limit")}, {"amount", at(held, "amount")}};
-        return Value::Map{{"name", next}, {"kind", "reservation"}, {"reservation", wanted}};
+        Value::Map wait{{"name", next}, {"kind", "reservation"}, {"reservation", wanted}};
+        if (!at(held, "timeout_ms").is_null()) wait["duration_ms"] = at(held, "timeout_ms");
+        return wait;
     }
     return {};
 }

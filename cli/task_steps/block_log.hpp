@@ -46,6 +46,10 @@ public:
     [[nodiscard]] Value interruption();
 
     // The name of the last wait of this block that has acquired something.
+    [[nodiscard]] Value last_details(const std::string& name) {
+        return details_of(name, last_number(name));
+    }
+
     [[nodiscard]] std::string last_opening(const std::string& name);
     void leave(const std::string& name);
 

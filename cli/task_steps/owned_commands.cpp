@@ -2,11 +2,18 @@
 #include "cli/client/asking.hpp"
 #include "cli/commands.hpp"
 #include "cli/commands/votes.hpp"
+#include "cli/task_steps/block_log.hpp"
+#include "cli/task_steps/path_log.hpp"
+#include "cli/task_steps/slot_loan.hpp"
 #include "cli/task_steps/step_client.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
+#include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
+#include "server/http/lasting.hpp"
 #include <starling/limit.hpp>
+
+#include <thread>
 
 namespace starling::cli {
 namespace {
@@ -16,6 +23,24 @@ Result<Value> wait_to_own(const Invocation& call, Terminal& terminal, const char
     auto client = StepClient::open(terminal);
     if (!client) return tl::unexpected(client.error());
     return client->wait({{"name", call.words[0]}, {"kind", kind}, {field, wanted}});
+}
+
+// For the requests that count even if the run is over. They are repeated while it is not stopped.
+Result<Exit> post_spending(RunLog& log, Terminal& terminal, const std::string& action,
+                           Value::Map body) {
+    constexpr std::chrono::seconds answered_within{10};
+    RunRequests::defer_sigterm();
+    for (Pauses pauses;; std::this_thread::sleep_for(pauses.next())) {
+        const Value award = log.last("award");
+        body["epoch"] = at(award, "epoch");
+        const auto answer = path_of_award(award).and_then([&](const std::string& path) {
+            return HttpClient(path, answered_within)
+                .post("/v1/tasks/" + text_at(award, "id") + '/' + action, body);
+        });
+        const bool is_stopped = RunRequests::is_signalled() || log.has("stopping", {});
+        if (answer || is_stopped || !passes(answer.error()))
+            return print(answer, terminal, [](const Value&) { return std::string(); });
+    }
 }
 
 Result<Exit> end_owned_block(const Invocation& call, Terminal& terminal, const Value& settlement) {
@@ -53,8 +78,27 @@ Result<Exit> task_reserve(const Invocation& call, Terminal& terminal) {
                             {"amount", call.words[2]},
                             {"unit", call.text("unit")},
                             {"agent", call.text("as")}};
-    return print(wait_to_own(call, terminal, "reservation", "reservation", wanted), terminal,
+    const auto within = duration_of(call, "wait");
+    if (!within) return tl::unexpected(within.error());
+    Value::Map wait{{"name", call.words[0]}, {"kind", "reservation"}, {"reservation", wanted}};
+    if (!within->is_null()) wait["duration_ms"] = *within;
+    auto client = StepClient::open(terminal);
+    if (!client) return tl::unexpected(client.error());
+    return print(client->wait(std::move(wait)), terminal,
                  [](const Value&) { return std::string(); });
+}
+
+Result<Exit> task_charge(const Invocation& call, Terminal& terminal) {
+    auto log = RunLog::open();
+    if (!log) return tl::unexpected(log.error());
+    if (environment_value(step_name_variable).value_or("").empty()) {
+        return failure(ErrorCode::invalid, "step_malformed",
+                       "outside a step, each run of the task would charge or check again",
+                       "run this in the command of the step that spends the amount");
+    }
+    Value::Map body{{"limit", call.words[0]}};
+    if (call.words.size() > 1) body.insert({{"amount", call.words[1]}, {"id", random_name()}});
+    return post_spending(*log, terminal, "charge", std::move(body));
 }
 
 Result<Exit> task_settle(const Invocation& call, Terminal& terminal) {
@@ -70,7 +114,17 @@ Result<Exit> task_settle(const Invocation& call, Terminal& terminal) {
             "this run has already settled '" + printable(call.words[0]) + "' with another amount",
             "add up the costs, and settle once");
     }
-    auto ended = end_owned_block(call, terminal, Value::Map{{"spent", amount}});
+    const std::string name = PathLog(*log).recorded_name(call.words[0]);
+    const Value held = BlockLog(*log).last_details(name);
+    const bool is_stopped = log->has("stopping", {}) && log->has("wait", name) &&
+                            !at(held, "limit").is_null() &&
+                            !log->has("released", BlockLog(*log).last_opening(name));
+    auto ended = is_stopped ? post_spending(*log, terminal, "settle",
+                                            {{"limit", at(held, "limit")},
+                                             {"id", at(held, "id")},
+                                             {"spent", amount},
+                                             {"after_stop", true}})
+                            : end_owned_block(call, terminal, Value::Map{{"spent", amount}});
     if (ended) log->append(kind, amount);
     return ended;
 }
@@ -135,18 +189,30 @@ const std::vector<Command> owned_table{
      .summary = "in a task: reserve from a limit, once for all runs",
      .usage = "NAME LIMIT AMOUNT",
      .options = {{"unit", "UNIT", "refuse the reservation unless the limit has this unit"},
+                 {"wait", "DURATION", "give up after this time; 0s does not wait for other holds"},
                  {"as", "AGENT", "the agent that reserves"}},
      .examples = {"starling task reserve budget credit/acme 600"},
-     .notes = "Without starling task settle, the whole amount counts as spent. Exit code 5: too "
-              "little of the limit is free.",
+     .notes = "While others only hold the amount, the task waits its turn, and is suspended as in "
+              "starling task sleep. Without starling task settle, the whole amount counts as "
+              "spent. Exit code 5: the amount is spent, the time has passed, or the holds in the "
+              "way cannot end while the task waits.",
      .run = task_reserve},
+    {.name = "task charge",
+     .group = "work",
+     .summary = "in a step: charge a limit with a cost that is only known afterwards",
+     .usage = "LIMIT [AMOUNT]",
+     .examples = {"starling task charge tokens", "starling task charge tokens 1250"},
+     .notes = "The amount counts as spent, even beyond the limit. Without AMOUNT, the command "
+              "only checks the limit, as before the work. Exit code 5: the whole limit is spent.",
+     .run = task_charge},
     {.name = "task settle",
      .group = "work",
      .summary = "in a task: record what a reservation really cost",
      .usage = "NAME AMOUNT",
      .examples = {"starling task settle budget 380"},
      .notes = "NAME is the name that starling task reserve has used. If the node that granted the "
-              "reservation is down, the mesh delivers the settlement when that node is back.",
+              "reservation is down, the mesh delivers the settlement when that node is back. "
+              "The command also works in a trap of a program that its worker is stopping.",
      .run = task_settle},
     {.name = "task decide",
      .group = "work",

@@ -35,7 +35,7 @@ std::string awaited_text(const Value& wait) {
     if (kind == "lock" || kind == "vote") what = "the " + kind + ' ' + subject;
     if (kind == "order")
         return "waits for its turn in " + subject + (task.empty() ? "" : ", behind task " + task);
-    if (kind == "reservation") return "waits for a share of the limit " + subject;
+    if (kind == "reservation") what = "a share of the limit " + subject;
     if (kind == "subtask" || kind == "check") what = kind + ' ' + task;
     if (kind == "dependency") what = "predecessor " + task;
     return "waits for " + what + (until.empty() ? "" : " until " + until);

@@ -39,10 +39,26 @@ struct TaskReservation {
     std::string agent{};
 };
 
+// An amount that a run has already spent, such as the tokens of one request to a model.
+struct TaskCharge {
+    std::string limit{};
+    LimitAmount amount{};
+    std::string id{};  // random, and the same only if this request is repeated at the same node
+};
+
+// The amount that a run had spent of a reservation when it was stopped inside the block.
+struct StoppedSettlement {
+    std::string limit{};  // this and `id` are in the details of the reservation's wait
+    std::string id{};
+    LimitAmount spent{};
+    bool after_stop = false;  // the handler named the amount because it was stopped
+};
+
 struct STARLING_EXPORT TaskWait {
     std::string name{};
     TaskStepKind kind = TaskStepKind::sleep;  // sleep, event, human, subtask or owned
-    // The length of a sleep, or the timeout of an event; at most 366 days. Empty: no timeout.
+    // The length of a sleep, or the timeout of an event or a reservation; at most 366 days.
+    // Empty: no timeout.
     std::optional<std::chrono::nanoseconds> duration{};
 
     // The wait takes the oldest stored event that the task has not taken yet, even an earlier one.
@@ -68,9 +84,12 @@ struct STARLING_EXPORT TaskWait {
 
     // The task holds a lock or a reservation until it ends, or until the choice `released` with
     // this name (Task::end_block). For a reservation, its value may be {"spent": "12.5"}.
-    // Errors: lock_queue_full, lock_interrupted, limit_reached, limit_missing.
+    // A reservation waits its turn while others hold the amount, unless its timeout is zero.
+    // Errors: lock_queue_full, lock_interrupted, limit_missing, and limit_reached if the amount is
+    // spent, the timeout has passed, or the holds in the way cannot end while the task waits.
     [[nodiscard]] static TaskWait lock(std::string name, std::string key);
-    [[nodiscard]] static TaskWait reserve(std::string name, std::string limit, LimitAmount amount);
+    [[nodiscard]] static TaskWait reserve(std::string name, std::string limit, LimitAmount amount,
+                                          std::optional<std::chrono::nanoseconds> timeout = {});
     // The vote closes when the task ends. Errors: those of calls::decide.
     [[nodiscard]] static TaskWait vote(std::string name, Motion motion);
 };
@@ -170,6 +189,21 @@ namespace calls {
 [[nodiscard]] STARLING_EXPORT Request<TaskReport> save_task(
     const Award& award, const Value& value, const std::optional<RunChoices>& choices = {});
 
+// Call this before work whose cost is only known afterwards. Errors: limit_reached if the whole
+// limit is spent, limit_missing.
+[[nodiscard]] STARLING_EXPORT Request<Unit> check_limit(const Award& award,
+                                                        const std::string& limit);
+
+// Adds to what is spent of a limit, even beyond it, and even if the run no longer counts. Call it
+// inside the step that has spent the amount. Errors: limit_missing, id_differs, no_quorum.
+[[nodiscard]] STARLING_EXPORT Request<Unit> charge_limit(const Award& award,
+                                                         const TaskCharge& charge);
+
+// Settles for a run that is being stopped. The hold stays for the next run, whose settlement
+// replaces this one. Both count if this one is `after_stop` and the block has recorded nothing.
+[[nodiscard]] STARLING_EXPORT Request<Unit> settle_stopped(const Award& award,
+                                                           const StoppedSettlement& settlement);
+
 // Starts a wait, or joins the one that an earlier run started. The report has its step if it has
 // already ended. Errors: step_repeated if the name is of another kind of step, and the errors of an
 // offer or a question.
@@ -177,7 +211,7 @@ namespace calls {
     const Award& award, const TaskWait& wait, const std::optional<RunChoices>& choices = {});
 
 // Returns when at least one of these waits has ended. Error wait_unknown: this attempt has not
-// opened one of them.
+// opened one of them, or has to open a reservation's wait again to get its refusal.
 [[nodiscard]] STARLING_EXPORT Request<WaitReport> await_waits(
     const Award& award, const std::vector<std::string>& names, const AwaitOptions& options = {},
     const std::optional<RunChoices>& choices = {});

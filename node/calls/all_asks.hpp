@@ -72,12 +72,13 @@ using AllAsks = AskList<
     MarkListAsk, QuestionOpenAsk, QuestionWaitAsk, QuestionAnswerAsk, QuestionWithdrawAsk,
     QuestionFindAsk, QuestionListAsk, ConsultAsk, ConsultServeAsk, ConsultAnswerAsk,
     ConsultDrainAsk, VoteAsk, LimitSetAsk, LimitShowAsk, LimitListAsk, LimitRemoveAsk,
-    LimitReconcileAsk, ReserveAsk, SettleAsk, ScheduleSetAsk, ScheduleFindAsk, ScheduleListAsk,
-    SchedulePauseAsk, ScheduleRunAsk, ScheduleRemoveAsk, StepRecordAsk, TaskSaveAsk, WaitOpenAsk,
-    WaitsAwaitAsk, TaskSuspendAsk, CallsBeginAsk, TaskLocksAsk, GraphRequeueAsk, DiagnoseAsk,
-    ApiCertificateAsk, ClusterOptionsAsk, OverviewAsk, FeedAsk, EscalationsAsk, ConflictResolveAsk,
-    TraceBeginAsk, WhyAsk, CauseMapAsk, AuditAsk, UpgradeStatusAsk, UpgradeFinishAsk,
-    UpgradeCancelAsk, OwnAddressesAsk, PeerHintAsk, EmitAsk, OutputAsk, TaskWakeAsk, BackupFetchAsk,
-    TasksAcceptAsk, StrandedTasksAsk, CallsAdmitAsk, UsageReportAsk, TaskCostAsk, SpendingAsk>;
+    LimitReconcileAsk, ReserveAsk, SettleAsk, TaskChargeAsk, StoppedSettleAsk, ScheduleSetAsk,
+    ScheduleFindAsk, ScheduleListAsk, SchedulePauseAsk, ScheduleRunAsk, ScheduleRemoveAsk,
+    StepRecordAsk, TaskSaveAsk, WaitOpenAsk, WaitsAwaitAsk, TaskSuspendAsk, CallsBeginAsk,
+    TaskLocksAsk, GraphRequeueAsk, DiagnoseAsk, ApiCertificateAsk, ClusterOptionsAsk, OverviewAsk,
+    FeedAsk, EscalationsAsk, ConflictResolveAsk, TraceBeginAsk, WhyAsk, CauseMapAsk, AuditAsk,
+    UpgradeStatusAsk, UpgradeFinishAsk, UpgradeCancelAsk, OwnAddressesAsk, PeerHintAsk, EmitAsk,
+    OutputAsk, TaskWakeAsk, BackupFetchAsk, TasksAcceptAsk, StrandedTasksAsk, CallsAdmitAsk,
+    UsageReportAsk, TaskCostAsk, SpendingAsk>;
 
 }  // namespace starling::node

@@ -106,11 +106,12 @@ struct ReserveAsk {
     STARLING_FIELDS(limit, amount, options)
 };
 
-// `revise` also replaces an earlier settlement. It is for the reservations of tasks.
-enum class SettlementKind : std::uint8_t { settle, end_hold, give_back, revise };
+// `revise` also replaces an earlier settlement. It is for the reservations of tasks. `charge`
+// makes a settled reservation at this node, and is never sent to another.
+enum class SettlementKind : std::uint8_t { settle, end_hold, give_back, revise, charge };
 
 constexpr SettlementKind last_of(SettlementKind) {
-    return SettlementKind::revise;
+    return SettlementKind::charge;
 }
 
 // A change of a reservation.

@@ -18,6 +18,8 @@ namespace starling {
 STARLING_DESCRIBE(TaskReservation, limit, amount, unit, agent)
 STARLING_DESCRIBE_LATER(TaskWait, (name, kind, duration, types, subject, since_ms, question, task),
                         inherits_priority, key, reservation, motion)
+STARLING_DESCRIBE(TaskCharge, limit, amount, id)
+STARLING_DESCRIBE(StoppedSettlement, limit, id, spent, after_stop)
 STARLING_DESCRIBE(TaskLock, key, holder, since_ms, waiting, next)
 STARLING_DESCRIBE(TaskLockPage, locks, more, last)
 STARLING_DESCRIBE(AwaitOptions, idle, timeout)
@@ -116,6 +118,29 @@ struct TaskSuspendAsk {
 
     Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
     STARLING_FIELDS_LATER((award, names, wait), choices)
+};
+
+struct TaskChargeAsk {
+    static constexpr Call call{282, Effect::some, Repeat::again, Values::small, Causes::none};
+    using Answer = Done;
+
+    Award award;
+    TaskCharge charge{};
+    bool only_checks = false;  // whether the limit is spent
+
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
+    STARLING_FIELDS(award, charge, only_checks)
+};
+
+struct StoppedSettleAsk {
+    static constexpr Call call{283, Effect::some, Repeat::worker, Values::small, Causes::none};
+    using Answer = Done;
+
+    Award award;
+    StoppedSettlement settlement{};
+
+    Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
+    STARLING_FIELDS(award, settlement)
 };
 
 struct GraphRequeueAsk {

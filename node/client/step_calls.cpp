@@ -68,9 +68,11 @@ TaskWait TaskWait::lock(std::string name, std::string key) {
     return {.name = std::move(name), .kind = TaskStepKind::owned, .key = std::move(key)};
 }
 
-TaskWait TaskWait::reserve(std::string name, std::string limit, LimitAmount amount) {
+TaskWait TaskWait::reserve(std::string name, std::string limit, LimitAmount amount,
+                           std::optional<std::chrono::nanoseconds> timeout) {
     return {.name = std::move(name),
             .kind = TaskStepKind::owned,
+            .duration = timeout,
             .reservation = TaskReservation{std::move(limit), amount}};
 }
 
@@ -171,6 +173,18 @@ Request<TaskReport> record_step(const Award& award, const std::string& name, con
 Request<TaskReport> save_task(const Award& award, const Value& value,
                               const std::optional<RunChoices>& choices) {
     return detail::request_of(node::TaskSaveAsk{award, value, choices});
+}
+
+Request<Unit> check_limit(const Award& award, const std::string& limit) {
+    return detail::request_of(node::TaskChargeAsk{award, {limit}, true}, detail::unit);
+}
+
+Request<Unit> charge_limit(const Award& award, const TaskCharge& charge) {
+    return detail::request_of(node::TaskChargeAsk{award, charge}, detail::unit);
+}
+
+Request<Unit> settle_stopped(const Award& award, const StoppedSettlement& settlement) {
+    return detail::request_of(node::StoppedSettleAsk{award, settlement}, detail::unit);
 }
 
 Request<WaitReport> open_wait(const Award& award, const TaskWait& wait,

@@ -154,7 +154,7 @@ void count_action(const Serving& request, const Call& call, const Actor& actor) 
                         WaitOpenAsk, CallsBeginAsk, TaskSuspendAsk, GraphRequeueAsk, TaskWakeAsk,
                         TasksAcceptAsk, UsageReportAsk>(call)) {
         ++activity.changes.tasks;
-    } else if (is_one_of_calls<ReserveAsk, SettleAsk>(call)) {
+    } else if (is_one_of_calls<ReserveAsk, SettleAsk, TaskChargeAsk, StoppedSettleAsk>(call)) {
         ++activity.changes.limits;
     }
     const auto agent = name_of_actor(request.parts, actor);

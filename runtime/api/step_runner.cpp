@@ -393,6 +393,8 @@ co::Async<Result<TaskStep>> StepRunner::await_wait(TaskWait wait, bool may_suspe
     while (report && report->steps.empty()) {
         report = STARLING_AWAIT(
             ask(calls::await_waits(award, {wait.name}, {.idle = false}, choices.take())));
+        if (!report && report.error().name == "wait_unknown")  // opening it gives its refusal
+            report = STARLING_AWAIT(ask(calls::open_wait(award, wait, choices.take())));
     }
     if (!report) co_return tl::unexpected(report.error());
     choices.note_outcome({wait.name, wait.kind});

@@ -25,8 +25,11 @@ TaskWait wait_like(std::string name, const Value& details) {
     if (describes_lock(details))
         return TaskWait::lock(std::move(name), text_in_details(details, "key"));
     const auto amount = LimitAmount::parse_cost(text_in_details(details, "amount"));
-    return TaskWait::reserve(std::move(name), text_in_details(details, "limit"),
-                             amount.value_or(LimitAmount{}));
+    TaskWait wait = TaskWait::reserve(std::move(name), text_in_details(details, "limit"),
+                                      amount.value_or(LimitAmount{}));
+    if (const auto* timeout = details["timeout_ms"].as<std::int64_t>())
+        wait.duration = std::chrono::milliseconds{*timeout};
+    return wait;
 }
 
 }  // namespace

@@ -111,6 +111,8 @@ enum class Tense : std::uint8_t { past, future };
 // The fields of POST /v1/votes, and those of the reservation of a task's wait.
 [[nodiscard]] Motion motion_in(Fields& in);
 [[nodiscard]] TaskReservation task_reservation_in(Fields& in);
+// A required amount, rounded up to six decimal places.
+[[nodiscard]] LimitAmount cost_field_in(Fields& in, const std::string& key);
 
 inline constexpr Field epoch_field{"epoch", "the epoch from the task's assignment", Field::text,
                                    Field::required};

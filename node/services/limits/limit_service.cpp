@@ -120,6 +120,7 @@ void LimitService::on(CallId call, const SettleAsk& ask, const Turn& turn) {
     auto fault = fault_in_settlement(ask.settlement);
     if (!fault && !ask.options.limit.empty()) fault = fault_in_limit_name(ask.options.limit);
     if (fault) return turn.out.answer(call, Failed{std::move(*fault)});
+    if (ask.settlement.kind == SettlementKind::charge) return charge(call, ask, turn);
     const auto found = ledger_.owned(ask.options.limit, ask.settlement.id);
     if (found.empty()) return locate(call, ask, turn);
     if (found.size() > 1) {
@@ -138,6 +139,39 @@ void LimitService::on(CallId call, const SettleAsk& ask, const Turn& turn) {
         answer_settlement(call, result, at);
     };
     settle_here(found[0].limit, ask.settlement, then, turn);
+}
+
+// A charge is a hold of nothing, and its excess. It therefore needs an account, but no share.
+void LimitService::charge(CallId call, const SettleAsk& ask, const Turn& turn) {
+    const std::string& limit = ask.options.limit;
+    const auto book = [this, call, limit, given = ask.settlement](LimitAccount& account,
+                                                                  const Turn& at) {
+        if (account.share.is_frozen())
+            return at.out.answer(call, Failed{reservation_moving(given.id)});
+        if (!ledger_.lookup(account, given.id))
+            static_cast<void>(
+                ledger_.grant(account, {limit, {}, {.id = given.id, .unique = true}}, at));
+        const auto then = [call](const Result<Reservation>& result, const Turn& end) {
+            answer_settlement(call, result, end);
+        };
+        settle_here(limit, {SettlementKind::settle, given.id, given.amount}, then, at);
+    };
+    const auto current = [this, limit](const Turn& at) {
+        ledger_.check_journal(at.out);
+        LimitAccount* account = ledger_.find(limit);
+        return account == nullptr || account->seems_removed ? nullptr : account;
+    };
+    if (LimitAccount* account = current(turn)) return book(*account, turn);
+    const auto on_read = [this, call, limit, book, current](const Result<Value>& value,
+                                                            const Turn& at) {
+        const auto record = value ? unpacked_record<LimitRecord>(*value) : std::nullopt;
+        if (!record)
+            return at.out.answer(call, Failed{value ? limit_missing(limit) : value.error()});
+        LimitAccount* account = current(at);
+        if (account == nullptr) account = &ledger_.adopt(limit, *record, at.out);
+        book(*account, at);
+    };
+    records_.latest(limit, on_read, turn);
 }
 
 void LimitService::settle_here(const std::string& limit, const Settlement& settlement,

@@ -92,6 +92,7 @@ private:
     using Settled = std::function<void(const Result<Reservation>& result, const Turn& turn)>;
 
     void follow(const StrictRecord& replica);
+    void charge(CallId call, const SettleAsk& ask, const Turn& turn);
     void settle_here(const std::string& limit, const Settlement& settlement, const Settled& then,
                      const Turn& turn);
     void settle_excess(const std::string& limit, const Settlement& settlement, const Settled& then,

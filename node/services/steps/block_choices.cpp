@@ -58,6 +58,12 @@ void BlockChoices::apply(RunSteps& run, const TaskChoice& choice, const Turn& tu
     if (queue.size() == 1) due_.set(run.award.task, turn.now.boot_time);
 }
 
+void BlockChoices::settle(const TaskHoldRecord& record, const Turn& turn) {
+    std::deque<Job>& queue = queues_[record.run.task];
+    queue.push_back({{}, {}, record.run, record});
+    if (queue.size() == 1) due_.set(record.run.task, turn.now.boot_time);
+}
+
 void BlockChoices::catch_up(RunSteps& run, const Turn& turn) {
     for (const auto& [name, block] : run.history.blocks().all()) {
         const NamedStep* step = run.find(name);
@@ -79,7 +85,11 @@ void BlockChoices::on_tick(const Turn& turn) {
         const auto done = [this, task = *task](bool is_done, const Turn& later) {
             on_applied(task, is_done, later);
         };
-        owned_.apply(job.choice, job.wait ? &*job.wait : nullptr, job.run, done, turn);
+        if (job.settlement) {
+            owned_.settle(*job.settlement, done, turn);
+        } else {
+            owned_.apply(job.choice, job.wait ? &*job.wait : nullptr, job.run, done, turn);
+        }
     }
 }
 

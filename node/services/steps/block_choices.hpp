@@ -24,6 +24,8 @@ public:
     explicit BlockChoices(OwnedWaits& owned) : owned_(owned) {}
 
     void apply(RunSteps& run, const TaskChoice& choice, const Turn& turn);
+    // The same for the settlement of a stopped run, which is no choice.
+    void settle(const TaskHoldRecord& record, const Turn& turn);
     // Applies those that an earlier run may only have stored.
     void catch_up(RunSteps& run, const Turn& turn);
 
@@ -41,6 +43,7 @@ private:
         TaskChoice choice;
         std::optional<auction::Wait> wait;
         OwningRun run;
+        std::optional<TaskHoldRecord> settlement{};  // instead of those
         std::vector<Then> waiting{};
     };
 

@@ -24,13 +24,19 @@ void ClosingSteps::write_choices(RunSteps& run, const Turn& turn) {
     if (entry || !spent.empty()) logs_.add(run.award, std::move(entry), std::move(spent));
 }
 
+RunSteps* ClosingSteps::run_of(const auction::Award& award) {
+    const auto state = logs_.state_of(award);
+    if (!state) return nullptr;
+    forget_sealed();
+    return &runs_.try_emplace(award.task, award, *state).first->second;
+}
+
 RunSteps* ClosingSteps::take_choices(const Award& named, const std::optional<RunChoices>& sent,
                                      const Turn& turn) {
     const auto award = award_of(named);
-    const auto state = award ? logs_.state_of(*award) : std::nullopt;
-    if (!state) return nullptr;
-    forget_sealed();
-    RunSteps& run = runs_.try_emplace(award->task, *award, *state).first->second;
+    RunSteps* closing = award ? run_of(*award) : nullptr;
+    if (closing == nullptr) return nullptr;
+    RunSteps& run = *closing;
     if (!sent) return &run;
     for (const TaskChoice& choice : sent->choices) {
         if (choice.number < run.history.next_choice()) continue;

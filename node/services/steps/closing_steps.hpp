@@ -25,6 +25,10 @@ public:
     // Takes over a run that has ended, if it has a closing log.
     void keep(RunSteps run, const Turn& turn);
 
+    // Null unless the award has a closing log.
+    [[nodiscard]] RunSteps* run_of(const auction::Award& award);
+    void write_choices(RunSteps& run, const Turn& turn);
+
     // These do nothing unless the award has a closing log.
     void take(const StepRecordAsk& ask, const Turn& turn);
     void take(const UsageReportAsk& ask, const Turn& turn);
@@ -39,7 +43,6 @@ public:
 private:
     [[nodiscard]] RunSteps* take_choices(const Award& named, const std::optional<RunChoices>& sent,
                                          const Turn& turn);
-    void write_choices(RunSteps& run, const Turn& turn);
 
     auction::ClosingLogs& logs_;
     Blobs& blobs_;

@@ -2,7 +2,9 @@
 
 #include "auction/task/subtasks.hpp"
 #include "base/characters.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/services/limits/limit_errors.hpp"
 #include "node/services/tasks/log_values.hpp"
 #include "node/services/tasks/task_values.hpp"
@@ -20,6 +22,14 @@ constexpr Duration share_requested_again = std::chrono::seconds{2};
 
 ReserveAsk reservation_request(const TaskReservation& wanted, const std::string& id) {
     return {wanted.limit, wanted.amount, {id, wanted.agent, hold_term_max, wanted.unit}};
+}
+
+// News ends a wait in the queue of a limit, so its timer is only for the timeout.
+Probed pending_in_queue(const auction::Wait& wait, Moment now) {
+    if (wait.until_ms == 0) return {};
+    const std::uint64_t now_ms = wall_ms(now.mesh_time());
+    if (now_ms >= wait.until_ms) return {.left = share_requested_again};
+    return {.left = std::chrono::milliseconds{wait.until_ms - now_ms}};
 }
 
 LockRequest lock_request(const auction::Wait& wait, const OwningRun& run) {
@@ -78,11 +88,13 @@ OwnedWaits::OwnedWaits(const Cores& cores)
       custodian_(cores.auctions.custodian()),
       calls_(cores.calls),
       blobs_(cores.blobs),
+      level_(cores.level),
+      gossip_(cores.gossip),
       owners_(cores, [this](const Possession& owned, OwnerState owner,
                             const Turn& turn) { return visit(owned, owner, turn); }),
       locks_(cores, owners_, news_),
       orders_(cores, owners_, news_),
-      holds_(cores, owners_),
+      holds_(cores, owners_, news_),
       votes_(cores, owners_, news_) {}
 
 // A run may have continued under a later epoch.
@@ -94,8 +106,9 @@ OwningRun OwnedWaits::run_of(const RunSteps& run) {
 std::optional<Error> OwnedWaits::fault_in(const RunSteps& run, const TaskWait& request) const {
     const int things =
         (request.key ? 1 : 0) + (request.reservation ? 1 : 0) + (request.motion ? 1 : 0);
-    const bool has_more = request.duration || !request.types.empty() || !request.subject.empty() ||
-                          request.since_ms != 0 || request.question || request.task;
+    const bool has_more = (request.duration && !request.reservation) || !request.types.empty() ||
+                          !request.subject.empty() || request.since_ms != 0 || request.question ||
+                          request.task;
     if (request.kind != TaskStepKind::owned || things != 1 || has_more) {
         return step_malformed("a wait for a lock, a reservation or a vote takes nothing else");
     }
@@ -113,8 +126,13 @@ std::optional<Error> OwnedWaits::fault_in(const RunSteps& run, const TaskWait& r
             "the task already has a wait of another kind named '" + printable(request.name) + "'",
             "give each step of a task its own name", Changed::no};
     }
-    if (request.reservation)
-        return fault_in_reservation(reservation_request(*request.reservation, {}));
+    if (request.reservation) {
+        const Duration timeout = request.duration.value_or(Duration{0});
+        if (timeout < Duration{0} || timeout > limits::task_wait_max)
+            return step_malformed("a wait lasts at most 366 days");
+        auto fault = fault_in_reservation(reservation_request(*request.reservation, {}));
+        return fault || timeout == Duration{0} ? fault : level_.refusal(level_16, gossip_);
+    }
     if (request.motion) {
         if (!request.motion->id.empty())
             return step_malformed("the node chooses the id of a wait's vote");
@@ -131,15 +149,22 @@ std::optional<Error> OwnedWaits::fault_in(const RunSteps& run, const TaskWait& r
                           "non-empty segments between '/'");
 }
 
+void OwnedWaits::enqueue(auction::Wait& wait, const TaskWait& request, Moment now) const {
+    if (!request.reservation) return;
+    const bool queues = request.duration != Duration{0} && level_.current() >= level_16;
+    wait.since_ms = queues ? wall_ms(now.mesh_time()) : 0;
+    wait.until_ms = 0;
+    if (!queues || !request.duration) return;
+    const auto timeout = std::chrono::ceil<std::chrono::milliseconds>(*request.duration);
+    wait.until_ms = wait.since_ms + static_cast<std::uint64_t>(timeout.count());
+}
+
 OwnedThen OwnedWaits::as_probed(const auction::Wait& wait, Started then) {
     return [this, name = wait.name, owned = wait.owned, then = std::move(then)](
                const Result<Value>& outcome, const Turn& turn) {
         if (!outcome) return then(tl::unexpected(outcome.error()), turn);
         const auto* fields = outcome->as<Value::Map>();
-        if (fields == nullptr) {
-            const bool has_news = owned != Owned::reservation;
-            return then(has_news ? Probed{} : Probed{.left = share_requested_again}, turn);
-        }
+        if (fields == nullptr) return then(Probed{}, turn);
         Value::Map details = *fields;
         details["kind"] = std::string(name_of(owned));
         details.erase("value");
@@ -156,12 +181,8 @@ void OwnedWaits::pursue(const RunSteps& run, const NamedStep& step, const Starte
                         const Turn& turn) {
     if (step.is_of_earlier_life) return resume(run, step, then, turn);
     const auction::Wait wait = step.wait.value_or(auction::Wait{});
+    if (wait.owned == Owned::reservation) return reserve(run, step, then, turn);
     const OwnedThen on_outcome = as_probed(wait, then);
-    if (wait.owned == Owned::reservation) {
-        Decoder decoder;
-        const auto ask = decoded<ReserveAsk>(decoder, wait.outcome);
-        return holds_.reserve(run_of(run), ask.value_or(ReserveAsk{}), on_outcome, turn);
-    }
     if (wait.owned == Owned::lock) {
         if (step.request) return join(run, wait, on_outcome, turn);
         return locks_.probe(wait.subject, lock_request(wait, {}).ticket, on_outcome, turn);
@@ -170,6 +191,40 @@ void OwnedWaits::pursue(const RunSteps& run, const NamedStep& step, const Starte
     Motion motion = step.request->motion.value_or(Motion{});
     motion.id = wait.id;
     votes_.open(motion, on_outcome, turn);
+}
+
+void OwnedWaits::reserve(const RunSteps& run, const NamedStep& step, const Started& then,
+                         const Turn& turn) {
+    const auction::Wait wait = step.wait.value_or(auction::Wait{});
+    Decoder decoder;
+    HoldRequest request{.run = run_of(run),
+                        .ask = decoded<ReserveAsk>(decoder, wait.outcome).value_or(ReserveAsk{}),
+                        .until_ms = wait.until_ms,
+                        .opens = step.request.has_value()};
+    if (const auto state = workers_.follow_run(run.award); state && wait.since_ms != 0) {
+        request.place = {wait.since_ms, request.ask.amount,
+                         auction::lineage_of(state->record->spec)};
+    } else if (wait.since_ms != 0) {
+        return then(Probed{}, turn);  // the run is over
+    }
+    const auto on_probed = [wait, then](Result<Probed> probed, const Turn& at) {
+        if (probed && !probed->has_entry()) {
+            probed = wait.since_ms != 0 ? pending_in_queue(wait, at.now)
+                                        : Probed{.left = share_requested_again};
+        }
+        then(std::move(probed), at);
+    };
+    // A client that opens the block again takes its timeout from the details.
+    const auto on_outcome = [wait, next = as_probed(wait, on_probed)](const Result<Value>& outcome,
+                                                                      const Turn& at) {
+        const auto* given = outcome ? outcome->as<Value::Map>() : nullptr;
+        if (given == nullptr || (wait.since_ms != 0 && wait.until_ms == 0))
+            return next(outcome, at);
+        Value::Map details = *given;
+        details["timeout_ms"] = static_cast<std::int64_t>(wait.until_ms - wait.since_ms);
+        next(Value(std::move(details)), at);
+    };
+    holds_.reserve(request, on_outcome, turn);
 }
 
 void OwnedWaits::join(const RunSteps& run, const auction::Wait& wait, const OwnedThen& then,
@@ -195,7 +250,17 @@ void OwnedWaits::resume(const RunSteps& run, const NamedStep& step, const Starte
             if (is_done) return then(Probed{}, at);
             then(failure(ErrorCode::no_quorum, "no_quorum", "no quorum responded"), at);
         };
-        return abandon(wait, run_of(run), on_abandoned, turn);
+        const auto on_taken = [this, wait, then, on_abandoned, owner = run_of(run)](
+                                  const Result<Value>& is_taken, const Turn& at) {
+            if (!is_taken) return then(tl::unexpected(is_taken.error()), at);
+            if (*is_taken == Value(true)) return then(Probed{.left = Duration{0}}, at);
+            abandon(wait, owner, on_abandoned, at);
+        };
+        const bool keeps_place =
+            wait.since_ms != 0 && step.request && step.request->reservation &&
+            encoded(reservation_request(*step.request->reservation, wait.id)) == wait.outcome;
+        if (!keeps_place) return on_taken(Value(false), turn);
+        return holds_.take_over({run_of(run), wait.subject, wait.id}, on_taken, turn);
     }
     // The node ends the task itself, because a handler could catch the error and go on.
     const auto on_resumed = [this, then, name = wait.name,
@@ -223,12 +288,7 @@ void OwnedWaits::probe(const auction::Wait& wait, const WaitProbes::Then& then, 
         };
         return orders_.probe(wait, on_probed, turn);
     }
-    if (wait.owned == Owned::reservation) {
-        // Only a run can request it again, so the task is woken at its time.
-        const bool is_due = wall_ms(turn.now.wall) >= wait.until_ms;
-        return then(is_due ? Probed{Probed::State::missing} : Probed{.left = share_requested_again},
-                    turn);
-    }
+    if (wait.owned == Owned::reservation) return probe_hold(wait, then, turn);
     const OwnedThen on_outcome = as_probed(wait, [then](Result<Probed> probed, const Turn& at) {
         if (probed) return then(std::move(*probed), at);
         if (probed.error().code == ErrorCode::not_found) return then({Probed::State::missing}, at);
@@ -236,6 +296,23 @@ void OwnedWaits::probe(const auction::Wait& wait, const WaitProbes::Then& then, 
     });
     if (wait.owned == Owned::vote) return votes_.probe(wait.id, on_outcome, turn);
     locks_.probe(wait.subject, lock_request(wait, {}).ticket, on_outcome, turn);
+}
+
+// Only a run can request the reservation, so the task is woken without an entry.
+void OwnedWaits::probe_hold(const auction::Wait& wait, const WaitProbes::Then& then,
+                            const Turn& turn) {
+    const Probed due{Probed::State::missing};
+    if (wait.since_ms == 0) {
+        const bool is_due = wall_ms(turn.now.wall) >= wait.until_ms;
+        return then(is_due ? due : Probed{.left = share_requested_again}, turn);
+    }
+    if (wait.until_ms != 0 && wall_ms(turn.now.mesh_time()) >= wait.until_ms)
+        return then(due, turn);
+    const auto on_probed = [wait, then, due](bool is_due, const Turn& at) {
+        then(is_due ? due : pending_in_queue(wait, at.now), at);
+    };
+    const TaskId task = TaskId::from_hex(task_of_question(wait.id)).value_or(TaskId{});
+    holds_.probe({{task}, wait.subject, wait.id}, on_probed, turn);
 }
 
 void OwnedWaits::abandon(const auction::Wait& wait, const OwningRun& run, const OwnedDone& done,
@@ -254,7 +331,8 @@ void OwnedWaits::apply(const TaskChoice& choice, const auction::Wait* wait, cons
     }
     const TaskHoldRecord record = hold_after(choice, wait, run);
     if (record.id.empty()) return done(true, turn);
-    holds_.store(record, done, turn);
+    const bool is_discarded = choice.value["discarded"] == Value(true);
+    holds_.store(record, is_discarded ? HoldWrite::discarded : HoldWrite::by_run, done, turn);
 }
 
 bool OwnedWaits::may_lack(const TaskChoice& choice, const auction::Wait* wait, const OwningRun& run,
@@ -268,16 +346,20 @@ bool OwnedWaits::may_lack(const TaskChoice& choice, const auction::Wait* wait, c
 bool OwnedWaits::visit(const Possession& owned, OwnerState owner, const Turn& turn) {
     if (owned.kind == Owned::order) return orders_.visit(owned, owner, turn);
     if (owned.kind == Owned::vote) return votes_.visit(owned, owner, turn);
-    if (owned.kind == Owned::reservation) return holds_.visit(owned, owner, turn);
+    const bool is_hold = owned.kind == Owned::reservation;
+    const auto go_on = [this, owned, owner, is_hold](const Turn& at) {
+        return is_hold ? holds_.visit(owned, owner, at) : locks_.visit(owned, owner, at);
+    };
     const bool was_requeued = custodian_.has_unfinished(owned.task);
-    if (!owner.has_ended || was_requeued || !locks_.is_held_by(owned, turn)) {
-        return locks_.visit(owned, owner, turn);
+    if (!owner.has_ended || was_requeued ||
+        !(is_hold ? holds_.ends_with(owned, owner, turn) : locks_.is_held_by(owned, turn))) {
+        return go_on(turn);
     }
-    // A step of the holder, or of one of its subtasks, may still be running.
-    calls_.ask(TaskPeekAsk{owned.task, true}, [this, owned, owner](const Result<TaskInfo>& task,
-                                                                   const Turn& at) {
+    // A step of the holder, or of one of its subtasks, may still be running, and then settle.
+    calls_.ask(TaskPeekAsk{owned.task, true}, [go_on](const Result<TaskInfo>& task,
+                                                      const Turn& at) {
         const bool has_stopped = task ? auction::is_final(task->state) : !may_pass(task.error());
-        if (has_stopped) locks_.visit(owned, owner, at);
+        if (has_stopped) go_on(at);
     });
     return true;
 }

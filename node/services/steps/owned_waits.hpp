@@ -34,10 +34,14 @@ public:
     // Errors: step_malformed, and those of an invalid reservation or vote.
     [[nodiscard]] std::optional<Error> fault_in(const RunSteps& run, const TaskWait& request) const;
 
+    // Gives the opening of a reservation its place in the queue of the limit, if it is to wait.
+    void enqueue(auction::Wait& wait, const TaskWait& request, Moment now) const;
+
     [[nodiscard]] OwningRun run_of(const RunSteps& run);
 
     // Starts or tests the wait of a run. An opening that is of an earlier life either ends at once,
-    // or is pending and has to be replaced. With lock_interrupted, it also dead-letters the task.
+    // or is pending and has to be replaced, unless it has time `left`. With lock_interrupted, it
+    // also dead-letters the task.
     void pursue(const RunSteps& run, const NamedStep& step, const Started& then, const Turn& turn);
     // Tests the wait of a suspended task.
     void probe(const auction::Wait& wait, const WaitProbes::Then& then, const Turn& turn);
@@ -48,6 +52,12 @@ public:
     // Applies a choice about the block of this wait. Without one, the choice names a reservation.
     void apply(const TaskChoice& choice, const auction::Wait* wait, const OwningRun& run,
                const OwnedDone& done, const Turn& turn);
+
+    // Applies the settlement of a run that was stopped inside the block.
+    void settle(const TaskHoldRecord& record, const OwnedDone& done, const Turn& turn) {
+        holds_.store(record, HoldWrite::stopped, done, turn);
+    }
+
     // Whether an earlier run may have stored this `released` without applying it.
     [[nodiscard]] bool may_lack(const TaskChoice& choice, const auction::Wait* wait,
                                 const OwningRun& run, const Turn& turn);
@@ -69,6 +79,8 @@ private:
     // Error deadlock: a task above this subtask holds the lock, and would wait for it for ever.
     void join(const RunSteps& run, const auction::Wait& wait, const OwnedThen& then,
               const Turn& turn);
+    void reserve(const RunSteps& run, const NamedStep& step, const Started& then, const Turn& turn);
+    void probe_hold(const auction::Wait& wait, const WaitProbes::Then& then, const Turn& turn);
     void resume(const RunSteps& run, const NamedStep& step, const Started& then, const Turn& turn);
     [[nodiscard]] OwnedThen as_probed(const auction::Wait& wait, Started then);
     bool visit(const Possession& owned, OwnerState owner, const Turn& turn);
@@ -77,6 +89,8 @@ private:
     const auction::Custodian& custodian_;
     ServiceCalls& calls_;
     Blobs& blobs_;
+    const MeshLevel& level_;
+    const gossip::Gossip& gossip_;
     std::vector<std::uint64_t> news_;
     Owners owners_;
     TaskLocks locks_;

@@ -53,7 +53,8 @@ struct NamedStep {
     std::optional<TaskWait> request{};  // while it is being opened
     std::string traceparent{};
     std::vector<WaitOpened> openers{};
-    bool is_open = false;  // in this run
+    bool is_open = false;     // in this run
+    bool is_refused = false;  // after it was open; opening it again gives the error
     std::optional<CallId> follower{};
     bool is_probing = false;
     bool probes_again = false;

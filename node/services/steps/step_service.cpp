@@ -70,6 +70,7 @@ RunSteps* StepService::run_for(CallId call, const Ask& ask, const Turn& turn) {
     const auto run = award_of(ask.award).and_then(
         [&](const auction::Award& award) { return run_for(award, turn); });
     if (run && *run == nullptr) {
+        settle_closing(ask.award, ask.choices, turn);
         closing_.take(ask, turn);
         turn.out.answer(call, Ok{typename Ask::Answer{}});
         return nullptr;
@@ -186,17 +187,6 @@ void StepService::when_ready(RunSteps& run,
         return counts ? blocks_.after(task, go_on, later) : go_on(later);
     };
     after(run, run.urgent, on_stored, turn);
-}
-
-RunSteps* StepService::end_blocks(const Award& award, const std::optional<RunChoices>& choices,
-                                  const Turn& turn) {
-    const auto given = award_of(award);
-    RunSteps* run = given && choices ? find(*given) : nullptr;
-    if (given && choices && std::ranges::any_of(choices->choices, is_about_block)) {
-        run = run_of(*given, turn);
-        if (run != nullptr) static_cast<void>(take_choices(*run, choices, turn));
-    }
-    return run != nullptr && !run->history.blocks().all().empty() ? run : nullptr;
 }
 
 void StepService::on(CallId call, const CallsBeginAsk& ask, const Turn& turn) {

@@ -38,7 +38,7 @@ namespace starling::node {
 class StepService final : public Service {
 public:
     using Asks = std::tuple<StepRecordAsk, TaskSaveAsk, WaitOpenAsk, WaitsAwaitAsk, CallsBeginAsk,
-                            TaskLocksAsk, UsageReportAsk>;
+                            TaskLocksAsk, UsageReportAsk, TaskChargeAsk, StoppedSettleAsk>;
 
     // Gets the waits on which the run is to be suspended: none if it is over.
     using Suspend = std::function<void(const auction::Award& award,
@@ -52,6 +52,8 @@ public:
     void on(CallId call, const WaitOpenAsk& ask, const Turn& turn);
     void on(CallId call, const WaitsAwaitAsk& ask, const Turn& turn);
     void on(CallId call, const UsageReportAsk& ask, const Turn& turn);  // run_spending.cpp
+    void on(CallId call, const TaskChargeAsk& ask, const Turn& turn);
+    void on(CallId call, const StoppedSettleAsk& ask, const Turn& turn);
     // The worker service ends the run. This answers the call only if its award is malformed.
     void prepare(CallId call, const TaskSuspendAsk& ask, const Suspend& suspend, const Turn& turn);
     // Writes the last choices of a run, and its failure if it has one. The worker service then ends
@@ -141,6 +143,17 @@ private:
     void end_run(const TaskId& task, const Turn& turn);
     void answer_await(CallId call, const Turn& turn);
     void end_await(CallId call);
+
+    // step_spending.cpp
+    [[nodiscard]] RunSteps* counting_or_closing(const auction::Award& award, const Turn& turn);
+    void write_spending(RunSteps& run, const Turn& turn);
+    // Takes the settlements among the choices of a run that does not know yet that it is over.
+    void settle_closing(const Award& award, const std::optional<RunChoices>& choices,
+                        const Turn& turn);
+    void settle_stopped(const auction::Award& award, const StoppedSettlement& settlement,
+                        const Turn& turn);
+    void charge(const auction::Award& award, const TaskCharge& charged,
+                std::function<void(const Result<Reservation>&, const Turn&)> then);
 
     // step_waits.cpp
     void open(RunSteps& run, const TaskWait& wait, WaitOpened opened, const Turn& turn);

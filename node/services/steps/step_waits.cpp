@@ -128,6 +128,7 @@ void StepService::try_earlier_life(const Place& place, const Turn& turn) {
 
 void StepService::open_anew(const Place& place, const Turn& turn) {
     NamedStep& step = *find(place);
+    if (step.kind == TaskStepKind::owned) stop_following(place);
     step.wait.reset();
     step.is_of_earlier_life = false;
     go_on_opening(place, turn);
@@ -138,7 +139,8 @@ void StepService::record_opening(const Place& place, std::uint64_t now_ms, const
     NamedStep* step = find(place);
     if (step == nullptr) return;
     RunSteps& run = *find(place.award);
-    const auction::Wait wait = first_wait_of(*step->request, run, now_ms);
+    auction::Wait wait = first_wait_of(*step->request, run, now_ms);
+    owned_.enqueue(wait, *step->request, turn.now);
     if (needs_opening(*step->request)) {
         auction::LogEntry entry{wait.name,     wait.kind, true,
                                 encoded(wait), {},        wall_ms(turn.now.wall)};
@@ -310,7 +312,7 @@ void StepService::pursue_owned(const Place& place, const Turn& turn) {
     NamedStep& step = *find(place);
     step.probes_again = std::exchange(step.is_probing, true);
     if (step.probes_again) return;
-    if (!step.is_of_earlier_life && step.wait->owned != auction::Owned::reservation)
+    if (!step.is_of_earlier_life)
         listeners_.insert({step.wait->topics().front(), {place.award.task, place.name}});
     const auto then = [this, place, opens = step.request.has_value()](Result<Probed> probed,
                                                                       const Turn& later) {
@@ -320,12 +322,16 @@ void StepService::pursue_owned(const Place& place, const Turn& turn) {
         if (owned->request) {
             if (!opens) return go_on_opening(place, later);  // it was given up, and began again
             if (!probed) return on_started(place, probed.error(), later);
-            if (owned->is_of_earlier_life && !probed->has_entry()) return open_anew(place, later);
+            if (owned->is_of_earlier_life && !probed->has_entry()) {
+                owned->is_of_earlier_life = false;
+                return probed->left ? go_on_opening(place, later) : open_anew(place, later);
+            }
             owned->is_open = true;
             owned->request.reset();
         }
         // The client opens the wait again, and then gets the refusal.
-        if (!probed && !may_pass(probed.error()) && owned->is_open) return stop_following(place);
+        owned->is_refused = !probed && !may_pass(probed.error()) && owned->is_open;
+        if (owned->is_refused) return stop_following(place);
         on_followed(place, probed.value_or(Probed{.left = wait_retried_after}), later);
     };
     owned_.pursue(*find(place.award), step, then, turn);

@@ -46,6 +46,11 @@ Result<std::vector<auction::Wait>> waits_to_suspend(RunSteps& run,
     bool has_ended = false;
     for (const std::string& name : std::set<std::string>(names.begin(), names.end())) {
         const NamedStep* step = run.find(name);
+        // The next run gets the refusal of a reservation that has ended while this one reported.
+        if (step != nullptr && step->is_refused && !step->is_open) {
+            has_ended = true;
+            continue;
+        }
         if (step == nullptr || !(step->result || step->is_open)) {
             return tl::unexpected(wait_unknown(name));
         }
@@ -53,7 +58,7 @@ Result<std::vector<auction::Wait>> waits_to_suspend(RunSteps& run,
         has_ended = has_ended || step->result;
         if (step->result || bytes > limits::waits_in_head_bytes) continue;
         auction::Wait wait = run.wait_of(*step);
-        if (wait.owned == auction::Owned::reservation)
+        if (wait.owned == auction::Owned::reservation && wait.since_ms == 0)
             wait.until_ms = wall_ms(now.wall) + share_wakeup_ms;
         bytes += encoded(wait).size();
         if (bytes <= limits::waits_in_head_bytes) waits.push_back(std::move(wait));

@@ -232,7 +232,9 @@ void token_rule(CallCheck& check, Ask& ask) {
     check.presents({Presented::award, ask.award.task, ask.award.epoch});
 }
 
-template <AnyOfAsks<StepRecordAsk, TaskSaveAsk, WaitsAwaitAsk, CallsAdmitAsk, UsageReportAsk> Ask>
+template <AnyOfAsks<StepRecordAsk, TaskSaveAsk, WaitsAwaitAsk, CallsAdmitAsk, UsageReportAsk,
+                    TaskChargeAsk, StoppedSettleAsk>
+              Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.needs(scope::work);
     check.presents({Presented::award, ask.award.task, ask.award.epoch});
@@ -465,7 +467,7 @@ std::vector<RightsRow> all_rights_rows() {
               TaskServeAsk, TaskFinishAsk, TaskFailAsk, TaskProgressAsk, TaskDeclineAsk,
               TaskHandBackAsk, BidAnswerAsk, BidAnswersAsk, WorkersDrainAsk>(rows);
     add_ruled<StepRecordAsk, TaskSaveAsk, WaitOpenAsk, WaitsAwaitAsk, TaskSuspendAsk, CallsBeginAsk,
-              CallsAdmitAsk, UsageReportAsk>(rows);
+              CallsAdmitAsk, UsageReportAsk, TaskChargeAsk, StoppedSettleAsk>(rows);
     add_ruled<TaskFailAndPauseAsk, PermitYieldAsk, SkillPauseAsk>(rows);
     add_scoped<SkillPausesAsk, StrandedTasksAsk>(rows, scope::read | scope::work);
     add_ruled<ConsultServeAsk, ConsultAnswerAsk, ConsultDrainAsk, FeatureServeAsk, FeatureReportAsk,

@@ -300,11 +300,15 @@ const std::vector<Route> limit_route_table{
 
 }  // namespace
 
+LimitAmount cost_field_in(Fields& in, const std::string& key) {
+    const auto amount = cost_in(in.required_value(key));
+    if (!amount) in.fault(key, amount.error().message);
+    return amount.value_or(LimitAmount{});
+}
+
 TaskReservation task_reservation_in(Fields& in) {
-    const auto amount = cost_in(in.required_value("amount"));
-    if (!amount) in.fault("amount", amount.error().message);
-    return {in.required("limit"), amount.value_or(LimitAmount{}), in.text("unit"),
-            in.text("agent")};
+    const LimitAmount amount = cost_field_in(in, "amount");
+    return {in.required("limit"), amount, in.text("unit"), in.text("agent")};
 }
 
 std::span<const Route> limit_routes() {

@@ -161,6 +161,28 @@ void post_task_save(Node& node, const HttpRequest& request, const Exchange& exch
     answer_with(node.ask(calls::save_task(award, value, choices)), exchange, shown_document);
 }
 
+void post_task_charge(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const Award award = award_in(in, request, "/charge");
+    const bool only_checks = !in.has("amount");
+    TaskCharge charge{in.required("limit")};
+    if (!only_checks) charge = {charge.limit, cost_field_in(in, "amount"), in.required("id")};
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.ask(only_checks ? calls::check_limit(award, charge.limit)
+                                     : calls::charge_limit(award, charge)),
+                exchange, [](const Unit&) { return Value::Map(); });
+}
+
+void post_task_settlement(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const Award award = award_in(in, request, "/settle");
+    const StoppedSettlement settlement{in.required("limit"), in.required("id"),
+                                       cost_field_in(in, "spent"), in.flag("after_stop")};
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.ask(calls::settle_stopped(award, settlement)), exchange,
+                [](const Unit&) { return Value::Map(); });
+}
+
 void post_task_wait(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     const Award award = award_in(in, request, "/wait");
@@ -276,6 +298,30 @@ const std::vector<Route> step_route_table{
      post_task_save,
      {epoch_field, choices_field, replayed_field, {"value", "any JSON", Field::value}}},
     {"POST",
+     "/v1/tasks/{task}/charge",
+     needs(scope::work),
+     "Empty",
+     "adds to what is spent of a limit, even beyond it, and even if the run no longer counts",
+     post_task_charge,
+     {epoch_field,
+      {"limit", "the name of the limit", Field::text, Field::required},
+      {"amount", "a number or a decimal string; without it, only fails if the limit is spent",
+       Field::value},
+      {"id", "with an amount: random, and the same only if this request is repeated"}},
+     Answer::late},
+    {"POST",
+     "/v1/tasks/{task}/settle",
+     needs(scope::work),
+     "Empty",
+     "settles a reservation for a run that is stopped inside its block, and keeps the hold",
+     post_task_settlement,
+     {epoch_field,
+      {"limit", "as in the details of the reservation's wait", Field::text, Field::required},
+      {"id", "as in those details", Field::text, Field::required},
+      {"spent", "a number or a decimal string", Field::value, Field::required},
+      {"after_stop", "the handler named the amount because it was stopped", Field::flag}},
+     Answer::late},
+    {"POST",
      "/v1/tasks/{task}/wait",
      needs(scope::work),
      "WaitReport It has the wait's step if the wait has already ended.",
@@ -287,7 +333,8 @@ const std::vector<Route> step_route_table{
       {"name", "1 to 256 bytes; unique within the task", Field::text, Field::required},
       {"kind", "sleep, event, human, subtask, lock, reservation or vote", Field::text,
        Field::required},
-      {"duration_ms", "the length of a sleep, or the timeout for an event; at most 366 days",
+      {"duration_ms",
+       "the length of a sleep, or the timeout of an event or a reservation; at most 366 days",
        Field::duration},
       {"types", "for an event: 1 to 16 types, without wildcards", Field::texts},
       {"subject", "for an event: only this subject"},
