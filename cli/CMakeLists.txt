@@ -180,6 +180,7 @@ target_sources(starling_cli PRIVATE
   task_steps/block_log.cpp
   task_steps/choice_log.cpp
   task_steps/commands.cpp
+  task_steps/cost_text.cpp
   task_steps/inspection.cpp
   task_steps/owned_commands.cpp
   task_steps/path_log.cpp

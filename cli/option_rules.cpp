@@ -13,7 +13,7 @@ namespace {
 constexpr auto commands_in_task = std::to_array<std::string_view>(
     {"task step", "task raise", "task save", "task saved", "task inputs", "task feedback",
      "task sleep", "task wait-event", "task ask-human", "task lock", "task unlock", "task reserve",
-     "task settle", "task decide"});
+     "task settle", "task usage", "task decide"});
 
 std::vector<OptionRule> command_rules() {
     return {

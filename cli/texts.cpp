@@ -2,6 +2,7 @@
 
 #include "base/characters.hpp"
 #include "cli/bid_texts.hpp"
+#include "cli/task_steps/cost_text.hpp"
 #include "cli/task_steps/texts.hpp"
 #include "cli/terminal.hpp"
 #include "cli/vote_texts.hpp"
@@ -247,12 +248,14 @@ std::string task_text(const Value& task) {
     }
     const Value& payload = at(at(task, "offer"), "payload");
     if (!payload.is_null()) text += "  payload " + cut(value_line(payload)) + "\n";
-    for (const Value& attempt : list_at(task, "attempts")) text += attempt_text(attempt);
+    const Value::List& attempts = list_at(task, "attempts");
+    for (std::size_t place = 0; place < attempts.size(); ++place)
+        text += fresh_start_text(attempts, place) + attempt_text(attempts[place]);
     if (number_at(task, "stale_refused") > 0) {
         text += fmt::format("  {} late results rejected\n", number_at(task, "stale_refused"));
     }
     if (flag_at(task, "partial")) text += "  some task replicas did not respond\n";
-    text += task_steps_text(task);
+    text += task_steps_text(task) + task_cost_text(task);
     const auto& bids = list_at(task, "bids");
     if (!bids.empty()) text += '\n' + bids_text(bids, number_at(task, "bids_omitted"));
     return text;

@@ -85,6 +85,7 @@ target_sources(starling_server PRIVATE
   routes/tasks/routes_bids.cpp
   routes/tasks/routes_holds.cpp
   routes/tasks/routes_builds.cpp
+  routes/tasks/routes_costs.cpp
   routes/tasks/routes_listings.cpp
   routes/tasks/routes_output.cpp
   routes/tasks/routes_pauses.cpp

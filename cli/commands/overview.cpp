@@ -73,14 +73,20 @@ std::string overview_agents_text(const Value& overview) {
 }
 
 std::string overview_skills_text(const Value& overview) {
-    std::vector<std::vector<std::string>> rows{{"SKILL", "DONE", "FAILED", "P50", "P95", "MAX"}};
+    std::vector<std::vector<std::string>> rows{{"SKILL", "DONE", "FAILED", "RUN P50", "RUN P95",
+                                                "RUN MAX", "TASKS", "TASK P50", "TASK P95",
+                                                "TASK MAX"}};
     for (const Value& skill : list_at(overview, "skills")) {
         rows.push_back({printable(text_at(skill, "skill")),
                         std::to_string(number_at(skill, "done")),
                         std::to_string(number_at(skill, "failed")),
                         overview_figure(at(skill, "duration_p50_ms"), "ms"),
                         overview_figure(at(skill, "duration_p95_ms"), "ms"),
-                        overview_figure(at(skill, "duration_max_ms"), "ms")});
+                        overview_figure(at(skill, "duration_max_ms"), "ms"),
+                        std::to_string(number_at(skill, "tasks")),
+                        overview_figure(at(skill, "task_p50_ms"), "ms"),
+                        overview_figure(at(skill, "task_p95_ms"), "ms"),
+                        overview_figure(at(skill, "task_max_ms"), "ms")});
     }
     return rows.size() == 1 ? "" : "\n" + table_text(rows);
 }
@@ -165,7 +171,9 @@ const std::vector<Command> overview_table{
          "The node asks up to 64 other members for their figures, and names "
          "those that did not respond within 1 s. It waits up to 1 s more if it has to read the lag "
          "of a group from the event log. A dash means that there were no samples. Figures are "
-         "kept in memory, so a node loses its own when it restarts.",
+         "kept in memory, so a node loses its own when it restarts. DONE, FAILED and RUN describe "
+         "the runs of handlers. TASKS counts the tasks that were done, and TASK is their time from "
+         "offer to result.",
      .run = run_overview},
     {.name = "feed",
      .group = "look",

@@ -208,7 +208,8 @@ Result<Exit> show(const Invocation& call, Terminal& terminal, const std::string&
     const auto task = client->get(path + "/" + percent_encoded(*id));
     if (!task) return tl::unexpected(task.error());
     if (call.has("step")) return print_step_of(text_at(*task, "id"), call, *client, terminal);
-    return print_named(*client, with_subtasks(*task, *client), terminal, task_text);
+    const Value whole = with_task_cost(with_subtasks(*task, *client), *client, terminal);
+    return print_named(*client, whole, terminal, task_text);
 }
 
 Result<Exit> task_show(const Invocation& call, Terminal& terminal) {
@@ -349,7 +350,7 @@ const std::vector<Command> task_table{
      .run = task_ls},
     {.name = "task show",
      .group = "work",
-     .summary = "show a task with its attempts, steps, waits, bids and result",
+     .summary = "show a task with its runs, steps, waits, bids, result and cost",
      .usage = "ID",
      .options = shown_step_options(),
      .examples = {"starling task show 0f3a...", "starling task show job-17 --step quote"},

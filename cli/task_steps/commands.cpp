@@ -12,9 +12,11 @@
 #include "server/documents/fields.hpp"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <utility>
 
 namespace starling::cli {
@@ -28,6 +30,30 @@ Result<Exit> task_save(const Invocation& call, Terminal& terminal) {
     if (const auto saved = client->save(*value); !saved) return tl::unexpected(saved.error());
     terminal.result({{"saved", true}}, [] { return std::string(); });
     return Exit::ok;
+}
+
+Result<Exit> task_usage(const Invocation& call, Terminal& terminal) {
+    auto log = RunLog::open();
+    if (!log) return tl::unexpected(log.error());
+    if (std::getenv(step_key_variable) == nullptr) {  // NOLINT(concurrency-mt-unsafe): one thread
+        return failure(ErrorCode::invalid, "usage_malformed",
+                       "usage is reported outside a step, so every run would report it again",
+                       "call this in the command of the starling task step that asks the model");
+    }
+    const auto took = duration_of(call, "took");
+    if (!took) return tl::unexpected(took.error());
+    const auto now = std::chrono::steady_clock::now().time_since_epoch();
+    Value::Map report{{"model", call.words[0]},
+                      {"id", fmt::format("{}-{}", ::getpid(), now.count())}};
+    if (!took->is_null()) report["took_ms"] = *took;
+    for (const std::string kind : {"input", "output", "cached"}) {
+        if (!call.has(kind + "-tokens")) continue;
+        const auto tokens = call.number(kind + "-tokens", 0, INT64_MAX);
+        if (!tokens) return tl::unexpected(tokens.error());
+        report[kind + "_tokens"] = number_value(*tokens);
+    }
+    return print(RunRequests(*log, terminal, [] {}).post("usage", std::move(report)), terminal,
+                 [](const Value&) { return std::string(); });
 }
 
 Result<Exit> task_raise(const Invocation& call, Terminal& terminal) {
@@ -192,6 +218,26 @@ const std::vector<Command> step_table{
               "exit code. If the script or the enclosing step then fails, its next try repeats "
               "the step NAME, but not the alert. Exit code 2: the step has not failed in this run.",
      .run = task_raise},
+    {.name = "task usage",
+     .group = "work",
+     .summary = "in a step: add one request to a model to the task's cost",
+     .usage = "MODEL",
+     .options =
+         {{.name = "input-tokens", .value = "N", .help = "input tokens", .only_flag = true},
+          {.name = "output-tokens", .value = "N", .help = "output tokens", .only_flag = true},
+          {.name = "cached-tokens",
+           .value = "N",
+           .help = "the part of the input that came from the provider's cache",
+           .only_flag = true},
+          {.name = "took",
+           .value = "TIME",
+           .help = "how long the request took",
+           .only_flag = true}},
+     .examples = {"starling task usage gpt-5 --input-tokens 812 --output-tokens 64"},
+     .notes = "Call it in the command of the starling task step that makes the request, so that "
+              "a later run does not report it again. The tokens count even if the step then fails. "
+              "starling task show prints the totals.",
+     .run = task_usage},
     {.name = "task save",
      .group = "work",
      .summary = "in a task: replace the checkpoint that later runs get",

@@ -54,6 +54,17 @@ Result<Exit> print_step_of(const std::string& task, const Invocation& call,
     return Exit::ok;
 }
 
+Value with_task_cost(const Value& task, const HttpClient& client, Terminal& terminal) {
+    auto cost = client.get("/v1/tasks/" + text_at(task, "id") + "/cost");
+    Value::Map document = map_of(task);
+    if (cost) {
+        document["cost"] = std::move(*cost);
+    } else if (cost.error().name != "upgrade_needed") {
+        terminal.note("the cost is not known: " + cost.error().message);
+    }
+    return document;
+}
+
 Value with_task_steps(const Value& story, const HttpClient& client, Terminal& terminal) {
     Value::List tasks;
     for (const std::string& id : tasks_in_story(story)) {

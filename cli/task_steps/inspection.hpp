@@ -24,4 +24,7 @@ namespace starling::cli {
 [[nodiscard]] Value with_task_steps(const Value& story, const HttpClient& client,
                                     Terminal& terminal);
 
+// Adds the `cost` of the task, or notes why it cannot.
+[[nodiscard]] Value with_task_cost(const Value& task, const HttpClient& client, Terminal& terminal);
+
 }  // namespace starling::cli

@@ -53,8 +53,8 @@ Result<Value> RunRequests::post(std::string_view action, Value::Map body,
     while (true) {
         const Value award = log_.last("award");
         body["epoch"] = at(award, "epoch");
-        const std::size_t sent =
-            action == "admit" ? 0 : ChoiceLog(log_).add_to(body, award, repeated);
+        const bool takes_choices = action != "admit" && action != "usage";
+        const std::size_t sent = !takes_choices ? 0 : ChoiceLog(log_).add_to(body, award, repeated);
         const std::string target = fmt::format("/v1/tasks/{}/{}", text_at(award, "id"), action);
         auto report = send(award, http_request_text("POST", target, json_text(body)),
                            interrupts ? interrupts : lends);

@@ -129,7 +129,7 @@ std::string task_waits_text(const Value& task) {
             const std::string value = printable(text_at(owner, part));
             if (!value.empty()) text += fmt::format(", {} {}", part, value);
         }
-        text += '\n';
+        text += flag_at(task, "repeatable") ? "; another agent may start it afresh\n" : "\n";
     }
     if (const Value& stop = at(task, "diverged"); !stop.is_null()) {
         const char* lead = "  stopped: ";

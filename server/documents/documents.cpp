@@ -192,6 +192,13 @@ Value::Map document_of(const Award& award, TaskStop why) {
     return {{"id", award.task}, {"epoch", award.epoch}, {"why", std::string(name_of(why))}};
 }
 
+Value amount_value(LimitAmount amount) {
+    constexpr std::int64_t exact_below = 1'000'000'000'000'000;  // 15 digits
+    if (amount.millionths % LimitAmount::one == 0) return amount.millionths / LimitAmount::one;
+    if (amount.millionths >= exact_below) return amount.text();
+    return static_cast<double>(amount.millionths) / static_cast<double>(LimitAmount::one);
+}
+
 Value::Map values_by_name(const std::vector<TaskStep>& steps) {
     Value::Map values;
     for (const TaskStep& step : steps) values[step.name] = step.value;

@@ -15,6 +15,7 @@
 #include "node/calls/work.hpp"
 #include "server/common/catalogue.hpp"
 #include "server/documents/fields.hpp"
+#include <starling/limit.hpp>
 #include <starling/value.hpp>
 
 #include <string>
@@ -111,6 +112,9 @@ template <Paged T>
 
 // For answer_with() of server/routes/handlers.hpp.
 inline constexpr auto shown_document = [](const auto& answer) { return document_of(answer); };
+
+// A number, unless a client that reads JSON numbers as doubles would get another value.
+[[nodiscard]] Value amount_value(LimitAmount amount);
 
 // The values of steps, as an object from name to value.
 [[nodiscard]] Value::Map values_by_name(const std::vector<TaskStep>& steps);

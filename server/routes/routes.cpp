@@ -227,7 +227,7 @@ std::span<const Route> routes() {
               search_routes(),   mark_routes(),      watch_routes(),    output_routes(),
               endpoint_routes(), doctor_routes(),    overview_routes(), sql_routes(),
               recovery_routes(), schedule_routes(),  pause_routes(),    step_routes(),
-              build_routes(),    upgrade_routes()}) {
+              build_routes(),    cost_routes(),      upgrade_routes()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

@@ -145,6 +145,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> task_routes();       // tasks/routes_tasks.cpp
 [[nodiscard]] std::span<const Route> step_routes();       // tasks/routes_steps.cpp
 [[nodiscard]] std::span<const Route> build_routes();      // tasks/routes_builds.cpp
+[[nodiscard]] std::span<const Route> cost_routes();       // tasks/routes_costs.cpp
 [[nodiscard]] std::span<const Route> output_routes();     // tasks/routes_output.cpp
 [[nodiscard]] std::span<const Route> schedule_routes();   // tasks/routes_schedules.cpp
 [[nodiscard]] std::span<const Route> listing_routes();    // tasks/routes_listings.cpp

@@ -7,6 +7,7 @@
 #include <starling/feature.hpp>
 #include <starling/limit.hpp>
 #include <starling/search.hpp>
+#include <starling/task_cost.hpp>
 
 #include <algorithm>
 #include <array>
@@ -115,6 +116,48 @@ Result<SqlPage> fetch_tasks(SqlSession& session, const SqlScan& scan, const std:
     });
 }
 
+double sql_real_of(LimitAmount amount) {
+    return static_cast<double>(amount.millionths) / LimitAmount::one;
+}
+
+// A row has NULL in the columns of the other kinds, so that any column can be summed by agent.
+Result<SqlPage> fetch_costs(SqlSession& session, const SqlScan& scan,
+                            const std::string& /*after*/) {
+    if (scan.equal("task").is_null()) {
+        return tl::unexpected(sql_invalid(
+            "the table costs needs a task",
+            "add task = 'ID or KEY', or read from tasks join costs on costs.task = tasks.id"));
+    }
+    const std::string task = sql_filter_of(scan, "task");
+    if (task.empty()) return SqlPage{};
+    const auto cost = session.reader.read(calls::task_cost(task));
+    if (!cost) return tl::unexpected(cost.error());
+    if (cost->partial) session.partial = true;
+    const auto seconds = [](std::chrono::nanoseconds time) {
+        return std::chrono::duration<double>(time).count();
+    };
+    SqlPage page;
+    const auto add = [&](const std::string& agent, std::size_t first, const Value::List& values) {
+        constexpr std::size_t columns = 15;
+        Value::List& row = page.rows.emplace_back(Value::List{task, agent});
+        row.resize(first);
+        row.insert(row.end(), values.begin(), values.end());
+        row.resize(columns - 2);
+        row.insert(row.end(), {seconds(cost->took), cost->partial});
+    };
+    for (const ModelCost& line : cost->models) {
+        add(line.agent, 2,
+            {line.model, number_value(line.requests), number_value(line.input_tokens),
+             number_value(line.output_tokens), number_value(line.cached_tokens),
+             seconds(line.took)});
+    }
+    for (const LimitCost& line : cost->limits)
+        add(line.agent, 8, {line.limit, sql_real_of(line.settled), sql_real_of(line.unsettled)});
+    for (const AgentCost& line : cost->agents)
+        add(line.agent, 11, {number_value(line.runs), seconds(line.took)});
+    return page;
+}
+
 Result<SqlPage> fetch_agents(SqlSession& session, const SqlScan& /*scan*/,
                              const std::string& after) {
     auto page = session.reader.read(calls::agents(after));
@@ -176,9 +219,7 @@ Result<SqlPage> fetch_decisions(SqlSession& session, const SqlScan& /*scan*/,
 Result<SqlPage> fetch_limits(SqlSession& session, const SqlScan& /*scan*/,
                              const std::string& after) {
     const auto row_of = [](const LimitState& limit) -> Value::List {
-        const auto real = [](LimitAmount amount) {
-            return static_cast<double>(amount.millionths) / LimitAmount::one;
-        };
+        const auto real = sql_real_of;
         return {limit.name,       limit.unit,       real(limit.amount), real(limit.spent),
                 real(limit.held), real(limit.free), limit.resets_ms,    limit.stale};
     };
@@ -286,6 +327,26 @@ const std::vector<SqlTable> sql_table_list{
       {"parent", SqlType::text, "the id of the task whose subtask it is"},
       {"stuck", SqlType::integer, "1 if it hangs, or waits long for a lock"}},
      fetch_tasks},
+    {"costs",
+     "The cost of a task with its subtasks. A row has an agent's use of a model, its use of a "
+     "limit, or its runs. A query must name the tasks.",
+     "task, agent, model, limit_name",
+     {{"task", SqlType::text, "the id or key of the task", SqlUse::required},
+      {"agent", SqlType::text, "the agent that spent it"},
+      {"model", SqlType::text, "the model, or NULL"},
+      {"requests", SqlType::integer, "the requests to the model"},
+      {"input_tokens", SqlType::integer, "their input tokens"},
+      {"output_tokens", SqlType::integer, "their output tokens"},
+      {"cached_tokens", SqlType::integer, "the part of the input from the provider's cache"},
+      {"model_seconds", SqlType::real, "their time, as far as it was reported"},
+      {"limit_name", SqlType::text, "the limit, or NULL"},
+      {"settled", SqlType::real, "the settlements and charges"},
+      {"unsettled", SqlType::real, "the reservations without a recorded settlement"},
+      {"runs", SqlType::integer, "the agent's runs, or NULL"},
+      {"run_seconds", SqlType::real, "their time"},
+      {"task_seconds", SqlType::real, "in each row: from the offer to the end, or until now"},
+      {"partial", SqlType::integer, "in each row: 1 if the figures may be too low"}},
+     fetch_costs},
     {"agents",
      "The agents that are attached to reachable nodes.",
      "agent, node, session, skills",

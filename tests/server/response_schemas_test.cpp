@@ -2,6 +2,7 @@
 // nested members that a mesh of one node does not produce.
 #include "server/routes/openapi/response_schemas.hpp"
 
+#include "node/calls/costs.hpp"
 #include "node/calls/overview.hpp"
 #include "node/calls/steps.hpp"
 #include "server/documents/documents.hpp"
@@ -104,6 +105,12 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
         {"RequeuedTasks", names_of(RequeuedTasks{})},
         {"WokenTasks", names_of(WokenTasks{})},
         {"Worker", names_of(WorkerInfo{})},
+        {"TaskCost", names_of(TaskCost{})},
+        {"ModelCost", names_of(ModelCost{})},
+        {"LimitCost", names_of(LimitCost{})},
+        {"AgentCost", names_of(AgentCost{})},
+        {"CostedTask", names_of(CostedTask{})},
+        {"MissingCost", names_of(MissingCost{})},
         {"OverviewSkill", names_of(OverviewSkill{})},
         {"Bid", names_of(Bid{})},
         {"BidRequest", names_of(BidRequest{})},

@@ -1,4 +1,5 @@
 // Limits and their reservations (starling/limit.hpp).
+#include "server/documents/documents.hpp"
 #include "server/documents/fields.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/requests/fields.hpp"
@@ -16,14 +17,6 @@ namespace {
 constexpr std::string_view limits_path = "/v1/limits/";
 constexpr std::string_view reservations_path = "/v1/reservations/";
 constexpr std::chrono::milliseconds limit_timeout{4000};
-
-// A number, unless a client that reads JSON numbers as doubles would get another value.
-Value amount_value(LimitAmount amount) {
-    constexpr std::int64_t exact_below = 1'000'000'000'000'000;  // 15 digits
-    if (amount.millionths % LimitAmount::one == 0) return amount.millionths / LimitAmount::one;
-    if (amount.millionths >= exact_below) return amount.text();
-    return static_cast<double>(amount.millionths) / static_cast<double>(LimitAmount::one);
-}
 
 Result<LimitAmount> amount_in(const Value& value) {
     if (const auto* text = value.as<std::string>()) return LimitAmount::parse(*text);

@@ -80,6 +80,9 @@ Value overview_member(std::string_view /*name*/, const std::vector<OverviewSkill
         document["duration_p50_ms"] = fractional_ms(skill.duration_p50);
         document["duration_p95_ms"] = fractional_ms(skill.duration_p95);
         document["duration_max_ms"] = fractional_ms(skill.duration_max);
+        document["task_p50_ms"] = fractional_ms(skill.task_p50);
+        document["task_p95_ms"] = fractional_ms(skill.task_p95);
+        document["task_max_ms"] = fractional_ms(skill.task_max);
         items.emplace_back(std::move(document));
     }
     return items;
