@@ -242,8 +242,12 @@ target_sources(starling_node PRIVATE
   services/output/output.cpp
   services/output/output_copy.cpp
   services/output/output_service.cpp
+  services/output/output_trees.cpp
   services/output/rejected_output.cpp
   services/output/run_output.cpp
+  services/output/task_outline.cpp
+  services/output/tree_cursor.cpp
+  services/output/tree_reading.cpp
   services/overview/activity_service.cpp
   services/overview/attention.cpp
   services/overview/event_lag.cpp

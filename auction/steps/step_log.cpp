@@ -129,7 +129,9 @@ Bytes LogHead::append(const LogEntries& entries) {
     for (const LogEntry& entry : entries) {
         bytes += entry.whole_bytes();
         has_questions = has_questions || entry.kind == TaskStepKind::human;
-        has_output = has_output || entry.is_output();
+        // The reader of a tree finds the subtasks and questions in the log.
+        has_output = has_output || entry.is_output() || entry.kind == TaskStepKind::subtask ||
+                     entry.kind == TaskStepKind::human;
         if (entry.is_opening || entry.is_choices()) continue;
         ++steps;
         progress = epoch;

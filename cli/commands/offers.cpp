@@ -331,7 +331,7 @@ Error watch_timed_out(const Invocation& call) {
 Result<Exit> task_watch(const Invocation& call, Terminal& terminal) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
-    if (call.has("chunks")) {
+    if (call.has("chunks") || call.has("subtasks")) {
         const auto ended = print_task_output(call, *client, terminal);
         if (ended.value_or(false)) return Exit::ok;
         return tl::unexpected(ended ? watch_timed_out(call) : ended.error());
@@ -451,8 +451,10 @@ const std::vector<Command> offer_table{
      .group = "work",
      .summary = "print a task's state and progress notes until it ends",
      .usage = "ID",
-     .options = {{"chunks", "", "print the output that its handler emits, from the start"}},
-     .examples = {"starling task watch job-17", "starling task watch answer-17 --chunks"},
+     .options = {{"chunks", "", "print the output that its handler emits, from the start"},
+                 {"subtasks", "", "as --chunks, with the output and questions of its subtasks"}},
+     .examples = {"starling task watch job-17", "starling task watch answer-17 --chunks",
+                  "starling task watch report-17 --subtasks"},
      .notes = "Without --timeout it runs until the task ends. Exit code 7: the task was "
               "dead-lettered; 1: it was cancelled, or --chunks has written text to a pipe or a "
               "file that the task then took back.",

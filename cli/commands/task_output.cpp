@@ -1,5 +1,6 @@
 #include "cli/commands/task_output.hpp"
 
+#include "base/characters.hpp"
 #include "cli/client/asking.hpp"
 #include "cli/commands/tasks.hpp"
 #include "server/common/json.hpp"
@@ -10,6 +11,7 @@
 #include <algorithm>
 #include <chrono>
 #include <thread>
+#include <utility>
 
 namespace starling::cli {
 namespace {
@@ -70,6 +72,60 @@ private:
     std::size_t agreed_ = 0;  // the length of the prefix that both texts have
 };
 
+// Tasks emit at the same time, so each piece of text follows a line that names its source. With
+// those lines, the text that a marker takes back can stay.
+class TreePrinter {
+public:
+    explicit TreePrinter(Terminal& terminal) : terminal_(terminal) {}
+
+    void print(const Value& chunk) {
+        if (terminal_.format() != Format::text) return terminal_.item(map_of(chunk), {});
+        const std::string task = text_at(chunk, "task");
+        if (task.empty()) return heading("all output so far is void");
+        const std::string agent = text_at(chunk, "agent");
+        const std::string source =
+            text_at(chunk, "skill") + (agent.empty() ? "" : " by " + agent) + ' ' + task;
+        if (const std::string news = news_in(chunk); !news.empty())
+            return heading(source + ": " + news);
+        if (source != source_) heading(source);
+        source_ = source;
+        const auto* text = at(chunk, "data").as<std::string>();
+        const std::string piece = text == nullptr ? json_text(at(chunk, "data")) + '\n' : *text;
+        terminal_.fragment(piece);
+        if (!piece.empty()) is_in_line_ = !piece.ends_with('\n');
+    }
+
+    void end_line() {
+        if (std::exchange(is_in_line_, false)) terminal_.fragment("\n");
+    }
+
+private:
+    // Empty for a chunk.
+    static std::string news_in(const Value& chunk) {
+        if (flag_at(chunk, "void")) {
+            const auto kept = number_at(chunk, "index");
+            return kept == 0 ? "its output so far is void"
+                             : "its output after chunk " + std::to_string(kept) + " is void";
+        }
+        const Value& question = at(chunk, "question");
+        if (question.is_null()) return text_at(chunk, "failure");
+        const std::string id = text_at(question, "id");
+        return flag_at(question, "open")
+                   ? "waits for the answer to " + id + ": " + text_at(question, "text")
+                   : "no longer waits for " + id;
+    }
+
+    void heading(const std::string& text) {
+        end_line();
+        terminal_.fragment("[" + printable(text) + "]\n");
+        source_.clear();
+    }
+
+    Terminal& terminal_;
+    std::string source_;
+    bool is_in_line_ = false;
+};
+
 }  // namespace
 
 Result<bool> print_task_output(const Invocation& call, const HttpClient& client,
@@ -79,18 +135,23 @@ Result<bool> print_task_output(const Invocation& call, const HttpClient& client,
     if (!task) return tl::unexpected(task.error());
     const auto until = call.timeout_given ? Clock::now() + call.timeout : Clock::time_point::max();
     ChunkPrinter printer(terminal);
+    TreePrinter tree_printer(terminal);
+    const bool is_tree = call.has("subtasks");
     Result<bool> has_ended = false;
     bool has_reached = false;  // the command waits only for a node that has responded once
     for (std::string after; has_ended == false && Clock::now() < until;) {
-        const auto page = client.get("/v1/output/" + percent_encoded(*task) +
-                                     query_of({{"after", after}, {"wait_ms", "500"}}));
+        const auto page = client.get(
+            "/v1/output/" + percent_encoded(*task) +
+            query_of({{"after", after}, {"wait_ms", "500"}, {"subtasks", is_tree ? "true" : ""}}));
         has_reached = has_reached || page || page.error().name == "no_quorum";
         if (page && !at(*page, "error").is_null()) {
             const Value& error = at(*page, "error");
             has_ended = failure(ErrorCode::failed, text_at(error, "name"),
                                 text_at(error, "message"), text_at(error, "hint"));
         } else if (page) {
-            for (const Value& chunk : list_at(*page, "items")) printer.print(chunk);
+            for (const Value& chunk : list_at(*page, "items")) {
+                is_tree ? tree_printer.print(chunk) : printer.print(chunk);
+            }
             after = text_at(*page, "last");
             has_ended = flag_at(*page, "ended") || !terminal.has_reader();
         } else if (page.error().name == "no_quorum" || (has_reached && passes(page.error()))) {
@@ -100,6 +161,7 @@ Result<bool> print_task_output(const Invocation& call, const HttpClient& client,
         }
     }
     printer.end_line();
+    tree_printer.end_line();
     if (has_ended == true && terminal.has_reader() && printer.has_written_void_text()) {
         return failure(ErrorCode::failed, "output_void",
                        "a part of the task ran again, so the printed text is not its output",

@@ -1,4 +1,4 @@
-// `task watch --chunks`: prints the chunks of a task until it ends.
+// `task watch --chunks` and `--subtasks`: prints the chunks of a task until it ends.
 //
 // Errors: those of calls::task_output, and output_void. Not thread safe.
 #pragma once

@@ -26,6 +26,11 @@ namespace starling {
 inline constexpr std::size_t output_bytes_max = std::size_t{4} * 1024 * 1024;
 inline constexpr std::size_t output_chunks_max = std::size_t{256} * 1024;
 
+// These limit a task that is read with its subtasks. The first counts subtasks, questions and votes
+// at any depth. A cursor of this length has room for about 200 unfinished tasks with chunks.
+inline constexpr std::size_t output_tree_max = 1000;
+inline constexpr std::size_t output_cursor_max = 4096;
+
 struct EmittedChunk {
     Value data{};        // at most 64 KiB
     std::string step{};  // empty: the step inside which the call is made, or the handler itself
@@ -64,6 +69,17 @@ struct EmitReports {
     std::vector<EmitReport> items{};  // one for each emission
 };
 
+// A question on which a task waits, directly or through a vote.
+struct OutputQuestion {
+    std::string id{};
+    std::string text{};
+    std::vector<std::string> options{};
+    std::string to{};
+    bool is_open = false;  // false: the task no longer waits for it
+
+    friend bool operator==(const OutputQuestion&, const OutputQuestion&) = default;
+};
+
 // A chunk, or a marker. A reader keeps its first `index` chunks, and appends `data` unless
 // `is_void`.
 struct OutputChunk {
@@ -72,6 +88,15 @@ struct OutputChunk {
     std::string step{};
     std::string cursor{};  // resumes after this item, at any node
     bool is_void = false;  // the chunks from `index` on no longer count
+
+    // Only task_tree_output() sets these. There, `index` counts the chunks of `task`, and a marker
+    // without a task voids all earlier items.
+    std::string task{};
+    std::string skill{};
+    std::string agent{};  // of the task's last run; empty if that is unknown
+    // An item with one of these is no chunk, and its data is an empty string.
+    std::optional<OutputQuestion> question{};
+    std::string failure{};  // of a subtask: dead_lettered, task_cancelled or output_gone
 };
 
 struct OutputPage {
@@ -93,6 +118,13 @@ namespace calls {
 // Errors: task_not_found, output_gone, no_quorum, and after the last chunk dead_lettered or
 // task_cancelled.
 [[nodiscard]] STARLING_EXPORT Request<OutputPage> task_output(
+    const std::string& task, const std::string& after = {},
+    std::chrono::nanoseconds wait = std::chrono::seconds(20));
+
+// The same with the items of its subtasks at any depth, and with cursors of its own. The chunks of
+// a subtask precede those that its parent has emitted after its result. Further error:
+// tree_too_large.
+[[nodiscard]] STARLING_EXPORT Request<OutputPage> task_tree_output(
     const std::string& task, const std::string& after = {},
     std::chrono::nanoseconds wait = std::chrono::seconds(20));
 

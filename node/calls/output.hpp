@@ -15,7 +15,9 @@ STARLING_DESCRIBE(EmittedChunk, data, step, is_part, restarts)
 STARLING_DESCRIBE(Emission, award, chunks, number)
 STARLING_DESCRIBE(EmitReport, counts, error)
 STARLING_DESCRIBE(EmitReports, items)
-STARLING_DESCRIBE(OutputChunk, index, data, step, cursor, is_void)
+STARLING_DESCRIBE(OutputQuestion, id, text, options, to, is_open)
+STARLING_DESCRIBE_LATER(OutputChunk, (index, data, step, cursor, is_void), task, skill, agent,
+                        question, failure)
 STARLING_DESCRIBE(OutputPage, items, last, ended)
 
 }  // namespace starling
@@ -39,8 +41,9 @@ struct OutputAsk {
     std::string task;
     std::string after{};
     Duration wait{};
+    bool subtasks = false;
 
-    STARLING_FIELDS(task, after, wait)
+    STARLING_FIELDS_LATER((task, after, wait), subtasks)
 };
 
 }  // namespace starling::node

@@ -413,7 +413,14 @@ struct OutputPlace {
     Bytes mark{};  // of the output that belongs to its result
     bool partial = false;
 
-    STARLING_FIELDS(task, state, why, winner, segments, hash, mark, partial)
+    bool by_majority = false;  // of its replicas
+    std::uint32_t life = 0;
+    std::uint32_t round = 0;  // in which the log was last written
+    std::string skill{};
+    std::string worker{};  // the agent of its last run
+
+    STARLING_FIELDS_LATER((task, state, why, winner, segments, hash, mark, partial), by_majority,
+                          life, round, skill, worker)
 };
 
 // Between services: where the output of a task can be read.

@@ -25,4 +25,9 @@ Request<OutputPage> task_output(const std::string& task, const std::string& afte
     return detail::request_of(node::OutputAsk{task, after, wait});
 }
 
+Request<OutputPage> task_tree_output(const std::string& task, const std::string& after,
+                                     std::chrono::nanoseconds wait) {
+    return detail::request_of(node::OutputAsk{task, after, wait, true});
+}
+
 }  // namespace starling::calls

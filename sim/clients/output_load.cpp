@@ -1,7 +1,6 @@
 #include "sim/clients/output_load.hpp"
 
 #include <algorithm>
-#include <numeric>
 
 namespace starling::sim {
 namespace {
@@ -25,6 +24,7 @@ OutputLoad::OutputLoad(const LoadSetup& setup, Findings& findings)
 
 void OutputLoad::add_task(std::uint64_t number) {
     const TaskOffer offer{.skill = speaking_skill,
+                          .payload = number % 2 == 0,
                           .key = "speech-" + std::to_string(number),
                           .backoff_min = 20ms,
                           .backoff_max = 100ms};
@@ -33,9 +33,11 @@ void OutputLoad::add_task(std::uint64_t number) {
         [this, key = offer.key](const Result<TaskInfo>& task) {
             if (!task) return;
             await_result(key);
-            for (const Duration delay : {Duration{}, rng_.between(Duration{}, 5s)}) {
-                after(delay, [this, listener = listeners_.size()] { listen(listener); });
-                listeners_.push_back({key, any_host()});
+            for (const std::string& root : {std::string(), task->id}) {
+                for (const Duration delay : {Duration{}, rng_.between(Duration{}, 5s)}) {
+                    after(delay, [this, listener = listeners_.size()] { listen(listener); });
+                    listeners_.push_back({key, any_host(), root});
+                }
             }
         });
 }
@@ -60,8 +62,11 @@ void OutputLoad::advance(const std::shared_ptr<Run>& run, unsigned place) {
         after(rng_.between(Duration{}, 300ms), [this, run, place] { advance(run, place + 1); });
     };
     if (place > 2 * places_of_step) {
-        return ask(run->host, node::TaskFinishAsk{award, run->text}, [](const auto&) {});
+        const Value result = Value::List{run->text, run->delegated.value_or("")};
+        return ask(run->host, node::TaskFinishAsk{award, result}, [](const auto&) {});
     }
+    if (place == places_of_step && run->task.payload == Value(true) && !run->delegated)
+        return delegate(run);
     const std::string step = "step-" + std::to_string(place / places_of_step);
     const auto recorded = std::ranges::find(run->task.steps, step, &TaskStep::name);
     const unsigned within = place % places_of_step;
@@ -82,6 +87,48 @@ void OutputLoad::advance(const std::shared_ptr<Run>& run, unsigned place) {
     });
 }
 
+void OutputLoad::delegate(const std::shared_ptr<Run>& run) {
+    const auto on_end = [this, run](const Result<WaitReport>& report) {
+        const bool has_ended = report && report->counts && !report->steps.empty();
+        const auto* result = has_ended ? report->steps[0].value.as<Value::List>() : nullptr;
+        if (result == nullptr) {
+            return ask(run->host, node::TaskFailAsk{run->task.award, "alone", !has_ended},
+                       [](const auto&) {});
+        }
+        run->delegated = *result->front().as<std::string>();
+        advance(run, places_of_step);
+    };
+    const TaskOffer offer{.skill = speaking_skill, .backoff_min = 20ms, .backoff_max = 100ms};
+    ask(run->host, node::WaitOpenAsk{run->task.award, TaskWait::subtask("part", offer)},
+        [this, run, on_end](const Result<WaitReport>& opened) {
+            if (!opened || !opened->counts || !opened->steps.empty()) return on_end(opened);
+            ask(run->host, node::WaitsAwaitAsk{run->task.award, {"part"}}, on_end);
+        });
+}
+
+std::string OutputLoad::Listener::text(bool of_subtask) const {
+    std::string all;
+    for (const auto& [source, words] : chunks) {
+        if ((source != root) != of_subtask) continue;
+        for (const std::string& word : words) all += word;
+    }
+    return all;
+}
+
+void OutputLoad::take(Listener& listener, const OutputChunk& chunk) {
+    listener.has_gap = listener.has_gap || chunk.failure == "output_gone";
+    if (!chunk.failure.empty()) return;
+    std::vector<std::string>& chunks = listener.chunks[chunk.task];
+    if (chunk.is_void ? chunk.index >= chunks.size() : chunk.index != chunks.size()) {
+        findings_.violated(output_equals_result,
+                           {now_, listener.host, listener.task + " skips or repeats a chunk"});
+    }
+    chunks.resize(chunk.index);
+    if (!chunk.is_void) chunks.push_back(*chunk.data.as<std::string>());
+    if (chunk.task == listener.root && chunk.step == "step-1" && !listener.delegated)
+        listener.delegated = listener.text(true);
+}
+
 void OutputLoad::listen(std::size_t number) {
     const auto on_page = [this, number](const Result<OutputPage>& page) {
         Listener& listener = listeners_[number];
@@ -89,22 +136,14 @@ void OutputLoad::listen(std::size_t number) {
         listener.error = page ? "" : page.error().name;
         if (listener.error == "dead_lettered") return;
         if (!page) return after(500ms, [this, number] { listen(number); });
-        for (const OutputChunk& chunk : page->items) {
-            const std::size_t count = listener.chunks.size();
-            if (chunk.is_void ? chunk.index >= count : chunk.index != count) {
-                findings_.violated(
-                    output_equals_result,
-                    {now_, listener.host, listener.task + " skips or repeats a chunk"});
-            }
-            listener.chunks.resize(chunk.index);
-            if (!chunk.is_void) listener.chunks.push_back(*chunk.data.as<std::string>());
-        }
+        for (const OutputChunk& chunk : page->items) take(listener, chunk);
         listener.cursor = page->last;
         listener.has_ended = page->ended;
         if (!page->ended) listen(number);
     };
     const Listener& listener = listeners_[number];
-    ask(listener.host, node::OutputAsk{listener.task, listener.cursor, 5s}, on_page);
+    ask(listener.host, node::OutputAsk{listener.task, listener.cursor, 5s, !listener.root.empty()},
+        on_page);
 }
 
 void OutputLoad::conclude(Duration now) {
@@ -113,19 +152,23 @@ void OutputLoad::conclude(Duration now) {
         if (done == results_.end()) continue;
         const auto& [result, since] = done->second;
         // New voters do not copy the logs of tasks that are done.
-        const bool is_gone = each.error == "output_gone" && clients_->voters_changed_at() > 0s;
+        const bool is_gone =
+            (each.has_gap || each.error == "output_gone") && clients_->voters_changed_at() > 0s;
         if (std::max(since, setup_.healed_at) + 12s < setup_.survey_at && !is_gone) {
             findings_.looked(readers_end);
             if (!each.has_ended)
                 findings_.violated(readers_end, {now, each.host, each.task + ": " + each.error});
         }
-        if (!each.has_ended) continue;
+        if (!each.has_ended || is_gone) continue;
         findings_.looked(output_equals_result);
-        const std::string text =
-            std::accumulate(each.chunks.begin(), each.chunks.end(), std::string());
-        if (Value(text) == result) continue;
-        findings_.violated(output_equals_result,
-                           {now, each.host, each.task + " was read as " + text});
+        const Value::List& texts = *result.as<Value::List>();
+        const std::string delegated = each.text(true);
+        const bool has_subtask =
+            each.root.empty() || (Value(delegated) == texts[1] && each.delegated == delegated);
+        if (Value(each.text(false)) == texts[0] && has_subtask) continue;
+        findings_.violated(
+            output_equals_result,
+            {now, each.host, each.task + " was read as " + each.text(false) + '/' + delegated});
     }
 }
 

@@ -1,9 +1,11 @@
 // Tasks that emit chunks outside and inside two steps, and sometimes fail. A step emits other
-// chunks in each run. Each task has two readers, which move from node to node; the second starts
-// late.
+// chunks in each run. Every second task waits between its steps for a subtask of the same kind.
+// Each task has two readers with subtasks and two without, which move from node to node. One of
+// each starts late.
 //
 // Invariants:
-//   output_equals_result  a reader's chunks come in order, and at the end they spell the result
+//   output_equals_result  a reader's chunks come in order, and at the end they spell the result;
+//                         those of a subtask come before those of its parent's next step
 //   readers_end           the readers of a task that was done in time have reached its end
 //
 // Not thread safe.
@@ -14,6 +16,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,17 +32,23 @@ private:
     struct Run {
         std::uint32_t host = 0;
         Assignment task;
-        std::string text{};    // of the whole run
-        std::string spoken{};  // in the present step
+        std::string text{};                      // of the whole run
+        std::string spoken{};                    // in the present step
+        std::optional<std::string> delegated{};  // the result of its subtask
     };
 
     struct Listener {
         std::string task;
         std::uint32_t host = 0;
+        std::string root{};  // the id of the task if it reads subtasks too
         std::string cursor{};
-        std::vector<std::string> chunks{};
+        std::map<std::string, std::vector<std::string>> chunks{};  // by their task
+        std::optional<std::string> delegated{};  // the subtask's text when the next step began
+        bool has_gap = false;
         std::string error{};
         bool has_ended = false;
+
+        [[nodiscard]] std::string text(bool of_subtask) const;
     };
 
     void add_task(std::uint64_t number) override;
@@ -48,7 +57,9 @@ private:
     void drop_runs(std::uint32_t /*host*/) override {}
 
     void advance(const std::shared_ptr<Run>& run, unsigned place);
+    void delegate(const std::shared_ptr<Run>& run);
     void listen(std::size_t number);
+    void take(Listener& listener, const OutputChunk& chunk);
     void await_result(const std::string& task);
 
     std::vector<Listener> listeners_;

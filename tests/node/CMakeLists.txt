@@ -95,7 +95,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   wrong_clocks_test.cpp)
 
 starling_test(node_transactions PROGRAM node_test
-  SOURCES task_output_test.cpp transactions_test.cpp)
+  SOURCES task_output_test.cpp task_tree_output_test.cpp transactions_test.cpp)
 starling_test(node_allocation PROGRAM node_test SOURCES allocation_test.cpp)
 starling_test(node_task_frames PROGRAM node_test SOURCES task_frames_test.cpp)
 starling_script_test(transaction_model LABELS unit

@@ -16,10 +16,7 @@ using namespace std::chrono_literals;
 constexpr Duration first_look_pause = 5ms;
 constexpr Duration last_look_pause = 500ms;
 constexpr Duration wished_again_after = 1s;
-constexpr Duration source_awaited = 500ms;  // and an unknown cursor, whose node may have been ahead
-constexpr Duration output_loaded_within = 4s;
 constexpr Duration unread_copy_kept = 5s;
-constexpr unsigned output_misses_max = 8;
 
 std::optional<Error> error_at_end(const OutputPlace& place) {
     const std::string id = place.task.hex();
@@ -46,12 +43,34 @@ bool OutputService::has_quorum() const {
 // ---------------------------------------------------------------------------------------- readers
 
 bool OutputService::is_full() const {
+    if (followed_.size() >= tasks_max) return true;
     std::size_t bytes = 0;
-    for (const auto& [number, task] : followed_) bytes += task.copy.output().bytes();
-    return followed_.size() >= tasks_max || bytes >= bytes_max;
+    for (const auto& [number, task] : followed_) {
+        bytes += task.copy.output().bytes() + (task.branch ? task.branch->outline.bytes() : 0);
+    }
+    return bytes >= bytes_max;
+}
+
+OutputService::Followed* OutputService::follow(const std::string& word, BootTime now) {
+    auto known = numbers_.find(word);
+    if (known == numbers_.end()) {
+        if (is_full()) return nullptr;
+        known = numbers_.emplace(word, ++last_number_).first;
+        followed_[last_number_] = {.number = last_number_, .word = word, .looks_at = now};
+    }
+    Followed& task = followed_[known->second];
+    task.used = now;
+    return &task;
+}
+
+Failed OutputService::output_not_sent(const std::string& word) {
+    return task_failure(ErrorCode::no_quorum, "no_quorum",
+                        "no replica has sent the output of " + printable(word),
+                        "check starling members, and retry later");
 }
 
 void OutputService::on(CallId call, const OutputAsk& ask, const Turn& turn) {
+    if (ask.subtasks) return begin_tree(call, ask, turn);
     const auto cursor = OutputCopy::mark_in(ask.after);
     if (!cursor) {
         return turn.out.answer(
@@ -59,21 +78,18 @@ void OutputService::on(CallId call, const OutputAsk& ask, const Turn& turn) {
             task_failure(ErrorCode::invalid, "invalid", "after is not a cursor of a task's output",
                          "pass the cursor of the last chunk that you received"));
     }
-    if (!numbers_.contains(ask.task)) {
-        if (is_full()) return turn.out.answer(call, too_many_calls());
-        numbers_[ask.task] = ++last_number_;
-        followed_[last_number_].word = ask.task;
-    }
     const BootTime now = turn.now.boot_time;
-    const std::uint64_t number = callers_[call] = numbers_[ask.task];
-    Followed& task = followed_[number];
-    task.waiters[call] = {*cursor, now, now + std::clamp<Duration>(ask.wait, {}, 24h)};
-    if (task.error && task.looks_at != never) task.looks_at = now;  // I2
-    timers_.set(number, now);
+    Followed* task = follow(ask.task, now);
+    if (task == nullptr) return turn.out.answer(call, too_many_calls());
+    callers_[call] = task->number;
+    task->waiters[call] = {*cursor, now, now + std::clamp<Duration>(ask.wait, {}, 24h)};
+    if (task->error && task->looks_at != never) task->looks_at = now;  // I2
+    timers_.set(task->number, now);
 }
 
 void OutputService::on_call_ended(CallId call) {
     if (const auto caller = callers_.extract(call)) followed_[caller.mapped()].waiters.erase(call);
+    if (trees_.erase(call) != 0) tree_timers_.clear(call);
 }
 
 std::optional<BootTime> OutputService::serve(const Followed& task, CallId call,
@@ -92,9 +108,7 @@ std::optional<BootTime> OutputService::serve(const Followed& task, CallId call,
     if (task.error || task.loaded_at == never) {
         const BootTime until = std::max(waiter.until, waiter.since + output_loaded_within);
         if (now < until) return until;
-        return answer(task_failure(ErrorCode::no_quorum, "no_quorum",
-                                   "no replica has sent the output of " + printable(task.word),
-                                   "check starling members, and retry later"));
+        return answer(output_not_sent(task.word));
     }
     const BootTime due =
         std::max(task.loaded_at, kept ? waiter.until : waiter.since + source_awaited);
@@ -129,13 +143,24 @@ void OutputService::on_place(std::uint64_t number, const Result<OutputPlace>& pl
         task.is_complete = true;
     } else if (place->segments > 0 &&
                (is_done || (!task.is_live && place->hash != task.log_hash))) {
-        const auction::LogTip tip{.segments = place->segments, .hash = place->hash};
-        reads_[tasks_.read_last_steps(place->task, tip, tip.segments)] = number;
-        return timers_.set(number, now);
+        return read_log({number, place->segments, true}, now);
     } else {
         on_log(task, {});
     }
+    const bool needs_outline = task.branch && is_sure_of(*place);
+    const std::uint32_t lacked = needs_outline ? task.branch->outline.segments_to_read(*place) : 0;
+    if (lacked > 0) return read_log({number, lacked, false}, now);
+    const bool may_be_evicted = is_done && place->segments == 0 && place->round != 0;
+    if (needs_outline && may_be_evicted && !task.branch->is_lost) return find_subtasks(number);
+    on_outline(task, {}, 0);
     end_look(number, now);
+}
+
+void OutputService::read_log(const LogRead& read, BootTime now) {
+    const OutputPlace& place = followed_[read.task].place;
+    const auction::LogTip tip{.segments = place.segments, .hash = place.hash};
+    reads_[tasks_.read_last_steps(place.task, tip, read.segments)] = read;
+    timers_.set(read.task, now);
 }
 
 // The log is empty if it was not read, or if the read has failed.
@@ -160,10 +185,7 @@ void OutputService::on_log(Followed& task, const auction::LogEntries& log) const
         task.loaded_at =
             std::min(task.loaded_at, task.looked + (awaits_source ? source_awaited : 0s));
     } else if (is_missing) {
-        task.error =
-            Error{ErrorCode::not_found, "output_gone",
-                  "task " + place.task.hex() + " is done, but no voter has its output any more",
-                  "read its result with starling task result", Changed::no};
+        task.error = output_gone(place.task);
     }
 }
 
@@ -217,14 +239,18 @@ void OutputService::on_slice(Followed& task, const OutputSlice& slice, BootTime 
 void OutputService::advance(std::uint64_t number, Followed& task, const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     if (!task.waiters.empty()) task.used = now;
-    const Duration kept = task.is_complete ? unread_copy_kept / 5 : unread_copy_kept;
+    const Duration kept =
+        task.is_complete && !task.branch ? unread_copy_kept / 5 : unread_copy_kept;
     if (now >= task.used + kept && task.looks_at != never) {
         numbers_.erase(task.word);
         followed_.erase(number);
         return;
     }
-    if (!task.is_complete && now >= task.looks_at) {
+    hasten_look(task);
+    wake_trees(task, now);
+    if (!task.is_final() && now >= task.looks_at) {
         task.looked = now;
+        task.mark_looked = task.copy.output().mark();
         task.looks_at = never;
         calls_.ask(OutputPlaceAsk{task.word},
                    [this, number](const Result<OutputPlace>& place, const Turn& later) {
@@ -240,7 +266,7 @@ void OutputService::advance(std::uint64_t number, Followed& task, const Turn& tu
                                 !task.has_responded});
     }
     BootTime next =
-        task.is_complete ? now + kept : std::min({now + kept, task.looks_at, task.wishes_at});
+        task.is_final() ? now + kept : std::min({now + kept, task.looks_at, task.wishes_at});
     std::erase_if(task.waiters, [&](const auto& each) {
         const auto again = serve(task, each.first, each.second, turn);
         next = std::min(next, again.value_or(never));
@@ -255,12 +281,19 @@ void OutputService::on_tick(const Turn& turn) {
     std::erase_if(reads_, [&](const auto& read) {
         const auto log = tasks_.take_steps_read(read.first);
         if (!log) return false;
-        on_log(followed_[read.second], *log);
-        end_look(read.second, now);
+        const auto& [number, segments, is_for_copy] = read.second;
+        if (is_for_copy) on_log(followed_[number], *log);
+        on_outline(followed_[number], *log, segments);
+        end_look(number, now);
         return true;
     });
     while (const auto number = timers_.take_due(now)) advance(*number, followed_[*number], turn);
+    while (const auto call = tree_timers_.take_due(now)) serve_tree(*call, turn);
     for (const auto& [node, frame] : std::exchange(wishes_, {})) turn.out.send(node, frame);
+}
+
+std::optional<BootTime> OutputService::next_deadline() const {
+    return earlier(timers_.next(), tree_timers_.next());
 }
 
 STARLING_REGISTER_SERVICE(OutputService)

@@ -143,10 +143,13 @@ void TaskService::tell_output_place(const auction::Shown& shown, const Turn& tur
         const auto missing = missing_result(info_of(view), view.text);
         if (missing) return turn.out.answer(shown.call, *missing);
     }
+    const bool names_worker = !view.worker.empty() || view.attempts.empty();
     turn.out.answer(
         shown.call,
         Ok{OutputPlace{view.id, view.state, view.text, view.winner, view.log.segments,
-                       view.log.hash, copy_of(placed_in(view.result).output), shown.partial}});
+                       view.log.hash, copy_of(placed_in(view.result).output), shown.partial,
+                       shown.by_majority, view.epoch.life(), view.log.round, view.skill,
+                       names_worker ? view.worker : view.attempts.back().worker.agent}});
 }
 
 void TaskService::tell_peeked(const auction::Shown& shown, const Turn& turn) {

@@ -16,6 +16,7 @@ void use_step_calls(starling::Node& node, const starling::Award& award) {
     use(node.ask(calls::emit_output(award, "token")));
     use(node.ask(calls::emit_outputs({starling::Emission{award}})));
     use(node.ask(calls::task_output(award.task)));
+    use(node.ask(calls::task_tree_output(award.task)));
     use(node.ask(calls::get_many({"stock/tea", "order/17"}, {.latest = true})));
     use(node.ask(calls::transact({starling::WriteStep::check("stock/tea", "7")})));
     use(node.ask(calls::save_task(award, "state")));
