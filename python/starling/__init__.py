@@ -95,6 +95,8 @@ from .mesh import Mesh as Mesh
 from .mesh import connect as connect
 from .named_errors import *  # noqa: F403 - a class for each name of the catalogue
 from .output import Chunk as Chunk
+from .output import OutputCollector as OutputCollector
+from .output import OutputQuestion as OutputQuestion
 from .overview import AgentFigures as AgentFigures
 from .overview import AttentionItem as AttentionItem
 from .overview import FeedItem as FeedItem

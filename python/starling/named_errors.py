@@ -555,6 +555,10 @@ class OutputGone(NotFound):
     """
 
 
+class TreeTooLarge(Invalid):
+    """The task has too many subtasks for one stream of output."""
+
+
 class LockQueueFull(Conflict):
     """1,000 tasks already hold or wait for this lock."""
 
@@ -589,6 +593,10 @@ class BuildNotFound(NotFound):
 
 class AcceptancesFull(Overloaded):
     """A skill has no room for another acceptance."""
+
+
+class UsageMalformed(Invalid):
+    """A report of a model's usage has no valid model, or its token counts are out of range."""
 
 
 class ConsultationMalformed(Invalid):

@@ -135,4 +135,32 @@ class Emit(Operation):
         return len(result) if result[-1:] in ([], [f"chunk {self.executions}"]) else -1
 
 
-TASK_CALLS: list[Operation] = [call() for call in (Step, Save, Wait, Subtask, Lock, Reserve, Emit)]
+class SubtaskOutput(OfTask):
+    """Its effects are counted by the chunks of the subtasks, in the stream of their parent."""
+
+    name = "task-subtask-output"
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._parents: dict[str, None] = {}
+
+    def serve(self, office: starling.Mesh) -> None:
+        @office.skill(self.name)
+        async def speak(_: Any, task: Any) -> None:
+            await task.emit("chunk")
+
+    async def do(self, site: Site) -> None:
+        self._parents[site.task.id] = None
+        await site.task.offer(self.name, name=f"speaker-{site.round}")
+
+    async def read(self, mesh: starling.Mesh) -> Any:
+        seen = starling.OutputCollector()
+        for parent in self._parents:
+            async for chunk in mesh.output(parent, subtasks=True):
+                seen.add(chunk)
+        return [chunk.data for chunk in seen.chunks if chunk.skill == self.name]
+
+
+TASK_CALLS: list[Operation] = [
+    call() for call in (Step, Save, Wait, Subtask, Lock, Reserve, Emit, SubtaskOutput)
+]

@@ -199,6 +199,7 @@ void add_reads(CallTable& table) {
     table.allow(reader | monitor, DiagnoseAsk{}, UpgradeStatusAsk{});
     table.allow(monitor, MetricsAsk{});
     table.allow(reader | worker, OutputAsk{"dead"});
+    table.allow(reader | worker, OutputAsk{.task = "dead", .subtasks = true});
     table.allow(reader | consumer | monitor, GroupsAsk{});
     table.allow(reader | consumer, DeadEventsAsk{}, EventsAsk{{"*", {}, 0}},
                 EventsAsk{{"s*", {}, 0}});

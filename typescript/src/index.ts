@@ -10,13 +10,14 @@ export type {
   Change, Entry, PolicyOptions, ReadOptions, SetOptions, Transaction, UpdateOptions,
 } from "./client/keys.js";
 export type { OfferOptions, ResultOptions, Skill, SubmitOptions } from "./client/offers.js";
+export { type Chunk, OutputCollector } from "./client/output.js";
 export type { CallOptions, PlainRoute, RouteRequest } from "./client/routes.js";
 export type { ConnectOptions, WriteOptions } from "./client/session.js";
 export type { Remedy } from "./deploys/build.js";
 export { Decline, Reject, Retry } from "./errors.js";
 export * from "./generated/errors.js";
 export type * as api from "./generated/routes.js";
-export { type Chunk, connect, Mesh } from "./mesh.js";
+export { connect, Mesh } from "./mesh.js";
 export type { Abortable, Duration, Returns, Schema } from "./options.js";
 export { type ErrorDetails, StarlingError } from "./starling_error.js";
 export type { HeldLock, Hold } from "./steps/blocks.js";

@@ -7,6 +7,7 @@ import { Keys } from "./client/keys.js";
 import {
   awaitEnd, offerOf, resultOf, type ResultOptions, type Skill, type SubmitOptions, termsOf,
 } from "./client/offers.js";
+import type { Chunk } from "./client/output.js";
 import {
   type AnyRequest, type CallOptions, callRoute, type Parameter, partsOf, type PlainRoute,
   type RouteRequest,
@@ -17,9 +18,6 @@ import {
 import type * as api from "./generated/routes.js";
 import { type Abortable, checkOptions, type Duration, fieldsOf, limitOf } from "./options.js";
 import { pathOf, queryOf } from "./values.js";
-
-/** A chunk of a task's output. One that is `void` takes back the chunks from its `index` on. */
-export type Chunk<T = unknown> = Omit<api.OutputChunk, "data"> & { data: T };
 
 /**
  * Connects to a mesh. `name` is the agent under which the writes are recorded.
@@ -112,16 +110,18 @@ export class Mesh extends Keys {
    * Yields what a task emits, until it is done. `after` is the `cursor` of the last known chunk.
    *
    * If a step runs again and emits something else, a `void` chunk follows. Keep only the first
-   * `chunk.index` chunks then.
+   * `chunk.index` chunks then. With `subtasks`, it also yields their chunks at any depth, and the
+   * questions for which the tasks wait. `chunk.index` then counts the chunks of `chunk.task`.
    *
-   * @throws DeadLettered or TaskCancelled, after the chunks of such a task.
+   * @throws DeadLettered or TaskCancelled, after the chunks of such a task; TreeTooLarge.
    */
   async *output<T = unknown>(
-    task: string, options: Abortable & { after?: string } = {},
+    task: string, options: Abortable & { after?: string; subtasks?: boolean } = {},
   ): AsyncGenerator<Chunk<T>> {
-    checkOptions("mesh.output", options, ["after", "signal"]);
+    checkOptions("mesh.output", options, ["after", "subtasks", "signal"]);
+    const { subtasks } = options;
     let { after } = options;
-    const target = (): string => pathOf("watch", "output", task) + queryOf({ after });
+    const target = (): string => pathOf("watch", "output", task) + queryOf({ after, subtasks });
     for await (const item of this.session.transport.events<api.OutputStream>(target, options)) {
       if (item.event === "end") return;
       if (item.event !== "chunk") continue;
