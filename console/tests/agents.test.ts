@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import type * as Api from "../src/openapi";
 import { automatic, openAiResponse, record, runChat, runStranded } from "./agents";
 import { type Group, group, type Tab } from "./browser";
+import { runTeam } from "./costs";
 import { reaches } from "./durable";
 import { inspect, ONE_LOOK, SMALL_LOOKS } from "./inspect";
 import { type Mesh, until } from "./mesh";
@@ -162,7 +163,7 @@ async function checkTroubles({ mesh, check }: Group, tab: Tab): Promise<void> {
   await check("the overview has the failures and durations of each skill", async () => {
     await tab.go("overview");
     const row = page.getByRole("group", { name: "Skills" }).getByRole("row", { name: /^broken/ });
-    await row.filter({ hasText: /^broken01100 %([\d.]+ m?s){3}$/ }).waitFor();
+    await row.filter({ hasText: /^broken01100 %([\d.]+ m?s){3}––$/ }).waitFor();
     await row.getByRole("link").click();
     await page.getByRole("heading", { level: 2, name: "broken" }).waitFor();
   });
@@ -221,6 +222,29 @@ async function checkTroubles({ mesh, check }: Group, tab: Tab): Promise<void> {
   });
 }
 
+async function checkCosts({ mesh, check }: Group, tab: Tab): Promise<void> {
+  const rows = (name: string) =>
+    tab.page.getByRole("group", { name }).locator("tbody tr").allTextContents();
+  await check("a task shows its fresh start, and its cost with that of its subtasks", async () => {
+    await tab.go("tasks", { id: await runTeam(mesh) });
+    await tab.reads(/dear started the task afresh, because cheap declined: “not sure enough”/);
+    await totals(tab, /Input tokens5,650Output tokens615Requests5Subtasks3Offer to result/);
+    const timeless = (await rows("Cost by agent and model")).map((row) =>
+      row.replace(/\d[\d.]* m?s/, " "),
+    );
+    const used = [
+      "cheap small-11900040",
+      "dear large-223,3001,000455",
+      "librarian small-121,4500120",
+    ];
+    assert.deepEqual(timeless, used);
+    assert.deepEqual(await rows("Cost by limit"), ["cheapllm9400", "dearllm3,7550"]);
+    assert.equal((await rows("Cost by task")).length, 4);
+    await tab.page.getByRole("region", { name: "Cost" }).scrollIntoViewIfNeeded();
+    await inspect(tab, "cost");
+  });
+}
+
 group("agents and deploys", async (context) => {
   const { mesh, open } = context;
   const tab = await open(mesh.link);
@@ -228,5 +252,6 @@ group("agents and deploys", async (context) => {
   await Promise.all([runChat(mesh, plain), runStranded(mesh, plain)]);
   await checkMessages(context, tab);
   await checkTroubles(context, tab);
+  await checkCosts(context, tab);
   await checkLargeTask(context, tab);
 });

@@ -1,4 +1,4 @@
-// How long the handler of each skill runs, and how often it fails.
+// How long the handler of each skill runs, how often it fails, and how long its tasks take.
 
 import { useState } from "react";
 import type * as Api from "../../openapi";
@@ -22,9 +22,11 @@ const HEAD = [
   num("Done"),
   num("Failed"),
   num("Failure rate"),
-  num("Median"),
-  num("p95"),
-  num("Longest"),
+  num("Median run"),
+  num("p95 run"),
+  num("Longest run"),
+  num("Median task"),
+  num("p95 task"),
 ];
 
 function SkillRow({ skill }: { skill: Skill }) {
@@ -53,6 +55,8 @@ function SkillRow({ skill }: { skill: Skill }) {
       <td className="num">{duration(skill.duration_p50_ms)}</td>
       <td className="num">{duration(skill.duration_p95_ms)}</td>
       <td className="num">{duration(skill.duration_max_ms)}</td>
+      <td className="num">{duration(skill.task_p50_ms)}</td>
+      <td className="num">{duration(skill.task_p95_ms)}</td>
     </tr>
   );
 }
@@ -71,7 +75,7 @@ export function SkillTable({ skills }: { skills: Skill[] }) {
   return (
     <Card
       title="Skills"
-      hint="runs in the window, most failures first"
+      hint="most failures first; a task lasts from its offer to its result"
       actions={toggle}
       note={skills.length >= LISTED_MAX && `At most ${LISTED_MAX} skills are listed.`}
     >

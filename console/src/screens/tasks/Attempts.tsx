@@ -10,13 +10,14 @@ import { Card } from "../../ui/Card";
 import { ROWS_MAX } from "../../ui/Steady";
 import { Scroll } from "../../ui/Table";
 import { isInternal, isOfModel, labelOf, type Messages, summaryOf } from "./agent/steps";
-import { attemptsIn } from "./looks";
+import { attemptsIn, freshReason } from "./looks";
 
 type Step = Api.TaskStepInfo;
 type Span = { key: string; start: number; ms: number };
 type Run = Span & { name: string; attempt: Api.Attempt };
 type Call = Span & { step: Step; text: string };
-type Row = Run | Call;
+type Fresh = Span & { why: string };
+type Row = Run | Call | Fresh;
 
 /** The axis begins at `left`. On a phone, a bar is `drop` lower for each line of its names. */
 type Frame = { width: number; left: number; drop: number };
@@ -26,7 +27,7 @@ const [TOP, ROW, STEP_ROW, CHARACTER, MARGIN, NARROW] = [30, 44, 24, 6.5, 30, 80
 const [SHOWN, STEPS_SHOWN] = [20, 12];
 const RESUMED = "Resumed";
 const LOST = ["lease_lost", "crashed", "left"];
-const FAILED = [...LOST, "failed", "run_limit"];
+const FAILED = [...LOST, "failed", "unable", "run_limit"];
 
 // What a step of each kind of wait stands for.
 const ENDINGS: Record<string, string> = {
@@ -109,6 +110,18 @@ function Bar({ run: { name, attempt, ms }, from, to, frame }: Placed & { run: Ru
   );
 }
 
+/** The steps of the runs above this line are discarded. */
+function FreshLine({ why, frame: { width } }: { why: string; frame: Frame }) {
+  return (
+    <>
+      <path className="fresh" d={`M16 4H${width - 16}`} />
+      <text x="16" y="18">
+        {shorten(`Started afresh, because ${why}`, Math.floor((width - 32) / CHARACTER))}
+      </text>
+    </>
+  );
+}
+
 function stepFill(step: Step): string {
   if (step.error) return "fill-bad";
   if (step.kind !== "step") return "fill-hollow";
@@ -146,12 +159,15 @@ function stepText(step: Step, messages: Messages): string {
 function rowsOf(task: Api.Task, steps: Step[], messages: Messages, present: number): Row[] {
   const offered = Date.parse(task.offered_at ?? "");
   const since = (time: string | null) => Math.max(Date.parse(time ?? "") - offered || 0, 0);
-  const runs = task.attempts.map((attempt, index): Row => {
+  const runs = task.attempts.map((attempt, index): [Run, ...Fresh[]] => {
     const start = since(attempt.awarded_at);
     const elapsed = attempt.outcome === "running" ? present - offered - start || 0 : 0;
     const resumed = task.attempts[index - 1]?.outcome === "suspended";
     const name = resumed ? RESUMED : `Attempt ${attemptsIn(task.attempts.slice(0, index + 1))}`;
-    return { key: `run ${index}`, name, attempt, start, ms: Math.max(attempt.took_ms, elapsed) };
+    const ms = Math.max(attempt.took_ms, elapsed);
+    const run = { key: `run ${index}`, name, attempt, start, ms };
+    if (!attempt.afresh) return [run];
+    return [run, { key: `fresh ${index}`, start, ms: 0, why: freshReason(task.attempts, index) }];
   });
   const calls = steps.map((step, index): Row => {
     const end = since(step.recorded_at);
@@ -160,14 +176,15 @@ function rowsOf(task: Api.Task, steps: Step[], messages: Messages, present: numb
   });
   // The clocks of nodes differ. Runs keep their order, and so do steps.
   const rows: Row[] = [];
-  for (const run of runs.slice(-SHOWN)) {
+  for (const [run, ...fresh] of runs.slice(-SHOWN)) {
     const later = calls.findIndex(({ start, ms }) => start + ms > run.start);
-    rows.push(...calls.splice(0, later < 0 ? calls.length : later), run);
+    rows.push(...calls.splice(0, later < 0 ? calls.length : later), ...fresh, run);
   }
   return [...rows, ...calls];
 }
 
 function spoken(row: Row): string {
+  if ("why" in row) return `Started afresh, because ${row.why}.`;
   if ("step" in row) return `Step ${labelOf(row.step)}: ${row.text}.`;
   return `${row.name}: ${words(row.attempt.outcome)}, ${duration(row.ms)}. ${row.attempt.reason}`;
 }
@@ -180,7 +197,7 @@ function Timeline({ rows }: { rows: Row[] }) {
   const top = (index: number) =>
     rows
       .slice(0, index)
-      .reduce((y, row) => y + ("step" in row ? STEP_ROW + drop : ROW + 2 * drop), TOP);
+      .reduce((y, row) => y + ("attempt" in row ? ROW + 2 * drop : STEP_ROW + drop), TOP);
   const height = top(rows.length) + 4;
   return (
     <Scroll label="Attempts">
@@ -200,9 +217,11 @@ function Timeline({ rows }: { rows: Row[] }) {
         ))}
         {rows.map((row, index) => (
           <g key={row.key} transform={`translate(0 ${top(index)})`}>
-            {"step" in row ? (
+            {"why" in row && <FreshLine frame={frame} why={row.why} />}
+            {"step" in row && (
               <StepBar frame={frame} call={row} from={x(row.start)} to={x(row.start + row.ms)} />
-            ) : (
+            )}
+            {"attempt" in row && (
               <Bar frame={frame} run={row} from={x(row.start)} to={x(row.start + row.ms)} />
             )}
           </g>

@@ -6,7 +6,7 @@ import { useAddress } from "../../shell/address";
 import { useNames } from "../../shell/summary";
 import { useWhere } from "../../shell/where";
 import { command } from "../../text/command";
-import { capital, clock, duration, quoted, sentence, shortId } from "../../text/format";
+import { agentName, capital, clock, duration, quoted, sentence, shortId } from "../../text/format";
 import { Banner, Partly } from "../../ui/Banner";
 import { Part } from "../../ui/Card";
 import { Strip } from "../../ui/Facts";
@@ -20,12 +20,14 @@ import { Attempts } from "./Attempts";
 import { Auction } from "./Auction";
 import { useMessages } from "./agent/steps";
 import { Transcript } from "./agent/Transcript";
+import { Cost } from "./Cost";
 import { dependentsOf, followersPath } from "./family";
 import { Graph } from "./Graph";
 import { LastFailure } from "./LastFailure";
 import {
   attemptsIn,
   deadReason,
+  freshReason,
   hasEnded,
   isStopped,
   isWaiting,
@@ -83,6 +85,19 @@ function Standing({ task }: { task: Api.Task }) {
   ) : null;
 }
 
+function FreshStart({ task: { attempts, fresh_starts } }: { task: Api.Task }) {
+  const index = attempts.map((run) => run.afresh).lastIndexOf(true);
+  const run = attempts[index];
+  if (!run) return null;
+  return (
+    <Banner icon="fork">
+      <b>{agentName(run.worker)} started the task afresh,</b> because{" "}
+      {sentence(freshReason(attempts, index))} The earlier steps are discarded, and their cost still
+      counts.{fresh_starts > 1 && ` It has started afresh ${fresh_starts} times.`}
+    </Banner>
+  );
+}
+
 function Terms({ task }: { task: Api.Task }) {
   const address = useAddress();
   const names = useNames();
@@ -110,6 +125,7 @@ function Terms({ task }: { task: Api.Task }) {
         ["Attempts", attemptsIn(task.attempts)],
         ["Build", task.owner && <code key="build">{task.owner.build}</code>],
         ["Revision", task.owner?.revision],
+        ["Other agents", task.repeatable && !hasEnded(task) && "may start afresh"],
         ["Priority", offer?.priority],
         ["Id", <code key="id">{shortId(task.id)}</code>],
       ]}
@@ -144,6 +160,7 @@ function Details({ task }: { task: Api.Task }) {
       </Title>
       <Terms task={task} />
       <Standing task={task} />
+      <FreshStart task={task} />
       <LastFailure task={task} />
       {task.partial && <Partly>A replica of the task may know a newer state.</Partly>}
       {task.waits.length > 0 && <Waits waits={task.waits} />}
@@ -151,6 +168,7 @@ function Details({ task }: { task: Api.Task }) {
       {task.key && <Output key={task.id} id={task.id} runs={!hasEnded(task)} />}
       {task.after.length + dependents.length > 0 && <Graph id={task.id} />}
       {task.attempts.length > 0 && <Attempts task={task} messages={messages} />}
+      <Cost task={task} />
       {task.steps.length > 0 && <Steps task={task} messages={messages} />}
       {followers && <Subtasks id={task.id} followers={followers} />}
       {(task.bids.length > 0 || task.attempts.length > 0) && <Auction task={task} />}

@@ -2,7 +2,7 @@
 
 import type * as Api from "../../openapi";
 import type { Names } from "../../shell/summary";
-import { capital, dotted, duration, quoted, shortId, words } from "../../text/format";
+import { agentName, capital, dotted, duration, quoted, shortId, words } from "../../text/format";
 import type { Look } from "../../ui/Icon";
 
 const TASK_LOOKS: Record<Api.Task["state"], Look> = {
@@ -37,6 +37,27 @@ export function taskName({ id, key }: Api.Task): string {
 /** How many of these runs count as attempts. A run after a suspension continues its attempt. */
 export function attemptsIn(runs: Api.Attempt[]): number {
   return runs.filter((_, index) => runs[index - 1]?.outcome !== "suspended").length;
+}
+
+const RUN_ENDINGS: Record<string, string> = {
+  declined: "declined",
+  unable: "cannot do it",
+  failed: "failed",
+  postponed: "postponed it",
+  crashed: "went away",
+  lease_lost: "went away",
+  left: "went away",
+  stopped: "stopped",
+  run_limit: "ran out of time",
+};
+
+/** Why the run at this index has started the task afresh, such as `cheap declined: “too hard”`. */
+export function freshReason(runs: Api.Attempt[], index: number): string {
+  const before = runs.filter((run, at) => at < index && run.executed).at(-1);
+  if (!before) return "an earlier run did not finish";
+  const ending = RUN_ENDINGS[before.outcome] ?? "did not finish";
+  const said = before.reason && before.reason !== before.outcome;
+  return `${agentName(before.worker)} ${ending}${said ? `: ${quoted(before.reason)}` : ""}`;
 }
 
 const WAIT_REASONS: Record<string, string> = {
