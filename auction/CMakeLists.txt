@@ -81,6 +81,7 @@ target_sources(starling_auction PRIVATE
   steps/builds.cpp
   steps/call_pattern.cpp
   steps/closing_logs.cpp
+  steps/fresh_starts.cpp
   steps/log_reads.cpp
   steps/log_writer.cpp
   steps/spending.cpp

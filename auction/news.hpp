@@ -175,6 +175,8 @@ struct RunState {
     std::shared_ptr<const LogEntries> log;  // as it was assigned
     std::size_t payload_bytes = 0;
     const Bytes* checked_payload = nullptr;  // empty unless the task has a check
+    // With the entries of discarded runs. Null unless the task has started afresh.
+    std::shared_ptr<const LogEntries> whole_log{};
 };
 
 // A local run that can write to its step log.

@@ -122,13 +122,14 @@
 #define STARLING_LEADING(...) __VA_ARGS__ __VA_OPT__(, )
 #define STARLING_APPLY(macro, ...) macro(__VA_ARGS__)
 
-// macro(first) macro(second) .., up to 64 arguments.
+// macro(first) macro(second) .., up to 53 arguments.
 #define STARLING_EACH(macro, ...) __VA_OPT__(STARLING_AGAIN(STARLING_NEXT_OF(macro, __VA_ARGS__)))
 #define STARLING_NEXT_OF(macro, first, ...) \
     macro(first) __VA_OPT__(STARLING_NEXT STARLING_PARENS(macro, __VA_ARGS__))
 #define STARLING_NEXT() STARLING_NEXT_OF
 #define STARLING_PARENS ()
-#define STARLING_AGAIN(...) STARLING_AGAIN_16(STARLING_AGAIN_16(STARLING_AGAIN_16(__VA_ARGS__)))
+#define STARLING_AGAIN(...) \
+    STARLING_AGAIN_16(STARLING_AGAIN_16(STARLING_AGAIN_16(STARLING_AGAIN_16(__VA_ARGS__))))
 #define STARLING_AGAIN_16(...) STARLING_AGAIN_4(STARLING_AGAIN_4(STARLING_AGAIN_4(__VA_ARGS__)))
 #define STARLING_AGAIN_4(...) STARLING_ONCE(STARLING_ONCE(STARLING_ONCE(__VA_ARGS__)))
 #define STARLING_ONCE(...) __VA_ARGS__

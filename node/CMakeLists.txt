@@ -319,6 +319,7 @@ target_sources(starling_node PRIVATE
   services/steps/closing_steps.cpp
   services/steps/event_topics.cpp
   services/steps/graph_service.cpp
+  services/steps/leftovers.cpp
   services/steps/owned_waits.cpp
   services/steps/receipts.cpp
   services/steps/run_spending.cpp

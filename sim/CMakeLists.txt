@@ -19,6 +19,7 @@ target_sources(starling_sim PRIVATE
   clients/bid_load.cpp
   clients/decision_load.cpp
   clients/deploy_load.cpp
+  clients/rival_load.cpp
   disk/disk.cpp
   clients/edit_load.cpp
   clients/expiry_load.cpp

@@ -49,6 +49,7 @@
 #include "sim/clients/register_load.hpp"
 #include "sim/clients/removal_load.hpp"
 #include "sim/clients/retry_load.hpp"
+#include "sim/clients/rival_load.hpp"
 #include "sim/clients/schedule_load.hpp"
 #include "sim/clients/state_load.hpp"
 #include "sim/clients/step_load.hpp"
@@ -179,6 +180,7 @@ struct Programs {
           choices(step_setup(plan, plan.load.steps, lost, retention), plan, onlookers.epochs,
                   findings),
           deploys(step_setup(plan, plan.load.deploys, lost, retention), plan, findings),
+          rivals(step_setup(plan, plan.load.deploys, lost, retention), plan, findings),
           marks(writer_setup(plan, plan.load.marks, lost), plan, findings),
           expiries(slow_writer_setup(plan, plan.load.expiries, lost), plan, findings),
           walls(wall_setup(plan, lost), plan, findings),
@@ -198,7 +200,7 @@ struct Programs {
                 &mail,      &watches, &members,      &names,    &bids,     &retries,   &asks,
                 &questions, &votes,   &reservations, &features, &tokens,   &steps,     &marks,
                 &expiries,  &choices, &walls,        &fleet,    &bank,     &outputs,   &large,
-                &schedules, &gates,   &progress,     &updates,  &deploys};
+                &schedules, &gates,   &progress,     &updates,  &deploys,  &rivals};
     }
 
     Survey survey;
@@ -229,6 +231,7 @@ struct Programs {
     StepLoad steps;
     ChoiceLoad choices;
     DeployLoad deploys;
+    RivalLoad rivals;
     MarkLoad marks;
     ExpiryLoad expiries;
     WallLoad walls;

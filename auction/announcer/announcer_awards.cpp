@@ -237,9 +237,13 @@ Verdict Announcer::on_failure(const NodeId& from, const Failure& message, Moment
     }
     switch (message.reason) {
         case FailureReason::unwanted:
+        case FailureReason::unable:
             note_run(work->attempts, work->epoch(), from);
             work->runners_up.clear();
-            end_attempt(*work, AttemptEnd::unwanted, message.text, now);
+            end_attempt(
+                *work,
+                message.reason == FailureReason::unable ? AttemptEnd::unable : AttemptEnd::unwanted,
+                message.text, now);
             ask(*work, Intent::award, now, out);
             return Verdict::done;
         case FailureReason::declined:

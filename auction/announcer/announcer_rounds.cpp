@@ -365,6 +365,10 @@ void Announcer::enter_market(Work& work, Moment now, Effects& out) {
 void Announcer::award_sales(Moment now, Effects& out) {
     for (Sale& sale : market_.take_sales()) {
         Work& work = works_.at(sale.task);
+        if (sale.refusal) {
+            bury(work, reason_for(TaskCause::failed, *sale.refusal), now, out);
+            continue;
+        }
         const QuoteWinner& winner = sale.winner;
         const bool starts = winner.standing == Standing::able;
         if (starts && work.deadline && *work.deadline - now.boot_time < work.record.spec.estimate) {

@@ -30,6 +30,7 @@ LogHead first_head_of(const Work& work) {
     head.rejections = 0;
     head.stopped_by.clear();
     head.ownership.stopped_at = 0;
+    head.ownership.discarding_starts = 0;
     head.ownership.is_requeued =
         !head.ownership.owner.build.empty() && is_requeued_by_client(work.record.spec);
     if (head.has_started) head.waits.clear();

@@ -130,7 +130,8 @@ std::string_view name_of(Breaker breaker) {
 }
 
 void Quote::encode(Writer& out) const {
-    out.list(workload == 0 ? 9 : 10);
+    const bool has_workload = workload != 0 || starts_afresh;
+    out.list(9U + (has_workload ? 1U : 0U) + (starts_afresh ? 1U : 0U));
     worker.encode(out);
     put_enum(out, outcome);
     price.encode(out);
@@ -140,7 +141,8 @@ void Quote::encode(Writer& out) const {
     out.sint(reliability);
     out.uint(free);
     out.uint(slots);
-    if (workload != 0) out.uint(workload);
+    if (has_workload) out.uint(workload);
+    if (starts_afresh) out.boolean(true);
 }
 
 bool Quote::decode(Reader& in, Quote& quote) {
@@ -154,6 +156,7 @@ bool Quote::decode(Reader& in, Quote& quote) {
     quote.free = static_cast<std::uint32_t>(in.uint(limits::workers));
     quote.slots = static_cast<std::uint32_t>(in.uint(limits::workers));
     if (in.remaining() > 0) quote.workload = in.uint();
+    if (in.remaining() > 0) quote.starts_afresh = in.boolean();
     if (quote.outcome == BidOutcome::won) in.fail();
     return in.ok();
 }

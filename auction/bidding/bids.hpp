@@ -105,6 +105,7 @@ struct Quote {
     std::uint32_t slots = 0;
     // Of a bid function: RosterEntry::workload when it was called. Otherwise zero.
     std::uint64_t workload = 0;
+    bool starts_afresh = false;  // the worker would discard the records of the task
     // The runner fills these in. They are not sent.
     NodeId node{};
     Boot boot{};

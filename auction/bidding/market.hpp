@@ -45,6 +45,7 @@ struct Sale {
     QuoteWinner winner;
     Bytes table;
     bool is_joint = false;
+    std::optional<std::string> refusal{};  // see Ranking; the task then has no winner
 };
 
 // How long the joint rounds of a skill gather tasks. Nothing: the skill has no joint auctions.

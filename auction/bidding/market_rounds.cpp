@@ -49,6 +49,7 @@ bool Market::ask_for(Entry& entry, RoundUse use, Moment now, Effects& out) {
     QuoteWanted wanted{.task = record.id, .epoch = entry.work->epoch(), .spec = record.spec};
     wanted.stopped_by = lane.takers.binding.stopped_by;
     wanted.ownership = lane.takers.binding.ownership;
+    if (entry.work->is_accepted) wanted.offered_ms = record.offered_ms;
     wanted.spec.priority = entry.work->rank.priority();
     const auto request =
         rounds_.ask(std::move(wanted), record.spec.has_terms(), now.boot_time, out);
@@ -178,6 +179,11 @@ void Market::conclude(const OpenRound& open, Ranking& ranking, const std::set<Wo
         return sell(open, ranking);
     }
     merge_notes(ranking.table);
+    if (ranking.refusal && !is_outdated) {
+        sales_.push_back({open.task, {}, {}, false, ranking.refusal});
+        wake_parked(lane);
+        return withdraw(open.task);
+    }
     if (ranking.choices > 0) {
         entry.reason = WaitReason::no_worker;
         entry.table = stored_table(ranking.table);

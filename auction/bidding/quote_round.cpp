@@ -27,6 +27,54 @@ bool could_take_it(const Quote& quote) {
     return quote.outcome == BidOutcome::lost || quote.outcome == BidOutcome::busy;
 }
 
+bool is_same_worker(const Attempt& attempt, const Quote& quote) {
+    return WorkerKey{attempt.node, attempt.worker.id} == quote.key();
+}
+
+// The workers of one agent name have the same model, so they meet the same outages and refusals.
+bool is_same_agent(const Attempt& attempt, const Quote& quote) {
+    const std::string& agent = attempt.worker.agent;
+    return agent.empty() ? is_same_worker(attempt, quote) : agent == quote.worker.agent;
+}
+
+// I2. Workers with a lower value go first, whatever their bids.
+auto handicap_of(const Quote& quote, const PastAttempts& past) {
+    std::size_t of_agent = 0;
+    std::size_t of_worker = 0;
+    for (std::size_t number = 1; number <= past.postponed.size(); ++number) {
+        if (is_same_agent(past.postponed[number - 1], quote)) of_agent = number;
+        if (is_same_worker(past.postponed[number - 1], quote)) of_worker = number;
+    }
+    const bool was_last =
+        past.last_run == AttemptEnd::postponed && of_agent > 0 && of_agent == past.postponed.size();
+    return std::tuple(was_last, past.failed.contains(quote.key()), of_agent, of_worker,
+                      quote.starts_afresh);
+}
+
+// I5
+void keep_for_owner(std::vector<Quote>& rows) {
+    const auto continues = [](const Quote& each) {
+        return could_take_it(each) && !each.starts_afresh;
+    };
+    if (std::ranges::none_of(rows, continues)) return;
+    for (Quote& quote : rows) {
+        if (!could_take_it(quote) || !quote.starts_afresh) continue;
+        quote.outcome = BidOutcome::unmatched;
+        quote.price.reason = "another worker can continue the task's records";
+    }
+}
+
+// If a later run was lost, its worker may come back.
+std::optional<std::string> refusal_in(const QuoteTable& table, const PastAttempts& past) {
+    const bool was_declined =
+        past.last_run == AttemptEnd::unable || past.last_run == AttemptEnd::unwanted;
+    if (past.unable.empty() || !was_declined || table.nodes_unasked > 0) return std::nullopt;
+    const bool has_bidder = std::ranges::any_of(table.rows, [](const Quote& quote) {
+        return quote.outcome != BidOutcome::declined && quote.outcome != BidOutcome::unmatched;
+    });
+    return has_bidder ? std::nullopt : std::optional(past.unable.back().reason);
+}
+
 }  // namespace
 
 PastAttempts PastAttempts::of(const Record& record, const Attempts& attempts, Moment now) {
@@ -42,6 +90,13 @@ PastAttempts PastAttempts::of(const Record& record, const Attempts& attempts, Mo
         if (attempt.end == AttemptEnd::unwanted && age_of(attempt, now) < decline_lasts) {
             past.declined[worker] = attempt.reason;
         }
+        if (attempt.executed) past.last_run = attempt.end;
+        if (attempt.end != AttemptEnd::postponed && attempt.end != AttemptEnd::unable) continue;
+        auto& list = attempt.end == AttemptEnd::unable ? past.unable : past.postponed;
+        list.push_back({.epoch = attempt.epoch,
+                        .node = attempt.node,
+                        .reason = attempt.reason,
+                        .worker = attempt.worker});
     }
     if (past.failed.empty()) return past;
     const Attempts of_life = attempts_since(attempts, record.home.life);
@@ -129,6 +184,11 @@ void QuoteRound::adjust(Quote& quote, const PastAttempts& past) const {
         quote.outcome = BidOutcome::declined;
         quote.price.reason = declined->second;
     }
+    for (const Attempt& attempt : past.unable) {
+        if (!quote.is_candidate || !is_same_agent(attempt, quote)) continue;
+        quote.outcome = BidOutcome::declined;
+        quote.price.reason = attempt.reason;
+    }
 }
 
 void QuoteRound::sort(const PastAttempts& past) {
@@ -136,8 +196,8 @@ void QuoteRound::sort(const PastAttempts& past) {
         const auto holder = holders_.find(quote.node);
         const Standing standing = holder == holders_.end() ? Standing::able : holder->second;
         const std::int64_t used = quote.slots - std::min(quote.free, quote.slots);
-        return std::tuple(-static_cast<int>(standing), quote.outcome,
-                          past.failed.contains(quote.key()), !quote.score, quote.score.value_or(0),
+        return std::tuple(-static_cast<int>(standing), quote.outcome, handicap_of(quote, past),
+                          !quote.score, quote.score.value_or(0),
                           used * one_whole / std::max<std::int64_t>(quote.slots, 1),
                           draw(tie_seed_, quote.node.prefix(), quote.worker.id.value));
     };
@@ -165,22 +225,29 @@ Ranking QuoteRound::rank(const PastAttempts& past) {
     const bool has_healthy = std::ranges::any_of(rows, [](const Quote& quote) {
         return could_take_it(quote) && quote.breaker == Breaker::closed;
     });
-    bool has_another = false;
     for (Quote& quote : rows) {
-        if (!could_take_it(quote)) continue;
-        if (has_healthy && quote.breaker == Breaker::open) {  // I4
+        if (could_take_it(quote) && has_healthy && quote.breaker == Breaker::open)  // I4
             quote.outcome = BidOutcome::breaker_open;
-        } else if (!past.failed.contains(quote.key())) {
-            has_another = true;
-        }
     }
+    if (past.last_run == AttemptEnd::suspended) keep_for_owner(rows);
+    const bool has_another = std::ranges::any_of(rows, [&](const Quote& quote) {
+        return could_take_it(quote) && !past.failed.contains(quote.key());
+    });
     sort(past);
     Ranking ranking{std::move(table_), std::nullopt};
     ranking.despite_breaker = !has_healthy;
     pick_winner(ranking, past, has_another);
+    ranking.refusal = refusal_in(ranking.table, past);
     for (Quote& quote : ranking.table.rows) {
-        if (quote.outcome != BidOutcome::lost || !past.failed.contains(quote.key())) continue;
-        quote.note = "it has failed this task before";
+        if (quote.outcome != BidOutcome::lost) continue;
+        const auto is_own = [&](const Attempt& each) { return is_same_agent(each, quote); };
+        if (past.failed.contains(quote.key())) {
+            quote.note = "it has failed this task before";
+        } else if (std::ranges::any_of(past.postponed, is_own)) {
+            quote.note = "it has postponed this task before";
+        } else if (quote.starts_afresh) {
+            quote.note = "it would start the task afresh";
+        }
     }
     return ranking;
 }
@@ -194,12 +261,18 @@ void QuoteRound::pick_winner(Ranking& ranking, const PastAttempts& past, bool ha
         return;
     }
     const bool has_failed = past.failed.contains(rows.front().key());
-    if (has_failed && has_another && past.waits_for_another > Duration{0}) {
+    // The worker of the last postponement may be free, and still ranks below this one.
+    const auto is_unfailed = [&](const Quote& quote) {
+        return quote.outcome == BidOutcome::lost && !past.failed.contains(quote.key());
+    };
+    if (has_failed && has_another && past.waits_for_another > Duration{0} &&
+        std::ranges::none_of(rows, is_unfailed)) {
         ranking.waits = past.waits_for_another;
         return;
     }
     const auto others = std::ranges::find_if(rows, [&](const Quote& quote) {
-        return quote.outcome != BidOutcome::lost || past.failed.contains(quote.key()) != has_failed;
+        return quote.outcome != BidOutcome::lost ||
+               handicap_of(quote, past) != handicap_of(rows.front(), past);
     });
     ranking.choices = static_cast<std::size_t>(others - rows.begin());
     const bool has_rival = ranking.choices > 1 && rows[0].score && rows[1].score;

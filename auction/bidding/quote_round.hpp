@@ -2,10 +2,12 @@
 //
 // Invariants:
 //   I1  A worker that runs the task already, or has its result, wins.
-//   I2  Otherwise the order is: a worker that has not failed this task, the lowest score, the
-//       lowest load, a hash of task and worker. A bid without a score ranks last.
+//   I2  Otherwise the order is: a worker that has not just postponed this task, one that has not
+//       failed it, the longest time since a postponement, one that continues its records, the lowest
+//       score, the lowest load, a hash of task and worker. A bid without a score ranks last.
 //   I3  Awards that this runner made since the round began are subtracted from the free slots.
 //   I4  An open breaker excludes its worker only while a matching worker has a closed one.
+//   I5  After a suspension, a task starts afresh only if no worker could continue it.
 //
 // Not thread safe.
 #pragma once
@@ -26,11 +28,16 @@ struct PastAttempts {
     std::map<WorkerKey, std::string> declined;  // within the last minute, with the reason
     // For so long the last attempt waits for a worker that has not failed the task.
     Duration waits_for_another{};
+    std::vector<Attempt> postponed{};      // the oldest first, without their bids
+    std::vector<Attempt> unable{};         // likewise
+    std::optional<AttemptEnd> last_run{};  // how it ended
 
     [[nodiscard]] static PastAttempts of(const Record& record, const Attempts& attempts,
                                          Moment now);
 
-    [[nodiscard]] bool empty() const { return failed.empty() && declined.empty(); }
+    [[nodiscard]] bool empty() const {
+        return failed.empty() && declined.empty() && postponed.empty() && unable.empty();
+    }
 };
 
 struct QuoteWinner {
@@ -47,6 +54,8 @@ struct Ranking {
     std::optional<Duration> waits{};  // at most so long, for a worker that has not failed the task
     std::size_t choices = 0;          // so many of the first rows could win
     bool despite_breaker = false;
+    // The reason of an agent that has declined the task for good, if no other worker bids for it.
+    std::optional<std::string> refusal{};
 
     // Makes one of the choices the winner and the first row. See BidBasis for `ceiling`.
     void choose(std::size_t row, std::optional<std::int64_t> ceiling);

@@ -294,7 +294,7 @@ void Failure::encode(Writer& out) const {
 bool Failure::decode(Reader& in, Failure& message) {
     message.task = in.id<TaskId>();
     take(in, message.epoch);
-    message.reason = take_enum<FailureReason>(in, 7);
+    message.reason = take_enum<FailureReason>(in, 8);
     message.retryable = in.boolean();
     message.text = take_text(in, limits::name_bytes);
     take(in, message.free);

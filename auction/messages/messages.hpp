@@ -264,6 +264,7 @@ enum class FailureReason : std::uint8_t {
     stopped,    // the worker or the node stops cleanly
     unwanted,   // the handler declined the task
     suspended,  // a majority has stored the head with its waits
+    unable,     // the handler declined the task for good
 };
 
 struct Failure {

@@ -7,9 +7,9 @@
 namespace starling::auction {
 
 void QuoteWanted::encode(Writer& out) const {
-    const bool is_owned = ownership != Ownership{};
+    const bool is_owned = ownership != Ownership{} || offered_ms != 0;
     const bool is_bound = is_owned || !stopped_by.empty();
-    out.list(5U + (is_bound ? 1U : 0U) + (is_owned ? 1U : 0U));
+    out.list(5U + (is_bound ? 1U : 0U) + (is_owned ? 1U : 0U) + (offered_ms != 0 ? 1U : 0U));
     out.uint(request);
     out.id(task);
     epoch.encode(out);
@@ -17,6 +17,7 @@ void QuoteWanted::encode(Writer& out) const {
     out.duration(within);
     if (is_bound) write_field(out, stopped_by);
     if (is_owned) write_field(out, ownership);
+    if (offered_ms != 0) out.uint(offered_ms);
 }
 
 bool QuoteWanted::decode(Reader& in, QuoteWanted& message) {
@@ -27,6 +28,7 @@ bool QuoteWanted::decode(Reader& in, QuoteWanted& message) {
     message.within = in.duration();
     if (in.remaining() > 0) read_field(in, message.stopped_by);
     if (in.remaining() > 0) read_field(in, message.ownership);
+    if (in.remaining() > 0) message.offered_ms = in.uint();
     const bool in_range = message.within >= Duration{0} && message.within <= limits::bid_within_max;
     if (message.request == 0 || !in_range) in.fail();
     return in.ok();

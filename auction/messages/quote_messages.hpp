@@ -32,6 +32,7 @@ struct QuoteWanted {
     Duration within{};    // for bid functions; zero: none is asked
     Builds stopped_by{};  // workers of these builds do not match
     Ownership ownership{};
+    std::uint64_t offered_ms = 0;  // only of a task that has an acceptance of its own
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, QuoteWanted& message);

@@ -75,7 +75,7 @@ struct Fault {
     // The worker cannot do it now: that is no failure.  The task rests so long; zero: as its offer
     // says.
     std::optional<Duration> retry_after{};
-    FailureReason kind = FailureReason::failed;  // or stopped, or unwanted
+    FailureReason kind = FailureReason::failed;  // or stopped, unwanted or unable
     // With `retry_after`: the task is given up once it has failed for so long, unless it has a
     // `retry_for` of its own. Zero: it may be postponed for ever.
     Duration outage_for{};
@@ -278,6 +278,8 @@ private:
         std::shared_ptr<const LogEntries> log;
         std::optional<LogWriter> writer;
         Takeover takeover;
+        std::shared_ptr<const LogEntries> whole_log;  // see RunState
+        bool has_started_afresh = false;
         std::optional<BootTime> stale_since;  // a voter has refused the pending head
         bool is_followed = false;             // the node wants LogNews
         bool is_suspending = false;
@@ -336,6 +338,7 @@ private:
 
     // participant_steps.cpp
     void start_run(Job& job, Assignment assignment, const HeadPtr& head);
+    void begin_log(Job& job, Assignment& assignment, LogEntries entries);
     void begin_run_limit(Job& job, BootTime now);
     void hand_back(Job& job, FailureReason reason, std::string why, Moment now, Effects& out);
     void write_on(Job& job, Moment now, Effects& out);

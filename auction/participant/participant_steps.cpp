@@ -1,5 +1,6 @@
 // The step log of a run at its winner's node, and what the run waits for.
 #include "auction/participant/participant.hpp"
+#include "auction/steps/fresh_starts.hpp"
 #include "auction/task/retry.hpp"
 #include "base/blob_ref.hpp"
 
@@ -20,6 +21,7 @@ void Participant::start_run(Job& job, Assignment assignment, const HeadPtr& head
         job.writer.emplace(job.record.id, job.epoch, head);
         assignment.head = head;
         assignment.attempt -= std::min(head->suspensions, assignment.attempt - 1);
+        if (head->segments == 0) begin_log(job, assignment, {});
     }
     if (head != nullptr && head->segments > 0) {
         job.read = log_reads_.begin(
@@ -30,13 +32,47 @@ void Participant::start_run(Job& job, Assignment assignment, const HeadPtr& head
     job.unstarted = std::make_unique<Assignment>(std::move(assignment));
 }
 
+// A fresh start is the first write of its run, so no step or result is stored without it.
+void Participant::begin_log(Job& job, Assignment& assignment, LogEntries entries) {
+    const std::string& skill = job.record.spec.skill;
+    const RosterEntry* worker = roster_.find(skill, job.name.id);
+    const BoundTask bound = BoundTask::of(job.record, assignment.head);
+    job.has_started_afresh =
+        worker != nullptr && roster_.verdict_on(worker->profile, skill, bound).starts_afresh;
+    if (job.has_started_afresh) {
+        const FreshStart start{job.epoch.round, bound.binding.ownership.owner,
+                               worker->profile.code};
+        entries.push_back(start.entry(job.started_ms));
+    }
+    if (std::ranges::any_of(entries, &LogEntry::is_fresh_start)) {
+        job.whole_log = std::make_shared<const LogEntries>(std::move(entries));
+        entries = current_entries(*job.whole_log);
+    }
+    if (job.has_started_afresh) {
+        const auto is_step = [](const LogEntry& each) { return !each.is_opening; };
+        const auto kept = static_cast<std::uint32_t>(std::ranges::count_if(entries, is_step));
+        write_log({job.record.id, job.given},
+                  {.position = {},
+                   .entry = entries.back(),
+                   .owner = worker->profile.code,
+                   .kept_steps = kept},
+                  job.awarded);
+        LogHead head = *assignment.head;
+        head.ownership = started_afresh(head.ownership, worker->profile.code);
+        head.saved = Bytes();
+        head.stopped_by.clear();
+        assignment.head = std::make_shared<const LogHead>(std::move(head));
+    }
+    if (entries.empty()) return;
+    assignment.log = job.log = std::make_shared<const LogEntries>(std::move(entries));
+}
+
 void Participant::on_log_read(const LogReads::Ended& read, Moment now, Effects& out) {
     const auto known = jobs_.find(read.wish.task);
     if (known == jobs_.end() || !known->second.unstarted || known->second.read != read.read) return;
     Job& job = known->second;
     if (!read.segments) return hand_back(job, FailureReason::released, "steps not found", now, out);
-    job.log = std::make_shared<const LogEntries>(entries_in(*read.segments));
-    job.unstarted->log = job.log;
+    begin_log(job, *job.unstarted, entries_in(*read.segments));
     job.read = 0;
     if (suspects_.contains(job.record.id)) return isolate_suspects(now.boot_time);
     assignments_.push_back(std::move(*std::exchange(job.unstarted, nullptr)));
@@ -62,8 +98,9 @@ std::optional<RunState> Participant::follow_run(const Award& award) {
     if (job == nullptr || job->told) return std::nullopt;
     job->is_followed = true;
     return RunState{
-        &job->record, job->epoch,         job->writer ? job->writer->confirmed() : nullptr,
-        job->log,     job->payload_bytes, &job->checked_payload};
+        &job->record,  job->epoch,         job->writer ? job->writer->confirmed() : nullptr,
+        job->log,      job->payload_bytes, &job->checked_payload,
+        job->whole_log};
 }
 
 // Renewals prove too little: the failure detector replaces a node before its lease ends, and the
@@ -115,13 +152,18 @@ std::uint64_t Participant::write_log(const Award& award, LogChange change, BootT
     if (!job->writer->has_pending()) write_timers_.set(award.task, now);
     job->is_active = true;
     change.spent.set_agent(job->name.agent);
+    // The run only makes up for discarded steps, so it must not reset the count of attempts.
+    if (job->has_started_afresh) change.is_progress = false;
     if (change.binds) {
         change.owner = job->takeover.worker;
+        change.is_repeatable = change.is_repeatable && job->takeover.is_repeatable;
+        job->takeover.is_repeatable = change.is_repeatable;
         for (LogEntry& entry : std::exchange(job->takeover.unwritten, {})) {
             job->writer->add({.position = {},
                               .entry = std::move(entry),
                               .is_progress = false,
-                              .owner = change.owner});
+                              .owner = change.owner,
+                              .is_repeatable = change.is_repeatable});
         }
     }
     return job->writer->add(std::move(change));

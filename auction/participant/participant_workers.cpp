@@ -66,7 +66,7 @@ std::vector<TaskId> Participant::ancestors_under(const TaskId& parent) const {
     return ancestors;
 }
 
-// The worker must still be there and free, must still meet `require`, and may continue the task.
+// The worker must still be there and free, must still meet `require`, and may take the task.
 std::optional<WorkerId> Participant::chosen_slot(const AcceptProposal& message,
                                                  BootTime now) const {
     const TaskSpec& spec = message.record.spec;
@@ -78,9 +78,8 @@ std::optional<WorkerId> Participant::chosen_slot(const AcceptProposal& message,
     if (Requirement(spec.require, members_.self()).unmet(entry->profile, chosen.price)) {
         return std::nullopt;
     }
-    const Binding binding = message.head == nullptr ? Binding() : message.head->binding();
-    if (roster_.objection_to(entry->profile, spec.skill, message.record.id, binding))
-        return std::nullopt;
+    const BoundTask bound = BoundTask::of(message.record, message.head);
+    if (roster_.verdict_on(entry->profile, spec.skill, bound).objection) return std::nullopt;
     for (const auto& [id, worker] : workers_) {
         const bool is_free = worker.state == WorkerState::waiting && !worker.held_for &&
                              !isolating_.contains(worker.process);

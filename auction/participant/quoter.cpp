@@ -69,13 +69,15 @@ void Quoter::on_wanted(const NodeId& from, const QuoteWanted& message, const Quo
     if (workers == nullptr) return send(request, out);
     const std::uint64_t number = ++last_number_;
     const bool may_ask = message.within > Duration{0} && requests_.size() < limits::quote_rounds;
-    const Binding binding{message.ownership, message.stopped_by};
+    const BoundTask bound{
+        message.task, message.offered_ms, {message.ownership, message.stopped_by}};
     std::shared_ptr<const QuoteWanted> shared;
     for (auto& [id, worker] : *workers) {
         if (worker.is_draining) continue;
         std::vector<Quote>& quotes = request.answer.quotes;
         quotes.push_back(quote_of(id, worker, request.requirement, room, now));
-        auto objection = roster_.objection_to(worker.profile, spec.skill, message.task, binding);
+        auto [objection, starts_afresh] = roster_.verdict_on(worker.profile, spec.skill, bound);
+        quotes.back().starts_afresh = starts_afresh;
         if (objection && quotes.back().is_candidate) {
             quotes.back().outcome = BidOutcome::unmatched;
             quotes.back().price.reason = std::move(*objection);

@@ -113,16 +113,31 @@ const Acceptances& Roster::acceptances_of(const std::string& skill) const {
     return known == acceptances_.end() ? none : known->second;
 }
 
-std::optional<std::string> Roster::objection_to(const Profile& worker, const std::string& skill,
-                                                const TaskId& task, const Binding& binding) const {
-    if (binding.is_open_to_all()) return std::nullopt;
+// A worker without a build could not own what it records, so it never starts afresh.
+CodeVerdict Roster::verdict_on(const Profile& worker, const std::string& skill,
+                               const BoundTask& bound) const {
+    const Ownership& ownership = bound.binding.ownership;
+    const WorkerCode& code = worker.code;
+    const auto afresh_if = [&](bool may) -> CodeVerdict {
+        if (may && worker.owns_tasks) return {.starts_afresh = true};
+        return {cut_text(std::string(other_build_reason) + code.build)};
+    };
     const Acceptances& accepted = acceptances_of(skill);
-    if (!accepted.allows(task, binding.ownership, worker.code))
-        return cut_text(std::string(other_build_reason) + worker.code.build);
-    const bool has_stopped = std::ranges::count(binding.stopped_by, worker.build) > 0;
-    if (!has_stopped || accepted.lifts_stop(task, binding.ownership, worker.code))
-        return std::nullopt;
-    return "its build has stopped this task";
+    const RecordSet records{bound.offered_ms, ownership.fresh_starts};
+    if (const AcceptanceEntry* ordered = accepted.fresh_start_of(bound.task, records)) {
+        const WorkerCode& to = ordered->to;
+        return afresh_if((to.build.empty() || to.build == code.build) &&
+                         (to.agent.empty() || to.agent == code.agent));
+    }
+    if (bound.binding.is_open_to_all()) return {};
+    if (!accepted.allows(bound.task, ownership, code))
+        return afresh_if(ownership.may_start_afresh());
+    // One program may run with two models. An acceptance lifts the limit of fresh starts.
+    if (ownership.is_repeatable && ownership.owner.agent != code.agent)
+        return afresh_if(ownership.may_start_afresh() || ownership.owner.build != code.build);
+    const bool has_stopped = std::ranges::count(bound.binding.stopped_by, worker.build) > 0;
+    if (!has_stopped || accepted.lifts_stop(bound.task, ownership, code)) return {};
+    return {"its build has stopped this task"};
 }
 
 }  // namespace starling::auction

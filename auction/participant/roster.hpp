@@ -38,6 +38,7 @@ struct Profile {
     bool owns_tasks = false;  // it has named its build; otherwise that of `code` is a substitute
     Differences changed{};
     std::uint64_t attached_ms = 0;
+    bool has_repeatable_skills = false;
 
     [[nodiscard]] bool bids() const { return fixed_bid || has_bid_function; }
 };
@@ -84,6 +85,22 @@ private:
     std::string node_id_;
 };
 
+// The part of a task that decides which code may take it.
+struct BoundTask {
+    TaskId task{};
+    std::uint64_t offered_ms = 0;
+    Binding binding{};
+
+    [[nodiscard]] static BoundTask of(const Record& record, const HeadPtr& head) {
+        return {record.id, record.offered_ms, head == nullptr ? Binding() : head->binding()};
+    }
+};
+
+struct CodeVerdict {
+    std::optional<std::string> objection{};  // why the worker may not take the task
+    bool starts_afresh = false;
+};
+
 class Roster {
 public:
     using Workers = std::map<AgentId, RosterEntry>;
@@ -106,11 +123,8 @@ public:
 
     void set_acceptances(Acceptances acceptances);
     [[nodiscard]] const Acceptances& acceptances_of(const std::string& skill) const;
-    // Why the worker's code may not take the task.
-    [[nodiscard]] std::optional<std::string> objection_to(const Profile& worker,
-                                                          const std::string& skill,
-                                                          const TaskId& task,
-                                                          const Binding& binding) const;
+    [[nodiscard]] CodeVerdict verdict_on(const Profile& worker, const std::string& skill,
+                                         const BoundTask& bound) const;
 
 private:
     struct Skill {

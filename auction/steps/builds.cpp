@@ -11,7 +11,7 @@ namespace {
 using Passes = std::vector<const AcceptanceEntry*>;
 
 bool concerns_task(const AcceptanceEntry& entry, const TaskId& task) {
-    return entry.task.is_zero() || entry.task == task;
+    return !entry.afresh && (entry.task.is_zero() || entry.task == task);
 }
 
 bool follows_stop(const AcceptanceEntry& entry, const TaskId& task, const Ownership& ownership,
@@ -57,6 +57,13 @@ bool Acceptances::lifts_stop(const TaskId& task, const Ownership& ownership,
     });
 }
 
+const AcceptanceEntry* Acceptances::fresh_start_of(const TaskId& task,
+                                                   const RecordSet& records) const {
+    const auto last = std::find_if(entries.rbegin(), entries.rend(),
+                                   [&](const AcceptanceEntry& each) { return each.task == task; });
+    return last != entries.rend() && last->afresh == records ? &*last : nullptr;
+}
+
 Passes Acceptances::declared_for(const Record& task, const Binding& binding,
                                  const WorkerCode& worker) const {
     const std::string& owner = binding.ownership.owner.build;
@@ -88,6 +95,16 @@ Passes Acceptances::declared_for(const Record& task, const Binding& binding,
 std::optional<bool> Takeover::reuses_writes(const std::string& name) const {
     const auto known = is_reused.find(name);
     return known != is_reused.end() ? known->second : is_reused_by(patterns, {&name, 1});
+}
+
+void Takeover::note_mark(const std::string& step, const Value& mark) {
+    repeatable_steps.erase(step);
+    if (const auto* marked = mark["repeatable"].as<bool>()) repeatable_steps[step] = *marked;
+}
+
+bool Takeover::may_repeat(const std::string& step) const {
+    const auto marked = repeatable_steps.find(step);
+    return marked == repeatable_steps.end() ? has_repeatable_skill : marked->second;
 }
 
 std::optional<bool> is_reused_by(const Differences& differences,

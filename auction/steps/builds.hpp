@@ -1,11 +1,14 @@
 // Which builds may continue a task, and what has been declared for the run of one.
 //
 //   the owner ──the same agent name and revision, a requeue, or an acceptance──> another build
+//   the owner ──only repeatable records, or an acceptance with `afresh`──> a fresh start
 //
 // Invariants:
 //   I1  An acceptance names the builds that it passes tasks from, so it never covers a later one.
 //   I2  The acceptance of a build ends the earlier ones that passed its tasks on.
 //   I3  A build that has stopped a task gets it again only after a later acceptance.
+//   I4  If all records are repeatable, no other agent name continues them.
+//   I5  An acceptance with `afresh` discards one set of records, so effects repeat only once.
 //
 // Values and pure functions: thread safe to read.
 #pragma once
@@ -28,6 +31,16 @@ inline constexpr std::string_view unhashed_build = "agent:";
 // Whether the worker needs no acceptance for the tasks of the owner.
 [[nodiscard]] bool is_same_code(const WorkerCode& owner, const WorkerCode& worker);
 
+// Identifies the records of a task from its offer or a fresh start until the next one.
+struct RecordSet {
+    std::uint64_t offered_ms = 0;
+    std::uint32_t fresh_starts = 0;
+
+    friend bool operator==(const RecordSet&, const RecordSet&) = default;
+
+    STARLING_FIELDS(offered_ms, fresh_starts)
+};
+
 struct AcceptanceEntry {
     std::uint64_t number = 0;
     std::uint64_t first_number = 0;  // a repetition gets a new number, and declares nothing new
@@ -36,8 +49,10 @@ struct AcceptanceEntry {
     std::vector<std::string> from{};  // an empty build stands for the tasks without an owner
     WorkerCode to{};
     Differences differences{};
+    // The task's next run discards these records. An empty part of `to` then matches any worker.
+    std::optional<RecordSet> afresh{};
 
-    STARLING_FIELDS(number, first_number, at_ms, task, from, to, differences)
+    STARLING_FIELDS_LATER((number, first_number, at_ms, task, from, to, differences), afresh)
 };
 
 // The strict record of a skill.
@@ -51,6 +66,9 @@ struct Acceptances {
     // I3
     [[nodiscard]] bool lifts_stop(const TaskId& task, const Ownership& ownership,
                                   const WorkerCode& worker) const;
+    // I5. Null unless the task's newest entry orders a fresh start.
+    [[nodiscard]] const AcceptanceEntry* fresh_start_of(const TaskId& task,
+                                                        const RecordSet& records) const;
     // The entries whose differences apply to a run of the worker, the oldest first. A worker
     // without a build stands for one that is about to be accepted.
     [[nodiscard]] std::vector<const AcceptanceEntry*> declared_for(const Record& task,
@@ -88,7 +106,15 @@ struct Takeover {
     std::map<std::string, std::string> kinds{};  // of the calls that the task knows
     LogEntries unwritten{};                      // these precede the next change that binds
 
+    bool is_repeatable = false;                      // all records so far are
+    bool has_repeatable_skill = false;               // the default for its steps
+    std::map<std::string, bool> repeatable_steps{};  // as their workers have marked them
+
     [[nodiscard]] bool is_exact() const { return !worker.build.empty(); }
+
+    // Takes the member `repeatable` of the mark with which a step has begun.
+    void note_mark(const std::string& step, const Value& mark);
+    [[nodiscard]] bool may_repeat(const std::string& step) const;
 
     // True if the call is declared as reused, and false if as dropped.
     [[nodiscard]] std::optional<bool> reuses_writes(const std::string& name) const;

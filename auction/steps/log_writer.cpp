@@ -1,5 +1,6 @@
 #include "auction/steps/log_writer.hpp"
 
+#include "auction/steps/fresh_starts.hpp"
 #include "base/mutant.hpp"
 
 #include <algorithm>
@@ -21,6 +22,24 @@ void update_stops(LogHead& head, const std::optional<std::uint64_t>& build, std:
     if (std::ranges::find(builds, *build) != builds.end()) return;
     if (builds.size() == stopping_builds_max) builds.erase(builds.begin());
     builds.push_back(*build);
+}
+
+void update_owner(LogHead& head, const LogChange& change) {
+    if (!change.owner) return;
+    Ownership& ownership = head.ownership;
+    if (change.kept_steps) {
+        ownership = started_afresh(ownership, *change.owner);
+        head.steps = *change.kept_steps;
+        head.saved = Bytes();
+        head.stopped_by.clear();
+        return;
+    }
+    const bool is_result =
+        change.entry && change.entry->kind == TaskStepKind::step && !change.entry->is_choices();
+    ownership.owner = *change.owner;
+    ownership.is_requeued = false;
+    ownership.is_repeatable = change.is_repeatable;
+    ownership.has_results = change.is_repeatable && (ownership.has_results || is_result);
 }
 
 }  // namespace
@@ -55,6 +74,7 @@ LogWriter::Pending LogWriter::next_write(Moment now) {
         if (change.entry && !room.takes(*change.entry)) break;
         is_progress = is_progress || (change.entry && change.is_progress);
         write.awaits_disk = write.awaits_disk || change.awaits_disk;
+        update_owner(head, change);
         if (change.entry) entries.push_back(std::move(*change.entry));
         if (change.saved) head.saved = std::move(*change.saved);
         if (!change.position.empty()) head.position = std::move(change.position);
@@ -62,8 +82,6 @@ LogWriter::Pending LogWriter::next_write(Moment now) {
         head.waits = std::move(change.waits);
         stopped_by = change.stopped_by;
         stopped_at = change.stopped_at;
-        if (change.owner)
-            head.ownership = {std::move(*change.owner), false, head.ownership.stopped_at};
         write.message.attempts = std::move(change.attempts);
     }
     // The run after a rejection is a new attempt, and the run after any other wait is not.

@@ -35,6 +35,8 @@ struct LogChange {
     bool binds = false;                         // it makes the run's build the owner of the task
     std::optional<WorkerCode> owner{};          // that build, which the participant fills in
     Spending spent{};                           // it is added to the totals of the head
+    bool is_repeatable = false;                 // with `binds`: the task may still start afresh
+    std::optional<std::uint32_t> kept_steps{};  // of a fresh start, which is a run's first change
 };
 
 class LogWriter {

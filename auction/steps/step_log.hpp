@@ -52,6 +52,9 @@ struct LogEntry {
 
     [[nodiscard]] bool is_output() const { return is_choices() && !value.empty(); }
 
+    // The entries before such an entry are those of discarded runs (fresh_starts.hpp).
+    [[nodiscard]] bool is_fresh_start() const { return is_choices() && is_opening; }
+
     // With its blobs, and an allowance for its other fields.
     [[nodiscard]] std::size_t whole_bytes() const;
     [[nodiscard]] std::size_t inline_bytes() const;
@@ -75,9 +78,10 @@ struct LoggedChoices {
     std::uint32_t rules = 0;  // TaskReplay::rules, with the first choice of the task
     Bytes diverged{};         // an encoded Divergence
     Bytes declared{};         // an encoded Declared (builds.hpp)
+    Bytes fresh_start{};      // an encoded FreshStart (fresh_starts.hpp)
 
     STARLING_FIELDS_LATER((life, freed, choices), has_saved, struck, failure, restart, receipts,
-                          gap, rules, diverged, declared)
+                          gap, rules, diverged, declared, fresh_start)
 
     [[nodiscard]] LogEntry entry(std::uint64_t now_ms) const;
 };
@@ -129,16 +133,30 @@ void add_shown(std::vector<Wait>& shown, std::span<const Wait> waits);
 using Builds = std::vector<std::uint64_t>;
 inline constexpr std::size_t stopping_builds_max = 64;
 
+// Otherwise two models that keep postponing a task would answer it for ever.
+inline constexpr std::uint32_t discarding_starts_max = 4;
+
 // builds.hpp has the rules.
 struct Ownership {
     WorkerCode owner{};            // it has last recorded for the task; no build: none has
     bool is_requeued = false;      // since then
     std::uint64_t stopped_at = 0;  // the newest acceptance that the stopping builds have known
 
+    bool is_repeatable = false;           // all records since the last fresh start are
+    bool has_results = false;             // and one of them is the result of a step
+    std::uint32_t fresh_starts = 0;       // since the offer
+    std::uint32_t discarding_starts = 0;  // those of this life that have discarded such a result
+
+    // Whether any other build may start the task afresh.
+    [[nodiscard]] bool may_start_afresh() const {
+        return is_repeatable && (!has_results || discarding_starts < discarding_starts_max);
+    }
+
     // NOLINTNEXTLINE(readability-implicit-bool-conversion): clang 14 reports the generated code
     friend auto operator<=>(const Ownership&, const Ownership&) = default;
 
-    STARLING_FIELDS(owner, is_requeued, stopped_at)
+    STARLING_FIELDS_LATER((owner, is_requeued, stopped_at), is_repeatable, has_results,
+                          fresh_starts, discarding_starts)
 };
 
 // The part of a head that decides which workers may take the task.

@@ -49,6 +49,8 @@ std::string_view name_of(AttemptEnd end) {
             return "stopped";
         case AttemptEnd::suspended:
             return "suspended";
+        case AttemptEnd::unable:
+            return "unable";
     }
     return "unknown";
 }
@@ -82,7 +84,7 @@ bool Attempt::decode(Reader& in, Attempt& attempt) {
     attempt.node = in.id<NodeId>();
     attempt.started_ms = in.uint();
     attempt.ended_ms = in.uint();
-    attempt.end = take_enum<AttemptEnd>(in, 13);
+    attempt.end = take_enum<AttemptEnd>(in, 14);
     attempt.executed = in.boolean();
     attempt.refused = in.boolean();
     attempt.reason = take_text(in, limits::name_bytes);

@@ -285,6 +285,7 @@ enum class AttemptEnd : std::uint8_t {
     stopped,     // the worker or its node stopped cleanly: no failure
     unwanted,    // the handler declined; users see this as `declined` too
     suspended,   // the task waits without a worker: no failure
+    unable,      // the handler declined for good, so its agent does not get the task again
 };
 [[nodiscard]] std::string_view name_of(AttemptEnd end);
 

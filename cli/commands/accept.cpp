@@ -45,6 +45,10 @@ std::string accepted_text(const Value& accepted) {
     return text;
 }
 
+std::string fresh_start_text(const Value& /*accepted*/) {
+    return "the next run of the task starts afresh, and repeats its effects\n";
+}
+
 Result<Exit> task_accept(const Invocation& call, Terminal& terminal) {
     const std::string skill = call.text("skill");
     if (call.words.empty() == skill.empty()) {
@@ -60,12 +64,14 @@ Result<Exit> task_accept(const Invocation& call, Terminal& terminal) {
     for (const char* text : {"to", "agent", "revision"}) {
         if (call.has(text)) body[text] = call.text(text);
     }
+    if (call.has("afresh")) body["afresh"] = true;
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
     const auto target =
         skill.empty() ? task_target(call, *client) : "/v1/skills/" + percent_encoded(skill);
     if (!target) return tl::unexpected(target.error());
-    return print(client->post(*target + "/accept", body), terminal, accepted_text);
+    return print(client->post(*target + "/accept", body), terminal,
+                 call.has("afresh") ? fresh_start_text : accepted_text);
 }
 
 std::string stranded_text(const Value& stranded) {
@@ -130,7 +136,9 @@ const std::vector<Command> accept_table{
                         "instead of the newest attached build of the same agent name"),
           accept_option("agent", "NAME",
                         "the agent name of the new build; needed if it is not attached"),
-          accept_option("revision", "TEXT", "the revision of a build that is not attached")},
+          accept_option("revision", "TEXT", "the revision of a build that is not attached"),
+          accept_option("afresh", "",
+                        "discard the records of ID, so that any worker repeats its effects")},
      .examples = {"starling task accept --skill order", "starling task accept o-17 --add audit",
                   "starling task accept --skill order --rename pay=charge"},
      .notes = "Check first that the new code fits the recorded results. In a name, * stands for "

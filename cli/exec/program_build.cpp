@@ -36,6 +36,7 @@ bool is_script_file(const std::string& path) {
 Result<ProgramBuild> ProgramBuild::of(const Invocation& call) {
     ProgramBuild build;
     build.revision_ = call.text("revision");
+    build.is_repeatable_ = call.has("repeatable");
     for (const std::string& pair : call.texts("changed")) {
         const std::size_t sign = pair.rfind('=');
         if (sign == std::string::npos ||
@@ -62,7 +63,10 @@ Result<ProgramBuild> ProgramBuild::of(const Invocation& call) {
 }
 
 Value::Map ProgramBuild::fields() const {
-    return {{"build", hash_}, {"revision", revision_}, {"changed", changed_}};
+    return {{"build", hash_},
+            {"revision", revision_},
+            {"changed", changed_},
+            {"repeatable", is_repeatable_}};
 }
 
 Value ProgramBuild::stop_for(const Value& task) const {

@@ -32,6 +32,7 @@ private:
     std::string hash_;
     std::string revision_;
     Value::Map changed_;
+    bool is_repeatable_ = false;
     std::string script_;  // the program if it is a script, or else the first file that it gets
     std::string script_hash_;
 };

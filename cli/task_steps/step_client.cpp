@@ -172,12 +172,12 @@ std::uint32_t StepClient::failed_tries(const std::string& name) {
     return static_cast<std::uint32_t>(log_.all(RunLog::kind_for("try", name)).size());
 }
 
-Result<BegunStep> StepClient::begin_step(const std::string& name, std::uint32_t attempts) {
+Result<BegunStep> StepClient::begin_step(const std::string& name, const StepOptions& options) {
     if (const auto open = guard(name); !open) return tl::unexpected(open.error());
     log_.hold(RunLog::Mark::step);
     if (const auto claimed = claim("step", name); !claimed) return tl::unexpected(claimed.error());
     const std::string tries = RunLog::kind_for("try", name);
-    const bool is_exhausted = attempts > 0 && failed_tries(name) >= attempts;
+    const bool is_exhausted = options.attempts > 0 && failed_tries(name) >= options.attempts;
     if (const auto failed = is_exhausted ? log_.last(tries) : earlier_failure(name)) {
         note_last(name, *failed);
         if (is_refused_call(*failed)) return tl::unexpected(replayed_error(at(*failed, "value")));
@@ -186,11 +186,11 @@ Result<BegunStep> StepClient::begin_step(const std::string& name, std::uint32_t 
     }
     const bool has_ended = choices().is_recorded(name) || log_.has("got", name);
     list_after_rejection(name, has_ended);
-    if (!has_ended) return begin_anew(name);
+    if (!has_ended) return begin_anew(name, options);
     const auto found = look_up(name);
     if (!found) return tl::unexpected(found.error());
     if (const std::optional<Value>& step = *found) return BegunStep{*step};
-    return begin_anew(name);
+    return begin_anew(name, options);
 }
 
 // The node drops the output of the steps that the run does not reach. A later award is not told
@@ -221,9 +221,11 @@ void StepClient::list_after_rejection(const std::string& name, bool is_skipped) 
     }
 }
 
-Result<BegunStep> StepClient::begin_anew(const std::string& name) {
+Result<BegunStep> StepClient::begin_anew(const std::string& name, const StepOptions& options) {
     hand_over_if_draining();
-    note_began(name, "step");
+    Value mark;
+    if (options.repeatable) mark = Value::Map{{"repeatable", *options.repeatable}};
+    note_began(name, "step", mark);
     auto variables = await_lock_leases(log_, name, [this](auto time) { requests().rest(time); });
     if (!variables) return fail(name, variables.error());
     const auto setback = choices().last_setback(name);

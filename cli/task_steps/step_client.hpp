@@ -21,6 +21,7 @@
 #include "cli/task_steps/run_requests.hpp"
 #include "cli/terminal.hpp"
 #include <starling/error.hpp>
+#include <starling/task_retry.hpp>
 #include <starling/value.hpp>
 
 #include <chrono>
@@ -57,9 +58,9 @@ public:
 
     [[nodiscard]] std::string recorded_name(const std::string& name);
 
-    // Begins one try. `attempts` is zero unless the step has its own. Errors: step_repeated,
-    // step_malformed, and an error that an earlier run has passed to fail().
-    [[nodiscard]] Result<BegunStep> begin_step(const std::string& name, std::uint32_t attempts);
+    // Begins one try. Errors: step_repeated, step_malformed, and an error that an earlier run has
+    // passed to fail().
+    [[nodiscard]] Result<BegunStep> begin_step(const std::string& name, const StepOptions& options);
 
     // Whether SIGTERM has arrived. The output of a command that is stopped must not be recorded.
     [[nodiscard]] static bool is_signalled() { return RunRequests::is_signalled(); }
@@ -116,7 +117,7 @@ private:
     void note_last(const std::string& name, const Value& failure);
     Value note_failed(const std::string& name, Value error, bool retries = false);
     void note_gave_up();
-    [[nodiscard]] Result<BegunStep> begin_anew(const std::string& name);
+    [[nodiscard]] Result<BegunStep> begin_anew(const std::string& name, const StepOptions& options);
     [[nodiscard]] std::vector<std::string> variables_of(const std::string& name, const Value& key);
     void list_after_rejection(const std::string& name, bool is_skipped);
     void hand_over_if_draining();

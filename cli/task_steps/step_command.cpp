@@ -30,6 +30,8 @@ Result<StepOptions> step_options_of(const Invocation& call) {
         if (!attempts) return tl::unexpected(attempts.error());
         options.attempts = static_cast<std::uint32_t>(*attempts);
     }
+    if (call.has("repeatable") || call.has("not-repeatable"))
+        options.repeatable = call.has("repeatable");
     Value::Map rests;
     const auto limit =
         add_backoff(call, rests).and_then([&] { return duration_of(call, "run-limit"); });
@@ -67,7 +69,7 @@ struct TriedStep {
 
 Result<TriedStep> try_step(const Invocation& call, const std::string& name,
                            const StepOptions& options, StepClient& client, StepInput& input) {
-    const auto begun = client.begin_step(name, options.attempts);
+    const auto begun = client.begin_step(name, options);
     if (!begun) return tl::unexpected(begun.error());
     if (!begun->step.is_null()) return TriedStep{at(begun->step, "value")};
     if (!begun->failure.is_null()) {

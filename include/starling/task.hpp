@@ -109,6 +109,7 @@ struct TaskAttempt {
     std::uint64_t awarded_ms = 0;  // milliseconds since 1970, by the node that tells
     std::chrono::nanoseconds took{};
     std::string worker{};  // the agent that ran it
+    bool afresh = false;   // it discarded the records of earlier runs; only Node::task has it
 };
 
 // Everything that the custodians know about a task.
@@ -165,6 +166,8 @@ struct STARLING_EXPORT TaskInfo {
     std::optional<Divergence> diverged{};
     std::optional<WorkerCode> owner{};  // the build that last recorded for it, until it is done
     bool requeued = false;              // since then, so any build of that agent name may take it
+    bool repeatable = false;            // any other build may start it afresh
+    std::uint32_t fresh_starts = 0;
 };
 
 struct TaskQuery {
@@ -255,6 +258,8 @@ struct ServeOptions {
     // From a pattern (Differences) to "add", "repeat" or "reuse". It accepts nothing.
     std::map<std::string, std::string> changed{};
     bool exact = false;  // fail with upgrade_needed while the mesh cannot apply these rules
+    // The default of StepOptions::repeatable for the steps of these skills. It needs a build.
+    bool repeatable = false;
 };
 
 // One award of a task, as text that can be handed to another thread or process.

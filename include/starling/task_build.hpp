@@ -4,7 +4,8 @@
 //
 // A task belongs to the build that last recorded for it. Another build continues it after an
 // acceptance, or if both have the same agent name and revision (ServeOptions). A run must reach
-// each call that is RecordedCall::owed before it begins a new one or returns.
+// each call that is RecordedCall::owed before it begins a new one or returns. A task whose records
+// are all repeatable (StepOptions::repeatable) may start afresh at any other build.
 //
 // Values: thread safe to read.
 #pragma once
@@ -31,6 +32,9 @@ struct Acceptance {
     // Without a build: the newest attached one of each agent name, or of this name. A build that
     // is not attached needs its agent name, and its revision if it has one.
     WorkerCode to{};
+    // The next run of the task discards its records, and so repeats their effects. Any worker may
+    // make it, unless `to` names a build or an agent. The task must not be running.
+    bool afresh = false;
 };
 
 struct AcceptedBuild {

@@ -13,6 +13,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 namespace starling {
@@ -31,6 +32,9 @@ struct STARLING_EXPORT StepOptions {
     std::chrono::nanoseconds run_limit{};  // of one try; zero: none
     // False keeps the run during a backoff and a drain, for a handler that holds a lease.
     bool may_suspend = true;
+    // The step may run again although it is recorded, as a model request may. While a task has only
+    // such steps and reservations, another agent can start it afresh. Empty: as the skill says.
+    std::optional<bool> repeatable{};
 
     // Error step_malformed: an option is out of range, or the name is too long for its sleeps.
     [[nodiscard]] Result<void> check(const std::string& name) const;

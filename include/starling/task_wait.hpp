@@ -180,8 +180,19 @@ namespace calls {
 [[nodiscard]] STARLING_EXPORT Request<TaskReport> decline_run(
     const Award& award, const std::string& reason, const std::optional<RunChoices>& choices);
 
+// Like decline_run, but no worker of this agent name gets the task again before a requeue. If no
+// other worker bids for the task, it is dead-lettered with this reason.
+[[nodiscard]] STARLING_EXPORT Request<TaskReport> decline_for_good(
+    const Award& award, const std::string& reason, const std::optional<RunChoices>& choices = {});
+
 // Recording the same value again succeeds. Error step_repeated: the name has another value.
 [[nodiscard]] STARLING_EXPORT Request<TaskReport> record_step(
+    const Award& award, const std::string& name, const Value& value,
+    const std::optional<RunChoices>& choices = {}, std::chrono::nanoseconds took = {});
+
+// The same for a step that is repeatable (StepOptions). A run with choices can instead put
+// {"repeatable": true} into the value of the step's `began`, which also covers its failure.
+[[nodiscard]] STARLING_EXPORT Request<TaskReport> record_repeatable_step(
     const Award& award, const std::string& name, const Value& value,
     const std::optional<RunChoices>& choices = {}, std::chrono::nanoseconds took = {});
 

@@ -10,7 +10,7 @@
 
 namespace starling {
 
-STARLING_DESCRIBE(Acceptance, task, skill, differences, from, to)
+STARLING_DESCRIBE(Acceptance, task, skill, differences, from, to, afresh)
 STARLING_DESCRIBE(AcceptedBuild, to, agent, from, tasks)
 STARLING_DESCRIBE(AcceptedTasks, skill, tasks, builds, partial)
 STARLING_DESCRIBE(StrandedGroup, skill, tasks, builds, command, message)

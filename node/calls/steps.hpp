@@ -61,9 +61,10 @@ struct StepRecordAsk {
     Value value;
     std::optional<RunChoices> choices{};
     Duration took{};
+    bool repeatable = false;
 
     Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
-    STARLING_FIELDS_LATER((award, step, value), choices, took)
+    STARLING_FIELDS_LATER((award, step, value), choices, took, repeatable)
 };
 
 struct TaskSaveAsk {

@@ -58,7 +58,8 @@ STARLING_DESCRIBE_LATER(TaskOffer,
                          agent, trace, backoff_min, backoff_max, within, require, prefer,
                          bid_within, at_ms, after, when, check),
                         if_dead, source, quorum, retry_for, order_key)
-STARLING_DESCRIBE(TaskAttempt, epoch, node, outcome, reason, executed, awarded_ms, took, worker)
+STARLING_DESCRIBE_LATER(TaskAttempt,
+                        (epoch, node, outcome, reason, executed, awarded_ms, took, worker), afresh)
 STARLING_DESCRIBE(BidRequest, id, skill, payload, task, key, agent, trace, within, traceparent)
 STARLING_DESCRIBE(BidEntry, agent, node, cost, seconds, confidence, reliability, score, reason,
                   outcome)
@@ -73,7 +74,7 @@ STARLING_DESCRIBE_LATER(TaskInfo,
                          bids_omitted, finished_ms, payload_gone, stuck, waits, steps, step_count,
                          parent, after),
                         failed_step, traceback, resumable, discarded_steps, diverged, owner,
-                        requeued)
+                        requeued, repeatable, fresh_starts)
 STARLING_DESCRIBE_LATER(TaskQuery,
                         (after, max, state, newest, counts, states, skill, agent, node, trace, text,
                          stuck, follows),
@@ -314,9 +315,10 @@ struct TaskDeclineAsk {
     Award award;
     std::string reason;
     std::optional<RunChoices> choices{};
+    bool is_final = false;
 
     Footprint footprint() const { return {Target::none(), Growth::steady, Actor::none()}; }
-    STARLING_FIELDS_LATER((award, reason), choices)
+    STARLING_FIELDS_LATER((award, reason), choices, is_final)
 };
 
 struct PermitYieldAsk {

@@ -39,7 +39,8 @@ struct WorkerOptions {
           build(options.build.value_or("")),
           revision(options.revision),
           changed(Value::Map(options.changed.begin(), options.changed.end())),
-          exact(options.exact) {
+          exact(options.exact),
+          repeatable(options.repeatable) {
         if (options.changed.empty()) changed = {};
     }
 
@@ -65,9 +66,10 @@ struct WorkerOptions {
     std::string revision{};
     Value changed{};
     bool exact = false;
+    bool repeatable = false;
 
     STARLING_FIELDS_LATER((skills, slots, agent, session, description, labels, bid, bidders), grace,
-                          retries, schema, build, revision, changed, exact)
+                          retries, schema, build, revision, changed, exact, repeatable)
 };
 
 }  // namespace starling::node

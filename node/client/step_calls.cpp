@@ -124,6 +124,11 @@ Request<TaskReport> decline_run(const Award& award, const std::string& reason,
     return detail::request_of(node::TaskDeclineAsk{award, reason, choices});
 }
 
+Request<TaskReport> decline_for_good(const Award& award, const std::string& reason,
+                                     const std::optional<RunChoices>& choices) {
+    return detail::request_of(node::TaskDeclineAsk{award, reason, choices, true});
+}
+
 Request<TaskStep> task_step(const std::string& id, const std::string& name) {
     return detail::request_of(node::TaskStepAsk{id, name});
 }
@@ -168,6 +173,13 @@ Request<TaskReport> record_step(const Award& award, const std::string& name, con
                                 const std::optional<RunChoices>& choices,
                                 std::chrono::nanoseconds took) {
     return detail::request_of(node::StepRecordAsk{award, name, value, choices, took});
+}
+
+Request<TaskReport> record_repeatable_step(const Award& award, const std::string& name,
+                                           const Value& value,
+                                           const std::optional<RunChoices>& choices,
+                                           std::chrono::nanoseconds took) {
+    return detail::request_of(node::StepRecordAsk{award, name, value, choices, took, true});
 }
 
 Request<TaskReport> save_task(const Award& award, const Value& value,

@@ -286,7 +286,9 @@ co::Async<bool> StepRunner::try_once(Step& step) {
     Result<void> ready;
     if (inside_.empty()) ready = STARLING_AWAIT(reopen_blocks(name));
     if (ready) ready = STARLING_AWAIT(take_leases());
-    choices.note({.how = ChoiceKind::began, .name = name, .inside = inside_});
+    Value mark;
+    if (options.repeatable) mark = Value::Map{{"repeatable", *options.repeatable}};
+    choices.note({.how = ChoiceKind::began, .name = name, .inside = inside_, .value = mark});
     if (!ready) co_return STARLING_AWAIT(fail(failed, ready.error(), true));
     const RunChoices made = choices.take().value_or(RunChoices());
     const auto begun = STARLING_AWAIT(ask(calls::begin_calls(award, {.steps = {name}}, made)));

@@ -112,6 +112,8 @@ Value::Map document_of(const TaskInfo& task) {
     if (!task.diverged) document.erase("diverged");
     if (!task.owner) document.erase("owner");
     if (!task.requeued) document.erase("requeued");
+    if (!task.repeatable) document.erase("repeatable");
+    if (task.fresh_starts == 0) document.erase("fresh_starts");
     if (!task.offer) document.erase("offer");
     if (task.discarded_steps == 0) document.erase("discarded_steps");
     const TaskCause cause = task.state == TaskState::dead ? task_cause(task.why) : TaskCause::none;

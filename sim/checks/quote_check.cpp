@@ -57,7 +57,8 @@ void QuoteCheck::on_heard(const Told& frame) {
         const auto message = decoded<auction::Failure>(decoder_, frame.body);
         const bool by_worker = message && (message->reason == auction::FailureReason::failed ||
                                            message->reason == auction::FailureReason::run_limit ||
-                                           message->reason == auction::FailureReason::unwanted);
+                                           message->reason == auction::FailureReason::unwanted ||
+                                           message->reason == auction::FailureReason::unable);
         if (by_worker) failed_tasks_.insert(message->task.prefix());
     } else if (frame.kind == Kind::propose || frame.kind == Kind::refuse) {
         unanswered_.erase({frame.host, frame.peer});

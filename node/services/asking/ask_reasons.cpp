@@ -42,7 +42,8 @@ std::string unanswered_reason(const std::optional<auction::TaskView>& task, bool
     if (!task) return late;
     const auction::Attempt last =
         task->attempts.empty() ? auction::Attempt{} : task->attempts.back();
-    if (last.end == AttemptEnd::unwanted) return "the handler declined: " + last.reason;
+    if (last.end == AttemptEnd::unwanted || last.end == AttemptEnd::unable)
+        return "the handler declined: " + last.reason;
     if (last.end == AttemptEnd::postponed) return "the handler asked to retry: " + last.reason;
     if (last.end == AttemptEnd::crashed || last.end == AttemptEnd::lease_lost ||
         last.end == AttemptEnd::left || last.end == AttemptEnd::stopped) {

@@ -102,7 +102,7 @@ Result<std::vector<WorkerCode>> targets_of(const Acceptance& acceptance,
 }
 
 bool is_same_acceptance(const AcceptanceEntry& one, const AcceptanceEntry& other) {
-    return one.task == other.task && one.to == other.to &&
+    return one.task == other.task && one.to == other.to && one.afresh == other.afresh &&
            is_same_field(one.differences, other.differences);
 }
 
@@ -154,6 +154,12 @@ std::optional<Error> fault_in_acceptance(const Acceptance& acceptance) {
                      "starling task ls --diverged shows the tasks that wait for one", Changed::no};
     }
     const Differences& differences = acceptance.differences;
+    if (acceptance.afresh && (acceptance.task.empty() || !acceptance.from.empty() ||
+                              !is_same_field(differences, {}) || !acceptance.to.revision.empty())) {
+        return field_error("invalid", "afresh",
+                           "afresh needs one task, and excludes differences, from and revision",
+                           "run starling task accept ID --afresh for each task");
+    }
     std::vector<std::string> old_names;
     std::vector<std::string> new_names;
     for (const CallRename& each : differences.rename) {
@@ -188,9 +194,23 @@ std::optional<Error> fault_in_acceptance(const Acceptance& acceptance) {
                  "use at most 256 bytes", Changed::no};
 }
 
+// Otherwise the acceptance would discard records that the person who gave it has not seen.
+std::optional<Error> fault_in_fresh_start(const TaskInfo& task) {
+    if (task.state == TaskState::awarded || task.state == TaskState::running) {
+        return field_error("invalid", "afresh", "task " + task.id + " is running",
+                           "wait until its run has ended, or stop its worker");
+    }
+    if (task.owner || task.diverged || task.step_count > 0) return std::nullopt;
+    return field_error("invalid", "afresh", "task " + task.id + " has no record to discard",
+                       "any worker of its skill may already take it");
+}
+
 Result<std::vector<AcceptanceEntry>> entries_for(const Acceptance& acceptance,
                                                  const SkillBuilds& builds) {
     const auto targets = targets_of(acceptance, builds);
+    if (acceptance.afresh && (targets || acceptance.to == WorkerCode{}))
+        return std::vector<AcceptanceEntry>{
+            {.task = task_named(acceptance.task), .to = acceptance.to}};
     if (!targets) return tl::unexpected(targets.error());
     const bool is_one_task = !acceptance.task.empty();
     std::vector<AcceptanceEntry> entries;
@@ -268,6 +288,7 @@ bool is_stranded(const Acceptances& record, const SkillBuilds& builds, const Tas
     const bool has_worker = !worker.build.empty();
     if (ownership.owner.build.empty() || !(builds.has_workers || has_worker)) return false;
     if (has_worker && record.allows(task, ownership, worker)) return false;
+    if (ownership.may_start_afresh() && (has_worker || !builds.attached.empty())) return false;
     if (has_worker && worker.agent == ownership.owner.agent) return true;
     return std::ranges::none_of(builds.attached, [&](const AttachedBuild& each) {
         return each.since_ms != 0 && record.allows(task, ownership, each.code);

@@ -1,4 +1,4 @@
-// What an acceptance adds to the record of its skill, and which tasks lack one.
+// Adds acceptances to the record of their skill, and finds the tasks that lack one.
 //
 // Invariants:
 //   I1  Without `from` and `to`, tasks pass only between builds of one agent name.
@@ -24,6 +24,9 @@ namespace starling::node {
 // only its owner, and the acceptance has its skill and its id.
 [[nodiscard]] Result<std::vector<auction::AcceptanceEntry>> entries_for(
     const Acceptance& acceptance, const SkillBuilds& builds);
+
+// Why this task cannot be started afresh now.
+[[nodiscard]] std::optional<Error> fault_in_fresh_start(const TaskInfo& task);
 
 // The parts of a record that no task needs any more.
 struct SpentEntries {

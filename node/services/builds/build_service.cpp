@@ -77,6 +77,11 @@ void BuildService::on(CallId call, const TasksAcceptAsk& ask, const Turn& turn) 
                            "see its outcome with starling task show", Changed::no},
                           later);
         }
+        if (accepting->acceptance.afresh) {
+            if (const auto unfit = fault_in_fresh_start(*task))
+                return refuse(accepting->call, *unfit, later);
+            accepting->afresh = {task->offered_ms, task->fresh_starts};
+        }
         accepting->acceptance.task = task->id;
         accepting->acceptance.skill = task->skill;
         accepting->owner = task->owner.value_or(WorkerCode{});
@@ -143,7 +148,10 @@ void BuildService::store(const AcceptingPtr& accepting, const BuildSurvey& surve
         note_active(accepting->spent, each.code.build, each.since_ms);
     auto entries = entries_for(accepting->acceptance, builds);
     if (!entries) return refuse(call, entries.error(), turn);
-    for (auction::AcceptanceEntry& entry : *entries) entry.at_ms = wall_ms(turn.now.wall);
+    for (auction::AcceptanceEntry& entry : *entries) {
+        entry.at_ms = wall_ms(turn.now.wall);
+        entry.afresh = accepting->afresh;
+    }
     if (!accepting->owner && survey.has_all_builds) {
         std::set<std::string>& alive = accepting->spent.except_builds.emplace();
         for (const auto& [owner, tasks] : builds.owners) alive.insert(owner.build);
@@ -178,8 +186,14 @@ void BuildService::on(CallId call, const StrandedTasksAsk& ask, const Turn& turn
         return !is_stranded(auctions_.acceptances_of(skill), builds, {}, {owner}, worker);
     };
     plan.counts = [this, worker = ask.worker](const SkillBuilds& builds, const TaskInfo& task) {
-        return is_stranded(auctions_.acceptances_of(task.skill), builds, task_named(task.id),
-                           {task.owner.value_or(WorkerCode{}), task.requeued}, worker);
+        const auction::Acceptances& record = auctions_.acceptances_of(task.skill);
+        const TaskId id = task_named(task.id);
+        const bool is_afresh =
+            record.fresh_start_of(id, {task.offered_ms, task.fresh_starts}) != nullptr;
+        const auction::Ownership ownership{.owner = task.owner.value_or(WorkerCode{}),
+                                           .is_requeued = task.requeued,
+                                           .is_repeatable = task.repeatable || is_afresh};
+        return is_stranded(record, builds, id, ownership, worker);
     };
     plan.is_wanted = [this, call] { return open_.contains(call); };
     plan.then = [this, call, worker = ask.worker](const Result<BuildSurvey>& found,

@@ -51,6 +51,7 @@ private:
         std::optional<WorkerCode> owner{};  // of a single task
         SpentEntries spent{};
         std::size_t lookups = 0;
+        std::optional<auction::RecordSet> afresh{};
     };
 
     using AcceptingPtr = std::shared_ptr<Accepting>;

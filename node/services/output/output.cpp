@@ -49,6 +49,7 @@ Output Output::of(const auction::LogEntries& log, const std::optional<OutputMark
     Decoder decoder;
     for (const auction::LogEntry& entry : log) {
         if (output.mark() == until) break;
+        if (entry.is_fresh_start()) output = Output();
         if (!entry.is_output()) continue;
         const auto logged = OutputEdits::of(entry, decoder);
         for (const OutputEdit& edit : logged.edits) output.apply(edit);

@@ -1,6 +1,7 @@
 #include "node/services/steps/block_choices.hpp"
 
 #include "base/characters.hpp"
+#include "node/services/steps/wait_release.hpp"
 
 namespace starling::node {
 namespace {
@@ -74,6 +75,18 @@ void BlockChoices::catch_up(RunSteps& run, const Turn& turn) {
     }
 }
 
+void BlockChoices::end_leftovers(RunSteps& run, const std::vector<Leftover>& left,
+                                 const Turn& turn) {
+    const OwningRun owner = owned_.run_of(run);
+    for (const auto& [choice, wait] : left) {
+        const bool is_block = choice.how == ChoiceKind::released;
+        if (is_block && !owned_.may_lack(choice, wait ? &*wait : nullptr, owner, turn)) continue;
+        std::deque<Job>& queue = queues_[run.award.task];
+        queue.push_back({choice, wait, owner});
+        if (queue.size() == 1) due_.set(run.award.task, turn.now.boot_time);
+    }
+}
+
 void BlockChoices::after(const TaskId& task, Then then, const Turn& turn) {
     if (!is_applying(task)) return then(turn);
     queues_.at(task).back().waiting.push_back(std::move(then));
@@ -87,8 +100,12 @@ void BlockChoices::on_tick(const Turn& turn) {
         };
         if (job.settlement) {
             owned_.settle(*job.settlement, done, turn);
-        } else {
+        } else if (job.choice.how != ChoiceKind::gave_up || !job.wait) {
             owned_.apply(job.choice, job.wait ? &*job.wait : nullptr, job.run, done, turn);
+        } else if (job.wait->kind == TaskStepKind::owned) {
+            owned_.abandon(*job.wait, job.run, done, turn);
+        } else {
+            release_wait(calls_, *job.wait, done);
         }
     }
 }

@@ -20,14 +20,22 @@ class BlockChoices {
 public:
     using Then = std::function<void(const Turn& turn)>;
 
-    // `owned` outlives this object.
-    explicit BlockChoices(OwnedWaits& owned) : owned_(owned) {}
+    // Something that a discarded run may have left open. `released` ends a block, and `gave_up`
+    // withdraws a wait that has no result.
+    struct Leftover {
+        TaskChoice choice;
+        std::optional<auction::Wait> wait;
+    };
+
+    // Both outlive this object.
+    BlockChoices(OwnedWaits& owned, ServiceCalls& calls) : owned_(owned), calls_(calls) {}
 
     void apply(RunSteps& run, const TaskChoice& choice, const Turn& turn);
     // The same for the settlement of a stopped run, which is no choice.
     void settle(const TaskHoldRecord& record, const Turn& turn);
     // Applies those that an earlier run may only have stored.
     void catch_up(RunSteps& run, const Turn& turn);
+    void end_leftovers(RunSteps& run, const std::vector<Leftover>& left, const Turn& turn);
 
     [[nodiscard]] bool is_applying(const TaskId& task) const { return queues_.contains(task); }
 
@@ -50,6 +58,7 @@ private:
     void on_applied(const TaskId& task, bool is_done, const Turn& turn);
 
     OwnedWaits& owned_;
+    ServiceCalls& calls_;
     std::map<TaskId, std::deque<Job>> queues_;
     Timers<TaskId> due_;
 };

@@ -100,6 +100,7 @@ RunSteps::RunSteps(const auction::Award& given, const auction::RunState& state)
       epoch(state.epoch),
       key_scope(state.record->key_scope()),
       log(state.log),
+      whole_log(state.whole_log),
       history(history_of(log, epoch)),
       spent(log, key_scope),
       bytes_(state.payload_bytes) {
@@ -169,17 +170,45 @@ std::optional<Error> RunSteps::choose(const TaskChoice& choice) {
     if (std::exchange(is_first, false)) unwritten.rules = history.rules();
     may_strike =
         may_strike || choice.how == ChoiceKind::failed || choice.how == ChoiceKind::gave_up;
-    const bool is_new = choice.how == ChoiceKind::began && history.find(choice.name) == nullptr;
-    if (is_new && (choice.kind != TaskStepKind::step || history.has_failures()))
-        has_binding_choice_ = has_binding_choice_ || binds_task(choice.name, choice.kind);
+    if (choice.how == ChoiceKind::began && history.find(choice.name) == nullptr)
+        note_new_call(choice);
     history.add(choice);
     spent.on_choice(choice);
     return std::nullopt;
 }
 
-bool RunSteps::take_binding(const auction::LogChange& change) {
-    return std::exchange(has_binding_choice_, false) || change.saved ||
-           (change.entry && binds_task(change.entry->name, change.entry->kind));
+// Only the opening of an owned wait tells a reservation from a lock or a vote.
+void RunSteps::note_new_call(const TaskChoice& began) {
+    const bool is_wait = began.kind != TaskStepKind::step;
+    if (!binds_task(began.name, began.kind) || (!is_wait && history.failures().empty())) return;
+    has_binding_choice_ = true;
+    if (is_wait && began.kind != TaskStepKind::owned &&
+        !is_repeatable_wait(began.name, began.kind, {}))
+        has_lasting_wait_ = true;
+    for (const auto& [name, place] : history.failures()) {
+        if (history.calls().at(name).kind == TaskStepKind::step) built_on_.insert(name);
+    }
+}
+
+bool RunSteps::is_repeatable(const auction::LogEntry& entry,
+                             const auction::Takeover& takeover) const {
+    if (entry.kind == TaskStepKind::step) return takeover.may_repeat(entry.name);
+    const auto step = steps.find(entry.name);
+    if (step == steps.end()) return false;
+    const NamedStep& wait = step->second;
+    const bool reserves = wait.wait ? wait.wait->owned == auction::Owned::reservation
+                                    : wait.request && wait.request->reservation;
+    return reserves || is_repeatable_wait(entry.name, entry.kind, {});
+}
+
+void RunSteps::take_binding(auction::LogChange& change, const auction::Takeover* takeover) {
+    const bool records = change.entry && binds_task(change.entry->name, change.entry->kind);
+    change.binds = std::exchange(has_binding_choice_, false) || change.saved || records;
+    const auto may_repeat = [&](const std::string& step) { return takeover->may_repeat(step); };
+    change.is_repeatable = takeover != nullptr && !change.saved && !has_lasting_wait_ &&
+                           (!records || is_repeatable(*change.entry, *takeover)) &&
+                           std::ranges::all_of(built_on_, may_repeat);
+    built_on_.clear();
 }
 
 bool RunSteps::note_divergence(Bytes stored) {

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "auction/news.hpp"
+#include "auction/steps/builds.hpp"
 #include "auction/steps/log_writer.hpp"
 #include "base/invariants.hpp"
 #include "node/calls/costs.hpp"
@@ -84,8 +85,8 @@ public:
     [[nodiscard]] std::optional<Error> choose(const TaskChoice& choice);
     // Returns the entry for `unwritten` unless that is empty, and counts its bytes.
     [[nodiscard]] std::optional<auction::LogEntry> take_unwritten(std::uint64_t now_ms);
-    // Whether the next write, which has this change, gives the task to the run's build.
-    [[nodiscard]] bool take_binding(const auction::LogChange& change);
+    // Sets `binds` and `is_repeatable` for the next write, which has this change.
+    void take_binding(auction::LogChange& change, const auction::Takeover* takeover);
     // Keeps a stop for the next write. Returns false if it is the task's last one.
     bool note_divergence(Bytes stored);
     [[nodiscard]] bool has_unwritten() const;
@@ -130,8 +131,9 @@ public:
     std::multimap<std::uint64_t, std::function<void(bool counts, const Turn& turn)>> waiting;
 
     auction::KeyScope key_scope;
-    std::shared_ptr<const auction::LogEntries> log;  // as it was assigned
-    CallHistory history;                             // that log, and the choices of this run
+    std::shared_ptr<const auction::LogEntries> log;        // as it was assigned
+    std::shared_ptr<const auction::LogEntries> whole_log;  // see auction::RunState
+    CallHistory history;                                   // that log, and the choices of this run
     RunSpending spent;
     auction::LoggedChoices unwritten;
     std::uint64_t urgent = 0;  // no call begins before this change is confirmed
@@ -144,11 +146,16 @@ public:
 private:
     void note_event(const auction::LogEntry& entry);
     void note_lock(const auction::LogEntry& entry);
+    void note_new_call(const TaskChoice& began);
+    [[nodiscard]] bool is_repeatable(const auction::LogEntry& entry,
+                                     const auction::Takeover& takeover) const;
 
     std::size_t bytes_ = 0;  // of the payload and the entries
     std::size_t saved_bytes_ = 0;
     std::size_t unwritten_bytes_ = 0;
     bool has_binding_choice_ = false;  // among the unwritten ones: a new wait, or a fallback
+    bool has_lasting_wait_ = false;    // one of those waits is not repeatable
+    std::set<std::string> built_on_;   // the failed steps that those choices have followed
     std::map<std::uint64_t, std::pair<std::string, std::string>> taken_;  // type and subject
     std::set<std::string> locks_;  // the waits that have acquired one
 };

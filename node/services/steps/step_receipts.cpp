@@ -426,6 +426,8 @@ void StepReceipts::write(Run& run, const std::string& key, Step& step, const Byt
         step.written.insert(id);
     }
     step.unwritten_bytes = 0;
+    const auction::Takeover* takeover = workers_.takeover_of(run.award);
+    const bool is_repeatable = takeover != nullptr && takeover->may_repeat(Doubt{key}.step_name());
     while (!ordered.empty()) {
         LoggedReceipts part{key};
         for (std::size_t bytes = 0; !ordered.empty() && bytes < limits::value_bytes / 4;) {
@@ -440,7 +442,8 @@ void StepReceipts::write(Run& run, const std::string& key, Step& step, const Byt
                             .entry = std::move(entry),
                             .is_progress = false,
                             .awaits_disk = true,  // I2
-                            .binds = true},
+                            .binds = true,
+                            .is_repeatable = is_repeatable},
                            now_.boot_time);
     }
 }

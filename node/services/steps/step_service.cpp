@@ -61,6 +61,7 @@ Result<RunSteps*> StepService::run_for(const auction::Award& award, const Turn& 
     RunSteps& run = runs_.emplace(award.task, std::move(fresh)).first->second;
     for (const auto& [name, wait] : std::map(run.releasing)) release({award, name}, turn);
     blocks_.catch_up(run, turn);
+    if (run.whole_log != nullptr) end_discarded(run, turn);
     run.is_first = run.history.take_second_rules();
     return &run;
 }
@@ -87,8 +88,8 @@ std::uint64_t StepService::write(RunSteps& run, auction::LogChange change, const
     const BootTime now = turn.now.boot_time;
     change.position = here_.here(turn);
     change.is_progress = run.makes_progress;
-    change.binds = run.take_binding(change);
     change.spent = run.spent.take();
+    run.take_binding(change, workers_.takeover_of(run.award));
     if (auto choices = run.take_unwritten(wall_ms(turn.now.wall))) {
         workers_.write_log(
             run.award,
@@ -147,6 +148,7 @@ std::optional<Error> StepService::take_choices(RunSteps& run, const std::optiona
             return fault;
         if (fails && receipts_.has_run_of(run.award.task))
             receipts_.on_failures(run.award.task, run.step_key(choice.name));
+        if (choice.how == ChoiceKind::began) note_mark(run, choice.name, choice.value);
         if (is_urgent(choice) || run.is_batch_full()) run.urgent = write(run, {}, turn);
         if (discards) discard({run.award, choice.name});
         if (choice.how == ChoiceKind::gave_up) give_up({run.award, choice.name}, turn);
@@ -276,6 +278,7 @@ void StepService::on(CallId call, const StepRecordAsk& ask, const Turn& turn) {
         auction::LogEntry entry{
             .name = ask.step, .value = std::move(*value), .recorded_ms = wall_ms(turn.now.wall)};
         entry.took = ask.took;
+        if (ask.repeatable) note_mark(*run, ask.step, Value::Map{{"repeatable", true}});
         if (auto fault = run->admit(entry)) {
             run->steps.erase(ask.step);
             return refuse(std::move(*fault));

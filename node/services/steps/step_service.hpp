@@ -155,6 +155,10 @@ private:
     void charge(const auction::Award& award, const TaskCharge& charged,
                 std::function<void(const Result<Reservation>&, const Turn&)> then);
 
+    // leftovers.cpp
+    void note_mark(const RunSteps& run, const std::string& step, const Value& mark);
+    void end_discarded(RunSteps& run, const Turn& turn);
+
     // step_waits.cpp
     void open(RunSteps& run, const TaskWait& wait, WaitOpened opened, const Turn& turn);
     void open_when_ready(RunSteps& run, const TaskWait& wait, bool has_choices,
@@ -193,7 +197,7 @@ private:
     Position here_;
     WaitProbes probes_;
     OwnedWaits owned_;
-    BlockChoices blocks_{owned_};
+    BlockChoices blocks_{owned_, calls_};
     VoterDuties duties_;
     StepReceipts receipts_;
     ClosingSteps closing_;

@@ -47,13 +47,14 @@ Error limit_spent(const LimitState& limit) {
 RunSteps* StepService::end_blocks(const Award& award, const std::optional<RunChoices>& choices,
                                   const Turn& turn) {
     const auto given = award_of(award);
-    RunSteps* run = given && choices ? find(*given) : nullptr;
+    RunSteps* run = given ? find(*given) : nullptr;
     if (given && choices && std::ranges::any_of(choices->choices, is_about_block)) {
         run = run_of(*given, turn);
         if (run == nullptr) settle_closing(award, choices, turn);
         if (run != nullptr) static_cast<void>(take_choices(*run, choices, turn));
     }
-    return run != nullptr && !run->history.blocks().all().empty() ? run : nullptr;
+    if (run == nullptr || run->whole_log != nullptr) return run;
+    return choices && !run->history.blocks().all().empty() ? run : nullptr;
 }
 
 RunSteps* StepService::counting_or_closing(const auction::Award& award, const Turn& turn) {

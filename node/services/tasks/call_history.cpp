@@ -68,8 +68,10 @@ bool has_release(TaskStepKind kind) {
 // ---------------------------------------------------------------------------------------- reading
 
 CallHistory::CallHistory(std::span<const auction::LogEntry> entries, std::uint32_t life) {
+    const auto is_start = [](const auction::LogEntry& entry) { return entry.is_fresh_start(); };
+    const auto start = std::find_if(entries.rbegin(), entries.rend(), is_start);
     Decoder decoder;
-    for (const auction::LogEntry& entry : entries) {
+    for (const auction::LogEntry& entry : std::span(start.base(), entries.end())) {
         if (is_handler_entry(entry)) {
             read(entry);
         } else if (entry.is_choices()) {

@@ -8,6 +8,7 @@
 //                                 first rules, none stays if no failure has escaped
 //   the task is requeued          a failure stays if it was built on
 //   it is requeued from a call    that call, those around it and all later ones are forgotten
+//   it starts afresh              all calls are forgotten
 //
 // The first two rules spare a step that has its own attempts. A failure is built on if a call began
 // after it that is no sleep and did not fail. Under the second rules, a rejected result also builds
@@ -122,7 +123,8 @@ public:
     // For each struck outcome, its place and the last place before the strike.
     [[nodiscard]] const auto& struck_spans() const { return struck_spans_; }
 
-    [[nodiscard]] bool has_failures() const { return !failed_.empty(); }
+    // The calls whose last try has failed, with the places of those failures.
+    [[nodiscard]] const std::map<std::string, std::size_t>& failures() const { return failed_; }
 
     [[nodiscard]] std::uint32_t rules() const { return rules_; }
 

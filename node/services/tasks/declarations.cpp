@@ -72,6 +72,19 @@ std::uint64_t last_record_ms(const auction::LogEntries& log) {
     return last;
 }
 
+// Nothing says whether the records of a worker without a build, or of release 0.3.0, may repeat.
+bool has_unowned_records(const auction::Assignment& awarded) {
+    if (!awarded.head->saved.empty()) return true;
+    if (awarded.log == nullptr) return false;
+    Decoder decoder;
+    return std::ranges::any_of(*awarded.log, [&](const auction::LogEntry& entry) {
+        if (!entry.is_choices())
+            return is_handler_entry(entry) && binds_task(entry.name, entry.kind);
+        const auto logged = decoded<auction::LoggedChoices>(decoder, entry.details);
+        return !logged || !logged->receipts.empty();
+    });
+}
+
 // Applies declarations to the calls of one task, in their order.
 class DeclaredCalls {
 public:
@@ -385,12 +398,18 @@ Takeover take_over(TaskReplay& replay, const auction::Assignment& awarded,
     const Differences& changed = terms.changed;
     if (awarded.head == nullptr) {
         takeover.patterns = changed;
+        takeover.is_repeatable = true;
         return takeover;
     }
     const auction::Binding binding = awarded.head->binding();
     takeover.owner = binding.ownership.owner;
     takeover.is_requeued = binding.ownership.is_requeued;
-    for (const auto& [name, call] : history.calls()) takeover.kinds[name] = name_of(call.kind);
+    takeover.is_repeatable =
+        binding.has_owner() ? binding.ownership.is_repeatable : !has_unowned_records(awarded);
+    for (const auto& [name, call] : history.calls()) {
+        takeover.kinds[name] = name_of(call.kind);
+        takeover.note_mark(name, call.mark.value);
+    }
     for (const RecordedCall& call : replay.path)
         takeover.kinds[call.name] = call.owned.empty() ? name_of(call.kind) : call.owned;
     DeclaredCalls declared(takeover);
@@ -454,6 +473,11 @@ bool binds_task(std::string_view name, TaskStepKind kind) {
     const bool is_pause = kind == TaskStepKind::sleep && ends_with_numbered(name, "/retry");
     return !name.empty() && !is_pause && !name.starts_with("starling/defaults-") &&
            !name.starts_with("starling/computed-");
+}
+
+bool is_repeatable_wait(std::string_view name, TaskStepKind kind, auction::Owned owned) {
+    return owned == auction::Owned::reservation || !binds_task(name, kind) ||
+           (kind == TaskStepKind::sleep && is_call_of_client(name, "sleep"));
 }
 
 }  // namespace starling::node

@@ -49,4 +49,8 @@ void redirect_call(auction::Takeover& takeover, const std::string& name,
 // Whether a record of this call gives the task an owner.
 [[nodiscard]] bool binds_task(std::string_view name, TaskStepKind kind);
 
+// Whether a task may start afresh although it has this wait.
+[[nodiscard]] bool is_repeatable_wait(std::string_view name, TaskStepKind kind,
+                                      auction::Owned owned);
+
 }  // namespace starling::node

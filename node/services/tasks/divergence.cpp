@@ -80,13 +80,22 @@ std::optional<Divergence> shown_divergence(const TaskInfo& task, const auction::
         return std::nullopt;
     if (!task.owner || !binding.stopped_by.empty()) return shown_stop(stop);
     const std::string to = option_for_other_agent(task);
+    if (binding.ownership.is_repeatable && !task.repeatable && !to.empty()) {
+        return Divergence{.reason =
+                              "it has started afresh four times, and no worker of its last "
+                              "agent, " +
+                              printable(task.owner->agent) + ", is attached",
+                          .next = accept_command(task.id, "--afresh", "to allow one more")};
+    }
     const std::string from = to.empty() ? "" : " --from " + shell_word(task.owner->build);
-    return Divergence{.reason = "it belongs to the build " + task.owner->build +
-                                ", and no attached build is accepted for it",
-                      .next = accept_command(task.id + to, "", "if the new code fits this task") +
-                              '\n' +
-                              accept_command("--skill " + shell_word(task.skill) + from + to, "",
-                                             "if it fits all such tasks")};
+    return Divergence{
+        .reason = "it belongs to the build " + task.owner->build +
+                  ", and no attached build is accepted for it",
+        .next = accept_command(task.id + to, "", "if the new code fits this task") + '\n' +
+                accept_command("--skill " + shell_word(task.skill) + from + to, "",
+                               "if it fits all such tasks") +
+                '\n' +
+                accept_command(task.id, "--afresh", "to start over, and repeat its effects")};
 }
 
 Value diverged_event_data(const auction::Record& task, const std::string& worker,

@@ -1,4 +1,5 @@
 // One task with its steps for programs, and without them for other services.
+#include "auction/steps/fresh_starts.hpp"
 #include "base/characters.hpp"
 #include "node/services/tasks/log_values.hpp"
 #include "node/services/tasks/task_service.hpp"
@@ -28,6 +29,17 @@ bool precedes_last_save(std::span<const auction::LogEntry> entries, const std::s
         if (logged && logged->has_saved) break;
     }
     return CallHistory(entries, 0).find(name) != nullptr;
+}
+
+void show_fresh_starts(TaskInfo& info, const auction::Attempts& attempts,
+                       const auction::LogEntries& log) {
+    for (const auction::LogEntry& entry : log) {
+        const auto start = auction::fresh_start_in(entry);
+        for (std::size_t at = 0; start && at < std::min(attempts.size(), info.attempts.size());
+             ++at) {
+            if (attempts[at].epoch.round == start->round) info.attempts[at].afresh = true;
+        }
+    }
 }
 
 }  // namespace
@@ -65,13 +77,15 @@ void TaskService::read_replay(auction::Shown shown, const Turn& turn) {
     read_details({std::move(shown), Wanted::replay}, turn);
 }
 
-void TaskService::tell_details(const Details& details, const auction::LogEntries& entries,
+void TaskService::tell_details(const Details& details, const auction::LogEntries& whole,
                                const Turn& turn) {
     const auto& [shown, wanted, name] = details;
+    const auction::LogEntries entries = auction::current_entries(whole);
     const bool is_unread = entries.empty() && shown.view->log.segments > 0;
     if (wanted == Wanted::task || wanted == Wanted::dead_letter) {
         TaskInfo info = shown_info(shown);
         show_log(info, entries, shown.view->log.binding);
+        show_fresh_starts(info, shown.view->attempts, whole);
         ordered_.describe(info, turn);
         info.partial = info.partial || is_unread;
         return turn.out.answer(shown.call, Ok{std::move(info)});

@@ -206,7 +206,7 @@ private:
     // task_details.cpp
     void read_details(Details details, const Turn& turn);
     void read_replay(auction::Shown shown, const Turn& turn);
-    void tell_details(const Details& details, const auction::LogEntries& entries, const Turn& turn);
+    void tell_details(const Details& details, const auction::LogEntries& whole, const Turn& turn);
     static void tell_output_place(const auction::Shown& shown, const Turn& turn);
     void tell_peeked(const auction::Shown& shown, const Turn& turn);
     void tell_read_details(const Turn& turn);

@@ -352,7 +352,9 @@ TaskInfo info_of(const auction::TaskView& view) {
     if (view.log.binding.has_owner() && view.state != TaskState::done) {
         info.owner = view.log.binding.ownership.owner;
         info.requeued = view.log.binding.ownership.is_requeued;
+        info.repeatable = view.log.binding.ownership.may_start_afresh();
     }
+    info.fresh_starts = view.log.binding.ownership.fresh_starts;
     if (const auto parent = auction::parent_in(view.key)) info.parent = parent->task.hex();
     for (const auction::Predecessor& each : view.after) info.after.push_back(each.task.hex());
     return info;

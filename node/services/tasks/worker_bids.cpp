@@ -72,14 +72,16 @@ Result<auction::Profile> with_code(auction::Profile profile, const WorkerOptions
     }
     if (options.revision.size() > limits::name_bytes)
         return refused_worker("revision", "the revision is too long", "use at most 256 bytes");
-    if (build.empty() &&
-        (!options.revision.empty() || !options.changed.is_null() || options.exact)) {
-        return refused_worker("build", "revision, changed and exact have no effect without a build",
-                              "give the worker a build, such as a hash of its code");
+    if (build.empty() && (!options.revision.empty() || !options.changed.is_null() ||
+                          options.exact || options.repeatable)) {
+        return refused_worker(
+            "build", "revision, changed, exact and repeatable have no effect without a build",
+            "give the worker a build, such as a hash of its code");
     }
     auto changed = changed_in(options.changed);
     if (!changed) return tl::unexpected(changed.error());
     profile.changed = std::move(*changed);
+    profile.has_repeatable_skills = options.repeatable;
     profile.owns_tasks = !build.empty();
     profile.code = {build, profile.agent, options.revision};
     if (build.empty()) {

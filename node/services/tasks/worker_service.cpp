@@ -7,6 +7,7 @@
 #include "node/blobs/blobs.hpp"
 #include "node/calls/steps.hpp"
 #include "node/kit/carried_causes.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/services/tasks/log_values.hpp"
@@ -173,8 +174,12 @@ void WorkerService::on(CallId call, const TaskFailAsk& ask, const Turn& turn) {
 }
 
 void WorkerService::on(CallId call, const TaskDeclineAsk& ask, const Turn& turn) {
-    end_attempt(call, ask.award, {.reason = ask.reason, .kind = auction::FailureReason::unwanted},
-                turn);
+    using auction::FailureReason;
+    // Older coordinators cannot look for another bidder, so they dead-letter the task at once.
+    if (ask.is_final && level_.current() < level_16)
+        return end_attempt(call, ask.award, {ask.reason, false}, turn);
+    const FailureReason kind = ask.is_final ? FailureReason::unable : FailureReason::unwanted;
+    end_attempt(call, ask.award, {.reason = ask.reason, .kind = kind}, turn);
 }
 
 void WorkerService::on(CallId call, const TaskHandBackAsk& ask, const Turn& turn) {
@@ -357,7 +362,8 @@ void WorkerService::add_history(Assignment& told, const auction::Assignment& awa
     told.replay->mesh = mesh_;
     add_log(told, awarded, history);
     begin_takeover(*told.replay, awarded, history, now.boot_time);
-    if (history.has_releases()) {
+    const bool has_discarded = awarded.head != nullptr && awarded.head->ownership.fresh_starts > 0;
+    if (history.has_releases() || has_discarded) {
         calls_.ask(CallsBeginAsk{told.award});  // the first request of a run repeats them
     } else if (workers_.standing_of({task.id, awarded.epoch}, now.boot_time).has_lease) {
         told.replay->sent_ms = wall_ms(now.wall);

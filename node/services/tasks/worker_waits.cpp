@@ -64,9 +64,10 @@ void WorkerService::begin_takeover(TaskReplay& replay, const auction::Assignment
     takeover->accepted = acceptances.number;
     if (!profile->owns_tasks) return;
     *takeover = take_over(replay, awarded, history, {acceptances, profile->code, profile->changed});
+    takeover->has_repeatable_skill = profile->has_repeatable_skills;
     // The owner gets an acceptance only while the task is stopped, so it cannot wait for a record.
     if (takeover->owner.build == takeover->worker.build && !takeover->unwritten.empty())
-        workers_.write_log(award, {.position = {}, .binds = true}, now);
+        workers_.write_log(award, {.position = {}, .binds = true, .is_repeatable = true}, now);
 }
 
 void WorkerService::suspend(CallId call, const auction::Award& award,
@@ -79,8 +80,12 @@ void WorkerService::suspend(CallId call, const auction::Award& award,
     // A task that was open to several builds must not stay so while it sleeps.
     const auction::Takeover* takeover = workers_.takeover_of(award);
     const auto binds = [](const auction::Wait& wait) { return binds_task(wait.name, wait.kind); };
+    change.is_repeatable = std::ranges::all_of(change.waits, [](const auction::Wait& wait) {
+        return is_repeatable_wait(wait.name, wait.kind, wait.owned);
+    });
     change.binds = takeover != nullptr &&
-                   (takeover->is_requeued || takeover->owner.build.empty()) &&
+                   (takeover->is_requeued || takeover->owner.build.empty() ||
+                    (takeover->is_repeatable && !change.is_repeatable)) &&
                    takeover->is_exact() && !is_review && std::ranges::any_of(change.waits, binds);
     const auto verdict =
         workers_.suspend(award, std::move(change), slots_.release(award), turn.now, turn.out);

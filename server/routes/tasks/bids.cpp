@@ -123,6 +123,7 @@ void read_worker_fields(Fields& in, ServeOptions& options) {
     options.build = in.text("build");
     options.revision = in.text("revision");
     options.exact = in.flag("exact");
+    options.repeatable = in.flag("repeatable");
     const Value changed = object_field(in, "changed");
     if (const auto* entries = changed.as<Value::Map>()) {
         for (const auto& [pattern, how] : *entries) {

@@ -29,6 +29,7 @@ void post_acceptance(Node& node, const HttpRequest& request, const Exchange& exc
     acceptance.differences = {in.texts("add"), in.texts("drop"), in.texts("reuse"), renames_in(in)};
     acceptance.from = in.texts("from");
     acceptance.to = {in.text("to"), in.text("agent"), in.text("revision")};
+    acceptance.afresh = in.flag("afresh");
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.ask(calls::accept_tasks(acceptance)), exchange, shown_document);
 }
@@ -86,7 +87,9 @@ const std::vector<Field> acceptance_fields{
      Field::texts},
     {"to", "the accepted build; default: the newest attached one of each agent name"},
     {"agent", "the agent name of that build; required if it is not attached"},
-    {"revision", "the revision of a build that is not attached"}};
+    {"revision", "the revision of a build that is not attached"},
+    {"afresh", "only for one task: its next run discards its records, and repeats their effects",
+     Field::flag}};
 
 const std::vector<Route> build_route_table{
     {"POST", "/v1/tasks/{task}/accept", needs(scope::admin), "AcceptedTasks",

@@ -147,9 +147,9 @@ void post_task_step(Node& node, const HttpRequest& request, const Exchange& exch
     const auto took = in.duration("took_ms", {});
     const std::string name = in.required("name");
     const Value value = in.value("value");
+    const auto record = in.flag("repeatable") ? calls::record_repeatable_step : calls::record_step;
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.ask(calls::record_step(award, name, value, choices, took)), exchange,
-                shown_document);
+    answer_with(node.ask(record(award, name, value, choices, took)), exchange, shown_document);
 }
 
 void post_task_save(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -289,6 +289,7 @@ const std::vector<Route> step_route_table{
       replayed_field,
       {"name", "1 to 256 bytes; unique within the task", Field::text, Field::required},
       {"value", "any JSON", Field::value},
+      {"repeatable", "another agent may discard the step, and start the task afresh", Field::flag},
       {"took_ms", "how long the step took", Field::duration}}},
     {"POST",
      "/v1/tasks/{task}/save",

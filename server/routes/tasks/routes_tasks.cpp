@@ -96,6 +96,8 @@ calls::Request<TaskReport> task_report_in(Fields& in, const Award& award, std::s
     if (action == "progress") return calls::progress(award, in.text("note"));
     const auto choices = action == "fail" ? choices_in(in) : last_choices_in(in);
     if (action == "fail") return calls::fail_run(award, run_failure_in(in), choices);
+    if (action == "decline" && in.flag("final"))
+        return calls::decline_for_good(award, in.text("reason"), choices);
     if (action == "decline") return calls::decline_run(award, in.text("reason"), choices);
     return calls::finish_run(award, in.value("result"), choices);
 }
@@ -216,6 +218,8 @@ std::vector<Field> worker_fields(Field::Kind object) {
         {"build", "identifies the worker's code; without it, the worker owns no task"},
         {"revision", "builds with the same agent name and revision continue each other's tasks"},
         {"changed", R"(a JSON object from names of calls to "add", "repeat" or "reuse")", object},
+        {"repeatable", "its steps may run again, so other builds can start a task afresh",
+         Field::flag},
         {"exact", "fail with upgrade_needed while the mesh cannot give tasks an owner",
          Field::flag},
         {"description", "what the skills do, for people and models"},
@@ -345,6 +349,8 @@ const std::vector<Route> task_route_table{
      report_task,
      {epoch_field,
       {"reason", "why this worker does not want the task"},
+      {"final", "never give it to this agent again, and dead-letter it if no other worker bids",
+       Field::flag},
       choices_field,
       replayed_field,
       diverged_field}},
