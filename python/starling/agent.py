@@ -110,6 +110,7 @@ class Agent:
         backoff_max: Duration | None = None,
         revision: str | None = None,
         changed: Mapping[str, Literal["reuse", "repeat", "add"]] | None = None,
+        repeatable: bool = False,
     ) -> Any:
         """Declares a function as the worker of a skill: `@agent.skill` or `@agent.skill("name")`.
 
@@ -125,7 +126,7 @@ class Agent:
             suspend_after: After how many seconds a function that only waits is suspended.
             attempts, retry_for, backoff_min, backoff_max: The retries of the skill's tasks, as for
                 Mesh.offer. Those of an offer, and then those of the policy, take precedence.
-            revision, changed: Continue the tasks of other builds, as for Mesh.skill.
+            revision, changed, repeatable: How its tasks pass between builds, as for Mesh.skill.
 
         Returns:
             The function, or a decorator that returns it.
@@ -134,11 +135,9 @@ class Agent:
             Invalid: An option is out of range, or the function is a generator.
             TypeError: The function needs more than the data and the task.
         """
-        options = SkillOptions(
-            slots=slots, description=description, labels=labels, bid=bid, validate=validate
-        )
-        options |= {"suspend_after": suspend_after, "revision": revision}
-        options |= {"attempts": attempts, "retry_for": retry_for}
+        options = SkillOptions(slots=slots, description=description, labels=labels, bid=bid)
+        options |= {"validate": validate, "suspend_after": suspend_after, "revision": revision}
+        options |= {"attempts": attempts, "retry_for": retry_for, "repeatable": repeatable}
         options |= {"backoff_min": backoff_min, "backoff_max": backoff_max, "changed": changed}
         if callable(name):
             return self.skill(**options)(name)

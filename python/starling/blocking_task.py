@@ -101,6 +101,7 @@ class BlockingTask(Generic[T]):
         attempts: int | None = None,
         backoff: Duration | None = None,
         run_limit: Duration | None = None,
+        repeatable: bool | None = None,
     ) -> R:
         """Runs a function in the calling thread and records its result. See Task.step.
 
@@ -116,7 +117,8 @@ class BlockingTask(Generic[T]):
                 function, self._loop, self._run, run_limit is not None, bool(self._task._locks)
             )
         options = returns, attempts, backoff, run_limit, thread is not None
-        result: R = self._call(run_step(self._task._log, name, function, *options), thread)
+        step = run_step(self._task._log, name, function, *options, repeatable=repeatable)
+        result: R = self._call(step, thread)
         return result
 
     def step_key(self, name: str, *, with_mesh: bool = False) -> str:

@@ -186,12 +186,16 @@ class Reject(Exception):
 class Decline(Exception):
     """Raise this in a bid function or a skill's handler to leave the task to other workers.
 
-    It uses none of the task's attempts.
+    It uses none of the task's attempts, and the worker may get the task again after a minute.
+
+    A handler passes `final=True` if its agent can never do the task. No worker of that agent name
+    then gets it again, and the task is dead-lettered when no other worker bids for it.
     """
 
-    def __init__(self, why: str = "") -> None:
+    def __init__(self, why: str = "", *, final: bool = False) -> None:
         super().__init__(why)
         self.why = why
+        self.final = final
 
 
 _E = TypeVar("_E", bound=Error)

@@ -21,7 +21,7 @@ from .client.waking import Waking
 from .conflicts import Conflicts
 from .contracts import Contracts
 from .dead_letters import DeadLetters
-from .deploys.builds import Build, check_version, checked_changed, checked_revision
+from .deploys.builds import Build, check_repeatable, check_version, checked_changed, checked_revision
 from .durations import Duration, in_seconds
 from .errors import Invalid
 from .events import Events
@@ -214,6 +214,7 @@ class Mesh(
         backoff_max: Duration | None = None,
         revision: str | None = None,
         changed: Mapping[str, Literal["reuse", "repeat", "add"]] | None = None,
+        repeatable: bool = False,
     ) -> Any:
         """Registers a function as a worker for a skill: `@mesh.skill("price")`.
 
@@ -249,6 +250,8 @@ class Mesh(
                 accepts no task. Each key is the name of a call, or the skill of an unnamed subtask,
                 and `*` matches any text. "add" lets a new call begin before recorded ones, "repeat"
                 drops a record, and "reuse" gives a record to the new call that replaces it.
+            repeatable: The default for the steps of the skill, as for Task.step. Saves and waits,
+                apart from reservations, still keep a task with its build.
 
         Returns:
             A decorator, which returns the function unchanged.
@@ -272,6 +275,7 @@ class Mesh(
 
         revision = checked_revision(revision) or self._revision
         remedies = checked_changed(changed)
+        check_repeatable(repeatable)
 
         def serve(handler: Handler) -> Handler:
             check_handler(handler)
@@ -283,7 +287,7 @@ class Mesh(
             def make() -> Skill:
                 text = description_of(handler) if description is None else description
                 bidding = Bidding(text, labels, bidder)
-                bidding.query |= retries
+                bidding.query |= retries | ({"repeatable": True} if repeatable else {})
                 return Skill(self, skill, slots, function, bidding, suspend_after, build)
 
             self._begin(Registration(("skill", skill), handler, make), replace=True)

@@ -344,6 +344,16 @@ class TaskInfo:
         return f"{stop['reason']}; {stop['next']}" if stop else ""
 
     @property
+    def repeatable(self) -> bool:
+        """Whether all its records are repeatable, so that another agent may start it afresh."""
+        return bool(self.document.get("repeatable"))
+
+    @property
+    def fresh_starts(self) -> int:
+        """How often it has started afresh."""
+        return int(self.document.get("fresh_starts") or 0)
+
+    @property
     def waits(self) -> list[TaskWaitInfo]:
         """Up to 32 things that the task waits for. It is empty in listings."""
         return [TaskWaitInfo.of(each) for each in self.document.get("waits", ())]

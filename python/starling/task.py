@@ -168,6 +168,7 @@ class Task(Generic[T]):
         attempts: int | None = None,
         backoff: Duration | None = None,
         run_limit: Duration | None = None,
+        repeatable: bool | None = None,
     ) -> R:
         """Runs a function and records its result, or returns the result of an earlier run.
 
@@ -185,6 +186,8 @@ class Task(Generic[T]):
             backoff: The seconds before the second try, by default 1. Each pause is a sleep() of the
                 task, and they double up to a minute.
             run_limit: The seconds after which a try is cancelled, and fails with TimeoutError.
+            repeatable: The step may run again, as a model request may. Another agent can start a
+                task afresh while it has only such steps. The default is that of the skill.
 
         Returns:
             The result as it is stored, on the first run too: a tuple becomes a list, a dataclass
@@ -201,7 +204,8 @@ class Task(Generic[T]):
         """
         check_function(name, function)
         name = in_section(self._log, name)
-        result: R = await run_step(self._log, name, function, returns, attempts, backoff, run_limit)
+        options = returns, attempts, backoff, run_limit
+        result: R = await run_step(self._log, name, function, *options, repeatable=repeatable)
         return result
 
     def step_key(self, name: str, *, with_mesh: bool = False) -> str:

@@ -42,6 +42,16 @@ export class Reject extends Error {
 /** Throw this in a skill's handler or bid function to leave the task to other workers. */
 export class Decline extends Error {
   override readonly name = "Decline";
+  /**
+   * The agent can never do the task. No worker of its name gets the task again, which is
+   * dead-lettered when no other worker bids for it.
+   */
+  readonly final: boolean;
+
+  constructor(reason?: string, options: ErrorOptions & { final?: boolean } = {}) {
+    super(reason, options);
+    this.final = options.final === true;
+  }
 }
 
 /** Whether the error is meant for the task, so that a step does not retry it. */

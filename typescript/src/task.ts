@@ -28,6 +28,11 @@ export interface StepOptions<T> extends Returns<T>, Abortable {
   backoff?: Duration;
   /** After this time, a try fails with `TimedOut`, and its function's signal is aborted. */
   runLimit?: Duration;
+  /**
+   * The step may run again, as a model request may. Another agent can start a task afresh while it
+   * has only such steps. The default is that of the skill.
+   */
+  repeatable?: boolean;
 }
 
 export interface WaitEventOptions<T> extends Returns<T>, Abortable {
@@ -129,11 +134,16 @@ export class Task {
   ): Promise<T>;
   step<T>(name: string, run: StepFunction<T>, options?: StepOptions<T>): Promise<Stored<T>>;
   async step(name: string, run: StepFunction<unknown>, options: StepOptions<unknown> = {}) {
-    checkOptions("task.step", options, ["returns", "attempts", "backoff", "runLimit", "signal"]);
+    const known = ["returns", "attempts", "backoff", "runLimit", "repeatable", "signal"];
+    checkOptions("task.step", options, known);
     checkFunction(`the step "${name}"`, run);
-    const { attempts, returns, signal } = options;
+    const { attempts, returns, repeatable, signal } = options;
+    if (repeatable !== undefined && typeof repeatable !== "boolean") {
+      throw new Invalid("the option repeatable is true or false", { field: "repeatable" });
+    }
     const [runLimit, retries] = [limitOf("runLimit", options.runLimit), attempts !== undefined];
-    const once = () => this.#log.step(name, run, { returns, signal, runLimit, retries });
+    const each = { returns, signal, runLimit, retries, repeatable };
+    const once = () => this.#log.step(name, run, each);
     if (attempts === undefined && options.backoff === undefined) return once();
     if (attempts === undefined || !Number.isInteger(attempts) || attempts < 1) {
       const message = `the step "${name}" needs a whole number of attempts, and got ${attempts}`;

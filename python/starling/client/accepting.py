@@ -39,6 +39,7 @@ class Accepting(Session):
         to: str | None = None,
         agent: str | None = None,
         revision: str | None = None,
+        afresh: bool = False,
     ) -> int:
         """Lets another build continue a task, or all unfinished tasks of a skill.
 
@@ -55,6 +56,8 @@ class Accepting(Session):
             from_builds: Only the tasks of these builds. The default is all builds of the agent.
             to: The new build. The default is the newest attached one with the same agent name.
             agent, revision: The agent name and revision of a build `to` that is not attached.
+            afresh: With `id`: the next run discards the task's records, and repeats their effects.
+                Any worker may make it, unless `to` or `agent` says which.
 
         Returns:
             The number of tasks.
@@ -66,6 +69,7 @@ class Accepting(Session):
         if (id is None) == (skill is None) or not (id or skill):
             raise Invalid("accept_tasks() needs either the id of a task, or skill=")
         fields: Document = given(to=to, agent=agent, revision=revision, rename=dict(rename or {}))
+        fields |= {"afresh": afresh} if afresh else {}
         for name, each in {"add": add, "drop": drop, "reuse": reuse, "from": from_builds}.items():
             fields[name] = [each] if isinstance(each, str) else list(each)
         path = path_of("tasks", id, "accept") if id else path_of("skills", skill or "", "accept")

@@ -47,6 +47,7 @@ class SkillOptions(TypedDict, total=False):
     backoff_max: Duration | None
     revision: str | None
     changed: Mapping[str, Literal["reuse", "repeat", "add"]] | None
+    repeatable: bool
 
 
 class EventOptions(TypedDict, total=False):

@@ -90,6 +90,11 @@ def check_version(version: str | None) -> None:
         raise Invalid(f"invalid version={version!r:.60}", "pass a string, such as a commit's id")
 
 
+def check_repeatable(repeatable: object) -> None:
+    if not isinstance(repeatable, bool | None):
+        raise Invalid(f"invalid repeatable={repeatable!r:.60}", "pass True or False")
+
+
 def checked_revision(revision: str | None) -> str | None:
     if not (revision is None or (isinstance(revision, str) and revision)):
         raise Invalid(f"invalid revision={revision!r:.60}", 'pass a string, such as "1"')

@@ -406,7 +406,9 @@ class Delivery:
         for call in calls:
             del self.fresh[call.name]
             self._note_began(call)
-        if all(call.kind == "step" for call in calls) and self._needs_no_request():
+        # The node must know whether a step is repeatable before it stores a receipt for it.
+        are_plain = all(x.kind == "step" and "repeatable" not in (x.mark or ()) for x in calls)
+        if are_plain and self._needs_no_request():
             for call in calls:
                 _wake(call)
             self.poke()

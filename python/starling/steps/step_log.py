@@ -126,10 +126,13 @@ class StepLog:
         retries: bool = False,
         in_thread: bool = False,
         work: str = "",
+        repeatable: bool | None = None,
     ) -> Any:
         """One try of a step. A function that runs `in_thread` cannot be cancelled."""
         call = await self._admit(name, "step", work, shape)
         given, name, call.retries, typed = name, call.name, retries, None
+        if repeatable is not None:
+            call.mark = (call.mark or {}) | {"repeatable": repeatable}
         try:
             if not self._open(call):
                 is_replay = call.choice is not None
@@ -159,7 +162,7 @@ class StepLog:
         if (result := await self._result(given, call, read, shape)) is not _AGAIN:
             return result
         options: Document = {"retries": retries, "in_thread": in_thread, "work": work}
-        return await self.step(given, function, shape, **options)
+        return await self.step(given, function, shape, repeatable=repeatable, **options)
 
     async def wait(
         self,

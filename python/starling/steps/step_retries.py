@@ -13,6 +13,7 @@ import math
 from collections.abc import Callable, Coroutine
 from typing import Any
 
+from ..deploys.builds import check_repeatable
 from ..deploys.step_surroundings import surroundings_of
 from ..deploys.work_digests import work_of_step
 from ..durations import Duration, in_seconds
@@ -52,15 +53,19 @@ def run_step(
     backoff: Duration | None,
     run_limit: Duration | None,
     in_thread: bool = False,
+    *,
+    repeatable: bool | None = None,
 ) -> Coroutine[Any, Any, Any]:
     """Checks the options of Task.step, and returns the coroutine of the step."""
+    check_repeatable(repeatable)
     shape = None if returns is None else log.shape_of(name, returns)
     source = function._function if isinstance(function, StepThread) else function
     work = work_of_step(source) if isinstance(name, str) and not label_of(name) else ""
     if work and (uses := surroundings_of(source)):
         work += f"+{uses}"
+    step = functools.partial(log.step, in_thread=in_thread, work=work, repeatable=repeatable)
     if attempts is None and backoff is None and run_limit is None:
-        return log.step(name, function, shape, in_thread=in_thread, work=work)
+        return step(name, function, shape)
     backoff, run_limit = in_seconds(backoff), in_seconds(run_limit)
     if run_limit is not None:
         _check_seconds("run_limit", run_limit, 0.001)
@@ -71,16 +76,14 @@ def run_step(
     if attempts is None:
         if backoff is not None:
             raise Invalid(f"step {name!r} has backoff=, but it does not retry", "add attempts=")
-        return log.step(name, function, shape, in_thread=in_thread, work=work)
+        return step(name, function, shape)
     if type(attempts) is not int or attempts < 1:
         raise Invalid(f"invalid attempts={attempts!r:.60}", "use a whole number of at least 1")
     backoff = BACKOFF if backoff is None else backoff
     _check_seconds("backoff", backoff, 0)
     check_name(name, NAME_BYTES - SUFFIX_BYTES)
     log.require_key("a step with attempts=")
-    one_try = functools.partial(
-        log.step, name, function, shape, retries=True, in_thread=in_thread, work=work
-    )
+    one_try = functools.partial(step, name, function, shape, retries=True)
     return _retry(log, name, one_try, attempts, backoff)
 
 

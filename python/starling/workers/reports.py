@@ -28,7 +28,8 @@ def report_of(outcome: Outcome) -> Report:
     if outcome.end == "stopped":  # the attempt is over already; this frees the slot
         return "fail", {"reason": f"stopped: {outcome.reason}", "retry": True}
     if isinstance(outcome.error, Decline):
-        return "decline", {"reason": reason_of(outcome.error.why)}
+        final = {"final": True} if getattr(outcome.error, "final", False) else {}
+        return "decline", {"reason": reason_of(outcome.error.why)} | final
     return "fail", {"reason": outcome.reason, "retry": outcome.end == "failed"}
 
 

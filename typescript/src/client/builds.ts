@@ -15,7 +15,7 @@ export type AcceptOptions =
 export type Accepted = Route["response"];
 
 export function acceptTasks(session: Session, options: AcceptOptions): Promise<Accepted> {
-  const sent = ["add", "drop", "rename", "reuse", "from", "to", "agent", "revision"];
+  const sent = ["add", "drop", "rename", "reuse", "from", "to", "agent", "revision", "afresh"];
   const fields = fieldsOf("mesh.acceptTasks", options, sent, ["task", "skill", "signal"]);
   const { task, skill, signal } = options;
   if ((task === undefined) === (skill === undefined)) {

@@ -13,6 +13,7 @@ export interface Mark {
   work?: string;
   /** The part of that data which messages quote. */
   asked?: Fields;
+  repeatable?: boolean;
 }
 
 /** A call that the handler is making. */

@@ -188,7 +188,8 @@ export class Delivery {
       this.choices.note("began", call.name, { kind, inside: call.inside?.name, value: call.mark });
     }
     this.mayBeFailing = false;
-    const arePlain = calls.every((call) => call.kind === "step");
+    // The node must know whether a step is repeatable before it stores a receipt for it.
+    const arePlain = calls.every(({ kind, mark }) => kind === "step" && !("repeatable" in mark));
     if (arePlain && !this.choices.areUrgent && this.attempt.isCurrent()) {
       for (const call of calls) this.begun(call);
       if (this.open.size > calls.length) this.poke();

@@ -33,6 +33,7 @@ export interface Try<T> {
   signal?: AbortSignal;
   runLimit?: number;
   retries?: boolean;
+  repeatable?: boolean;
 }
 
 export interface Waiting<T> {
@@ -89,10 +90,11 @@ export class StepLog {
   /** One try of a step. */
   step<T>(name: string, run: StepFunction<unknown>, options: Try<T>): Promise<T> {
     const { scope } = this;
-    const { returns, signal } = options;
+    const { returns, signal, repeatable } = options;
+    const mark = repeatable === undefined ? {} : { repeatable };
     const read = ({ value }: Result) => validated(returns, value, `the result of "${name}"`);
     return this.attempt.loose.make({ name }, scope, async () => {
-      const call = await this.#admit({ name, kind: "step", mark: {} }, scope, signal);
+      const call = await this.#admit({ name, kind: "step", mark }, scope, signal);
       call.retries = options.retries === true;
       call.start = () => void this.executor.execute(call, run, scope, options);
       await this.#outcomeOf(call, scope, signal);

@@ -59,6 +59,8 @@ export interface SkillOptions<Input = unknown, Payload = Input> extends RetryOpt
   revision?: string;
   /** How this code differs from the records of earlier code, as in `{ pay: "reuse" }`. */
   changed?: Record<string, Remedy>;
+  /** The default of the option `repeatable` for the skill's steps. */
+  repeatable?: boolean;
   /** The classes that `instanceof` must find in the copy of a step's error: `{ Declined }`. */
   errors?: ErrorClasses;
 }
@@ -88,7 +90,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
     ofAgent: { version?: string; revision?: string },
   ) {
     const own = ["input", "slots", "labels", "bid", "suspendAfter", "revision", "errors"];
-    const sent = [...RETRY_OPTIONS, "description", "changed"];
+    const sent = [...RETRY_OPTIONS, "description", "changed", "repeatable"];
     const fields = fieldsOf("agent.skill", options, sent, own);
     const [{ transport, agent, grace }, { slots = 1, bid, errors = {} }] = [session, options];
     if (!skill || skill.includes(",")) throw new Invalid(`invalid name of a skill: "${skill}"`);
@@ -269,7 +271,9 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
 
   async #failureOf({ attempt, log }: Run, error: unknown): Promise<Report> {
     const reason = reasonOf(error);
-    if (error instanceof Decline) return { action: "decline", fields: { reason } };
+    if (error instanceof Decline) {
+      return { action: "decline", fields: error.final ? { reason, final: true } : { reason } };
+    }
     if (error instanceof UnfitInput) {
       const why = await rolloutDecline(this.session, attempt.assignment, this.#code, reason)
         .catch((cause: unknown) => (isPassing(cause) ? reason : undefined));
