@@ -249,7 +249,7 @@ class Mesh(
             changed: How this code differs from the records of the tasks that it continues. It
                 accepts no task. Each key is the name of a call, or the skill of an unnamed subtask,
                 and `*` matches any text. "add" lets a new call begin before recorded ones, "repeat"
-                drops a record, and "reuse" gives a record to the new call that replaces it.
+                drops a record, and "reuse" on an old and a new name gives the record to the new one.
             repeatable: The default for the steps of the skill, as for Task.step. Saves and waits,
                 apart from reservations, still keep a task with its build.
 

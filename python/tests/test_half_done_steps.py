@@ -41,7 +41,7 @@ async def leave_half_done(shop: Shop, end: str) -> None:
     ("end", "stopped", "body", "changed", "charged"),
     [
         ("fails", RENAMED, BOOK, None, 10),
-        ("is cut off", RENAMED, RENAMED, {"pay": "reuse"}, 10),
+        ("is cut off", RENAMED, RENAMED, {"pay": "reuse", "charge": "reuse"}, 10),
         ("is cut off", EDITED, EDITED, {"pay": "reuse", "charge": "reuse"}, 10),
         ("fails", EDITED, EDITED, {"pay": "repeat"}, 20),
         ("is cut off", ADDED, ADDED, {"fraud": "add"}, 10),

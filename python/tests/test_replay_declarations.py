@@ -72,15 +72,16 @@ def clerk(tmp_path: Path) -> Iterator[Clerk]:
     yield from map(Clerk, shop_in(tmp_path))
 
 
-def test_replay_accepts_a_pairing_only_if_no_other_call_can_be_meant(clerk: Clerk) -> None:
+def test_replay_accepts_a_pairing_only_if_both_calls_are_marked(clerk: Clerk) -> None:
     clerk.begin(calls("pay gate"))
     marked = {"pay": "reuse"}
-    assert clerk.check(calls("charge gate"), marked)[0] == "same"
+    assert clerk.check(calls("charge gate"), marked)[0] == "replaces"
+    assert clerk.check(calls("charge gate"), marked | {"charge": "reuse"})[0] == "same"
     assert clerk.check(calls("audit pay gate"), marked)[:2] == ("adds", "'audit'")
     assert clerk.check(calls("audit charge gate"), marked | {"charge": "reuse"})[0] == "adds"
     assert clerk.check(calls("audit gate charge"), marked)[0] == "replaces"
-    verdict, detail, commands = clerk.check(calls("audit charge gate"), marked)
-    assert (verdict, "gives 'pay' to 'audit'" in detail) == ("replaces", True)
+    verdict, _, commands = clerk.check(calls("audit charge gate"), marked)
+    assert verdict == "replaces"
     for ending in "--add charge --rename pay=audit", "--add audit --rename pay=charge":
         assert any(each.endswith(ending) for each in commands)
 
@@ -161,19 +162,20 @@ async def test_a_later_rename_corrects_an_acceptance(
 
 
 @scripted
-async def test_a_worker_does_not_pair_while_an_addition_is_to_come(
+async def test_a_worker_pairs_a_record_only_with_a_marked_call(
     sim: Simulation, tmp_path: Path
 ) -> None:
     async with opened(tmp_path) as shop:
         await shop.begin(PAY)
-        await shop.stop(BOTH, changed={"pay": "reuse", "charge": "add"})
-        assert await shop.finish(BOTH, changed={"pay": "reuse", "fraud": "add"}) == 1
+        await shop.stop(BOTH, changed={"pay": "reuse"})
+        changed = {"pay": "reuse", "charge": "reuse", "fraud": "add"}
+        assert await shop.finish(BOTH, changed=changed) == 1
         assert shop.effects == ["pay", "fraud"]
 
 
 @scripted
 async def test_two_calls_with_one_record_stop_the_task(sim: Simulation, tmp_path: Path) -> None:
-    changed = {"pay": "reuse"}
+    changed = {"pay": "reuse", "fraud": "reuse"}
     async with opened(tmp_path) as shop:
         await shop.begin(PAY, attempts=1)
         assert "--rename pay=pay --add fraud" in await shop.stop(ADDED, changed=changed)

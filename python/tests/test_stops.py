@@ -142,7 +142,7 @@ async def test_an_equal_revision_needs_only_a_declaration_of_an_added_step(
         (PAY, {}, 1),
         (CHARGE, {"accept": {"rename": {"pay": "charge"}}}, 1),
         (CHARGE, {"accept": {"drop": ["pay"], "add": ["charge"]}}, 2),
-        (CHARGE, {"changed": {"pay": "reuse"}}, 1),
+        (CHARGE, {"changed": {"pay": "reuse", "charge": "reuse"}}, 1),
         (CHARGE, {"changed": {"p*": "repeat", "charge": "add"}}, 2),
     ],
     ids=["rollback", "rename", "drop", "reuse", "repeat"],
@@ -298,7 +298,7 @@ except Exception:
     async with opened(tmp_path) as shop:
         await shop.begin(PAY)
         await shop.stop(new + GATE, accept={"add": ["slow"]})
-        await shop.finish(new + GATE, changed={"pay": "reuse"})
+        await shop.finish(new + GATE, changed={"pay": "reuse", "charge": "reuse"})
         assert shop.effects == ["pay", "slow"]
 
 
@@ -324,7 +324,7 @@ async def test_a_result_of_another_kind_is_not_reused(sim: Simulation, tmp_path:
     async with opened(tmp_path) as shop:
         shop.mesh.skill("bank")(lambda _: shop.effect("bank"))
         await shop.begin(PAY)
-        await shop.stop(new, changed={"pay": "reuse"})
+        await shop.stop(new, changed={"pay": "reuse", "charge": "reuse"})
         await shop.finish(new, changed={"pay": "repeat", "charge": "add"})
         assert shop.effects == ["pay", "bank"]
 

@@ -359,6 +359,16 @@ TEST_CASE("changed= pairs a record only when the run has settled, and accepts no
     CHECK(shop.owed() == Names{"pay", "go", "ship"});
 }
 
+TEST_CASE("a record that is marked for reuse goes to no call that is not marked", "[builds]") {
+    Shop shop;
+    shop.begin_with({"pay"});
+    shop.deploy({"b"}, {{"pay", "reuse"}});
+    shop.accept();
+    shop.wake();
+    REQUIRE(shop.resumes());
+    CHECK_THAT(shop.admit({{"audit", "step"}}).stop.value().next, Contains("--add audit"));
+}
+
 TEST_CASE("unnamed calls take marked records in their order", "[builds]") {
     const auto unnamed = [](char digit) { return "pay-" + std::string(16, digit) + "-1"; };
     Shop shop;

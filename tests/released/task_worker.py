@@ -85,7 +85,7 @@ async def draw(_: None) -> int:
     return Path(EFFECTS).read_text().splitlines().count("draw")
 
 
-@agent.skill("save", suspend_after=0, **({"changed": {"draw": "reuse"}} if NAMES_DRAWS else {}))
+@agent.skill("save", suspend_after=0, **({"changed": {"draw-*": "reuse"}} if NAMES_DRAWS else {}))
 async def save(_: None, task: Task) -> list[int]:
     """Resumes from a save, and then repeats an unnamed call. The rules of the task number it."""
     drawn = task.saved or []

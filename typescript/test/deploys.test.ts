@@ -110,11 +110,11 @@ test("a revision needs no acceptance, but an added step needs its declaration", 
 
 const REMEDIES: Record<string, [payments: number, (task: Deploys) => Promise<unknown>]> = {
   "--rename": [1, (task) => task.accept({ rename: { pay: "charge" } })],
-  "--reuse": [1, (task) => task.accept({ reuse: ["pay"] })],
+  "--reuse": [1, (task) => task.accept({ reuse: ["pay", "charge"] })],
   "--drop and --add": [2, (task) => task.accept({ drop: ["pay"], add: ["charge"] })],
   "a rollback": [1, (task) => task.deploy(PAY + WAIT)],
   changed: [1, async (task) => {
-    await task.deploy(CHARGE + WAIT, { changed: { pay: "reuse" } });
+    await task.deploy(CHARGE + WAIT, { changed: { pay: "reuse", charge: "reuse" } });
     await task.accept();
   }],
 };
@@ -132,7 +132,7 @@ for (const [remedy, [payments, apply]] of Object.entries(REMEDIES)) {
 
 test("two calls that would get one record stop their task", async (t) => {
   const task = new Deploys(t);
-  await task.replace(PAY + WAIT, CHECK + PAY + WAIT, { changed: { pay: "reuse" } });
+  await task.replace(PAY + WAIT, CHECK + PAY + WAIT, { changed: { pay: "reuse", check: "reuse" } });
   assert.match(await task.stopped(), /--rename pay=pay --add check/);
   await task.accept({ rename: { pay: "pay" }, add: ["check"] });
   assert.deepEqual(await task.finished(), ["paid", "checked"]);
@@ -159,14 +159,16 @@ test("a reused step still wins its race, and keeps its key", async (t) => {
   const racing = (name: string) => `const late = task.sleep("late", 1000);
     const key = await Promise.race([task.step("${name}", ({ key }) => key), late]);
     await late; ${WAIT} books.push(key === task.stepKey("${name}"));`;
-  await task.replace(racing("pay"), racing("charge"), { changed: { pay: "reuse" } });
+  await task.replace(racing("pay"), racing("charge"), {
+    changed: { pay: "reuse", charge: "reuse" },
+  });
   assert.deepEqual(await task.finished(), [true]);
 });
 
 test("a record is not reused by a step whose key was read before", async (t) => {
   const task = new Deploys(t);
   const now = `task.stepKey("charge"); ${CHARGE}${WAIT}`;
-  await task.replace(PAY + WAIT, now, { changed: { pay: "reuse" } });
+  await task.replace(PAY + WAIT, now, { changed: { pay: "reuse", charge: "reuse" } });
   assert.match(await task.stopped(), /--rename/);
 });
 

@@ -151,27 +151,6 @@ private:
             .next = std::move(next)};
     }
 
-    // A marked name without a record may be that of a call which is still to come.
-    [[nodiscard]] bool awaits_marked_name() const {
-        return std::ranges::any_of(takeover_.patterns.reuse, [&](const std::string& text) {
-            const CallPattern pattern(text);
-            const auto is_covered = [&](const auto& each) { return pattern.covers(each.first); };
-            return pattern.stars() == 0 && std::ranges::none_of(takeover_.kinds, is_covered) &&
-                   std::ranges::none_of(takeover_.aliases, is_covered);
-        });
-    }
-
-    // While a declared addition has not come, the held call may be another one, and the call that
-    // was taken for added may be the renamed one.
-    [[nodiscard]] bool awaits_addition() const {
-        return std::ranges::any_of(takeover_.patterns.add, [&](const std::string& text) {
-            const CallPattern pattern(text);
-            const auto is_covered = [&](const auto& each) { return pattern.covers(each.first); };
-            return std::ranges::none_of(takeover_.kinds, is_covered) &&
-                   std::ranges::none_of(takeover_.aliases, is_covered);
-        });
-    }
-
     // The first record of the call's kind, and of its label if there is one.
     [[nodiscard]] CallNames::const_iterator closest(const CallNames& records,
                                                     const HeldCall& call) const {
@@ -192,10 +171,8 @@ private:
             if (record == marked.end()) continue;
             const bool are_unnamed =
                 !label_of_call(call.name).empty() && !label_of_call(*record).empty();
-            const bool is_alone = std::ranges::count(held_.calls, call.kind, &HeldCall::kind) == 1;
-            if (!are_unnamed && !is_declared(patterns, call.name) &&
-                (!is_alone || awaits_marked_name() || awaits_addition()))
-                continue;
+            // Any other call may be an added one, and the renamed call would then run again.
+            if (!are_unnamed && !is_declared(patterns, call.name)) continue;
             if (call.key_read) {
                 report_.stop = {.reason = "the handler has read the step key of " +
                                           call_in_words(call.name) +

@@ -163,7 +163,7 @@ class Changes(Holding):
         if marked and not fields["settled"]:
             return {}
         for call in calls:
-            if record := self._record_for(call, calls, marked):
+            if record := self._record_for(call, marked):
                 if call.get("key_read"):
                     return _stop(call, f"the step_key of {call['name']!r} is read too early", [])
                 self._applies(record, "reuse")
@@ -193,21 +193,19 @@ class Changes(Holding):
         ]
         return {"stop": {"reason": reason, "choices": choices}}
 
-    def _record_for(self, call: Document, calls: list[Document], marked: list[str]) -> str:
+    def _record_for(self, call: Document, marked: list[str]) -> str:
         records, name = self._path.records, call["name"]
         alike = [each for each in marked if records[each]["kind"] == call["kind"]]
         if not alike or self._keys(name, "add"):
             return ""
         if self._keys(name, "reuse"):
             return alike[0]
-        if label_of(name):
-            same = [each for each in alike if label_of(each) == label_of(name)]
-            if same or self._is_accepted(alike[0], "reused_for"):
-                return (same or alike)[0]
-        reused = {key for key, remedy in self._changed.items() if remedy == "reuse"}
-        has_heir = bool(reused - {key for each in records for key in self._keys(each, "reuse")})
-        is_only = sum(each["kind"] == call["kind"] for each in calls) == 1
-        if not (self._may_guess and (label_of(name) or (is_only and not has_heir))):
+        record = next((each for each in alike if label_of(each) == label_of(name)), alike[0])
+        if not (label_of(name) and label_of(record)):
+            return ""
+        if label_of(record) == label_of(name) or self._is_accepted(record, "reused_for"):
+            return record
+        if not self._may_guess:
             return ""
         self.guessed[name] = alike[0]
         return alike[0]
