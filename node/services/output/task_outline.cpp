@@ -27,6 +27,7 @@ void TaskOutline::read(const OutputPlace& place, const auction::LogEntries& entr
 }
 
 void TaskOutline::add(const auction::LogEntry& entry, Decoder& decoder) {
+    if (entry.is_fresh_start()) output_ = {};
     if (entry.is_output()) {
         const auto logged = OutputEdits::of(entry, decoder);
         for (const OutputEdit& edit : logged.edits) output_.apply(edit);
