@@ -3,8 +3,8 @@
 // Invariants:
 //   I1  A worker that runs the task already, or has its result, wins.
 //   I2  Otherwise the order is: a worker that has not just postponed this task, one that has not
-//       failed it, the longest time since a postponement, one that continues its records, the lowest
-//       score, the lowest load, a hash of task and worker. A bid without a score ranks last.
+//       failed it, the longest time since a postponement, one that continues its records, the
+//       lowest score, the lowest load, a hash of task and worker. A bid without a score ranks last.
 //   I3  Awards that this runner made since the round began are subtracted from the free slots.
 //   I4  An open breaker excludes its worker only while a matching worker has a closed one.
 //   I5  After a suspension, a task starts afresh only if no worker could continue it.

@@ -17,6 +17,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   attempts_test.cpp
   bids_test.cpp
   builds_test.cpp
+  fresh_starts_test.cpp
   call_history_test.cpp
   causes_test.cpp
   checks_test.cpp

@@ -9,6 +9,8 @@ void use_step_calls(starling::Node& node, const starling::Award& award) {
     use(node.ask(calls::finish_run(award, starling::step_key(award.task, {}, "quote").key, {})));
     use(node.ask(calls::fail_run(award, {.reason = "declined", .trace = {.step = "quote"}})));
     use(node.ask(calls::decline_run(award, "busy", {})));
+    use(node.ask(calls::decline_for_good(award, "the prompt is too long")));
+    use(node.ask(calls::record_repeatable_step(award, "answer", "42")));
     use(node.ask(calls::task_step(award.task, "quote")));
     use(node.ask(calls::requeue_from_step(award.task, "quote")));
     use(node.ask(calls::task_replay(award.task)));
