@@ -1,3 +1,4 @@
+#include "node/calls/builds.hpp"
 #include "node/calls/output.hpp"
 #include "node/calls/questions.hpp"
 #include "tests/node/step_mesh.hpp"
@@ -56,7 +57,13 @@ struct Tree : Mesh {
         }
     }
 
-    Worker roots = serve(3);
+    Worker serve_roots(const std::string& agent) {
+        WorkerOptions options({"work"}, 1, agent);
+        options.build = agent;
+        return {3, call(3, TaskServeAsk{options})};
+    }
+
+    Worker roots = serve_roots("ann");
     Worker parts = serve(2, "bob", "part");
     Worker leaves = serve(0, "cat", "leaf");
     Run root = begin(roots);
@@ -140,6 +147,23 @@ TEST_CASE("a requeue from a subtask voids it and the tasks below it, at any node
     CHECK(mesh.items.at(3).task == leaf.award.task);
     mesh.cursor.clear();
     CHECK(mesh.read(1) == "ax.");
+}
+
+TEST_CASE("a fresh start voids the task and its subtasks", "[output]") {
+    Tree mesh;
+    mesh.emit(mesh.root, "a");
+    mesh.run_part("part", "b");
+    CHECK(mesh.read() == "ab");
+    mesh.dismiss(mesh.roots);
+    mesh.roots = mesh.serve_roots("dan");
+    mesh.run(2s);
+    must(mesh.reply(1, TasksAcceptAsk{{.task = "job", .afresh = true}}));
+    mesh.root = mesh.next(mesh.roots);
+    mesh.emit(mesh.root, "x");
+    mesh.run_part("part", "y");
+    mesh.finish(mesh.root);
+    CHECK(mesh.read(2) == "(work 0)(part 0)xy.");
+    CHECK(mesh.items.at(4).agent == "dan");
 }
 
 TEST_CASE("a reader learns that a subtask has failed, and the stream goes on", "[output]") {
