@@ -81,6 +81,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   strict_keys_test.cpp
   suspended_tasks_test.cpp
   ordered_tasks_test.cpp
+  task_costs_test.cpp
   task_graphs_test.cpp
   task_lives_test.cpp
   tasks_test.cpp

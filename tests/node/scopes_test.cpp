@@ -6,6 +6,7 @@
 #include "node/calls/conflicts.hpp"
 #include "node/calls/consults.hpp"
 #include "node/calls/contracts.hpp"
+#include "node/calls/costs.hpp"
 #include "node/calls/diagnosis.hpp"
 #include "node/calls/features.hpp"
 #include "node/calls/limits.hpp"
@@ -198,7 +199,7 @@ void add_reads(CallTable& table) {
                 StrandedTasksAsk{});
     table.allow(reader | monitor, DiagnoseAsk{}, UpgradeStatusAsk{});
     table.allow(monitor, MetricsAsk{});
-    table.allow(reader | worker, OutputAsk{"dead"});
+    table.allow(reader | worker, OutputAsk{"dead"}, TaskCostAsk{"dead"});
     table.allow(reader | worker, OutputAsk{.task = "dead", .subtasks = true});
     table.allow(reader | consumer | monitor, GroupsAsk{});
     table.allow(reader | consumer, DeadEventsAsk{}, EventsAsk{{"*", {}, 0}},
@@ -221,7 +222,8 @@ void add_calls_as_the_shop(CallTable& table, const Shop& shop) {
                 WaitOpenAsk{award, TaskWait::sleep("b", 1s)}, WaitsAwaitAsk{award, {"b"}},
                 TaskSuspendAsk{award, {"b"}}, TaskFinishAsk{award, 1}, TaskFailAsk{award, ""},
                 TaskFailAndPauseAsk{award, "", 1s}, TaskDeclineAsk{award, ""},
-                TaskHandBackAsk{award}, PermitYieldAsk{award}, CallsAdmitAsk{award});
+                TaskHandBackAsk{award}, PermitYieldAsk{award}, CallsAdmitAsk{award},
+                UsageReportAsk{award, {"model"}});
     table.allow(
         nobody, LeaseRenewAsk{"pay/lease", shop.fence, 1s, 1s},
         LeaseReleaseAsk{"pay/lease", shop.fence, 1s},

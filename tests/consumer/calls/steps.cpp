@@ -36,6 +36,8 @@ void use_step_calls(starling::Node& node, const starling::Award& award) {
     use(node.ask(calls::wake_skill("order")));
     use(node.ask(calls::accept_tasks({.skill = "order", .differences = {.add = {"audit"}}})));
     use(node.ask(calls::stranded_tasks("order")));
+    use(node.ask(calls::report_usage(award, {.model = "small", .input_tokens = 812})));
+    use(node.ask(calls::task_cost(award.task)));
     use(node.ask(calls::admit_calls(award, {{{"audit", "step"}}, {"pay"}, true})));
 }
 
@@ -43,6 +45,7 @@ void use_steps_of_task(starling::Task& task) {
     if (!task.recorded("quote")) use(task.record("quote", task.steps().size()));
     if (task.saved().is_null() && !task.replay())
         use(task.save(task.inputs().size() + task.feedback().size()));
+    use(task.report_usage({.model = "small", .output_tokens = 64}));
     const auto pay = [](const starling::StepTry& attempt) { return starling::Value(attempt.key); };
     const starling::StepOptions options{.attempts = 3};
     const auto paid = task.step("pay", pay, options);
@@ -57,6 +60,7 @@ void use_steps_of_task(starling::Task& task) {
 bool use_step_names() {
     return starling::task_when(starling::name_of(starling::TaskWhen::failed)).has_value() &&
            starling::name_of(starling::TaskStepKind::sleep) == "sleep" &&
+           starling::name_of(starling::CostGap::forgotten) == "forgotten" &&
            starling::name_of(starling::task_cause("lost: x")) == "lost" &&
            !starling::decision_of({}) && starling::name_of(starling::ChoiceKind::got) == "got";
 }
