@@ -33,6 +33,7 @@ nav:
       - guides/events.md
       - guides/durable-work.md
       - guides/deploys.md
+      - guides/competing-agents.md
       - guides/deciding.md
       - guides/testing.md
   - Durable tasks in depth:

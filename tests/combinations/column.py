@@ -123,7 +123,7 @@ class Column:
     ) -> AsyncIterator[starling.Mesh]:
         """Serves the skill whose payload is the name of an operation."""
         options["revision"] = self.version or "first"  # each handler makes another build
-        async with self.connect(node) as mesh:
+        async with self.connect(node, options.pop("agent", "worker")) as mesh:
 
             @mesh.skill(skill, slots=len(self.operations), **options)
             async def work(name: str, task: Any) -> Any:

@@ -11,6 +11,7 @@ import os
 from collections.abc import Callable
 
 import results
+import rival_contexts  # noqa: F401  # it adds its contexts
 from contexts import CONTEXTS, Context
 from operation import Operation
 from starling.testing import Simulation, simulate

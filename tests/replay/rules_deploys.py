@@ -1,7 +1,9 @@
 """Makes the deploys of changes.toml with every kind of worker, while a task waits. A case has:
 
   releases  the handler of each. A word is a step, `NAME?` waits for an event, `NAME~` sleeps for a
-            day, and `A|B` is a step that fails, with its fallback.
+            day, and `A|B` is a step that fails, with its fallback. `NAME+` is a repeatable step,
+            `NAME$` reserves for the rest of the handler, and `HOW!` ends every run in that way.
+  afresh    the second release is a rival, which starts afresh "at once" or "when accepted"
   accepts   for each deploy, the options of `task accept` that continue the task, or "stops"
   sleeps    the task does not run between the deploys
   agents    the agent name of each release
@@ -32,32 +34,43 @@ FIRST_NUMBER = 10_000  # behind those of the other cases
 class DeployCase(Case):
     accepts: list[str] = field(default_factory=list)
     sleeps: bool = False
+    afresh: str = ""
     agents: list[str] = field(default_factory=list)
     declared: dict[str, Any] = field(default_factory=dict)
 
     @property
     def suffix(self) -> str:
         """Cases share a skill unless their workers differ."""
+        if self.afresh:
+            return "-rivals"
         return f"-{self.number}" if self.declared.keys() - {"revision"} or self.agents else (
             "-" + self.declared.get("revision", "plain"))
 
     def worker(self, release: int) -> dict[str, Any]:
         declared = {name: x for name, x in self.declared.items() if release or name == "revision"}
-        return {"agent": self.agents[release] if self.agents else "shop", "suffix": self.suffix,
-                **declared}
+        agents = ["cheap", "dear"] if self.afresh else self.agents
+        return {"agent": agents[release] if agents else "shop", "suffix": self.suffix, **declared}
 
 
 def operation_of(word: str) -> Operation:
     name, _, fallback = word.partition("|")
     if fallback:
         return {"step": name, "fails": 9, "catch": [{"step": fallback}]}
-    return {{"?": "event", "~": "day"}.get(word[-1], "step"): word.rstrip("?~")}
+    kind = {"?": "event", "~": "day", "$": "reserve", "!": "exit"}.get(word[-1], "step")
+    return {kind: word.rstrip("?~$!+"), "repeatable": word[-1] == "+", "at": []}
+
+
+def handler_of(words: list[str]) -> list[Operation]:
+    if not words:
+        return []
+    first, rest = operation_of(words[0]), handler_of(words[1:])
+    return [first | {"do": rest}] if "reserve" in first else [first, *rest]
 
 
 def deploy_cases() -> list[DeployCase]:
     found = []
     for number, (name, given) in enumerate(read_toml("changes.toml").items(), FIRST_NUMBER):
-        first, *later = ([*map(operation_of, each.split())] for each in given.pop("releases"))
+        first, *later = (handler_of(each.split()) for each in given.pop("releases"))
         declared = {key: given.pop(key) for key in ("revision", "changed") if key in given}
         given.setdefault("accepts", [""] * len(later))
         found.append(DeployCase(number, name, first, result=None, later=later, declared=declared,
@@ -95,11 +108,17 @@ class Deploy:
 
     async def begin(self) -> None:
         await self.client.offer(self.skill, self.case.payload(self.ledger), id=self.id, wait=False)
+        if self.case.afresh and "crash" in str(self.case.handler):
+            while "#crash" not in self.ledger.read_text():
+                await asyncio.sleep(LOOK)
+            return
         self.waits = (await self.settled()).document["waits"]
 
     async def deploy(self, release: int) -> None:
         case, before, options = self.case, self.calls, self.case.accepts[release - 1]
         await self.client.offer(self.skill, PROBE.payload(self.ledger))
+        if case.afresh:
+            return await self.start_afresh(before)
         if case.sleeps:
             return await self.accept(options)
         if release == len(case.later) and not self.is_asleep:
@@ -125,6 +144,15 @@ class Deploy:
             task = await self.settled()
         assert task.why != "diverged"
         return None
+
+    async def start_afresh(self, calls: str) -> None:
+        if self.case.afresh == "when accepted":
+            while (await self.client.task(self.id)).why != "diverged":
+                await asyncio.sleep(LOOK)
+            await self.expect_stop(calls)
+            await self.accept("--afresh")
+        await self.client.result(self.id)
+        assert (await self.client.task(self.id)).fresh_starts == 1
 
     async def accept(self, options: str) -> None:
         self.stage = f"after task accept {options}"
@@ -170,6 +198,7 @@ async def deploy_all(mesh: PrivateMesh, cases: list[DeployCase], workers: list[s
         return [each.flaw for each in deploys if each.flaw]
 
     async with mesh.connect("table", timeout=PATIENCE) as client:
+        await client.set_limit("rules", 1000)
         found = await asyncio.gather(*(
             play([kind for kind in kinds if kind in workers], kinds[0]) for kinds in Workers.KINDS))
     return [flaw for flaws in found for flaw in flaws]

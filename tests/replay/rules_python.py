@@ -25,7 +25,7 @@ class DeclinedError(Exception):
 
 CAUGHT = (DeclinedError, starling.StepFailed, starling.DeadLettered)
 EXITS = {"fail": "RuntimeError()", "dead": "starling.Reject('dead')",
-         "decline": "starling.Decline('decline')"}
+         "decline": "starling.Decline('decline')", "retry": "starling.Retry(after=1)"}
 
 HEADER = """
 import json
@@ -156,6 +156,7 @@ class Source:
             yield from ["    if number == 1:", "        await ledger.hang('#hangs')"]
         yield f"    return ledger.end({name}, number, {op['fails']}, seen)"
         options = f", attempts={op['attempts']}, backoff=0.001" if op["attempts"] else ""
+        options += ", repeatable=True" * op["repeatable"]
         text = f"task.step({name}, {id}{options})"
         yield from self.call(op, f"ledger.cancel({id!r}, {op['cancel']}, {text})"
                              if op["cancel"] else text)
@@ -196,6 +197,10 @@ class Source:
 
     def lock(self, op: Operation) -> Iterator[str]:
         yield f"{self.asyn}with task.lock({name_of(op)}, task.id):"
+        yield from self.block(op["do"])
+
+    def reserve(self, op: Operation) -> Iterator[str]:
+        yield f"{self.asyn}with task.reserve({name_of(op)}, 'rules', 1):"
         yield from self.block(op["do"])
 
     def loop(self, op: Operation) -> Iterator[str]:

@@ -34,7 +34,7 @@ export worker=${worker:-$PPID} turn
 seen=
 """
 EXITS = {"fail": "exit 75", "reraise": 'task raise "$caught"; exit', "dead": "exit 1",
-         "decline": "exit 69", "crash": "hang '#crash'"}
+         "decline": "exit 69", "retry": "exit 75", "crash": "hang '#crash'"}
 
 
 def script_of(case: Case, ledger: Path, release: int) -> str:
@@ -64,6 +64,9 @@ def block(operations: list[Operation], functions: list[str], caught: str = "") -
             yield f'task lock {name} "$STARLING_TASK_ID" > /dev/null || exit'
             yield from block(op["do"], functions)
             yield f"task unlock {name} > /dev/null || exit"
+        elif op["op"] == "reserve":
+            yield f"task reserve {name} rules 1 > /dev/null || exit"
+            yield from block(op["do"], functions)
         elif op["op"] == "loop":
             yield "saved=$(task saved --raw); turn=0"
             yield '[ -z "$saved" ] || { turn=${saved%%,*}; seen=${saved#*,}; }'
@@ -105,6 +108,7 @@ def step(op: Operation, name: str, functions: list[str]) -> Iterator[str]:
     functions += [f"[ $number -gt {op['fails']} ] || exit 75"]
     functions += ['printf %s "$STARLING_STEP_NAME:$number $seen"', "}"]
     options = f" --attempts {op['attempts']} --backoff 1ms..1ms" if op["attempts"] else ""
+    options += " --repeatable" * op["repeatable"]
     command = f"cancel {op['id']} {op['cancel']}" if op["cancel"] else "task"
     yield f'if got=$({command} step {name}{options} -- sh "$0" {op["id"]}); then seen=$seen$got'
     if op["catch"] is None:

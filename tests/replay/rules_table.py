@@ -18,16 +18,17 @@ An operation is one of these:
                  its own `attempts`. With `cancel`, the first call hangs instead, and so many passes
                  of the handler cancel it. The handler performs `catch` if the step fails or was
                  cancelled; without it, the failure escapes. `per` appends the turn or the draft
-                 to the name.
+                 to the name. The step may be `repeatable`.
   subtask: NAME  It has `fails` and `catch` too. An empty name is automatic.
   sleep: NAME    It suspends the task. A fake task and a script crash after it instead.
   event: NAME    It waits for the event `go` whose subject is the task's key.
   day: NAME      It sleeps for a day.
   lock: NAME     A block around `do`.
+  reserve: NAME  A block around `do`, which holds 1 of the limit `rules`.
   loop: TURNS    It performs `do` and saves in each turn, and resumes from the saved value.
   exit: HOW      It ends the run in the passes that `at` lists: [1] by default, and [] for all.
-                 HOW is fail, dead, decline, crash, or reraise for the failure that was caught. At
-                 the start of `catch`, that failure is the cause of the exit.
+                 HOW is fail, dead, decline, retry, crash, or reraise for the failure that was
+                 caught. At the start of `catch`, that failure is the cause of the exit.
   write: VERB    See below.
 
 A case of writes.toml is a handler with one step, `s`. It has:
@@ -68,8 +69,8 @@ Operation = dict[str, Any]
 
 TABLE = json.loads(Path(__file__).with_name("rules.json").read_text())
 ATTEMPTS = 6  # more than a case uses, unless it names its own
-KINDS = ("step", "subtask", "sleep", "lock", "loop", "exit", "event", "day", "write")
-MEMBERS = {*KINDS, "do", "catch", "fails", "attempts", "cancel", "per", "at"}
+KINDS = ("step", "subtask", "sleep", "lock", "loop", "exit", "event", "day", "write", "reserve")
+MEMBERS = {*KINDS, "do", "catch", "fails", "attempts", "cancel", "per", "at", "repeatable"}
 WRITE = {"key": "", "value": "null", "unless": "", "plus": 0, "given_id": "", "ttl": 0, "when": "",
          "if": ""}
 
@@ -164,7 +165,7 @@ def prepared(operations: list[Operation], ledger: Path, ids: Iterator[int]) -> l
         [kind] = [each for each in KINDS if each in given]
         assert given.keys() <= MEMBERS, given
         each = {"op": kind, "id": f"op{next(ids)}", "fails": 0, "attempts": 0, "cancel": 0}
-        each |= {"name": "", "per": "", "at": [1], **given}
+        each |= {"name": "", "per": "", "at": [1], "repeatable": False, **given}
         if kind == "write":
             each |= write_of(*each.pop(kind), ledger)
         else:

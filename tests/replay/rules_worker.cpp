@@ -50,6 +50,8 @@ public:
             static_cast<void>(task_.finish(seen));
         } else if (how == "decline") {
             static_cast<void>(task_.decline(how));
+        } else if (how == "retry") {
+            static_cast<void>(task_.fail(how, 1s));
         } else if (how != "task_ended") {
             static_cast<void>(task_.fail(end.error().message, how != "dead"));
         }
@@ -83,6 +85,10 @@ private:
             });
         if (kind == "write") return write(operation);
         if (kind == "subtask") return subtask(operation, name, seen);
+        if (kind == "reserve") {
+            const auto held = task_.wait(TaskWait::reserve(name, "rules", LimitAmount::whole(1)));
+            return held ? run(operation["do"], seen) : tl::unexpected(held.error());
+        }
         if (kind == "loop") return loop(operation, seen);
         if (kind != "lock") return leave(operation);
         return wait(TaskWait::lock(name, task_.key()))
@@ -100,9 +106,11 @@ private:
             return Value(name + ':' + std::to_string(number) + ' ' + inner);
         };
         const auto attempts = static_cast<std::uint32_t>(number_of(operation["attempts"]));
-        return task_
-            .step(name, function, {.attempts = attempts, .backoff_min = 1ms, .backoff_max = 1ms})
-            .map([&](const Value& result) { seen += text_of(result); });
+        StepOptions options{.attempts = attempts, .backoff_min = 1ms, .backoff_max = 1ms};
+        if (operation["repeatable"] == Value(true)) options.repeatable = true;
+        return task_.step(name, function, options).map([&](const Value& result) {
+            seen += text_of(result);
+        });
     }
 
     Result<void> wait(const TaskWait& wait) {

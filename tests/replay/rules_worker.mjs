@@ -4,7 +4,7 @@
 import { appendFileSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
-  Agent, Conflict, DeadLettered, Decline, Reject, StepFailed,
+  Agent, Conflict, DeadLettered, Decline, Reject, Retry, StepFailed,
 } from "../../typescript/dist/index.js";
 
 /** The planned failure of a step. */
@@ -43,6 +43,7 @@ class Interpreter {
       return `${name}:${number} ${inner}`;
     };
     const options = op.attempts ? { attempts: op.attempts, backoff: 1 } : {};
+    if (op.repeatable) options.repeatable = true;
     if (op.cancel && this.count(`#${op.id}`) <= op.cancel) options.signal = this.cancelSoon();
     return seen + (await this.task.step(name, perform, options));
   }
@@ -102,6 +103,10 @@ class Interpreter {
     return this.task.lock(name, this.task.id, () => this.run(op.do, seen));
   }
 
+  reserve(op, name, seen) {
+    return this.task.reserve(name, "rules", 1, () => this.run(op.do, seen));
+  }
+
   async loop(op, _name, start) {
     let [first, seen] = this.task.saved ?? [0, start];
     for (this.turn = first; this.turn < op.turns; this.turn++) {
@@ -114,6 +119,7 @@ class Interpreter {
   async exit(op, _name, seen, { caught, isFirst }) {
     if (!op.at.includes(this.count(`#${op.id}`)) && op.at.length) return seen;
     if (op.how === "crash") await this.hang("#crash");
+    if (op.how === "retry") throw new Retry({ after: "1s" });
     if (op.how === "reraise") throw caught;
     const Kind = { fail: Error, dead: Reject, decline: Decline }[op.how];
     throw new Kind(op.how, { cause: isFirst ? caught : undefined });
