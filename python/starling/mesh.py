@@ -21,7 +21,13 @@ from .client.waking import Waking
 from .conflicts import Conflicts
 from .contracts import Contracts
 from .dead_letters import DeadLetters
-from .deploys.builds import Build, check_repeatable, check_version, checked_changed, checked_revision
+from .deploys.builds import (
+    Build,
+    check_repeatable,
+    check_version,
+    checked_changed,
+    checked_revision,
+)
 from .durations import Duration, in_seconds
 from .errors import Invalid
 from .events import Events
@@ -249,7 +255,7 @@ class Mesh(
             changed: How this code differs from the records of the tasks that it continues. It
                 accepts no task. Each key is the name of a call, or the skill of an unnamed subtask,
                 and `*` matches any text. "add" lets a new call begin before recorded ones, "repeat"
-                drops a record, and "reuse" on an old and a new name gives the record to the new one.
+                drops a record, and "reuse" on an old and a new name passes the record on.
             repeatable: The default for the steps of the skill, as for Task.step. Saves and waits,
                 apart from reservations, still keep a task with its build.
 

@@ -18,7 +18,7 @@ export function command(
   return ["starling", verb, ...rest].join(" ");
 }
 
-/** A command whose options all have values. `names` are its other words. */
+/** A command whose options have values, except perhaps the last. `names` are its other words. */
 export type Parsed = {
   text: string;
   comment: string;

@@ -189,7 +189,7 @@ export class Delivery {
     }
     this.mayBeFailing = false;
     // The node must know whether a step is repeatable before it stores a receipt for it.
-    const arePlain = calls.every(({ kind, mark }) => kind === "step" && !("repeatable" in mark));
+    const arePlain = calls.every((x) => x.kind === "step" && x.mark?.repeatable === undefined);
     if (arePlain && !this.choices.areUrgent && this.attempt.isCurrent()) {
       for (const call of calls) this.begun(call);
       if (this.open.size > calls.length) this.poke();

@@ -15,6 +15,7 @@ function send({ names, options }: Parsed): Promise<Api.AcceptedTasks> {
     ...Object.fromEntries(["add", "drop", "reuse", "from"].map((name) => [name, all(name)])),
     ...Object.fromEntries(["to", "agent", "revision"].map((name) => [name, all(name)[0]])),
     rename: Object.fromEntries(pairs),
+    afresh: all("afresh").length > 0,
   };
   const path = skill
     ? route`/v1/skills/${skill}/accept`
@@ -41,12 +42,14 @@ export function Accept({ what, commands }: { what: string; commands: string }) {
       title={`Let the new build continue ${what}?`}
       effect={
         "The new code gets the recorded results. Accept it only if they still mean the same. " +
-        "The work of a dropped record can happen a second time."
+        "The work of a dropped record can happen a second time, and after --afresh all work does."
       }
       confirm="Accept"
       fields={<div>{fields}</div>}
       send={async (field) => {
-        const { tasks } = await send(choices[Number(field("choice"))] as Parsed);
+        const chosen = choices[Number(field("choice"))] as Parsed;
+        const { tasks } = await send(chosen);
+        if (chosen.options.some(([name]) => name === "afresh")) return "The task starts afresh.";
         return `The build was accepted for ${plural(tasks, "task")}.`;
       }}
     />
