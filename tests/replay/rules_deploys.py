@@ -7,7 +7,7 @@
   accepts   for each deploy, the options of `task accept` that continue the task, or "stops"
   sleeps    the task does not run between the deploys
   agents    the agent name of each release
-  revision, changed    as the workers declare them
+  revision, changed, repeatable    as the workers declare them
   calls     as in rules.json, when the last release has finished the task
 
 After a deploy, the task must do nothing without an acceptance or an equal revision. If the case
@@ -41,13 +41,13 @@ class DeployCase(Case):
     @property
     def suffix(self) -> str:
         """Cases share a skill unless their workers differ."""
-        if self.afresh:
+        if self.afresh and not self.declared:
             return "-rivals"
         return f"-{self.number}" if self.declared.keys() - {"revision"} or self.agents else (
             "-" + self.declared.get("revision", "plain"))
 
     def worker(self, release: int) -> dict[str, Any]:
-        declared = {name: x for name, x in self.declared.items() if release or name == "revision"}
+        declared = {name: x for name, x in self.declared.items() if release or name != "changed"}
         agents = ["cheap", "dear"] if self.afresh else self.agents
         return {"agent": agents[release] if agents else "shop", "suffix": self.suffix, **declared}
 
@@ -71,7 +71,8 @@ def deploy_cases() -> list[DeployCase]:
     found = []
     for number, (name, given) in enumerate(read_toml("changes.toml").items(), FIRST_NUMBER):
         first, *later = (handler_of(each.split()) for each in given.pop("releases"))
-        declared = {key: given.pop(key) for key in ("revision", "changed") if key in given}
+        options = given.keys() & {"revision", "changed", "repeatable"}
+        declared = {key: given.pop(key) for key in options}
         given.setdefault("accepts", [""] * len(later))
         found.append(DeployCase(number, name, first, result=None, later=later, declared=declared,
                                 **given))

@@ -241,6 +241,7 @@ int serve_rules(int count, char** arguments) {
     ServeOptions options{.skills = {"cpp" + text_of(given["suffix"])}, .slots = 128};
     options.agent = text_of(given["agent"]);
     options.revision = text_of(given["revision"]);
+    options.repeatable = given["repeatable"] == Value(true);
     if (const auto* changed = given["changed"].as<Value::Map>()) {
         for (const auto& [name, how] : *changed) options.changed[name] = text_of(how);
     }

@@ -46,7 +46,7 @@ class Workers:
             subprocess.run(["sh", "-c", copy, cpp, self.cpp], check=True)
 
     def command(self, options: dict[str, Any]) -> list[str]:
-        """The options are `agent`, a `suffix` for the skill, `revision` and `changed`."""
+        """The options are `agent`, a `suffix` for the skill, and those of a deploy."""
         options = {"suffix": "", "release": self.release or 0, **options}
         if self.kind != "shell":
             start = {"asyncio": [sys.executable, "-B", str(self.folder / "ruled.py")],
@@ -56,6 +56,7 @@ class Workers:
         words = ["--skill", "shell" + options["suffix"], "--as", options["agent"], "--slots", "128",
                  "--suspend-after", "1h" if self.release is None else "0s"]
         words += [f"--revision={options['revision']}"] if "revision" in options else []
+        words += ["--repeatable"] * options.get("repeatable", False)
         words += [f"--changed={name}={how}" for name, how in options.get("changed", {}).items()]
         return [self.mesh.program, "run", *words, "--", "sh", "-c", DISPATCH, str(self.folder)]
 

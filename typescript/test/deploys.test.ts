@@ -5,7 +5,7 @@ import { after, before, test, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import { z } from "zod";
 import {
-  type AcceptOptions, type Agent, connect, type Mesh, type SkillOptions,
+  type AcceptOptions, type Agent, connect, Decline, type Mesh, type SkillOptions,
 } from "../src/index.js";
 import { agentAt, suspended } from "./harness.js";
 import { eventually, type Nodes, startNodes } from "./nodes.js";
@@ -129,6 +129,15 @@ for (const [remedy, [payments, apply]] of Object.entries(REMEDIES)) {
     assert.equal((await task.finished()).length, payments);
   });
 }
+
+test("a task that its only agent declines for good is dead-lettered", async (t) => {
+  const agent = agentAt(t, nodes.address());
+  agent.skill("refuse", {}, () => {
+    throw new Decline("too long", { final: true });
+  });
+  await agent.start();
+  await assert.rejects(mesh.offer("refuse", null), /too long/);
+});
 
 test("two calls that would get one record stop their task", async (t) => {
   const task = new Deploys(t);
