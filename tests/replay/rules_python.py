@@ -38,7 +38,7 @@ from rules_python import CAUGHT, Ledger
 given = json.loads(sys.argv[1]) if __name__ == "__main__" else {"agent": "fake", "suffix": ""}
 agent = starling.Agent(given["agent"], timeout=60)
 options = {"slots": 128, "suspend_after": 0}
-options |= {name: given[name] for name in ("revision", "changed") if given.get(name)}
+options |= {name: given[name] for name in ("revision", "changed", "repeatable") if name in given}
 """
 FOOTER = """
 @agent.skill("asyncio" + given["suffix"], **options)
