@@ -91,6 +91,8 @@ class BlockingTask(Generic[T]):
     wait_event = _blocking(Task.wait_event)
     ask_human = _blocking(Task.ask_human)
     decide = _blocking(Task.decide)
+    check_limit = _blocking(Task.check_limit)
+    charge = _blocking(Task.charge)
 
     def step(
         self,
@@ -132,10 +134,17 @@ class BlockingTask(Generic[T]):
         return SyncBlock(LockBlock(self._task, name, key, timeout, branch), self._call)
 
     def reserve(
-        self, name: str, limit: str, amount: Amount, *, unit: str | None = None
+        self,
+        name: str,
+        limit: str,
+        amount: Amount,
+        *,
+        unit: str | None = None,
+        timeout: Duration | None = None,
     ) -> SyncBlock[TaskHold]:
         """Reserves for a `with` block, once for all runs. See Task.reserve."""
-        return SyncBlock(TaskHold(self._task, name, limit, amount, unit), self._call)
+        hold = TaskHold(self._task, name, limit, amount, unit=unit, timeout=timeout)
+        return SyncBlock(hold, self._call)
 
     @overload
     def offer(

@@ -17,7 +17,6 @@ from .durations import Duration
 from .errors import Invalid
 from .events import Event, moment
 from .human_answers import HumanAnswer, QuestionOptions, answer_of
-from .limits import Amount
 from .questions import DAY, question_fields
 from .records import Decision, Document, seconds, time_of
 from .steps.awaited_events import event_of
@@ -29,7 +28,8 @@ from .steps.step_log import StepLog
 from .steps.step_retries import check_function, run_step
 from .steps.step_values import as_replayed
 from .steps.subtasks import run_subtask
-from .task_blocks import Block, HeldLock, LockBlock, TaskHold
+from .task_blocks import Block, HeldLock, LockBlock
+from .task_budgets import TaskBudgets
 from .transport.wire import given, milliseconds
 from .votes import VoteOptions, motion_fields
 from .workers.emitting import CHUNK_BYTES, chunk_size
@@ -37,7 +37,7 @@ from .workers.runs import current_run
 
 
 @dataclass(slots=True, eq=False)
-class Task(Generic[T]):
+class Task(TaskBudgets, Generic[T]):
     """A task that this agent is running. With `Task[Order]`, its `data` is an Order.
 
     Every run starts the handler from the top. Steps, waits and subtasks that an earlier run has
@@ -348,24 +348,6 @@ class Task(Generic[T]):
             Invalid: The block is inside a step, or inside another block with this key.
         """
         return LockBlock(self, name, key, timeout)
-
-    def reserve(
-        self, name: str, limit: str, amount: Amount, *, unit: str | None = None
-    ) -> Block[TaskHold]:
-        """Reserves once for all runs: `async with task.reserve("budget", "llm", 600) as held:`.
-
-        Call `held.settle(spent)` in the block. Otherwise the whole amount counts as spent.
-
-        Args:
-            name: The name of the wait, as for step().
-            limit, amount, unit: As for Mesh.reserve.
-
-        Raises:
-            LimitReached: Too little is free.
-            LimitMissing: There is no such limit.
-            Invalid: The block is inside a step other than a tool call of a durable agent.
-        """
-        return TaskHold(self, name, limit, amount, unit)
 
     async def decide(
         self,

@@ -1,7 +1,7 @@
 """The blocks of `task.lock` and `task.reserve`. Each begins with a wait, and ends with a choice.
 
 Invariants:
-  I1  A run that is suspended or stopped ends no block.
+  I1  A run that is suspended or stopped ends no block. It only reports what it has settled.
   I2  A block that raised ends only if the handler goes on, so the next attempt resumes it.
   I3  No new call begins in a block that an earlier run has ended. It first waits again, as
       NAME/again-N.
@@ -32,8 +32,9 @@ from .steps.call_hooks import guarding, watching
 from .steps.enclosing import apart_from_step, is_thread_of_step
 from .steps.hold_replay import note_spent_in_step, spent_in_step
 from .steps.sections import name_of_reservation
+from .steps.spending import settle_stopped
 from .steps.step_log import StepLog, current_step
-from .transport.wire import given, milliseconds, not_a_string
+from .transport.wire import duration_field, given, milliseconds, not_a_string
 from .workers.runs import current_run
 
 V = TypeVar("V")
@@ -324,13 +325,15 @@ class TaskHold(_Block):
     """
 
     def __init__(
-        self, task: _Task, name: str, limit: str, amount: Amount, unit: str | None
+        self, task: _Task, name: str, limit: str, amount: Amount, **options: Any
     ) -> None:
         super().__init__(task, name_of_reservation(name))
         self.id = ""
         self.limit = limit
         self.amount = _cost(amount)
-        self._unit = unit
+        self._unit, timeout = options["unit"], options["timeout"]
+        self._within = given(duration_ms=duration_field("timeout", timeout))
+        self._is_after_stop = False  # the call of settle()
         self._spent: Decimal | None = None
         self._is_open = False
 
@@ -339,6 +342,8 @@ class TaskHold(_Block):
 
     def settle(self, spent: Amount) -> None:
         """Sets what was really spent. The rest is free again when the block ends.
+
+        It also counts in a run that is being stopped, as in a `finally` clause.
 
         Args:
             spent: As for Hold.settle.
@@ -349,8 +354,19 @@ class TaskHold(_Block):
         """
         if not self._is_open:
             raise Invalid(f"{self!r} is not open", "call settle() inside its block")
-        self._spent = _settled_once(self, self._spent, spent)
-        note_spent_in_step(self._task._log, self._worker, self._name, self._spent)
+        before, self._spent = self._spent, _settled_once(self, self._spent, spent)
+        if before != self._spent:
+            self._is_after_stop = bool(self._task.stopped)
+        if current_step() is not None:
+            note_spent_in_step(self._task._log, self._worker, self._name, self._spent)
+        elif before != self._spent:
+            self._worker.call_soon_threadsafe(self._note_spent)
+
+    def _note_spent(self) -> None:
+        """The block goes on, so the amount is stored in case the worker dies."""
+        if self._is_open and not self._has_ended:
+            value = {"spent": str(self._spent)}
+            self._task._log.note("settled", self._name, value=value, keep=True)
 
     def _on_acquired(self) -> None:
         held = self._task._log.recorded[self._name]["details"]
@@ -359,7 +375,7 @@ class TaskHold(_Block):
     async def __aenter__(self) -> TaskHold:
         wanted = given(limit=self.limit, amount=str(self.amount), unit=self._unit)
         wanted["agent"] = self._task._log.agent
-        await self._begin("task.reserve", "reservation", {"reservation": wanted})
+        await self._begin("task.reserve", "reservation", {"reservation": wanted, **self._within})
         log, name = self._task._log, self._name
         warn_if_unmarked(log, name, *self._request, log.recorded[name]["details"])
         self._is_open = True
@@ -371,6 +387,9 @@ class TaskHold(_Block):
         self._leave()
         if self._spent is None:
             self._spent = spent_in_step(self._task._log, self._name)
+        if self._task.stopped and self._spent is not None and not self._has_ended:
+            fields = {"limit": self.limit, "id": self.id, "spent": str(self._spent)}
+            await settle_stopped(self._task._log, fields | {"after_stop": self._is_after_stop})
         await self._end(error, self._spent)
 
 

@@ -24,7 +24,8 @@ export type { HeldLock, Hold } from "./steps/blocks.js";
 export type { StepContext, StepFunction } from "./steps/executor.js";
 export type { ErrorClass, ErrorClasses } from "./steps/stored_errors.js";
 export {
-  type LockOptions, type StepOptions, type SubtaskOptions, Task, type WaitEventOptions,
+  type LockOptions, type ReserveOptions, type StepOptions, type SubtaskOptions, Task,
+  type WaitEventOptions,
 } from "./task.js";
 export type { Stored } from "./values.js";
 export type { EventHandler, EventOptions } from "./workers/consumers.js";

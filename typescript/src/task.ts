@@ -1,5 +1,7 @@
 // The task that a skill's handler receives, with its steps, waits and subtasks.
 
+import { randomUUID } from "node:crypto";
+
 import {
   answerOf, type HumanAnswer, motionOf, type QuestionOptions, type VoteOptions,
 } from "./client/decisions.js";
@@ -12,7 +14,7 @@ import {
   type Returns, validated,
 } from "./options.js";
 import { countIn, traceOf } from "./scope.js";
-import { type HeldLock, type Hold, HoldBlock, LockBlock } from "./steps/blocks.js";
+import { decimalOf, type HeldLock, type Hold, HoldBlock, LockBlock } from "./steps/blocks.js";
 import type { Result } from "./steps/call.js";
 import { retried, type StepFunction } from "./steps/executor.js";
 import { RunOutput } from "./steps/output.js";
@@ -54,6 +56,11 @@ export interface SubtaskOptions<T> extends OfferOptions, Returns<T>, Abortable {
 
 export interface LockOptions extends Abortable {
   /** How long to wait for the lock, at least a second. The default is no limit. */
+  timeout?: Duration;
+}
+
+export interface ReserveOptions {
+  /** How long to wait for the amount. The default is no limit. With 0, the task does not queue. */
   timeout?: Duration;
 }
 
@@ -266,17 +273,48 @@ export class Task {
   }
 
   /**
-   * Reserves an amount of a limit, once for all runs, while a function runs. Unless the function
-   * calls `hold.settle()`, the whole amount counts as spent.
+   * Reserves an amount of a limit, once for all runs, while a function runs. While others only hold
+   * the amount, the task waits its turn. Unless the function calls `hold.settle()`, the whole
+   * amount counts as spent.
    *
-   * @throws LimitReached if too little is free.
+   * @throws LimitReached if the amount is spent, the time has passed, or the holds in the way
+   *   cannot end while this task waits.
    */
   async reserve<T>(
     name: string, limit: string, amount: number | string, body: Body<Hold, T>,
+    options: ReserveOptions = {},
   ): Promise<T> {
     checkFunction("task.reserve()", body);
-    const block = new HoldBlock(this.#log, name, limit, amount);
+    checkOptions("task.reserve", options, ["timeout"]);
+    const timeout = milliseconds("timeout", options.timeout);
+    const block = new HoldBlock(this.#log, name, limit, amount, timeout);
     return block.run(() => body(block.hold));
+  }
+
+  /**
+   * Call this in a step, before work whose cost is only known afterwards.
+   *
+   * @throws LimitReached if the whole limit is spent.
+   */
+  async checkLimit(limit: string): Promise<void> {
+    this.#requireStep("task.checkLimit()");
+    await this.#log.attempt.spend("charge", { limit });
+  }
+
+  /**
+   * Adds what a step has spent to a limit, even beyond it. Each call counts once, also if the step
+   * then fails or the run was stopped.
+   */
+  async charge(limit: string, amount: number | string): Promise<void> {
+    this.#requireStep("task.charge()");
+    const fields = { limit, amount: decimalOf(amount), id: randomUUID() };
+    if (Number(fields.amount)) await this.#log.attempt.spend("charge", fields);
+  }
+
+  #requireStep(method: string): void {
+    if (this.#log.scope.step?.call.isInFunction) return;
+    const hint = "call it in the function of the step that spends the amount";
+    throw new Invalid(`${method} is outside a step, so each run would repeat it`, { hint });
   }
 
   /**

@@ -145,6 +145,9 @@ class DryLink:
     async def progress(self, note: str) -> bool:
         return True
 
+    async def spend(self, action: str, fields: Document) -> None:
+        pass
+
     async def emit(self, fields: Document, step: Call | None, size: int) -> None:
         pass
 

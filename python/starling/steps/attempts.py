@@ -237,6 +237,33 @@ class Attempt:
         fields = {"note": note, "epoch": self.epoch}
         return bool((await self._node.call("POST", path, fields, safe=True)).get("counts"))
 
+    async def spend(self, action: str, fields: Document) -> None:
+        await in_loop(self._loop, self._spend(action, fields))
+
+    async def _spend(self, action: str, fields: Document) -> None:
+        path, until = f"{self.path}/{action}", math.inf
+        while True:
+            try:
+                with step_ids.inside(""):
+                    await self._node.call("POST", path, fields | {"epoch": self.epoch}, safe=True)
+                return
+            except _REPEATED:
+                if self.has_ended:
+                    until = min(until, self._loop.time() + AWARD_WITHIN)
+                if self._node.is_closed or self._loop.time() >= until:
+                    raise
+            except Error as error:
+                await self._describe_limit(error, fields["limit"])
+                raise
+            await asyncio.sleep(LAST_PAUSE)
+
+    async def _describe_limit(self, error: Error, limit: str) -> None:
+        """Gives LimitReached its `.free`, as after mesh.reserve."""
+        if error.name == "limit_reached":
+            with suppress(Error):
+                error.current = await self._node.call("GET", path_of("limits", limit))
+                del error.current["holders"][3:]  # the stored error has little room
+
     async def emit(self, fields: Document, step: Call | None, size: int) -> None:
         await (self.output or self._open_output()).add(fields, step, size)
 
@@ -283,11 +310,8 @@ class Attempt:
         named = {call.name: call for call in calls}
         for each in report.get("refused", ()):
             call, refused = named.pop(each["name"]), error_of(400, each["error"])
-            if refused.name == "limit_reached" and call.fields:
-                with suppress(Error):  # for `.free`, as after mesh.reserve
-                    path = path_of("limits", call.fields["reservation"]["limit"])
-                    refused.current = await self._node.call("GET", path)
-                    del refused.current["holders"][3:]  # the stored error has little room
+            if call.fields and "reservation" in call.fields:
+                await self._describe_limit(refused, call.fields["reservation"]["limit"])
             self.delivery.ended(call, refused)
         for step in report.get("steps", ()):
             self.delivery.ended(named.pop(step["name"]), step)

@@ -85,6 +85,9 @@ class Link(Protocol):
 
     async def progress(self, note: str) -> bool: ...
 
+    async def spend(self, action: str, fields: Document) -> None:
+        """Sends a "charge" or a "settle", also for a stopped run. Any event loop may call this."""
+
     async def emit(self, fields: Document, step: Call | None, size: int) -> None: ...
 
     def replayed(self, step: Call) -> None:

@@ -80,6 +80,9 @@ class FakeLink:
     async def progress(self, note: str) -> bool:
         raise NotImplementedError
 
+    async def spend(self, action: str, fields: Document) -> None:
+        pass
+
     async def emit(self, fields: Document, step: Call | None, size: int) -> None:
         part = fields.get("part", "")
         may_repeat = self._header and not (step or part or self.delivery.choices.has_read_saved)

@@ -55,7 +55,7 @@ class FakeTask(Task[T]):
             wait times out, or raises Invalid if it has no `within`.
         answers: The answers to ask_human() and the outcomes of decide(), by the name of the wait.
             Other questions expire, and other votes close undecided.
-        limits: How much reserve() finds free, by limit. Other limits grant any amount.
+        limits: How much is free of each limit. Other limits grant any amount.
         skills: The handlers of subtasks, by skill. One that raises Reject makes a dead letter. The
             other arguments set the attributes of Task with the same names.
     """
@@ -115,7 +115,7 @@ class FakeTask(Task[T]):
 
     @property
     def spent(self) -> dict[str, Decimal]:
-        """What the reservations count, by limit. An unsettled one counts in full."""
+        """What the charges and reservations count, by limit. An unsettled one counts in full."""
         return self._owned.spent(self._mesh)
 
     def _skill_of(self, handler: Callable[..., Any]) -> str:
@@ -145,6 +145,9 @@ class _FakeMesh(FakeLink):
     async def progress(self, note: str) -> bool:
         self._task.notes.append(note)
         return not self._task.stopped
+
+    async def spend(self, action: str, fields: Document) -> None:
+        self._task._owned.spend(self, fields)
 
     def forget(self, call: Call) -> None:
         super().forget(call)

@@ -88,6 +88,8 @@ export class Attempt {
   offers = 0;
   /** The reasons for which it cannot be suspended. */
   pins = 0;
+  /** It is fulfilled when the requests of spend() have ended. */
+  spent = Promise.resolve();
   readonly #stopping = new AbortController();
   readonly #ending = new AbortController();
   readonly #listener = new Listener(this);
@@ -273,6 +275,32 @@ export class Attempt {
       const outcome = refused.get(call.name) ?? ended.get(call.name);
       if (outcome) this.delivery.ended(call, outcome);
       else if (call.fields) this.delivery.begun(call);
+    }
+  }
+
+  /** Sends a request that counts even if the run is over. The run's report waits for it. */
+  spend(action: "charge" | "settle", fields: Fields): Promise<void> {
+    const sending = this.#spend(action, fields);
+    const ended = sending.catch((error: unknown) => {
+      const amount = (fields.amount ?? fields.spent) as string | undefined;
+      if (amount) this.warn(`the limit may lack ${amount} that the task has spent: ${String(error)}`);
+    });
+    this.spent = this.spent.then(() => ended);
+    return sending;
+  }
+
+  async #spend(action: string, fields: Fields): Promise<void> {
+    const { transport } = this.worker;
+    for (let until = Infinity; ; await pause(LAST_PAUSE)) {
+      try {
+        const body = { ...fields, epoch: this.epoch };
+        await transport.call("POST", `${this.path}/${action}`, body, { safe: true });
+        return;
+      } catch (error) {
+        if (this.delivery.isOver) until = Math.min(until, performance.now() + AWARD_WITHIN);
+        const isLast = transport.isClosed || performance.now() >= until;
+        if (isLast || !isPassing(error, NoQuorum, Unknown)) throw error;
+      }
     }
   }
 

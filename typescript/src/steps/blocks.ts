@@ -1,7 +1,7 @@
 // The blocks of task.lock() and task.reserve(). Each begins with a wait, and ends with a choice.
 //
 // Invariants:
-//   I1  A run that is suspended or stopped ends no block.
+//   I1  A run that is suspended or stopped ends no block. It only reports what it has settled.
 //   I2  A block that threw ends only if the handler goes on, so the next attempt resumes it.
 //   I3  No new call begins in a block that an earlier run has ended. It first waits again, as
 //       NAME/again-N.
@@ -33,7 +33,10 @@ export interface Hold {
   readonly id: string;
   /** The reserved amount, as a decimal text. */
   readonly amount: string;
-  /** Sets what was really spent. The rest is free again when the block ends. */
+  /**
+   * Sets what was really spent. The rest is free again when the block ends. It also counts in a
+   * stopped run, as in the `finally` clause of a step's function.
+   */
   settle(spent: number | string): void;
 }
 
@@ -259,10 +262,13 @@ export class LockBlock extends Block {
 export class HoldBlock extends Block {
   readonly hold = { id: "", amount: "", settle: (spent: number | string) => this.#settle(spent) };
   #spent?: string;
+  #forgetStop?: () => void;
 
-  constructor(log: StepLog, name: string, limit: string, amount: number | string) {
+  constructor(
+    log: StepLog, name: string, limit: string, amount: number | string, timeout?: number,
+  ) {
     const reservation = { limit, amount: decimalOf(amount), agent: log.attempt.worker.agent };
-    super(log, { name, kind: "reservation", reservation });
+    super(log, { name, kind: "reservation", reservation, duration_ms: timeout });
   }
 
   protected onAcquired(): void {
@@ -271,6 +277,7 @@ export class HoldBlock extends Block {
   }
 
   protected onLeft(): string | undefined {
+    this.#forgetStop?.();
     const settled = this.log.attempt.choices.latest("settled", this.nameOf())?.value;
     const { spent, step = "" } = Object(settled) as { spent?: string; step?: string };
     return this.#spent ?? (this.log.recorded.has(step) ? spent : undefined);
@@ -279,19 +286,39 @@ export class HoldBlock extends Block {
   #settle(amount: number | string): void {
     const [spent, step] = [decimalOf(amount), this.log.scope.step?.call];
     const name = this.request.name;
-    if (!this.isInside) throw new Invalid(`the block of the reservation "${name}" has ended`);
+    const { attempt } = this.log;
+    // An aborted step may end after its block, which a stopped run has not released.
+    if (!this.isInside && !attempt.stopped) {
+      throw new Invalid(`the block of the reservation "${name}" has ended`);
+    }
     if (Number(this.#spent) > 0 && Number(this.#spent) !== Number(spent)) {
       throw new IdDiffers(`the reservation "${name}" is already settled with ${this.#spent}`);
     }
+    const isNew = this.#spent !== spent;
     this.#spent = spent;
+    if (attempt.stopped) return isNew ? this.#reportStopped(true) : undefined;
     // A replay skips a step's call of settle(), so its amount is stored with the step's result.
     const value = { spent, step: step?.name };
     if (step?.isInFunction) this.log.note("settled", this.nameOf(), { value }, true);
+    if (!isNew) return;
+    this.#forgetStop?.();
+    this.#forgetStop = onAbort(attempt.signal, () => this.#reportStopped(false));
+    if (step?.isInFunction) return;
+    setImmediate(() => { // the block goes on, so the amount is stored in case the worker dies
+      if (!this.isInside || this.hasEnded) return;
+      this.log.note("settled", this.nameOf(), { value: { spent: this.#spent } }, true);
+    });
+  }
+
+  #reportStopped(afterStop: boolean): void {
+    const { id, limit } = this.detailsOf();
+    const fields = { limit, id, spent: this.#spent, after_stop: afterStop };
+    if (!this.hasEnded) this.log.attempt.spend("settle", fields).catch(() => undefined);
   }
 }
 
 /** Rounds up to six places as the node does. A number keeps 15 digits, so 0.1 + 0.2 is 0.3. */
-function decimalOf(amount: number | string): string {
+export function decimalOf(amount: number | string): string {
   const isTiny = typeof amount === "number" && amount > 0 && amount < 1e-6;
   const text = typeof amount === "number" ? (isTiny ? 1e-6 : amount).toPrecision(15) : amount;
   const [, whole, fraction = ""] = /^(\d+)(?:\.(\d*))?$/.exec(text) ?? [];

@@ -246,6 +246,7 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
       attempt.locks.close();
       this.#worker.slots.release(attempt);
     }
+    await attempt.spent;
     if (attempt.stopped === "closed") return undefined;
     if (run.wasNotified) await this.#sendLateWork(run);
     // The attempt is over already, so this report only frees the slot.
