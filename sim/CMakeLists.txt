@@ -17,6 +17,7 @@ target_sources(starling_sim PRIVATE
   clients/update_load.cpp
   clients/bank_load.cpp
   clients/bid_load.cpp
+  clients/budget_load.cpp
   clients/decision_load.cpp
   clients/deploy_load.cpp
   clients/rival_load.cpp

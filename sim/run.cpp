@@ -21,6 +21,7 @@
 #include "sim/clients/ask_load.hpp"
 #include "sim/clients/bank_load.hpp"
 #include "sim/clients/bid_load.hpp"
+#include "sim/clients/budget_load.hpp"
 #include "sim/clients/choice_load.hpp"
 #include "sim/clients/claim_load.hpp"
 #include "sim/clients/conflict_load.hpp"
@@ -181,6 +182,7 @@ struct Programs {
                   findings),
           deploys(step_setup(plan, plan.load.deploys, lost, retention), plan, findings),
           rivals(step_setup(plan, plan.load.deploys, lost, retention), plan, findings),
+          budgets(step_setup(plan, plan.load.budgets, lost, retention), plan, findings),
           marks(writer_setup(plan, plan.load.marks, lost), plan, findings),
           expiries(slow_writer_setup(plan, plan.load.expiries, lost), plan, findings),
           walls(wall_setup(plan, lost), plan, findings),
@@ -200,7 +202,7 @@ struct Programs {
                 &mail,      &watches, &members,      &names,    &bids,     &retries,   &asks,
                 &questions, &votes,   &reservations, &features, &tokens,   &steps,     &marks,
                 &expiries,  &choices, &walls,        &fleet,    &bank,     &outputs,   &large,
-                &schedules, &gates,   &progress,     &updates,  &deploys,  &rivals};
+                &schedules, &gates,   &progress,     &updates,  &deploys,  &rivals,    &budgets};
     }
 
     Survey survey;
@@ -232,6 +234,7 @@ struct Programs {
     ChoiceLoad choices;
     DeployLoad deploys;
     RivalLoad rivals;
+    BudgetLoad budgets;
     MarkLoad marks;
     ExpiryLoad expiries;
     WallLoad walls;

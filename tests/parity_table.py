@@ -347,6 +347,10 @@ TABLE = [
         "task reserve, task settle, task decide",
         "Task.sleep, Task.wait_event, Task.ask_human, Task.offer, Task.lock, Task.reserve, "
         "Task.decide", NO_REPLAY),
+    row("Check or charge a limit inside a step", "TaskChargeAsk", "check_limit, charge_limit",
+        "POST /v1/tasks/{task}/charge", "task charge", "Task.check_limit, Task.charge", NO_REPLAY),
+    row("Settle in a run that is stopped", "StoppedSettleAsk", "settle_stopped",
+        "POST /v1/tasks/{task}/settle", "task settle", "Task.reserve", NO_REPLAY),
     row("Begin a step, and report a run's choices", "CallsBeginAsk",
         "begin_calls, finish_run, fail_run, decline_run", "POST /v1/tasks/{task}/begin",
         "task step", "Task.step", NO_REPLAY),

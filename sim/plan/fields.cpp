@@ -182,6 +182,7 @@ constexpr auto fields = std::to_array<PlanField>({
     rate<load, &Load::transactions>({"load", "transactions"}),
     rate<load, &Load::outputs>({"load", "outputs"}),
     rate<load, &Load::deploys>({"load", "deploys"}),
+    rate<load, &Load::budgets>({"load", "budgets"}),
     rate<load, &Load::large>({"load", "large"}),
     rate<load, &Load::schedules>({"load", "schedules"}),
     rate<load, &Load::limited>({"load", "limited"}),

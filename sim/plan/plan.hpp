@@ -64,6 +64,7 @@ struct Load {
     std::uint32_t transactions = 0;  // bursts of transfers, single writes and snapshots
     std::uint32_t outputs = 0;       // tasks that emit chunks, each with four readers
     std::uint32_t deploys = 0;       // tasks that sleep through deploys, and tasks of rival builds
+    std::uint32_t budgets = 0;       // pairs of tasks that wait for their turn at a limit
     std::uint32_t large = 0;         // keys, events and tasks with values above 64 KiB
     std::uint32_t schedules = 0;     // requests that set or read one of two schedules
     std::uint32_t limited = 0;       // tasks of skills that the policy limits

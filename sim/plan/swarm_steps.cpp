@@ -21,6 +21,7 @@ void focus_load(Plan& plan, Focus focus, Rng rng) {
     plan.disk.journal = rng.chance(1, 8);
     if (focus == Focus::steps) plan.load.steps = tasks;
     if (focus == Focus::steps) plan.load.deploys = tasks;
+    if (focus == Focus::steps) plan.load.budgets = tasks / 2;
     if (focus == Focus::bank) plan.load.transactions = rate(1000, 4000);
     if (focus == Focus::joint) plan.load.bids = rate(1000, 5000);
     if (focus == Focus::walls) plan.load.walls = rate(4000, 12'000);

@@ -52,6 +52,7 @@ bool asks_a_node(const Command& command) {
                                                    "task unlock",
                                                    "task reserve",
                                                    "task settle",
+                                                   "task charge",
                                                    "task decide"};
     return asking.contains(command.name) ||
            (groups.contains(command.group) && !others.contains(command.name));

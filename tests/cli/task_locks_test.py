@@ -121,6 +121,28 @@ def second_draft_fails_if_another_task_has_held_the_lock_since_its_first_step(pl
         reaches(place, task, "done")
 
 
+def script_waits_for_a_budget_charges_it_and_settles_in_a_trap(place: Place) -> None:
+    place.json("limit", "set", "words", "1000")
+    place.json("limit", "reserve", "words", "700", "--id", "rival")
+    script = """
+        $S task reserve hasty words 400 --wait 200ms; echo $? > hasty
+        $S task charge words 1; echo $? > outside
+        $S task reserve budget words 400
+        $S task step ask -- sh -c '$S task charge words && $S task charge words 30'
+        trap '$S task settle budget 7; exit 1' TERM
+        touch streaming
+        sleep 600 & wait"""
+    with serving(place, "words", script, "--suspend-after", "0s") as folder:
+        task = offer(place, "words", "words")
+        until("the timeout", lambda: text(folder / "outside"))
+        reaches(place, task, "waiting", "reservation")
+        place.json("limit", "settle", "rival", "100")
+        until("its turn", (folder / "streaming").exists)
+        place.json("task", "cancel", task)
+        until("all count", lambda: float(place.json("limit", "show", "words")["spent"]) == 137)
+    assert text(folder / "hasty") == "5\n" and text(folder / "outside") != "0\n"
+
+
 def step_without_a_quorum_is_refused_once(place: Place) -> None:
     script = "echo run >> ran; $S task step pump -- sh -c 'echo dose >> ran'"
     with serving(place, "dose", script) as folder:
@@ -136,6 +158,7 @@ PARTS = (
     step_waits_for_the_lease_of_an_earlier_run,
     second_draft_locks_and_reserves_again,
     second_draft_fails_if_another_task_has_held_the_lock_since_its_first_step,
+    script_waits_for_a_budget_charges_it_and_settles_in_a_trap,
     step_without_a_quorum_is_refused_once,
 )
 

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 import starling
-from calls import Served, Spending
+from calls import BUDGET, Served, Spending
 from operation import Operation, Repeat, Site
 
 if TYPE_CHECKING:
@@ -115,6 +115,34 @@ class Reserve(OfTask, Spending):
             await site.finish()
 
 
+class ReserveInTurn(Reserve):
+    """Another agent holds the whole limit when it first asks."""
+
+    name = "task-reserve-in-turn"
+    _has_rival = False
+
+    async def do(self, site: Site) -> None:
+        async def hold() -> None:
+            async with site.column.office.reserve(self.name, BUDGET) as held:
+                await asyncio.sleep(RIVAL_SECONDS)
+                held.settle(0)
+
+        if not self._has_rival:
+            self._has_rival = True
+            site.column.spawn(hold)
+            await site.sleep(1)
+        await super().do(site)
+
+
+class Charge(Spending):
+    name, requests, repeat = "charge", "TaskChargeAsk", Repeat.AGAIN
+    needs_task, takes_id = True, False
+
+    async def do(self, site: Site) -> None:
+        await site.task.check_limit(self.name)
+        await site.task.charge(self.name, 1)
+
+
 class Emit(Operation):
     name, repeat, needs_task = "task-emit", Repeat.OUTPUT, True
 
@@ -162,5 +190,6 @@ class SubtaskOutput(OfTask):
 
 
 TASK_CALLS: list[Operation] = [
-    call() for call in (Step, Save, Wait, Subtask, Lock, Reserve, Emit, SubtaskOutput)
+    *(call() for call in (Step, Save, Wait, Subtask, Lock, Reserve, Emit, SubtaskOutput)),
+    *(ReserveInTurn(), Charge()),
 ]

@@ -36,8 +36,8 @@ RULES: list[tuple[str, str, Refused | Kept]] = [
     ("*", "transact-shared transact-disk transact-volatile", Refused("key_not_strict")),
     ("*", "act-shared act-large act-disk act-volatile", Refused("key_not_strict")),
     ("task-without-a-quorum", "task-*", Refused("needs_key")),
-    ("step", "task-lock task-reserve", Refused("invalid")),
-    ("pool-thread", "task-lock task-reserve", Refused("step_repeated", 1)),
+    ("step", "task-lock task-reserve*", Refused("invalid")),
+    ("pool-thread", "task-lock task-reserve*", Refused("step_repeated", 1)),
     ("redelivered-event", "set-large", Refused("value_too_long")),
     ("redelivered-event", "set-strict", Refused("strict_key")),
     ("redelivered-event", "set-volatile", Refused("volatile_key")),
@@ -48,7 +48,7 @@ RULES: list[tuple[str, str, Refused | Kept]] = [
     ("node-cut-off disk-stalls", "add-* mark", Kept(2, "a shared write needs no quorum")),
     ("resent-*", "set-volatile", Kept(2, "only its node knows the id of a volatile write")),
     ("resent-* *-cut-off *-stalls", "offer-without-quorum", Kept(2, "its key holds at one node")),
-    ("ephemeral-*", "reserve task-reserve", Kept(WHOLE_SHARE, "a removed node's share counts")),
+    ("ephemeral-*", "reserve task-reserve*", Kept(WHOLE_SHARE, "a removed node's share counts")),
 ]
 
 # "CONTEXT OPERATION" of the cells that fail. The test also fails if one of them passes.

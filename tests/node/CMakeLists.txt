@@ -72,6 +72,7 @@ starling_test(node_test PROGRAM node_test SOURCES
   skill_limits_test.cpp
   slot_queue_test.cpp
   owned_waits_test.cpp
+  task_budgets_test.cpp
   step_faults_test.cpp
   step_ids_test.cpp
   receipts_test.cpp

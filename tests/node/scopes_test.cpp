@@ -231,6 +231,7 @@ void add_calls_as_the_shop(CallTable& table, const Shop& shop) {
         ClaimEndAsk{"claim"}, DecideVoteAsk{"pay/up", {"b"}, 1s}, QuestionWithdrawAsk{"asked"},
         GroupReportAsk{{shop.delivery}}, GroupDrainAsk{shop.member}, MailReportAsk{shop.mail},
         ConsultAnswerAsk{shop.consultation}, FeatureReportAsk{shop.computation, {}});
+    table.allow(nobody, TaskChargeAsk{award}, StoppedSettleAsk{award});
     table.allow(nobody, EmitAsk{{Emission{award}}});
     // These are allowed, but reach nothing of the shop.
     table.allow(worker, WorkersDrainAsk{"shop"}, ConsultDrainAsk{"shop", "vote"},

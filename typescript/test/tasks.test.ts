@@ -240,6 +240,33 @@ test("all runs share one reservation and its settlement", async (t) => {
   );
 });
 
+test("a reservation waits its turn, and a cancelled step settles and charges", async (t) => {
+  const [agent, path, started] = [agentAt(t, nodes.address()), { limit: "turns" }, gate()];
+  await mesh.call("POST /v1/limits/{limit}", { path, body: { amount: 1000 } });
+  agent.skill("stream", QUICK, (_: null, task) =>
+    task.reserve("budget", "turns", 900, (hold) => task.step("model", async ({ signal }) => {
+      await task.checkLimit("turns");
+      started.open();
+      await once(signal, "abort");
+      hold.settle(7);
+      await task.charge("turns", 3);
+    })));
+  agent.skill("brief", QUICK, (timeout: number | null, task) =>
+    task.reserve("budget", "turns", 900, (hold) => hold.settle(20), {
+      timeout: timeout ?? undefined,
+    }).then(() => "granted", (error) => error instanceof LimitReached));
+  await agent.start();
+  await mesh.offer("stream", null, { id: "stream", wait: false });
+  await started.opened;
+  const patient = mesh.offer("brief", null);
+  assert.deepEqual([await mesh.offer("brief", 0), await mesh.offer("brief", 200)], [true, true]);
+  await mesh.cancel("stream");
+  assert.equal(await patient, "granted");
+  await eventually(
+    async () => Number((await mesh.call("GET /v1/limits/{limit}", { path })).spent) === 30,
+  );
+});
+
 test("the output drops the chunks of a failed try, and a replay adds none", async (t) => {
   const agent = agentAt(t, nodes.address());
   let tries = 0;

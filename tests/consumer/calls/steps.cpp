@@ -27,6 +27,9 @@ void use_step_calls(starling::Node& node, const starling::Award& award) {
     use(node.ask(calls::open_wait(award, TaskWait::lock("customer", "customers/7"))));
     use(node.ask(calls::open_wait(award, TaskWait::reserve("budget", "refunds", {1}))));
     use(node.ask(calls::open_wait(award, TaskWait::vote("review", {.question = "pay?"}))));
+    use(node.ask(calls::settle_stopped(award, {"refunds", "id", {1}})));
+    use(node.ask(calls::check_limit(award, "tokens")));
+    use(node.ask(calls::charge_limit(award, {"tokens", {1}, "request-1"})));
     use(node.ask(calls::task_locks("customers/")));
     use(node.ask(calls::await_waits(award, {"approval", "pack"}, {.timeout = 10s})));
     use(node.ask(calls::suspend_task(award, {"approval"})));

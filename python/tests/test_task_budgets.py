@@ -1,0 +1,184 @@
+"""Reservations that wait their turn, charges, and the settlements of stopped runs."""
+
+import asyncio
+import math
+
+import pytest
+
+import starling
+from starling.testing import FakeTask, call
+
+
+@pytest.fixture
+def name(dev, request):
+    """For the test's skill, task and limit."""
+    with dev.connect_sync() as mesh:
+        mesh.set_limit(request.node.name, 1000)
+    return request.node.name
+
+
+async def reaches(mesh, name, spent, held=0):
+    async with asyncio.timeout(30):
+        while ((limit := await mesh.limit(name)).spent, limit.held) != (spent, held):
+            await asyncio.sleep(0.05)
+
+
+@pytest.mark.parametrize("suspend_after", [0, math.inf])
+async def test_tasks_take_turns_with_a_budget_that_is_only_held(name, suspend_after):
+    inside, most = set(), []
+    async with starling.connect("writer") as mesh:
+
+        @mesh.skill(name, slots=8, suspend_after=suspend_after)
+        async def answer(number, task):
+            async with task.reserve("budget", name, 400) as held:
+                inside.add(number)
+                most.append(len(inside))
+                await task.step("model", lambda: asyncio.sleep(0.1))
+                inside.remove(number)
+                held.settle(20)
+
+        await asyncio.gather(*(mesh.offer(name, n, attempts=1) for n in range(8)))
+        assert max(most) <= 2
+        await reaches(mesh, name, 160)
+
+
+@pytest.mark.parametrize("suspend_after", [0, math.inf])
+@pytest.mark.parametrize("timeout", [0, 0.3])
+async def test_a_timeout_bounds_the_wait(name, timeout, suspend_after):
+    async with starling.connect("writer") as mesh, mesh.reserve(name, 700):
+
+        @mesh.skill(name, suspend_after=suspend_after)
+        def answer(_, task):
+            with pytest.raises(starling.LimitReached) as full:
+                task.reserve("budget", name, 400, timeout=timeout).__enter__()
+            task.sleep("replay", 0.01)
+            return int(full.value.free)
+
+        assert await mesh.offer(name, attempts=1) == 300
+
+
+@pytest.mark.parametrize("through_mesh", [False, True])
+async def test_a_subtask_does_not_wait_for_the_hold_of_its_parent(name, through_mesh):
+    async with starling.connect("writer") as mesh:
+
+        @mesh.skill(f"{name}-part")
+        async def part(_, task):
+            try:
+                async with task.reserve("budget", name, 600):
+                    return "granted"
+            except starling.LimitReached as error:
+                return error.message
+
+        @mesh.skill(name)
+        async def whole(_, task):
+            async with mesh.reserve(name, 600) if through_mesh else task.reserve("all", name, 600):
+                return await task.offer(f"{name}-part")
+
+        assert "or one above it" in await mesh.offer(name, attempts=1)
+
+
+def streaming(name, started):
+    async def answer(_, task):
+        used = 0
+
+        async def generate():
+            nonlocal used
+            used = 20 if started.is_set() else 7
+            started.set()
+            await asyncio.sleep(600 if used == 7 else 0)
+
+        async with task.reserve("budget", name, 400) as held:
+            try:
+                await task.step("model", generate)
+            finally:
+                held.settle(used)
+
+    return answer
+
+
+async def test_a_cancelled_run_settles(name):
+    started = asyncio.Event()
+    async with starling.connect("writer") as mesh:
+        mesh.skill(name)(streaming(name, started))
+        await mesh.offer(name, id=name, wait=False)
+        await started.wait()
+        await mesh.cancel(name)
+        await reaches(mesh, name, 7)
+
+
+async def test_both_runs_count_if_a_task_moves_during_its_only_step(name):
+    started = asyncio.Event()
+    async with starling.connect("writer") as second:
+        async with starling.connect("writer") as first:
+            first.skill(name)(streaming(name, started))
+            await first.offer(name, id=name, wait=False)
+            await started.wait()
+            await first.close()
+        second.skill(name)(streaming(name, started))
+        await second.offer(name, id=name)
+        await reaches(second, name, 27)
+
+
+async def test_a_settlement_counts_if_its_task_is_cancelled_while_it_is_suspended(name):
+    async with starling.connect("writer") as mesh:
+
+        @mesh.skill(name, suspend_after=0)
+        async def answer(_, task):
+            async with task.reserve("budget", name, 400) as held:
+                held.settle(7)
+                await task.sleep("long", 600)
+
+        await mesh.offer(name, id=name, wait=False)
+        while (await mesh.task(name)).why != "sleep":
+            await asyncio.sleep(0.05)
+        await mesh.cancel(name)
+        await reaches(mesh, name, 7)
+
+
+def chat(name, task):
+    def request():
+        task.check_limit(name)
+        task.charge(name, 400)
+
+    with pytest.raises(starling.Invalid, match="outside a step"):
+        task.charge(name, 1)
+    for turn in range(10):
+        try:
+            task.step(f"turn-{turn}", request)
+        except starling.LimitReached as error:
+            return [turn, int(error.free)]
+        task.sleep(f"replay-{turn}", 0.01)
+
+
+async def test_steps_charge_a_limit_until_it_is_spent(name):
+    async with starling.connect("writer") as mesh:
+        mesh.skill(name, suspend_after=0)(chat)
+        assert await mesh.offer(name, name, attempts=1) == [3, 0]
+        await reaches(mesh, name, 1200)
+    fake = FakeTask(name, limits={name: 1000})
+    assert await call(chat, fake) == [3, 0]
+    assert fake.spent == {name: 1200}
+
+
+async def test_each_try_of_a_step_charges_also_after_a_cancellation(name):
+    tries, started = [], asyncio.Event()
+    async with starling.connect("writer") as mesh:
+
+        @mesh.skill(name)
+        async def answer(_, task):
+            async def request():
+                tries.append(task.attempt)
+                try:
+                    if len(tries) == 1:
+                        raise OSError("the stream broke")
+                    started.set()
+                    await asyncio.sleep(600)
+                finally:
+                    await task.charge(name, 5)
+
+            await task.step("model", request, attempts=2, backoff=0.01)
+
+        await mesh.offer(name, id=name, wait=False)
+        await started.wait()
+        await mesh.cancel(name)
+        await reaches(mesh, name, 10)
