@@ -324,9 +324,7 @@ class TaskHold(_Block):
     Its `id`, `limit` and `amount` are those of the run that made the reservation.
     """
 
-    def __init__(
-        self, task: _Task, name: str, limit: str, amount: Amount, **options: Any
-    ) -> None:
+    def __init__(self, task: _Task, name: str, limit: str, amount: Amount, **options: Any) -> None:
         super().__init__(task, name_of_reservation(name))
         self.id = ""
         self.limit = limit

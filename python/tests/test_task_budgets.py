@@ -57,8 +57,8 @@ async def test_a_timeout_bounds_the_wait(name, timeout, suspend_after):
         assert await mesh.offer(name, attempts=1) == 300
 
 
-@pytest.mark.parametrize("through_mesh", [False, True])
-async def test_a_subtask_does_not_wait_for_the_hold_of_its_parent(name, through_mesh):
+@pytest.mark.parametrize(("through_mesh", "awaits_offer"), [(0, 0), (1, 0), (0, 1)])
+async def test_no_task_waits_for_the_hold_of_its_parent(name, through_mesh, awaits_offer):
     async with starling.connect("writer") as mesh:
 
         @mesh.skill(f"{name}-part")
@@ -72,7 +72,7 @@ async def test_a_subtask_does_not_wait_for_the_hold_of_its_parent(name, through_
         @mesh.skill(name)
         async def whole(_, task):
             async with mesh.reserve(name, 600) if through_mesh else task.reserve("all", name, 600):
-                return await task.offer(f"{name}-part")
+                return await (mesh if awaits_offer else task).offer(f"{name}-part")
 
         assert "or one above it" in await mesh.offer(name, attempts=1)
 
@@ -148,6 +148,7 @@ def chat(name, task):
         except starling.LimitReached as error:
             return [turn, int(error.free)]
         task.sleep(f"replay-{turn}", 0.01)
+    return None
 
 
 async def test_steps_charge_a_limit_until_it_is_spent(name):

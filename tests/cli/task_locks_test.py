@@ -140,7 +140,8 @@ def script_waits_for_a_budget_charges_it_and_settles_in_a_trap(place: Place) -> 
         until("its turn", (folder / "streaming").exists)
         place.json("task", "cancel", task)
         until("all count", lambda: float(place.json("limit", "show", "words")["spent"]) == 137)
-    assert text(folder / "hasty") == "5\n" and text(folder / "outside") != "0\n"
+    assert text(folder / "hasty") == "5\n"
+    assert text(folder / "outside") != "0\n"
 
 
 def step_without_a_quorum_is_refused_once(place: Place) -> None:

@@ -115,8 +115,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
                                   records, events, mail, subjects, bids, joint, asks, questions,
                                   votes, conflicts, updates, reservations, features, tokens, steps,
                                   marks, expiries, walls, fleet, transactions, outputs, deploys,
-                                  budgets, large, schedules, limited, progress, progress_within] =
-        load;
+                                  budgets, large, schedules, limited, progress, job_within] = load;
     [[maybe_unused]] const auto& [fail, silent, late, twice, poison] = workers;
     CHECK(plan_fields().size() == 6 + 11 + 9 + 15 + 35 + 5);
 

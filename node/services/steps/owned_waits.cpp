@@ -24,6 +24,14 @@ ReserveAsk reservation_request(const TaskReservation& wanted, const std::string&
     return {wanted.limit, wanted.amount, {id, wanted.agent, hold_term_max, wanted.unit}};
 }
 
+// A handler that awaits an ordinary offer is as blocked as the parent of a subtask.
+std::vector<TaskId> tasks_above(const auction::TaskSpec& spec) {
+    std::vector<TaskId> above = auction::lineage_of(spec);
+    const auto waiter = TaskId::from_hex(spec.within);
+    if (waiter && above.empty()) above.push_back(*waiter);
+    return above;
+}
+
 // News ends a wait in the queue of a limit, so its timer is only for the timeout.
 Probed pending_in_queue(const auction::Wait& wait, Moment now) {
     if (wait.until_ms == 0) return {};
@@ -202,8 +210,7 @@ void OwnedWaits::reserve(const RunSteps& run, const NamedStep& step, const Start
                         .until_ms = wait.until_ms,
                         .opens = step.request.has_value()};
     if (const auto state = workers_.follow_run(run.award); state && wait.since_ms != 0) {
-        request.place = {wait.since_ms, request.ask.amount,
-                         auction::lineage_of(state->record->spec)};
+        request.place = {wait.since_ms, request.ask.amount, tasks_above(state->record->spec)};
     } else if (wait.since_ms != 0) {
         return then(Probed{}, turn);  // the run is over
     }

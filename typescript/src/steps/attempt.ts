@@ -283,7 +283,7 @@ export class Attempt {
     const sending = this.#spend(action, fields);
     const ended = sending.catch((error: unknown) => {
       const amount = (fields.amount ?? fields.spent) as string | undefined;
-      if (amount) this.warn(`the limit may lack ${amount} that the task has spent: ${String(error)}`);
+      if (amount) this.warn(`the limit may lack the ${amount} that was spent: ${String(error)}`);
     });
     this.spent = this.spent.then(() => ended);
     return sending;
