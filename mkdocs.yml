@@ -42,6 +42,7 @@ nav:
   - Routing and running work:
       - guides/asking.md
       - guides/output.md
+      - guides/costs.md
       - guides/schedules.md
       - guides/skill-limits.md
       - guides/handlers.md

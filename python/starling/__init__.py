@@ -125,6 +125,12 @@ from .task import Task as Task
 from .task import current_task as current_task
 from .task_blocks import HeldLock as HeldLock
 from .task_blocks import TaskHold as TaskHold
+from .task_costs import AgentCost as AgentCost
+from .task_costs import CostedTask as CostedTask
+from .task_costs import LimitCost as LimitCost
+from .task_costs import MissingCost as MissingCost
+from .task_costs import ModelCost as ModelCost
+from .task_costs import TaskCost as TaskCost
 from .task_locks import TaskLock as TaskLock
 from .tracing import Trace as Trace
 from .tracing import current_trace as current_trace

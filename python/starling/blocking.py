@@ -268,6 +268,7 @@ class SyncMesh(SyncOffers):
     task_counts = _blocking(Mesh.task_counts)
     watch_task = _iterating(Mesh.watch_task)
     output = _iterating(Mesh.output)
+    task_cost = _blocking(Mesh.task_cost)
     cancel = _blocking(Mesh.cancel)
     wake = _blocking(Mesh.wake)
     accept_tasks = _blocking(Mesh.accept_tasks)

@@ -93,6 +93,7 @@ class BlockingTask(Generic[T]):
     decide = _blocking(Task.decide)
     check_limit = _blocking(Task.check_limit)
     charge = _blocking(Task.charge)
+    report_usage = _blocking(Task.report_usage)
 
     def step(
         self,

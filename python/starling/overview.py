@@ -53,7 +53,7 @@ class AgentFigures:
 
 @dataclass(slots=True)
 class SkillFigures:
-    """The runs of a skill's handlers that ended with a result or a failure within the window."""
+    """A skill's runs that ended with a result or a failure, and its done tasks, in the window."""
 
     skill: str
     done: int
@@ -61,10 +61,14 @@ class SkillFigures:
     duration_p50_ms: float | None
     duration_p95_ms: float | None
     duration_max_ms: float | None
+    tasks: int = 0
+    task_p50_ms: float | None = None  # from offer to result, with queues, retries and waits
+    task_p95_ms: float | None = None
+    task_max_ms: float | None = None
 
     @classmethod
     def of(cls, document: Document) -> SkillFigures:
-        return cls(*(document[name] for name in cls.__dataclass_fields__))
+        return cls(*(document[name] for name in cls.__dataclass_fields__ if name in document))
 
 
 @dataclass(slots=True)

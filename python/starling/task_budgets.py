@@ -1,10 +1,10 @@
-"""The methods with which a Task spends from shared limits."""
+"""The methods with which a Task spends from shared limits, and reports its tokens."""
 
 from __future__ import annotations
 
 from .durations import Duration
 from .limits import Amount
-from .steps import spending
+from .steps import spending, usage
 from .steps.step_log import StepLog
 from .task_blocks import Block, TaskHold
 
@@ -72,6 +72,38 @@ class TaskBudgets:
         """
         spending.require_step("task.charge")
         await self._charge(limit, amount)
+
+    async def report_usage(
+        self,
+        model: str,
+        *,
+        input_tokens: int = 0,
+        output_tokens: int = 0,
+        cached_tokens: int = 0,
+        took: Duration = 0,
+    ) -> None:
+        """Adds one request to a model to the task's cost. Call this in the step that made it.
+
+        It counts even if the step then fails, or the run is discarded. See Mesh.task_cost.
+
+        Args:
+            model: The name of the model, of at most 256 bytes.
+            input_tokens, output_tokens: As the provider reports them.
+            cached_tokens: The part of the input that came from the provider's cache.
+            took: How many seconds the request took.
+
+        Raises:
+            Invalid: The call is outside the function of a step, or a count is not valid.
+        """
+        spending.require_step("task.report_usage")
+        await usage.report_usage(
+            self._log,
+            model,
+            input_tokens=input_tokens,
+            output_tokens=output_tokens,
+            cached_tokens=cached_tokens,
+            took=took,
+        )
 
     # The adapters call these where a framework, and not a step, keeps a replay from repeating them.
 

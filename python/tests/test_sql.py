@@ -254,7 +254,7 @@ async def test_every_table_shows_its_rows(single: PrivateMesh) -> None:
         }.items():
             assert await mesh.sql(query, timeout=30) == [row], query
         for table, columns in (await mesh.sql_schema()).items():
-            if table not in ("history", "search"):
+            if table not in ("history", "costs", "search"):
                 rows = await mesh.sql(f"select * from {table} limit 1", timeout=30)
                 assert rows.columns == list(columns)
                 assert not rows.partial
@@ -401,6 +401,7 @@ def test_a_token_reads_only_what_its_scopes_allow() -> None:
             "history where key = 'salary/ann'",
             "events",
             "tasks",
+            "costs where task = 'job'",
             "agents",
             "limits",
             "decisions",

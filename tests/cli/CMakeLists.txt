@@ -62,6 +62,8 @@ starling_script_test(replay_commands LABELS cluster TIMEOUT 180
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/replay_test.py)
 starling_script_test(lock_commands LABELS cluster TIMEOUT 180
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/task_locks_test.py)
+starling_script_test(cost_commands LABELS cluster TIMEOUT 120
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/costs_test.py)
 starling_script_test(bid_commands LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/bids_test.py)
 starling_script_test(sim_sweep LABELS cluster TIMEOUT 60

@@ -25,7 +25,7 @@ export type { StepContext, StepFunction } from "./steps/executor.js";
 export type { ErrorClass, ErrorClasses } from "./steps/stored_errors.js";
 export {
   type LockOptions, type ReserveOptions, type StepOptions, type SubtaskOptions, Task,
-  type WaitEventOptions,
+  type Usage, type WaitEventOptions,
 } from "./task.js";
 export type { Stored } from "./values.js";
 export type { EventHandler, EventOptions } from "./workers/consumers.js";

@@ -84,6 +84,11 @@ export class Mesh extends Keys {
     return this.session.call("GET", pathOf("tasks", task));
   }
 
+  /** Adds up the tokens, amounts and time of a task and its subtasks, by agent and model. */
+  async taskCost(task: string): Promise<api.TaskCost> {
+    return this.session.call("GET", pathOf("tasks", task, "cost"), undefined, { waits: 15_000 });
+  }
+
   /** Cancels a task and its subtasks. */
   async cancel(task: string, reason?: string): Promise<api.Task> {
     const query = queryOf({ reason, agent: this.session.signature().agent });

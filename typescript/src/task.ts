@@ -59,6 +59,15 @@ export interface LockOptions extends Abortable {
   timeout?: Duration;
 }
 
+/** One request to a model, with the tokens that the provider reports. */
+export interface Usage {
+  inputTokens?: number;
+  outputTokens?: number;
+  /** The part of the input that came from the provider's cache. */
+  cachedTokens?: number;
+  took?: Duration;
+}
+
 export interface ReserveOptions {
   /** How long to wait for the amount. The default is no limit. With 0, the task does not queue. */
   timeout?: Duration;
@@ -309,6 +318,21 @@ export class Task {
     this.#requireStep("task.charge()");
     const fields = { limit, amount: decimalOf(amount), id: randomUUID() };
     if (Number(fields.amount)) await this.#log.attempt.spend("charge", fields);
+  }
+
+  /**
+   * Adds one request to a model to the task's cost. Call this in the step that made it. It counts
+   * even if the step then fails, or the run is discarded.
+   */
+  async reportUsage(model: string, usage: Usage): Promise<void> {
+    this.#requireStep("task.reportUsage()");
+    checkOptions("task.reportUsage()", usage,
+      ["inputTokens", "outputTokens", "cachedTokens", "took"]);
+    await this.#log.attempt.spend("usage", {
+      model, id: randomUUID(), took_ms: milliseconds("took", usage.took ?? 0),
+      input_tokens: usage.inputTokens, output_tokens: usage.outputTokens,
+      cached_tokens: usage.cachedTokens,
+    });
   }
 
   #requireStep(method: string): void {

@@ -363,3 +363,21 @@ test("on SIGTERM a worker finishes its step, hands the task over and exits", asy
   assert.deepEqual(await mesh.result("drained"), ["old", "new"]);
   assert.equal(await mesh.get("drained/packed"), 1);
 });
+
+test("a task's cost has the reports of its steps and subtasks once", async (t) => {
+  const agent = agentAt(t, nodes.address(), "writer");
+  const draft = agent.skill("draft", (_: unknown, task) =>
+    task.step("ask", () => task.reportUsage("small", { inputTokens: 20, cachedTokens: 8 })));
+  agent.skill("essay", QUICK, async (_: unknown, task) => {
+    await assert.rejects(task.reportUsage("large", {}), /outside a step/);
+    await task.step("ask", () => task.reportUsage("large", { outputTokens: 5, took: "1s" }));
+    await task.offer(draft, null);
+    await task.sleep("nap", "5ms");
+  });
+  await agent.start();
+  await mesh.offer("essay", null, { id: "essay-1" });
+  const { tasks, partial, models } = await mesh.taskCost("essay-1");
+  assert.deepEqual([tasks, partial], [2, false]);
+  const used = models.map((x) => [x.model, x.requests, x.input_tokens, x.output_tokens, x.took_ms]);
+  assert.deepEqual(used, [["large", 1, 0, 5, 1000], ["small", 1, 20, 0, 0]]);
+});

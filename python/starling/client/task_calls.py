@@ -10,6 +10,7 @@ from ..codec.decoding import shape_of
 from ..durations import Duration, in_seconds
 from ..errors import error_of
 from ..records import TaskInfo
+from ..task_costs import TaskCost
 from ..tracing import parent_task
 from ..transport.session import Session
 from ..transport.wire import milliseconds, path_of, query_of
@@ -17,6 +18,7 @@ from .generics import UNTYPED, T, TypeOf
 from .offers import result_of
 
 ENDED = ("done", "dead", "cancelled")
+COST_WITHIN = 15.0  # seconds for the node to read a large tree
 
 
 class TaskCalls(Session):
@@ -35,6 +37,21 @@ class TaskCalls(Session):
             NotFound: The mesh has no such task.
         """
         return TaskInfo.of(await self._node.call("GET", path_of("tasks", id)))
+
+    async def task_cost(self, id: str) -> TaskCost:
+        """Adds up the tokens, amounts and time of a task and its subtasks, by agent and model.
+
+        Args:
+            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
+
+        Returns:
+            The cost. It is `partial` if a subtask has expired, or too few nodes responded.
+
+        Raises:
+            NotFound: The mesh has no such task.
+        """
+        path = path_of("tasks", id, "cost")
+        return TaskCost.of(await self._node.call("GET", path, waits=COST_WITHIN))
 
     async def result(
         self,

@@ -253,7 +253,7 @@ class Attempt:
                 if self._node.is_closed or self._loop.time() >= until:
                     raise
             except Error as error:
-                await self._describe_limit(error, fields["limit"])
+                await self._describe_limit(error, fields.get("limit", ""))
                 raise
             await asyncio.sleep(LAST_PAUSE)
 

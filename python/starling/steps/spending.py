@@ -33,13 +33,13 @@ async def check_limit(steps: StepLog, limit: str) -> None:
 async def charge(steps: StepLog, limit: str, amount: Amount) -> None:
     fields = {"limit": _checked(limit), "amount": str(cost := _cost(amount))}
     if cost:
-        await _send(steps, "charge", fields | {"id": secrets.token_hex(16)})
+        await _send_amount(steps, "charge", fields | {"id": secrets.token_hex(16)})
 
 
 async def settle_stopped(steps: StepLog, fields: Document) -> None:
     """An error would replace the cancellation that unwinds the handler."""
     with suppress(Error):
-        await _send(steps, "settle", fields)
+        await _send_amount(steps, "settle", fields)
 
 
 def _checked(limit: object) -> str:
@@ -48,15 +48,18 @@ def _checked(limit: object) -> str:
     return limit
 
 
-async def _send(steps: StepLog, action: str, fields: Document) -> None:
+async def _send_amount(steps: StepLog, action: str, fields: Document) -> None:
+    amount = fields.get("amount") or fields["spent"]
+    await send(steps, action, fields, f"{amount} of {fields['limit']!r}, which the limit may lack")
+
+
+async def send(steps: StepLog, action: str, fields: Document, spent: str) -> None:
     """A cancellation does not interrupt the request, because the amount is spent."""
 
     def on_done(job: asyncio.Task[None]) -> None:
         _sending.discard(job)
         if not job.cancelled() and (error := job.exception()):
-            amount = fields.get("amount") or fields["spent"]
-            text = "task %s has spent %s of %r, which the limit may lack: %s"
-            log.warning(text, steps.task, amount, fields["limit"], error)
+            log.warning("task %s has spent %s: %s", steps.task, spent, error)
 
     job = asyncio.create_task(steps.link.spend(action, fields))
     _sending.add(job)

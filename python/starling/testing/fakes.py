@@ -97,6 +97,7 @@ class FakeTask(Task[T]):
         given = (id, skill, data, key or id, agent, attempt, run_limit, behind, document)
         super().__init__(*given, _log=self._mesh.new_log(id), stopped=stopped)
         self.notes: list[str] = []  # what the handler has passed to progress()
+        self.usage: list[Document] = []  # the model and the tokens of each report_usage()
         self.sleeps: dict[str, float] = {}  # the seconds of each sleep(), by name
 
     @property
@@ -147,7 +148,10 @@ class _FakeMesh(FakeLink):
         return not self._task.stopped
 
     async def spend(self, action: str, fields: Document) -> None:
-        self._task._owned.spend(self, fields)
+        if action == "usage":
+            self._task.usage.append({k: v for k, v in fields.items() if k != "id"})
+        else:
+            self._task._owned.spend(self, fields)
 
     def forget(self, call: Call) -> None:
         super().forget(call)

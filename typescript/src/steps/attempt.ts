@@ -279,7 +279,7 @@ export class Attempt {
   }
 
   /** Sends a request that counts even if the run is over. The run's report waits for it. */
-  spend(action: "charge" | "settle", fields: Fields): Promise<void> {
+  spend(action: "charge" | "settle" | "usage", fields: Fields): Promise<void> {
     const sending = this.#spend(action, fields);
     const ended = sending.catch((error: unknown) => {
       const amount = (fields.amount ?? fields.spent) as string | undefined;
