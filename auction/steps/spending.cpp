@@ -8,7 +8,8 @@ namespace {
 // A line is counted with its longest numbers, so that it still fits when they have grown.
 constexpr std::size_t model_line_bytes = 52;
 constexpr std::size_t limit_line_bytes = 25;
-constexpr std::size_t spending_frame_bytes = 20;
+constexpr std::size_t recent_ids_max = 32;
+constexpr std::size_t spending_frame_bytes = 24 + 9 * recent_ids_max;
 
 bool has_room_for(const Spending& totals, std::size_t bytes) {
     for (const ModelSpending& line : totals.models)
@@ -78,6 +79,8 @@ void Spending::add(const Spending& change) {
     for (const ModelSpending& line : change.models) is_cut = !add_tokens(*this, line) || is_cut;
     for (const LimitSpending& line : change.limits) is_cut = !add_amounts(*this, line) || is_cut;
     subtasks = bounded_sum(subtasks, change.subtasks);
+    recent.insert(recent.end(), change.recent.begin(), change.recent.end());
+    if (recent.size() > recent_ids_max) recent.erase(recent.begin(), recent.end() - recent_ids_max);
 }
 
 }  // namespace starling::auction

@@ -51,6 +51,9 @@ struct Spending {
     std::vector<LimitSpending> limits{};
     std::uint64_t subtasks = 0;  // with its checks
     bool is_cut = false;         // I2
+    // Hashes of the ids of the latest reports and charges. A worker repeats one under a new award
+    // if its node has restarted, and the first try may have been stored.
+    std::vector<std::uint64_t> recent{};
 
     [[nodiscard]] bool empty() const {
         return models.empty() && limits.empty() && subtasks == 0 && !is_cut;
@@ -59,7 +62,7 @@ struct Spending {
     void set_agent(const std::string& agent);
     void add(const Spending& change);
 
-    STARLING_FIELDS(models, limits, subtasks, is_cut)
+    STARLING_FIELDS(models, limits, subtasks, is_cut, recent)
 };
 
 }  // namespace starling::auction

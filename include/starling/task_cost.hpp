@@ -31,7 +31,7 @@ struct ModelUsage {
     std::uint64_t output_tokens = 0;
     std::uint64_t cached_tokens = 0;  // the part of the input that came from the provider's cache
     std::chrono::nanoseconds took{};  // zero: not known
-    std::string id{};                 // a run counts each id once; empty: every report counts
+    std::string id{};  // random, and the same only if the report is repeated; or empty
 };
 
 struct ModelCost {

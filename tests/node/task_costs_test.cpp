@@ -174,6 +174,16 @@ TEST_CASE("a report counts once for each id, and also after a cancellation", "[c
     CHECK(tokens_of(mesh.cost()) == "ann m 4 37 4;");
 }
 
+TEST_CASE("a report that is repeated after a restart of its node counts once", "[costs]") {
+    Team mesh;
+    Worker ann = mesh.serve(3);
+    REQUIRE(mesh.use(mesh.begin(ann), "m", 10, "a"));
+    mesh.restart_all();
+    ann = mesh.serve(3);
+    REQUIRE(mesh.use(mesh.next(ann), "m", 10, "a"));
+    CHECK(tokens_of(mesh.cost()) == "ann m 1 10 1;");
+}
+
 TEST_CASE("a malformed report, and one for a task without a key, are refused", "[costs]") {
     Team mesh(1);
     Worker ann = mesh.serve(0);

@@ -1,5 +1,6 @@
 #include "node/services/steps/run_spending.hpp"
 
+#include "base/hash.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/steps/step_service.hpp"
@@ -12,6 +13,9 @@ namespace starling::node {
 namespace {
 
 constexpr std::uint64_t reported_tokens_max = 1'000'000'000'000;
+// A worker may give a request's report and its charge the same id.
+constexpr std::uint64_t report_id_key = 1;
+constexpr std::uint64_t charge_id_key = 2;
 
 Error usage_malformed(std::string message) {
     return {ErrorCode::invalid, "usage_malformed", std::move(message),
@@ -34,8 +38,21 @@ std::optional<Error> fault_in_usage(const ModelUsage& usage) {
                            std::to_string(usage.input_tokens) + " input tokens");
 }
 
+RunSpending::RunSpending(const auction::RunState& state)
+    : unread_(state.log), follows_log_(state.record->key_scope().mesh != 0) {
+    if (state.head != nullptr)
+        ids_.insert(state.head->spending.recent.begin(), state.head->spending.recent.end());
+}
+
+bool RunSpending::is_new(const std::string& id, std::uint64_t kind) {
+    const std::uint64_t hash = short_hash(starling::view_of(id), kind);
+    if (!ids_.insert(hash).second) return false;
+    unwritten_.recent.push_back(hash);
+    return true;
+}
+
 void RunSpending::report(const ModelUsage& usage) {
-    if (!usage.id.empty() && !reports_.insert(usage.id).second) return;
+    if (!usage.id.empty() && !is_new(usage.id, report_id_key)) return;
     unwritten_.models.push_back({{},
                                  usage.model,
                                  1,
@@ -46,7 +63,7 @@ void RunSpending::report(const ModelUsage& usage) {
 }
 
 void RunSpending::charge(const std::string& id, const std::string& limit, LimitAmount amount) {
-    if (charges_.insert(id).second) unwritten_.limits.push_back({{}, limit, amount.millionths});
+    if (is_new(id, charge_id_key)) unwritten_.limits.push_back({{}, limit, amount.millionths});
 }
 
 void RunSpending::settle(const std::string& wait, LimitAmount amount) {

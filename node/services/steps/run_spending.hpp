@@ -11,6 +11,7 @@
 // Not thread safe.
 #pragma once
 
+#include "auction/news.hpp"
 #include "auction/steps/step_log.hpp"
 #include <starling/task_cost.hpp>
 
@@ -27,10 +28,9 @@ namespace starling::node {
 
 class RunSpending {
 public:
-    RunSpending(std::shared_ptr<const auction::LogEntries> log, const auction::KeyScope& scope)
-        : unread_(std::move(log)), follows_log_(scope.mesh != 0) {}
+    explicit RunSpending(const auction::RunState& state);
 
-    // These two count each id once.
+    // These two count each id once, also one of the latest that earlier runs have stored.
     void report(const ModelUsage& usage);
     void charge(const std::string& id, const std::string& limit, LimitAmount amount);
 
@@ -50,6 +50,7 @@ private:
         std::optional<LimitAmount> settled{};
     };
 
+    [[nodiscard]] bool is_new(const std::string& id, std::uint64_t kind);
     void read_earlier_runs();
     void follow(const auction::LogEntry& entry, auction::Spending& change);
     void follow(const TaskChoice& choice, auction::Spending& change);
@@ -58,8 +59,7 @@ private:
     std::shared_ptr<const auction::LogEntries> unread_;
     bool follows_log_;                   // I2
     std::map<std::string, Hold> holds_;  // the latest reservation of each block
-    std::set<std::string> reports_;
-    std::set<std::string> charges_;
+    std::set<std::uint64_t> ids_;
     auction::Spending unwritten_;
 };
 

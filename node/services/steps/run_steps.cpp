@@ -102,7 +102,7 @@ RunSteps::RunSteps(const auction::Award& given, const auction::RunState& state)
       log(state.log),
       whole_log(state.whole_log),
       history(history_of(log, epoch)),
-      spent(log, key_scope),
+      spent(state),
       bytes_(state.payload_bytes) {
     if (state.head != nullptr) {
         bytes_ += state.head->bytes;

@@ -60,7 +60,7 @@ const std::vector<Route> cost_route_table{
       {"output_tokens", "as the provider reports them", Field::number},
       {"cached_tokens", "the part of the input that came from the provider's cache", Field::number},
       {"took_ms", "how long the request took", Field::duration},
-      {"id", "an idempotency key within this attempt"}}},
+      {"id", "a random text, which is the same only if this request is repeated"}}},
 };
 
 }  // namespace
