@@ -41,6 +41,19 @@ WaitReason reason_for(const std::vector<Quote>& rows) {
     return has_other_build ? WaitReason::diverged : WaitReason::no_match;
 }
 
+std::map<WorkerKey, std::uint32_t> room_after(const OpenRound& open, const Ranking& ranking,
+                                              const std::set<WorkerKey>& winners) {
+    std::map<WorkerKey, std::uint32_t> room;
+    for (const Quote& quote : ranking.table.rows) {
+        if (!quote.is_candidate) continue;
+        const auto freed = open.freed.find(quote.key());
+        std::uint32_t left = usable_slots(quote);
+        if (left > 0 && winners.contains(quote.key())) --left;
+        room[quote.key()] = std::max(left, freed == open.freed.end() ? 0 : freed->second);
+    }
+    return room;
+}
+
 }  // namespace
 
 bool Market::ask_for(Entry& entry, RoundUse use, Moment now, Effects& out) {
@@ -159,14 +172,7 @@ void Market::conclude(const OpenRound& open, Ranking& ranking, const std::set<Wo
                       Moment now, Effects& out) {
     Entry& entry = tasks_.at(open.task);
     Lane& lane = lanes_.at(entry.lane);
-    lane.room.emplace();
-    for (const Quote& quote : ranking.table.rows) {
-        if (!quote.is_candidate) continue;
-        const auto freed = open.freed.find(quote.key());
-        std::uint32_t left = usable_slots(quote);
-        if (left > 0 && winners.contains(quote.key())) --left;
-        (*lane.room)[quote.key()] = std::max(left, freed == open.freed.end() ? 0 : freed->second);
-    }
+    lane.room = room_after(open, ranking, winners);
     if (!lane.room->empty()) lane.unmatched_rounds = 0;
     // The workers changed during the round, or some were not heard: the room may be too small.
     const bool is_outdated = open.version != shared_.digests.marks(lane.skill).version;

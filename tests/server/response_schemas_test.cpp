@@ -45,6 +45,15 @@ void check_members(const char* schema, const Names& names) {
     CHECK(listed == names);
 }
 
+TEST_CASE("the schemas of a cost list exactly the members of their documents", "[cli][openapi]") {
+    check_members("TaskCost", names_of(TaskCost{}));
+    check_members("ModelCost", names_of(ModelCost{}));
+    check_members("LimitCost", names_of(LimitCost{}));
+    check_members("AgentCost", names_of(AgentCost{}));
+    check_members("CostedTask", names_of(CostedTask{}));
+    check_members("MissingCost", names_of(MissingCost{}));
+}
+
 TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]") {
     Entry siblings;
     siblings.type = KeyType::multi_value;
@@ -105,12 +114,6 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
         {"RequeuedTasks", names_of(RequeuedTasks{})},
         {"WokenTasks", names_of(WokenTasks{})},
         {"Worker", names_of(WorkerInfo{})},
-        {"TaskCost", names_of(TaskCost{})},
-        {"ModelCost", names_of(ModelCost{})},
-        {"LimitCost", names_of(LimitCost{})},
-        {"AgentCost", names_of(AgentCost{})},
-        {"CostedTask", names_of(CostedTask{})},
-        {"MissingCost", names_of(MissingCost{})},
         {"OverviewSkill", names_of(OverviewSkill{})},
         {"Bid", names_of(Bid{})},
         {"BidRequest", names_of(BidRequest{})},
