@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from typing import Any, TypeVar
 
 from .adapters.extras import needs
+from .adapters.metering import check_budget
 from .adapters.skill_tools import WITHIN, Connection, SkillTools
 from .durations import Duration
 from .task import current_task
@@ -17,13 +18,13 @@ from .tools import ToolDefinition
 with needs("openai-agents"):
     from agents import Agent, FunctionTool, Tool
 
-    from .adapters.openai_agents_hooks import STREAMS, install
+    from .adapters.openai_agents_hooks import OPTIONS, Options, install
     from .adapters.openai_agents_run import durable_run
 
 A = TypeVar("A", bound=Agent[Any])
 
 
-def durable(agent: A, *, stream: bool = False) -> A:
+def durable(agent: A, *, stream: bool = False, budget: str | None = None) -> A:
     """Records each model request, tool call and session call of the agent's runs as a step.
 
     That includes the agents that it hands off to, or uses as tools or guardrails. Outside the
@@ -32,14 +33,17 @@ def durable(agent: A, *, stream: bool = False) -> A:
     Args:
         agent: The agent with which a run starts.
         stream: Emit the text of each response as the task's output, also after a handoff.
+        budget: The name of a limit. Each request is charged to it with the tokens that the provider
+            reports, and the run raises LimitReached before a request if the limit is spent.
 
     Returns:
         The same agent, for any method of `Runner`. Its clones are durable too.
     """
     if not isinstance(agent, Agent):
         raise TypeError(f"durable() needs an agents.Agent, but got {agent!r:.60}")
+    check_budget(budget)
     install()
-    setattr(agent, STREAMS, stream)
+    setattr(agent, OPTIONS, Options(stream, budget))
     return agent
 
 

@@ -12,10 +12,12 @@ import json
 from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable
 from typing import Any
 
-from .adapters import agent_steps
+from .adapters import agent_steps, context_changes, metering
 from .adapters.agent_steps import DISCARDS_MAX as DISCARDS_MAX
 from .adapters.agent_steps import AgentRun, inside, scope, worker_loop
 from .adapters.extras import needs
+from .adapters.metering import Tokens
+from .adapters.outages import note_failure
 from .adapters.skill_tools import WITHIN, Connection, SkillTools
 from .codec.encoding import with_sorted_sets
 from .durations import Duration
@@ -27,6 +29,9 @@ from .workers.runs import in_loop
 with needs("pydantic-ai"):
     from pydantic_ai import (
         AgentRunResult,
+        FallbackExceptionGroup,
+        ModelAPIError,
+        ModelResponse,
         ModelRetry,
         PartDeltaEvent,
         PartStartEvent,
@@ -44,16 +49,29 @@ with needs("pydantic-ai"):
         BaseDurabilityCapability,
         DurabilityEngineSpec,
         DurableOperationBackend,
+        EventStreamHandlerId,
         JournalCallableOperationBackend,
+        ModelCancelSuspendedResponseId,
+        ModelCompactMessagesId,
+        ModelCountTokensId,
         ModelRequestId,
         RoleBasedOperationConfig,
+        ToolsetGetInstructionsId,
+        ToolsetGetToolsId,
+        ToolsetValidateToolArgumentsId,
     )
+    from pydantic_ai.models import ModelRequestParameters
+    from pydantic_ai.models._streamed_before_failing import streamed_before_failing
     from pydantic_ai.toolsets import AbstractToolset, ToolsetTool
     from pydantic_core import SchemaValidator, core_schema, to_json
 
     from .adapters.pydantic_ai_codec import Codec
 
 _ANY_OBJECT = SchemaValidator(core_schema.dict_schema())  # the node checks the contract
+_WITHOUT_EFFECTS = (
+    *(ModelCancelSuspendedResponseId, ModelCountTokensId),
+    *(ToolsetGetInstructionsId, ToolsetGetToolsId, ToolsetValidateToolArgumentsId),
+)
 
 
 def _identity(ctx: RunContext[Any], task: Task[Any]) -> str:
@@ -87,7 +105,7 @@ async def _tool_step(
         # Parallel calls would count each other's requests in the shared object.
         before, ctx.usage, has_run = copy.deepcopy(shared), copy.deepcopy(shared), True
         try:
-            result = await body()
+            result = await context_changes.with_changes(task, ctx.deps, body)
         finally:
             own, ctx.usage = ctx.usage, shared
             if own != before:
@@ -99,10 +117,53 @@ async def _tool_step(
     result = await agent_steps.step(task, name, as_tool, in_thread=in_thread)
     if (added := result.pop("added_usage", None)) and not has_run:
         shared.incr(JSON_CODEC.load(RunUsage, added))
+    if (changes := result.pop("changes", None)) and not has_run:
+        context_changes.restore(ctx.deps, changes, name)
     return result
 
 
+async def _model_step(
+    task: Task[Any], name: str, call: tuple[Any, ...], body: Callable[[], Awaitable[Any]]
+) -> Any:
+    async def request(reported: list[Tokens]) -> Any:
+        try:
+            stored = await body()
+        except Exception as error:
+            attempts = error.attempts if isinstance(error, FallbackExceptionGroup) else ()
+            reported += _tokens_of(streamed_before_failing(error), *attempts)
+            raise
+        response = JSON_CODEC.load(ModelResponse, stored.get("response", stored))
+        reported += _tokens_of(*response.failed_attempts or (), response)
+        reported[-1].is_due = response.state != "suspended"  # a background job reports at its end
+        return stored
+
+    has_effects = any(
+        each.native_tools
+        if isinstance(each, ModelRequestParameters)
+        else isinstance(each, dict) and agent_steps.asks_for_effects(each)
+        for each in call
+    )
+    return await agent_steps.model_step(task, name, request, has_effects=has_effects)
+
+
+def _tokens_of(*responses: Any) -> list[Tokens]:
+    """A model with fallbacks also reports the attempts from which it has moved on."""
+    usages = [(x.model_name or "", x.usage) for x in responses if x and x.usage is not None]
+    return [
+        Tokens(model, each.input_tokens, each.output_tokens, each.cache_read_tokens, is_due=False)
+        for model, each in usages
+    ]
+
+
+def _is_custom(leaf: AbstractToolset[Any]) -> bool:
+    """Pydantic AI makes steps only of the calls of its own toolsets."""
+    own = (x for x in type(leaf).__mro__ if x.__module__.startswith(("pydantic_ai.", __name__)))
+    return next(own) is AbstractToolset
+
+
 class _Backend(JournalCallableOperationBackend[None]):
+    handles_events = False  # with a function of the user, which may have effects
+
     async def execute(
         self,
         *,
@@ -122,11 +183,16 @@ class _Backend(JournalCallableOperationBackend[None]):
         try:
             if isinstance(operation_id, ModelRequestId):
                 request = agent_steps.name_request(task, run, label, name)
-                return await agent_steps.model_step(task, request, body)
+                return await _model_step(task, request, cache_key, body)
             step = task._log.name_of_call(label, [name, scope()])
             if ".call_tool" in operation:
                 return await _tool_step(task, step, cache_key, body)
-            return await agent_steps.step(task, step, body)
+            if isinstance(operation_id, ModelCompactMessagesId):
+                return await _model_step(task, step, cache_key, body)
+            is_harmless = isinstance(operation_id, _WITHOUT_EFFECTS) or (
+                isinstance(operation_id, EventStreamHandlerId) and not self.handles_events
+            )
+            return await agent_steps.step(task, step, body, repeatable=is_harmless or None)
         except UnexpectedModelBehavior as error:
             run.error = error
             raise
@@ -149,7 +215,9 @@ class Durability(BaseDurabilityCapability[Any]):
     """Records each model request and tool call of an agent as a step of the current task.
 
     Outside the handler of a skill it has no effect. The agent needs a `name`. With `stream=True`,
-    it emits the text of each response as the task's output.
+    it emits the text of each response as the task's output. `budget` names a limit. Each request is
+    charged to it with the tokens that the provider reports, and the run raises LimitReached before
+    a request if the limit is spent.
     """
 
     engine_spec = DurabilityEngineSpec(
@@ -161,8 +229,10 @@ class Durability(BaseDurabilityCapability[Any]):
         steps_identified_by_start_order=True,
     )
 
-    def __init__(self, *, stream: bool = False, **options: Any) -> None:
+    def __init__(self, *, stream: bool = False, budget: str | None = None, **options: Any) -> None:
+        metering.check_budget(budget)
         handler = options.pop("event_stream_handler", None)
+        self._budget, self._handles_events = budget, handler is not None
 
         async def emit(ctx: RunContext[Any], events: AsyncIterable[Any]) -> None:
             emitted = _emitting(events)
@@ -179,17 +249,32 @@ class Durability(BaseDurabilityCapability[Any]):
 
     def get_durable_operation_backend(self) -> DurableOperationBackend[None]:
         config = RoleBasedOperationConfig(model=None, event=None, capability=None, tool=None)
-        return _Backend(agent_name=self.name, default_model_id=self.default_model_id, config=config)
+        made = _Backend(agent_name=self.name, default_model_id=self.default_model_id, config=config)
+        made.handles_events = self._handles_events
+        return made
+
+    def get_wrapper_toolset(self, toolset: AbstractToolset[Any]) -> AbstractToolset[Any] | None:
+        def recorded(leaf: Any) -> AbstractToolset[Any]:
+            return self._build_function_toolset(leaf) if _is_custom(leaf) else leaf
+
+        wrapped = super().get_wrapper_toolset(toolset)
+        if not self.in_durable_context:
+            return wrapped
+        return (wrapped or toolset).visit_and_replace(recorded)
 
     async def wrap_run(self, ctx: RunContext[Any], *, handler: Any) -> AgentRunResult[Any]:
         task, run = current_task(), AgentRun()
         if task is None:
             return await super().wrap_run(ctx, handler=handler)
+        name = task._log.name_of_call(self.name, [_identity(ctx, task), scope()])
         try:
-            with inside(run, task._log.name_of_call(self.name, [_identity(ctx, task), scope()])):
+            with inside(run, name), metering.charging(self._budget):
                 return await super().wrap_run(ctx, handler=handler)
         except UnexpectedModelBehavior as error:
             await agent_steps.discard_response(task, run, error)
+            raise
+        except (ModelAPIError, FallbackExceptionGroup) as error:
+            note_failure(error)  # the framework's timeouts and fallbacks raise outside the step
             raise
 
     async def wrap_tool_execute(

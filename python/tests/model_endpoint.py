@@ -14,6 +14,8 @@ import openai
 import starling
 
 CUT = 0  # in place of a status: the connection ends in the middle of the response
+ERROR_EVENT = 1  # a stream ends with an error
+HANG = 2  # there is no response until the client leaves
 FIELDS = {"id": "r", "object": "chat.completion", "created": 1, "model": "m"}
 
 
@@ -25,6 +27,7 @@ class Endpoint(ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.calls, self.requests = 1, 0
         self.failures: list[int] = []  # the statuses of the requests after the last call
+        self.answer, self.has_usage, self.tokens = "done", True, 0
 
 
 class Completions(BaseHTTPRequestHandler):
@@ -34,7 +37,7 @@ class Completions(BaseHTTPRequestHandler):
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         self.server.requests += 1
         number = 1 + sum(each["role"] == "tool" for each in request["messages"])
-        message: dict[str, Any] = {"role": "assistant", "content": "done"}
+        message: dict[str, Any] = {"role": "assistant", "content": self.server.answer}
         if number <= self.server.calls:
             function = {"name": "pay", "arguments": json.dumps({"number": number})}
             made = {"index": 0, "id": f"c{number}", "type": "function", "function": function}
@@ -45,13 +48,21 @@ class Completions(BaseHTTPRequestHandler):
         reason = "tool_calls" if "tool_calls" in message else "stop"
         choice = {"index": 0, "message": message, "delta": message, "finish_reason": reason}
         usage = {"prompt_tokens": 7, "completion_tokens": 2, "total_tokens": 9}
-        body = json.dumps(FIELDS | {"choices": [choice], "usage": usage})
+        is_asked = not request.get("stream") or "stream_options" in request
+        self.server.tokens += 9
+        reported = {"usage": usage} if self.server.has_usage and is_asked else {}
+        body = json.dumps(FIELDS | {"choices": [choice]} | reported)
         self.respond(200, f"data: {body}\n\ndata: [DONE]\n\n" if request.get("stream") else body)
 
     def fail(self, status: int) -> None:
+        choice = {"index": 0, "delta": {"role": "assistant", "content": "half"}}
+        half = f"data: {json.dumps(FIELDS | {'choices': [choice]})}\n\n"
         if status == CUT:
-            choice = {"index": 0, "delta": {"role": "assistant", "content": "half"}}
-            self.respond(200, f"data: {json.dumps(FIELDS | {'choices': [choice]})}\n\n", missing=9)
+            self.respond(200, half, missing=9)
+        elif status == ERROR_EVENT:
+            self.respond(200, half + 'data: {"error": {"message": "the upstream has left"}}\n\n')
+        elif status == HANG:
+            self.rfile.read(1)
         else:
             self.respond(status, '{"error": {"message": "no"}}')
 

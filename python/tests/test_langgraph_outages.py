@@ -70,11 +70,11 @@ async def test_outage_uses_no_attempt_and_repeats_no_finished_node(
         assert await text_of(mesh, id) == ("done" if stream else "")
 
 
-async def test_invalid_request_uses_an_attempt(node: PrivateMesh, endpoint: Endpoint) -> None:
-    endpoint.failures = [400]
+async def test_refused_key_uses_an_attempt(node: PrivateMesh, endpoint: Endpoint) -> None:
+    endpoint.failures = [401]
     async with client_of(endpoint) as client, node.connect() as mesh:
         serve(mesh, "invalid", graph_of(client, []))
-        with pytest.raises(starling.DeadLettered, match="BadRequestError"):
+        with pytest.raises(starling.DeadLettered, match="AuthenticationError"):
             await mesh.offer("invalid", GO, attempts=1)
 
 

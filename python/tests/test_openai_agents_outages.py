@@ -10,7 +10,7 @@ from typing import Any
 
 import openai
 import pytest
-from agents import Agent, OpenAIChatCompletionsModel, Runner, function_tool
+from agents import Agent, ModelSettings, OpenAIChatCompletionsModel, Runner, function_tool
 from model_endpoint import CUT, Endpoint, client_of, serving, text_of
 
 import starling
@@ -58,7 +58,8 @@ def replier(client: openai.AsyncOpenAI, paid: list[int], stream: bool = False) -
         paid.append(number)
 
     model = OpenAIChatCompletionsModel("m", client)
-    support = durable(Agent("support", model=model, tools=[function_tool(pay)]), stream=stream)
+    agent = Agent("support", model=model, tools=[function_tool(pay)])
+    support = durable(agent.clone(model_settings=ModelSettings(include_usage=True)), stream=stream)
 
     async def reply(text: str) -> Any:
         result = await Runner.run(support, text)

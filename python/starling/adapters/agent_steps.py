@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import json
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Future
 from contextlib import AbstractContextManager
 from contextvars import ContextVar
@@ -24,9 +24,9 @@ from ..steps.call_hooks import setting
 from ..steps.closing import LateWork
 from ..steps.delivery import STEPS_LOOK, Call
 from ..steps.sections import working_steps
-from ..steps.step_retries import run_step
 from ..task import Task
 from ..workers.runs import current_run, in_loop
+from .metering import Tokens, metered
 from .outages import note_failure
 
 # Of one run, between two requeues. Each new step resets the task's count of failed attempts, so
@@ -67,7 +67,12 @@ def inside(run: AgentRun, name: str) -> AbstractContextManager[None]:
 
 
 async def step(
-    task: Task[Any], name: str, body: Callable[[], Awaitable[Any]], *, in_thread: bool = False
+    task: Task[Any],
+    name: str,
+    body: Callable[[], Awaitable[Any]],
+    *,
+    in_thread: bool = False,
+    repeatable: bool | None = None,
 ) -> Any:
     """Records JSON text, because a stored map sorts its keys and has at most 15 levels.
 
@@ -85,7 +90,7 @@ async def step(
 
     try:
         text = await _record(
-            task, name, lambda: in_loop(here, shielded() if in_thread else encoded())
+            task, name, lambda: in_loop(here, shielded() if in_thread else encoded()), repeatable
         )
     except asyncio.CancelledError:
         if working and here is not worker_loop():  # a blocking run would end this loop
@@ -113,17 +118,46 @@ async def _outliving(late: LateWork, name: str, work: asyncio.Task[str]) -> str:
     return await result
 
 
-async def _record(task: Task[Any], name: str, function: Callable[[], Any]) -> Any:
+async def _record(
+    task: Task[Any], name: str, function: Callable[[], Any], repeatable: bool | None
+) -> Any:
     """Task.step would add the name of an enclosing tool call, which is already in the digest."""
-    return await in_loop(worker_loop(), run_step(task._log, name, function, None, None, None, None))
+    return await in_loop(worker_loop(), task._log.step(name, function, None, repeatable=repeatable))
 
 
-async def model_step(task: Task[Any], name: str, body: Callable[[], Awaitable[Any]]) -> Any:
+async def model_step(
+    task: Task[Any],
+    name: str,
+    request: Callable[[list[Tokens]], Awaitable[Any]],
+    *,
+    has_effects: bool,
+) -> Any:
+    """`request` adds to its list the usage that the provider reports."""
+
+    async def body() -> Any:
+        async with metered(task, worker_loop()) as reported:
+            try:
+                return await request(reported)
+            except Exception as error:
+                note_failure(error)  # the stored copy may lack the details that decide
+                raise
+
     try:
-        return await step(task, name, body)
+        return await step(task, name, body, repeatable=None if has_effects else True)
     except Exception as error:
-        note_failure(error)
+        note_failure(error)  # an earlier release has stored it without its verdict
         raise
+
+
+def asks_for_effects(settings: Mapping[str, Any]) -> bool:
+    """Whether settings that a framework passes on give the provider tools or a conversation."""
+    endings = "tools", "mcp_servers", "conversation", "conversation_id", "prompt"
+    return any(
+        asks_for_effects(value)
+        if name == "extra_body" and isinstance(value, Mapping)
+        else name.endswith(endings) and bool(value)
+        for name, value in settings.items()
+    )
 
 
 async def let_tools_finish(task: Task[Any], run: AgentRun) -> None:
@@ -163,7 +197,7 @@ async def discard_response(task: Task[Any], run: AgentRun, error: BaseException)
     if mark not in log.recorded and run.effects:
         return
     # If an earlier run has acted on the response, this new step stops the task.
-    await _record(task, mark, lambda: [task.attempt, _life_of(task)])
+    await _record(task, mark, lambda: [task.attempt, _life_of(task)], True)
 
 
 def _passes_over(task: Task[Any], run: AgentRun, request: str) -> bool:

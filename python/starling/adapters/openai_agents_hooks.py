@@ -8,24 +8,27 @@ durable agent, the wrappers only call the original.
 from __future__ import annotations
 
 import functools
+import sys
 from collections.abc import AsyncIterator, Callable
 from contextlib import aclosing
+from dataclasses import dataclass
 from typing import Any
 
 import agents.tool
 from agents import Agent
 from agents.run import AgentRunner
-from agents.run_internal import run_loop, tool_execution
+from agents.run_internal import tool_execution, turn_preparation
 
 from ..errors import Invalid
 from ..task import current_task
 from ..workers.runs import in_loop
-from . import agent_steps
+from . import agent_steps, metering
 from .extras import MissingExtra
 from .openai_agents_model import DurableModel
 from .openai_agents_run import (
     DurableRun,
     DurableSession,
+    check_result,
     durable_run,
     ending,
     identity_of,
@@ -33,9 +36,19 @@ from .openai_agents_run import (
 )
 from .openai_agents_tools import call_tool
 
-STREAMS = "_starling_streams"  # a durable agent has this attribute
+OPTIONS = "_starling_options"  # a durable agent has this attribute
 
 Function = Callable[..., Any]
+
+
+@dataclass(frozen=True, slots=True)
+class Options:
+    streams: bool = False
+    budget: str | None = None
+
+
+def _options_of(agent: Any) -> Options:
+    return vars(agent).get(OPTIONS) or Options()
 
 
 @functools.cache
@@ -44,26 +57,43 @@ def install() -> None:
         (Agent, "clone", _clone),
         (AgentRunner, "run", _run),
         (AgentRunner, "run_streamed", _run_streamed),
-        (run_loop, "get_model", _get_model),
+        (turn_preparation, "get_model", _get_model),
         (tool_execution, "_invoke_function_tool_with_metadata", _invoke_tool),
-        (tool_execution, "maybe_invoke_function_tool_failure_error_function", _error_text),
         (agents.tool, "maybe_invoke_function_tool_failure_error_function", _error_text),
     ]
     for owner, name, _ in wrappers:
         if not hasattr(owner, name):
-            raise MissingExtra(
-                f"openai-agents {agents.__version__} has no {name}, so its agents cannot be "
-                "durable; upgrade starling-mesh, or run: pip install 'openai-agents==0.28.*'"
-            )
+            raise _unsupported(f"has no {name}")
+    if not hasattr(agents.ModelResponse, "_from_provider_output"):
+        raise _unsupported("has another form of responses")
+    # A module that has imported a function calls its own reference, and the SDK moves its callers.
+    modules = [each for name, each in list(sys.modules.items()) if name.startswith("agents.")]
     for owner, name, wrapper in wrappers:
-        setattr(owner, name, functools.wraps(getattr(owner, name))(wrapper(getattr(owner, name))))
+        original = getattr(owner, name)
+        wrapped = functools.wraps(original)(wrapper(original))
+        for user in (owner, *(each for each in modules if vars(each).get(name) is original)):
+            setattr(user, name, wrapped)
+
+
+def _unsupported(why: str) -> MissingExtra:
+    return MissingExtra(
+        f"openai-agents {agents.__version__} {why}, so its agents cannot be durable; upgrade "
+        "starling-mesh, or run: pip install 'openai-agents==0.32.*'"
+    )
+
+
+def _check(run: DurableRun, given: Any, result: Any) -> None:
+    """If an SDK bypassed the wrapper, its requests would silently have no steps."""
+    if result.raw_responses and not run.models and not isinstance(given, agents.RunState):
+        raise _unsupported("finds its models in another way")
+    check_result(run, result)
 
 
 def _clone(original: Function) -> Function:
     def clone(agent: Any, **changes: Any) -> Any:
         copy = original(agent, **changes)
-        if STREAMS in vars(agent):
-            setattr(copy, STREAMS, vars(agent)[STREAMS])
+        if OPTIONS in vars(agent):
+            setattr(copy, OPTIONS, vars(agent)[OPTIONS])
         return copy
 
     return clone
@@ -72,7 +102,7 @@ def _clone(original: Function) -> Function:
 def _begin(agent: Any, given: Any, options: dict[str, Any]) -> tuple[DurableRun, str] | None:
     """Returns the run and its scope. A run inside a durable run is durable too."""
     task, outer = current_task(), durable_run()
-    if task is None or not (outer or STREAMS in vars(agent)):
+    if task is None or not (outer or OPTIONS in vars(agent)):
         return None
     if getattr(options.get("run_config"), "sandbox", None) is not None:
         raise Invalid(
@@ -80,7 +110,7 @@ def _begin(agent: Any, given: Any, options: dict[str, Any]) -> tuple[DurableRun,
             "run this agent without durable(), inside one task.step",
         )
     # The error of an inner run may become a result, on which the outer run then builds.
-    run = DurableRun(task=task, streams=vars(agent).get(STREAMS, False), may_discard=not outer)
+    run = DurableRun(task=task, streams=_options_of(agent).streams, may_discard=not outer)
     if outer and outer.step is run.step:
         run.tools = outer.tools
     scope = task._log.name_of_call(agent.name, [identity_of(given), agent_steps.scope()])
@@ -96,9 +126,11 @@ def _run(original: Function) -> Function:
             return await original(runner, starting_agent, input, **options)
 
         async def durably() -> Any:
-            with agent_steps.inside(*begun):
+            with agent_steps.inside(*begun), metering.charging(_options_of(starting_agent).budget):
                 async with ending(begun[0]):
-                    return await original(runner, starting_agent, input, **options)
+                    result = await original(runner, starting_agent, input, **options)
+            _check(begun[0], input, result)
+            return result
 
         # run_sync has a loop of its own, in which a tool could not await the methods of the task.
         return await in_loop(agent_steps.worker_loop(), durably())
@@ -111,7 +143,7 @@ def _run_streamed(original: Function) -> Function:
         begun = _begin(starting_agent, input, options)
         if begun is None:
             return original(runner, starting_agent, input, **options)
-        with agent_steps.inside(*begun):
+        with agent_steps.inside(*begun), metering.charging(_options_of(starting_agent).budget):
             result = original(runner, starting_agent, input, **options)
         events = result.stream_events
 
@@ -119,6 +151,7 @@ def _run_streamed(original: Function) -> Function:
             async with ending(begun[0]), aclosing(events()) as stream:
                 async for event in stream:
                     yield event
+            _check(begun[0], input, result)
 
         result.stream_events = stream_events
         return result
@@ -130,9 +163,9 @@ def _get_model(original: Function) -> Function:
     def get_model(agent: Any, config: Any) -> Any:
         model, run = original(agent, config), durable_run()
         if run is not None:
-            durable = DurableModel(model, agent.name, run)
+            durable = DurableModel(model, agent.name, run, _options_of(agent).budget)
             return run.models.setdefault((id(model), agent.name), durable)
-        if STREAMS in vars(agent) and current_task() is not None:
+        if OPTIONS in vars(agent) and current_task() is not None:
             raise Invalid(
                 f"the durable agent {agent.name!r} got a handoff in a run that is not durable",
                 "pass the first agent of the run to durable()",

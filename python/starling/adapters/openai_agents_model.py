@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+import copy
+import inspect
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import aclosing
 from typing import Any, cast
 
@@ -11,6 +13,7 @@ from agents import (
     ApplyPatchTool,
     ComputerTool,
     CustomTool,
+    FunctionTool,
     LocalShellTool,
     Model,
     ModelBehaviorError,
@@ -18,136 +21,147 @@ from agents import (
     Usage,
 )
 from agents.models import _response_terminal as terminal
-from agents.usage import _response_usage_to_usage, deserialize_usage, serialize_usage
-from openai.types import responses
 
 from ..errors import Invalid
 from ..records import Document
-from . import agent_steps
+from . import agent_steps, metering
+from . import openai_agents_responses as stored_form
+from .metering import Tokens
 from .openai_agents_run import DurableRun
 
 _LOCAL_TOOLS = ApplyPatchTool, ComputerTool, CustomTool, LocalShellTool
+_POSITIONAL = inspect.getfullargspec(Model.get_response).args[1:]
+_FAILURES = "response.failed", "response.incomplete", "response.completed"
+_ERRORS = "error", "response.error"
+
+Forward = Callable[[Any], None]
 
 
-class DurableModel(Model):
-    """The model of one agent in one run."""
+class DurableModel:
+    """The model of one agent in one run. The SDK sees the class and the methods of the original."""
 
-    def __init__(self, model: Model, agent: str, run: DurableRun) -> None:
-        self._model, self._agent, self._run = model, agent, run
+    def __init__(self, model: Model, agent: str, run: DurableRun, budget: str | None) -> None:
+        self._model, self._agent, self._run, self._budget = model, agent, run, budget
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._model, name)
 
-    def get_default_model_settings(self) -> Any:
-        return self._model.get_default_model_settings()
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:
+        return type(self._model)
 
-    def _get_request_settings(self, *arguments: Any, **options: Any) -> Any:
-        return self._model._get_request_settings(*arguments, **options)
-
-    async def _cleanup_on_run_end(self, owner: object) -> None:
-        await self._model._cleanup_on_run_end(owner)
-
-    def get_retry_advice(self, request: Any) -> Any:
-        return self._model.get_retry_advice(request)
+    def _reports_dispatch(self, *, stream: bool) -> bool:
+        """A replay sends nothing, but its turn must count."""
+        return False
 
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
-        _check_tools(arguments, options)
-
-        async def request() -> Document:
-            if self._run.streams:
-                return await self._stream(arguments, options, lambda _: None)
-            return self._stored(await self._model.get_response(*arguments, **options))
-
-        stored = await self._step(request)
-        usage, ids = deserialize_usage(stored["usage"]), ("response_id", "request_id", "raw_usage")
-        return ModelResponse(_response_of(stored).output, usage, *map(stored.get, ids))
+        forward = (lambda _: None) if self._run.streams else None
+        return stored_form.restored_response(await self._step(arguments, options, forward))
 
     async def stream_response(self, *arguments: Any, **options: Any) -> AsyncIterator[Any]:
-        """The last event follows the record of the step, and a replay makes up the others."""
-        _check_tools(arguments, options)
+        """The last event follows the outcome of the step, and a replay makes up the others."""
         events: asyncio.Queue[Any] = asyncio.Queue()
-        step = asyncio.create_task(
-            self._step(lambda: self._stream(arguments, options, events.put_nowait))
-        )
+        step = asyncio.create_task(self._step(arguments, options, events.put_nowait))
         step.add_done_callback(lambda _: events.put_nowait(None))
-        number = 0
+        number, failure = 0, None
         try:
             while (event := await events.get()) is not None:
                 number += 1
-                yield event
+                if event.type in (*_FAILURES, *_ERRORS):
+                    failure = event
+                else:
+                    yield event
         finally:
             step.cancel()
             await asyncio.gather(step, return_exceptions=True)
-        response = _response_of(step.result())
-        for event in () if number else _replayed_events(response):
+        if failure is not None:
+            yield failure
+        last = stored_form.terminal_event(step.result())
+        for event in () if number else stored_form.replayed_events(last.response):
             event.sequence_number, number = number, number + 1
             yield event
-        yield responses.ResponseCompletedEvent.construct(
-            type="response.completed", response=response, sequence_number=number
-        )
+        last.sequence_number = number
+        yield last
 
-    async def _step(self, request: Callable[[], Awaitable[Document]]) -> Document:
+    async def _step(self, arguments: Any, options: Any, forward: Forward | None) -> Document:
         """The SDK's retries are further tries of one step, so they do not shift later names."""
         run, task = self._run, self._run.task
+        given = dict(zip(_POSITIONAL, arguments, strict=False)) | options
+        _check_tools(given["tools"])
+
+        async def request(reported: list[Tokens]) -> Document:
+            if forward is None:
+                return await self._request(arguments, options, reported)
+            settings = _asking_for_usage(given["model_settings"])
+            # As the SDK does, this passes the first ones by position, since models rename them.
+            named = given | {"model_settings": settings}
+            first = [named.pop(name) for name in _POSITIONAL]
+            stream = self._model.stream_response(*first, **named)
+            return await self._stream(stream, settings, forward, reported)
+
         if not run.is_requesting:
             agent_steps.name_request(task, run, f"{self._agent}.model", "request")
         run.is_requesting = True
         try:
-            stored: Document = await agent_steps.model_step(task, run.request, request)
+            with metering.charging(self._budget):
+                stored: Document = await agent_steps.model_step(
+                    task, run.request, request, has_effects=_has_effects(given)
+                )
         except Exception as error:
             run.error = error
             raise
         run.is_requesting = False
         return stored
 
+    async def _request(self, arguments: Any, options: Any, reported: list[Tokens]) -> Document:
+        try:
+            response = await self._model.get_response(*arguments, **options)
+        except ModelBehaviorError as error:
+            if usage := getattr(error, "_terminal_usage", None):
+                reported.append(self._tokens(usage))
+            raise
+        reported.append(self._tokens(response.usage))
+        return self._stored(response, reported[-1].model)
+
     async def _stream(
-        self, arguments: Any, options: Any, forward: Callable[[Any], None]
+        self, stream: Any, settings: Any, forward: Forward, reported: list[Tokens]
     ) -> Document:
-        items, final = [], None
-        async with aclosing(
-            cast(Any, self._model.stream_response(*arguments, **options))
-        ) as events:
+        done, last = [], None
+        async with aclosing(cast(Any, stream)) as events:
             async for event in events:
-                if event.type == "response.completed":
-                    final = event.response
+                if event.type in _FAILURES and (final := getattr(event, "response", None)):
+                    reported.append(self._tokens(stored_form.usage_in(final)))
+                    reported[-1].is_due = stored_form.is_terminal(event)
+                if stored_form.is_terminal(event):
+                    last = event
                     continue
                 forward(event)
                 _raise_failure(event)
                 if event.type == "response.output_item.done":
-                    items.append(event.item)
+                    done.append(event)
                 elif event.type == "response.output_text.delta" and self._run.streams:
                     await agent_steps.emit_text(self._run.task, event.delta)
-        if final is None:
+        if last is None:
             raise ModelBehaviorError("the stream of the model ended without a response") from (
                 ConnectionError("the stream has no response.completed event")
             )
-        usage = _response_usage_to_usage(final.usage) if final.usage else Usage(requests=1)
-        request_id = getattr(final, "_request_id", None)
-        response_id = None if final.id == "__fake_id__" else final.id
-        response = ModelResponse(final.output or items, usage, response_id, request_id)
-        return self._stored(response, final.model)
+        response = stored_form.response_in(last, done, settings.preserve_raw_usage is True)
+        return self._stored(response, last.response.model or reported[-1].model, last)
 
-    def _stored(self, response: ModelResponse, model: str = "") -> Document:
-        name = model or getattr(self._model, "model", None) or type(self._model).__name__
-        usage = serialize_usage(response.usage)
-        stored = {
-            "object": "response",
-            "agent": self._agent,
-            "model": str(name),
-            "output": [
-                {"type": each.type} | each.to_dict(mode="json", warnings=False)
-                for each in response.output
-            ],
-            "usage": {key: value for key, value in usage.items() if value != []},
-            "response_id": response.response_id,
-            "request_id": response.request_id,
-            "raw_usage": response.raw_usage,
-        }
-        return {key: value for key, value in stored.items() if value is not None}
+    def _tokens(self, usage: Usage) -> Tokens:
+        name = getattr(self._model, "model", None) or type(self._model).__name__
+        taken, cached = usage.input_tokens or 0, usage.input_tokens_details.cached_tokens or 0
+        # Some providers count the model's reasoning only in the total.
+        made = max(usage.output_tokens or 0, (usage.total_tokens or 0) - taken)
+        return Tokens(str(name), taken, made, cached)
+
+    def _stored(self, response: ModelResponse, model: str, event: Any = None) -> Document:
+        about = {"object": "response", "agent": self._agent, "model": str(model)}
+        return about | stored_form.stored_response(response, event)
 
 
-def _check_tools(arguments: Any, options: Any) -> None:
-    for tool in options["tools"] if "tools" in options else arguments[3]:
+def _check_tools(tools: list[Any]) -> None:
+    for tool in tools:
         if isinstance(tool, _LOCAL_TOOLS) or getattr(tool, "executor", None):
             raise Invalid(
                 f"a durable agent cannot have the {type(tool).__name__} {tool.name!r}, because "
@@ -156,52 +170,40 @@ def _check_tools(arguments: Any, options: Any) -> None:
             )
 
 
+def _has_effects(given: Document) -> bool:
+    """Whether the provider may run tools, as those of a stored prompt, or extend a conversation."""
+    settings = given["model_settings"]
+    extras = (x for x in (settings.extra_args, settings.extra_body) if isinstance(x, Mapping))
+    return (
+        not all(isinstance(tool, FunctionTool) for tool in given["tools"])
+        or bool(given.get("prompt") or given.get("conversation_id"))
+        or any(map(agent_steps.asks_for_effects, extras))
+    )
+
+
+def _asking_for_usage(settings: Any) -> Any:
+    """The SDK asks only OpenAI's own endpoint for the usage of a stream."""
+    is_chosen = settings.include_usage is not None or "stream_options" in (
+        settings.extra_args or ()
+    )
+    if metering.budgets.get() and not is_chosen:
+        settings = copy.copy(settings)
+        settings.include_usage = True
+    return settings
+
+
 def _raise_failure(event: Any) -> None:
     """The step must fail with the error that the SDK would raise for this event."""
     error: Any
-    if event.type in ("response.failed", "response.incomplete"):
+    if event.type in _FAILURES:
         error = terminal.response_terminal_failure_error(event.type, event.response)
-        error.code = getattr(getattr(event.response, "error", None), "code", None)
-        raise error
-    if event.type in ("error", "response.error"):
+        said = getattr(event.response, "error", None)
+    elif event.type in _ERRORS:
         error = terminal.response_error_event_failure_error(event.type, event)
-        error.code = getattr(event, "code", None)
-        raise error
-
-
-def _response_of(stored: Document) -> Any:
-    """Nothing is validated, because compatible providers omit fields that OpenAI requires."""
-    usage = deserialize_usage(stored["usage"])
-    counts = {name: getattr(usage, name) for name in responses.ResponseUsage.model_fields}
-    response = responses.Response.construct(
-        id=stored.get("response_id"),
-        object="response",
-        status="completed",
-        model=stored["model"],
-        output=stored["output"],
-        usage=responses.ResponseUsage.construct(**counts),
-    )
-    response._request_id = stored.get("request_id")
-    return response
-
-
-def _replayed_events(response: Any) -> Iterator[Any]:
-    empty = response.model_copy(update={"output": [], "status": "in_progress", "usage": None})
-    yield responses.ResponseCreatedEvent.construct(type="response.created", response=empty)
-    for index, item in enumerate(response.output):
-        yield responses.ResponseOutputItemAddedEvent.construct(
-            type="response.output_item.added", item=item, output_index=index
-        )
-        for place, part in enumerate(item.content if item.type == "message" else ()):
-            if part.type == "output_text":
-                yield responses.ResponseTextDeltaEvent.construct(
-                    type="response.output_text.delta",
-                    delta=part.text,
-                    item_id=item.id,
-                    output_index=index,
-                    content_index=place,
-                    logprobs=[],
-                )
-        yield responses.ResponseOutputItemDoneEvent.construct(
-            type="response.output_item.done", item=item, output_index=index
-        )
+        said = getattr(event, "error", None) or event
+    else:
+        return
+    if said is not None:
+        fields = said if isinstance(said, Mapping) else dict(said)
+        error.body = {name: fields.get(name) for name in ("code", "type", "message")}
+    raise error

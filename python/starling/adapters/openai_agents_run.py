@@ -41,6 +41,7 @@ class DurableRun(AgentRun):
     is_requesting: bool = False  # `request` has no result yet
     models: dict[tuple[int, str], Any] = field(default_factory=dict)
     step: Call | None = field(default_factory=current_step)  # that encloses the run
+    stand_ins: list[tuple[Any, str]] = field(default_factory=list)  # for results, with their tools
 
 
 def durable_run() -> DurableRun | None:
@@ -72,6 +73,9 @@ async def ending(run: DurableRun) -> AsyncIterator[None]:
     except (ModelBehaviorError, ModelRefusalError) as error:
         if run.may_discard and not run.is_requesting:
             await agent_steps.discard_response(run.task, run, error)
+        elif run.is_requesting and run.error not in (None, error):
+            error.__cause__ = run.error  # the SDK makes its own error of a stream's last event
+            note_failure(error)
         raise
     except ModelTimeoutError as error:  # the SDK has cancelled the step
         note_failure(error)
@@ -83,6 +87,17 @@ async def ending(run: DurableRun) -> AsyncIterator[None]:
     else:
         return
     raise_unchanged(cause)
+
+
+def check_result(run: DurableRun, result: Any) -> None:
+    """A tool's result can be the final output, and then the handler needs the object itself."""
+    for stand_in, tool in run.stand_ins:
+        if stand_in is result.final_output and result.last_agent.output_type not in (None, str):
+            raise Invalid(
+                f"the result of the tool {tool!r} is the final output, but it cannot be restored "
+                "from its step",
+                "return plain data, dataclasses or Pydantic models, and keep their classes",
+            )
 
 
 class DurableSession:
@@ -111,6 +126,7 @@ class DurableSession:
                 return to_jsonable_python(await result if inspect.isawaitable(result) else result)
 
             step = self._task._log.name_of_call(f"{self._agent}.{name}", self._scope)
-            return await agent_steps.step(self._task, step, body)
+            reads = True if name == "get_items" else None
+            return await agent_steps.step(self._task, step, body, repeatable=reads)
 
         return call

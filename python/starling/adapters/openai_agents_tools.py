@@ -6,9 +6,11 @@ approvals in memory, and only a replay of its run restores them.
 
 from __future__ import annotations
 
+import functools
 import sys
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from enum import Enum
 from typing import Any
 
 from agents import FunctionTool, ItemHelpers
@@ -18,10 +20,12 @@ from pydantic import TypeAdapter
 from pydantic_core import to_jsonable_python
 
 from ..records import Document
+from ..steps.late_classes import class_name
 from ..steps.step_log import current_step
 from ..workers.runs import current_run
-from . import agent_steps
+from . import agent_steps, context_changes
 from .openai_agents_run import DurableRun
+from .stored_objects import Unstorable, packed, unpacked
 
 Invoke = Callable[[], Awaitable[Invocation]]
 
@@ -33,19 +37,33 @@ async def call_tool(
     call = [agent_steps.scope(), context.tool_call_id, context.tool_arguments]
     name = run.task._log.name_of_call(f"{agent}.{tool.name}", call)
     in_thread = getattr(tool.on_invoke_tool, _SYNC_FUNCTION_TOOL_MARKER, False)
+    has_run = False
+
+    async def body() -> Document:
+        nonlocal has_run
+        has_run = True
+        return await context_changes.with_changes(
+            run.task, context.context, lambda: _run(run, tool, context, invoke)
+        )
+
     run.effects += 1
     try:
         with agent_steps.inside(run, name):
             if tool._is_agent_tool:
                 return await invoke()
-            stored = await agent_steps.step(
-                run.task, name, lambda: _run(run, tool, context, invoke), in_thread=in_thread
-            )
+            stored = await agent_steps.step(run.task, name, body, in_thread=in_thread)
     except Exception:
         await agent_steps.let_tools_finish(run.task, run)
         raise
     context._custom_data = stored.get("custom_data")
-    return Invocation(_restored(stored), stored.get("is_error", False))
+    if not has_run:
+        context_changes.restore(context.context, stored.get("changes", {}), name)
+    try:
+        output = _restored(stored)
+    except Unstorable:
+        output = stored.get("text", stored["output"])
+        run.stand_ins.append((output, tool.name))
+    return Invocation(output, stored.get("is_error", False), stored.get("timed_out", False))
 
 
 async def _run(run: DurableRun, tool: FunctionTool, context: Any, invoke: Invoke) -> Document:
@@ -64,40 +82,45 @@ async def _run(run: DurableRun, tool: FunctionTool, context: Any, invoke: Invoke
     stored |= _stored(result.output, tool.output_json_schema is not None)
     if result.is_sdk_generated_error:
         stored["is_error"] = True
+    if result.timed_out:
+        stored["timed_out"] = True
     if context._custom_data:
         stored["custom_data"] = to_jsonable_python(context._custom_data)
     return stored
 
 
 def _stored(output: Any, has_schema: bool) -> Document:
-    """The model must get the text that it gets without a step, which is usually str(output)."""
-    if isinstance(output, str):
+    """The member `output` is for people, and for the model if the object cannot be restored."""
+    if isinstance(output, str) and not isinstance(output, Enum):
         return {"output": output}
+    stored: Document = {"output": str(output), "object": None}
     with suppress(Exception):
         plain = to_jsonable_python(output)
         if repr(plain) == repr(output):
             return {"output": plain}
-        stored = {
-            "output": plain,
-            "class": f"{type(output).__module__}:{type(output).__qualname__}",
-        }
-        if repr(_restored(stored)) == repr(output):
-            return stored | {"text": str(output)}
-    if has_schema:
-        return {"output": to_jsonable_python(output)}
-    if ItemHelpers._convert_tool_output_as_structured(output) is not None:
-        return {"output": to_jsonable_python(output, exclude_none=True)}
-    return {"output": str(output)}
+        if has_schema:
+            stored["output"] = plain
+        elif ItemHelpers._convert_tool_output_as_structured(output) is not None:
+            stored["output"] = to_jsonable_python(output, exclude_none=True)
+    with suppress(Unstorable):
+        return stored | {"object": packed(output)}
+    with suppress(Exception):  # a model may make its other attributes by itself
+        remade = {"output": to_jsonable_python(output), "class": class_name(type(output))}
+        if repr(_restored(remade)) == repr(output):
+            return remade | {"text": str(output)}
+    return stored
 
 
 def _restored(stored: Document) -> Any:
+    if stored.get("object") is not None:
+        return unpacked(stored["object"])
+    if "object" in stored:
+        raise Unstorable("the result was not data")
     if "class" not in stored:
         return stored["output"]
     module, _, path = stored["class"].partition(":")
     try:
-        kind: Any = sys.modules[module]
-        for part in path.split("."):
-            kind = getattr(kind, part)
+        kind = functools.reduce(getattr, path.split("."), sys.modules[module])
         return TypeAdapter(kind).validate_python(stored["output"])
-    except Exception:  # the class has changed since, or it is local to a function
-        return stored.get("text")
+    except Exception as error:
+        raise Unstorable("the class has changed") from error

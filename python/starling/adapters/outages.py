@@ -17,7 +17,7 @@ from contextlib import suppress
 from email.utils import parsedate_to_datetime
 from typing import Any, Literal, TypeAlias
 
-from ..errors import Error, Retry
+from ..errors import Decline, Error, Retry
 
 OUTAGE_FOR = 3600.0  # seconds that a task waits, unless it has its own `retry_for`
 
@@ -90,11 +90,17 @@ def is_hopeless(error: BaseException) -> bool:
     return isinstance(error, BaseExceptionGroup) and any(map(is_hopeless, error.exceptions))
 
 
-def as_retry(error: BaseException) -> Retry | None:
-    """The signal that replaces an exception of a handler, if that is the outage of a model."""
-    if (delay := outage_delay(error)) is None:
-        return None
-    return Retry(f"{type(error).__name__}: {error}", after=delay, retry_for=OUTAGE_FOR)
+def as_signal(error: BaseException) -> Retry | Decline | None:
+    """The signal that replaces an exception of a handler, if a verdict is noted on that."""
+    if (delay := outage_delay(error)) is not None:
+        return Retry(_reason_of(error), after=delay, retry_for=OUTAGE_FOR)
+    return Decline(_reason_of(error), final=True) if is_hopeless(error) else None
+
+
+def _reason_of(error: BaseException) -> str:
+    if isinstance(error, BaseExceptionGroup):
+        return "; ".join(map(_reason_of, error.exceptions))
+    return f"{type(error).__name__}: {_text_of(error)}"
 
 
 def _verdict(error: BaseException | None, depth: int = _DEPTH) -> _Verdict:

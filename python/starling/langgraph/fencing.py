@@ -7,6 +7,8 @@ begins, so a served graph makes the same check around each checkpoint.
 from __future__ import annotations
 
 import copy
+import inspect
+from collections.abc import Sequence
 from contextvars import ContextVar
 from typing import Any
 
@@ -16,9 +18,13 @@ from langgraph.checkpoint.base import BaseCheckpointSaver, Checkpoint, Checkpoin
 from ..errors import Conflict, Retry
 from ..task import Task
 from .draining import Handover
+from .metering import Meter
+from .ownership import Ownership
 
 served_task = ContextVar[Task[Any]]("served_task")
 handover = ContextVar[Handover]("handover")
+ownership = ContextVar[Ownership]("ownership")
+meter = ContextVar[Meter]("meter")
 
 
 def fenced(saver: BaseCheckpointSaver[Any]) -> BaseCheckpointSaver[Any]:
@@ -31,21 +37,31 @@ def fenced(saver: BaseCheckpointSaver[Any]) -> BaseCheckpointSaver[Any]:
         *more: Any,
         **keywords: Any,
     ) -> RunnableConfig:
-        await _confirm_run()
+        await meter.get().flush()
+        metadata = await ownership.get().before_checkpoint(metadata)
+        await confirm_run()
         try:
             config = await saver.aput(config, checkpoint, metadata, *more, **keywords)
         except Conflict as error:  # the checkpoint of an earlier run was still under way
             raise Retry(error.message) from error
-        await _confirm_run()  # the write may have waited for the node to restart
+        await confirm_run()  # the write may have waited for the node to restart
         await handover.get().at_checkpoint(config, metadata)
         return config
 
+    async def put_writes(
+        config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
+    ) -> None:
+        await meter.get().flush()
+        await ownership.get().before_writes(writes, task_path)
+        await saver.aput_writes(config, writes, task_id, *[task_path] * takes_path)
+
+    takes_path = "task_path" in inspect.signature(saver.aput_writes).parameters
     view = copy.copy(saver)
-    view.aput = put  # type: ignore[method-assign]
+    view.aput, view.aput_writes = put, put_writes  # type: ignore[method-assign]
     return view
 
 
-async def _confirm_run() -> None:
+async def confirm_run() -> None:
     steps = served_task.get()._log
     if steps.has_choices:
         await steps.link.store("begin", {"steps": ["checkpoint"]})

@@ -12,6 +12,7 @@ from langgraph.pregel import Pregel
 
 from ..errors import Reject
 from ..task import Task
+from .ownership import OWN_STEPS
 
 
 async def mark_begun(task: Task[Any]) -> None:
@@ -29,7 +30,8 @@ def _mark_of(task: Task[Any]) -> str:
 
 def check_unbegun(task: Task[Any], thread_id: str) -> None:
     """Raises Reject if an earlier run has made calls in this thread, which has no checkpoint."""
-    calls = task._log.recorded or task.document.get("replay", {}).get("choices")
+    choices = task.document.get("replay", {}).get("choices", ())
+    calls = {*task._log.recorded, *(each["name"] for each in choices)}.difference(OWN_STEPS)
     if _mark_of(task) in task._log.recorded if task.feedback else calls:
         raise Reject(
             f"the graph cannot resume, because the checkpoint of thread {thread_id} is gone; use a "

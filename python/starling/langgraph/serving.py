@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 import sys
-from typing import Any, Unpack
+from typing import Any, Unpack, cast
 
 from langchain_core.runnables import RunnableConfig
 from langchain_core.runnables.config import ensure_config
@@ -17,6 +17,7 @@ from langgraph.pregel import Pregel
 from langgraph.types import Command
 
 from ..adapters.graph_guards import Guards
+from ..adapters.metering import budgets, check_budget
 from ..blocking import SyncMesh
 from ..client.signatures import SkillOptions
 from ..durations import Duration, in_seconds
@@ -27,8 +28,10 @@ from ..steps.call_names import position
 from ..task import Task
 from ..transport.local_node import log
 from .draining import Handover
-from .fencing import fenced, handover, served_task
+from .fencing import confirm_run, fenced, handover, meter, ownership, served_task
 from .interrupts import Asked, ask_all, mark_failed
+from .metering import Meter
+from .ownership import Ownership
 from .resuming import check_no_breakpoint, check_nodes, check_unbegun, mark_begun
 from .saver import Saver
 from .streaming import Streamer, place_in
@@ -43,6 +46,7 @@ def serve(
     keep_threads: bool = False,
     context: Any = None,
     stream: bool = False,
+    budget: str | None = None,
     **options: Unpack[SkillOptions],
 ) -> None:
     """Registers a compiled graph as a worker for a skill.
@@ -60,38 +64,34 @@ def serve(
         context: The graph's runtime context, or a function from the Task to it, which may be
             `async`. The worker calls the function in each run, and does not store the context.
         stream: Emit the tokens of the graph's chat models as the task's output.
+        budget: The name of a limit. Each request of a chat model is charged to it with the tokens
+            that the provider reports, and raises LimitReached instead if the limit is spent.
 
     Raises:
         Invalid: The graph has static breakpoints.
     """
-    if not isinstance(graph, Pregel):
-        raise TypeError(f"serve() needs a compiled graph, but got {graph!r:.60}; call compile()")
-    if graph.interrupt_before_nodes or graph.interrupt_after_nodes:
-        raise Invalid(
-            f"the graph of {skill!r} has interrupt_before or interrupt_after, which ask nothing",
-            "call interrupt() in a node instead",
-        )
-    saver = (
-        graph.checkpointer if isinstance(graph.checkpointer, BaseCheckpointSaver) else Saver(mesh)
-    )
-    if isinstance(saver, InMemorySaver):
-        log.warning(
-            "the graph of %r has an InMemorySaver, so its tasks cannot resume in another process; "
-            "compile it without a checkpointer",
-            skill,
-        )
+    check_budget(budget)
+    saver = _saver_of(mesh, skill, graph)
     durable = graph.copy({"checkpointer": fenced(saver)})
 
     async def run_graph(data: Any, task: Task[Any]) -> Any:
         # After an acceptance check has rejected a result, the graph starts again in a new thread.
         thread_id = f"{task.id}/{len(task.feedback)}" if task.feedback else task.id
+        ownership.set(Ownership(task))
         done = task.saved
         if not done or done["thread"] != thread_id:
             position.set(_position)
             served_task.set(task)
             handover.set(Handover(task, durable, thread_id))
-            graph = durable.with_config(callbacks=[Streamer(task)]) if stream else durable
-            result = await _run(graph, saver, thread_id, task, in_seconds(answer_within), context)
+            budgets.set((budget,) if budget else ())
+            meter.set(counting := Meter(task, budgets.get()))
+            streamers = [Streamer(task)] if stream else []
+            graph = durable.with_config(callbacks=[*counting.handlers(), *streamers])
+            try:
+                within = in_seconds(answer_within)
+                result = await _run(graph, saver, thread_id, task, within, context)
+            finally:
+                await counting.flush()
             if keep_threads:
                 return result
             done = {"thread": thread_id, "result": result}
@@ -104,6 +104,27 @@ def serve(
 
     vars(run_graph)["_starling_scope"] = sys._getframe(1).f_globals  # for the skill's build
     mesh.skill(skill, **options)(run_graph)
+
+
+def _saver_of(
+    mesh: Mesh | SyncMesh, skill: str, graph: Pregel[Any, Any, Any, Any]
+) -> BaseCheckpointSaver[Any]:
+    """Also checks that the graph can be served."""
+    if not isinstance(graph, Pregel):
+        raise TypeError(f"serve() needs a compiled graph, but got {graph!r:.60}; call compile()")
+    if graph.interrupt_before_nodes or graph.interrupt_after_nodes:
+        raise Invalid(
+            f"the graph of {skill!r} has interrupt_before or interrupt_after, which ask nothing",
+            "call interrupt() in a node instead",
+        )
+    if isinstance(graph.checkpointer, InMemorySaver):
+        log.warning(
+            "the graph of %r has an InMemorySaver, so its tasks cannot resume in another process; "
+            "compile it without a checkpointer",
+            skill,
+        )
+    has_saver = isinstance(graph.checkpointer, BaseCheckpointSaver)
+    return cast(BaseCheckpointSaver[Any], graph.checkpointer) if has_saver else Saver(mesh)
 
 
 def _position() -> list[str]:
@@ -123,6 +144,11 @@ async def _run(
     config: RunnableConfig = {"configurable": {"thread_id": thread_id}}
     given = task.data
     saved = await saver.aget_tuple(config)
+    if saved and ownership.get().is_discarded(saved):
+        await task._log.end_if_dry()
+        await confirm_run()
+        await saver.adelete_thread(thread_id)
+        saved = None
     if not saved:
         check_unbegun(task, thread_id)
     if saved:
@@ -135,6 +161,7 @@ async def _run(
         if fields != ["__root__"]:
             raise Reject(f"the input of the graph must be an object, with fields of {fields}")
     await task._log.end_if_dry()
+    await ownership.get().claim(saved)
     if callable(context):
         context = context(task)
         context = await context if inspect.isawaitable(context) else context

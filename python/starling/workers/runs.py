@@ -24,7 +24,7 @@ from dataclasses import dataclass, field
 from types import AsyncGeneratorType, GeneratorType
 from typing import Any, Literal, TypeVar
 
-from ..adapters.outages import as_retry
+from ..adapters.outages import as_signal
 from ..errors import Reject, Retry
 from ..transport import forks
 from .worker_threads import UNPOOLED, Jobs, SlotThreads
@@ -258,7 +258,7 @@ async def in_loop(loop: asyncio.AbstractEventLoop, call: Coroutine[Any, Any, _T]
 
 def outcome_of(error: BaseException) -> Outcome:
     """The outcome of a handler that raised."""
-    cause = as_retry(error) or error
+    cause = as_signal(error) or error
     while isinstance(cause, BaseExceptionGroup) and len(cause.exceptions) == 1:
         cause = cause.exceptions[0]  # from a TaskGroup
     if isinstance(cause, Reject):

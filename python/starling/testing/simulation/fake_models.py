@@ -57,6 +57,13 @@ def _parts_of(reply: Any, messages: Messages) -> tuple[str, list[_ToolCall]]:
     ]
 
 
+def _usage_of(messages: Messages, reply: Any) -> Any:
+    """A word counts as a token, because a budget refuses a response without usage."""
+    taken = sum(len(str(each["content"]).split()) for each in messages)
+    made = max(1, len(str(reply).split()))
+    return {"input_tokens": taken, "output_tokens": made, "total_tokens": taken + made}
+
+
 def _in_openai_agent(first: Any, fake: _Fake) -> None:
     """It also reaches the agents behind handoffs and tools."""
     import agents
@@ -77,7 +84,8 @@ def _in_openai_agent(first: Any, fake: _Fake) -> None:
         ]
         text, calls = _parts_of(await fake.ask(messages), messages)
         items = [function_call(x.name, x.arguments, call_id=x.id) for x in calls]
-        return items or [assistant_message(text)]
+        usage = agents.Usage(requests=1, **_usage_of(messages, text or calls))
+        return ModelStep(items or [assistant_message(text)], usage=usage)
 
     agents.set_tracing_disabled(True)
     model, pending = ScriptedModel([ModelStep.respond(respond)]), [first]
@@ -139,7 +147,8 @@ def _in_chat_model(model: Any, fake: _Fake) -> None:
     def result_of(reply: Any, history: Any) -> Any:
         text, calls = _parts_of(reply, history)
         tool_calls = [{"name": x.name, "args": x.arguments, "id": x.id} for x in calls]
-        message = AIMessage(text, tool_calls=tool_calls)
+        usage = _usage_of(plain(history), text or calls)
+        message = AIMessage(text, tool_calls=tool_calls, usage_metadata=usage)
         return ChatResult(generations=[ChatGeneration(message=message)])
 
     def generate(history: Any, *_: Any, **_options: Any) -> Any:
