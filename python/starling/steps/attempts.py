@@ -241,6 +241,15 @@ class Attempt:
         await in_loop(self._loop, self._spend(action, fields))
 
     async def _spend(self, action: str, fields: Document) -> None:
+        """A restarted node adds to the task's cost only when it has the run again."""
+        epoch = self.epoch
+        await self._send_spent(action, fields)
+        adds = action == "usage" or "amount" in fields
+        if adds and (self.may_be_forgotten or epoch != self.epoch) and not self.has_ended:
+            await self.await_receipts()
+            await self._send_spent(action, fields)
+
+    async def _send_spent(self, action: str, fields: Document) -> None:
         path, until = f"{self.path}/{action}", math.inf
         while True:
             try:

@@ -63,6 +63,29 @@ async def test_discarded_runs_failed_steps_and_subtasks_count_once(sim: Simulati
         assert figures.task_max_ms == pytest.approx(cost.took_ms, rel=0.01)
 
 
+@simulate(seeds=0, faults=())
+async def test_a_request_counts_once_although_the_workers_node_restarts(sim: Simulation) -> None:
+    async with starling.connect("desk", node=sim.address(2)) as mesh:
+        await mesh.set_limit("llm", 100)
+        requests: list[str] = []
+
+        @mesh.skill
+        async def answer(task: starling.Task[object]) -> None:
+            async def request() -> None:
+                requests.append("sent")
+                if len(requests) == 1:
+                    sim.kill(2)
+                    asyncio.get_running_loop().call_later(0.5, sim.heal)
+                await ask(task, "small", 7)
+
+            await task.step("ask", request)
+
+        await mesh.offer("answer", id="question")
+        cost = await mesh.task_cost("question")
+        assert cost.input_tokens == 7 * len(requests)
+        assert cost.limits[0].settled == (await mesh.limit("llm")).spent == 8 * len(requests)
+
+
 @simulate(seeds=0, faults=(), policy={"skills": {"search": {"keep": "1h"}}})
 async def test_a_forgotten_subtask_makes_the_cost_partial(sim: Simulation) -> None:
     async with starling.connect("desk") as mesh:

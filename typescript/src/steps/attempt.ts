@@ -289,7 +289,17 @@ export class Attempt {
     return sending;
   }
 
+  /** A restarted node adds to the task's cost only when it has the run again. */
   async #spend(action: string, fields: Fields): Promise<void> {
+    const { epoch } = this;
+    await this.#sendSpent(action, fields);
+    const adds = action === "usage" || "amount" in fields;
+    if (!adds || this.delivery.isOver || (!this.mayBeForgotten && epoch === this.epoch)) return;
+    await this.awaitReceipts().catch(() => undefined); // a stopped run may still close its log
+    await this.#sendSpent(action, fields);
+  }
+
+  async #sendSpent(action: string, fields: Fields): Promise<void> {
     const { transport } = this.worker;
     for (let until = Infinity; ; await pause(LAST_PAUSE)) {
       try {
