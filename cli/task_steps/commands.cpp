@@ -35,7 +35,8 @@ Result<Exit> task_save(const Invocation& call, Terminal& terminal) {
 Result<Exit> task_usage(const Invocation& call, Terminal& terminal) {
     auto log = RunLog::open();
     if (!log) return tl::unexpected(log.error());
-    if (std::getenv(step_key_variable) == nullptr) {  // NOLINT(concurrency-mt-unsafe): one thread
+    const char* step = std::getenv(step_key_variable);  // NOLINT(concurrency-mt-unsafe): one thread
+    if (step == nullptr || *step == '\0') {
         return failure(ErrorCode::invalid, "usage_malformed",
                        "usage is reported outside a step, so every run would report it again",
                        "call this in the command of the starling task step that asks the model");

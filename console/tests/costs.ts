@@ -27,7 +27,7 @@ const subtask = (name: string, skill: string) => ({ name, kind: "subtask", task:
 
 /** Returns the id of the question's task, which is done. */
 export async function runTeam(mesh: Mesh): Promise<string> {
-  await mesh.ask("PUT /v1/limits/llm", { amount: 100_000, unit: "tokens" });
+  await mesh.ask("POST /v1/limits/llm", { amount: 100_000, unit: "tokens" });
   const serve = (
     skill: string,
     agent: string,

@@ -19,8 +19,8 @@ def subtasks_count_and_a_replay_reports_nothing(place: Place) -> None:
         {ASK.format("large", 100)}
         $S task offer inner null --name part --wait
         $S task sleep nap 10ms"""
-    with (serving(place, "outer", outer, "--agent", "ann", "--suspend-after", "0s") as folder,
-          serving(place, "inner", ASK.format("small", 20), "--agent", "bob")):
+    with (serving(place, "outer", outer, "--as", "ann", "--suspend-after", "0s") as folder,
+          serving(place, "inner", ASK.format("small", 20), "--as", "bob")):
         reaches(place, offer(place, "outer", "job"), "done")
     assert "outside a step" in text(folder / "refused")
     shown = place.run("task", "show", "job").stdout
@@ -31,11 +31,11 @@ def subtasks_count_and_a_replay_reports_nothing(place: Place) -> None:
 
 def a_fresh_start_names_both_agents(place: Place) -> None:
     cheap = ASK.format("small", 7) + "; exit 1"
-    with serving(place, "answer", cheap, "--agent", "cheap", "--repeatable") as folder:
+    with serving(place, "answer", cheap, "--as", "cheap", "--repeatable") as folder:
         offer(place, "answer", "question", "--backoff", "2s..2s", "--attempts", "100")
         until("the run fails", lambda: "failed" in place.run("task", "show", "question").stdout)
     folder.rename(folder.with_name("cheap"))
-    with serving(place, "answer", ASK.format("large", 300), "--agent", "dear"):
+    with serving(place, "answer", ASK.format("large", 300), "--as", "dear"):
         reaches(place, "question", "done")
     shown = place.run("task", "show", "question").stdout
     assert "\n  dear started afresh, because cheap " in shown, shown

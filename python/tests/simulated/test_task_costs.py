@@ -97,7 +97,9 @@ async def test_a_forgotten_subtask_makes_the_cost_partial(sim: Simulation) -> No
             await task.offer("search")
 
         await mesh.offer("answer", id="question")
-        await asyncio.sleep(3700)
+        await asyncio.sleep(5)  # every voter hears of the ends
+        await sim.skip(3700)
+        await asyncio.sleep(5)
         cost = await mesh.task_cost("question")
         assert (cost.partial, [each.why for each in cost.missing]) == (True, ["forgotten"])
         assert (await mesh.sql("select * from costs where task = 'question'")).partial
@@ -112,5 +114,5 @@ def test_a_report_needs_a_step_and_whole_counts() -> None:
         await search(task)
 
     task: FakeTask[object] = FakeTask(None)
-    asyncio.run(task.run(handle))
+    asyncio.run(task.call(handle))
     assert [(each["model"], each["input_tokens"]) for each in task.usage] == [("small", 7)]

@@ -24,6 +24,7 @@ type Frame = { width: number; left: number; drop: number };
 type Placed = { from: number; to: number; frame: Frame };
 
 const [TOP, ROW, STEP_ROW, CHARACTER, MARGIN, NARROW] = [30, 44, 24, 6.5, 30, 800];
+const FRESH_ROW = 34;
 const [SHOWN, STEPS_SHOWN] = [20, 12];
 const RESUMED = "Resumed";
 const LOST = ["lease_lost", "crashed", "left"];
@@ -115,7 +116,7 @@ function FreshLine({ why, frame: { width } }: { why: string; frame: Frame }) {
   return (
     <>
       <path className="fresh" d={`M16 4H${width - 16}`} />
-      <text x="16" y="18">
+      <text className="plain" x="16" y="22">
         {shorten(`Started afresh, because ${why}`, Math.floor((width - 32) / CHARACTER))}
       </text>
     </>
@@ -189,15 +190,18 @@ function spoken(row: Row): string {
   return `${row.name}: ${words(row.attempt.outcome)}, ${duration(row.ms)}. ${row.attempt.reason}`;
 }
 
+function heightOf(row: Row, drop: number): number {
+  if ("why" in row) return FRESH_ROW;
+  return "step" in row ? STEP_ROW + drop : ROW + 2 * drop;
+}
+
 function Timeline({ rows }: { rows: Row[] }) {
   const ticks = axis(Math.max(...rows.map(({ start, ms }) => start + ms)));
   const frame = useFrame();
   const { width, left, drop } = frame;
   const x = (ms: number) => left + ((width - MARGIN - left) * ms) / (ticks.at(-1) ?? 1);
   const top = (index: number) =>
-    rows
-      .slice(0, index)
-      .reduce((y, row) => y + ("attempt" in row ? ROW + 2 * drop : STEP_ROW + drop), TOP);
+    rows.slice(0, index).reduce((y, row) => y + heightOf(row, drop), TOP);
   const height = top(rows.length) + 4;
   return (
     <Scroll label="Attempts">

@@ -87,7 +87,7 @@ function ByTask({ cost: { tree }, shown }: { cost: Api.TaskCost; shown: number }
   const address = useAddress();
   const depths = new Map<string, number>();
   for (const { id, parent } of tree) depths.set(id, (depths.get(parent) ?? -1) + 1);
-  const head = ["Task", "Agent", "State", num("Took"), num("Input"), num("Output")];
+  const head = ["Task", "Last agent", "State", num("Took"), num("Own input"), num("Own output")];
   return (
     <Table label="Cost by task" head={head}>
       {tree.slice(0, shown).map((task) => (
@@ -97,7 +97,7 @@ function ByTask({ cost: { tree }, shown }: { cost: Api.TaskCost; shown: number }
               className={task.parent ? "branch" : undefined}
               style={variables({ "--depth": Math.min(depths.get(task.id) ?? 0, DEPTH_SHOWN) })}
             >
-              <a href={address.with({ id: task.id })}>
+              <a className="link" href={address.with({ id: task.id })}>
                 <Name>{task.skill}</Name> <code className="soft">{shortId(task.id)}</code>
               </a>
             </span>
