@@ -120,7 +120,8 @@ double sql_real_of(LimitAmount amount) {
     return static_cast<double>(amount.millionths) / LimitAmount::one;
 }
 
-// A row has NULL in the columns of the other kinds, so that any column can be summed by agent.
+// A row has NULL in the figures of the other kinds, so that any of them can be summed by agent. Its
+// names tell it from the other rows, so SQLite assumes that they are never NULL.
 Result<SqlPage> fetch_costs(SqlSession& session, const SqlScan& scan,
                             const std::string& /*after*/) {
     if (scan.equal("task").is_null()) {
@@ -136,13 +137,14 @@ Result<SqlPage> fetch_costs(SqlSession& session, const SqlScan& scan,
     const auto seconds = [](std::chrono::nanoseconds time) {
         return std::chrono::duration<double>(time).count();
     };
+    constexpr int limit_column = 8;
     SqlPage page;
-    const auto add = [&](const std::string& agent, std::size_t first, const Value::List& values) {
+    const auto add = [&](const std::string& agent, int first, const Value::List& values) {
         constexpr std::size_t columns = 15;
-        Value::List& row = page.rows.emplace_back(Value::List{task, agent});
-        row.resize(first);
-        row.insert(row.end(), values.begin(), values.end());
+        Value::List& row = page.rows.emplace_back(Value::List{task, agent, ""});
         row.resize(columns - 2);
+        row[limit_column] = "";
+        std::ranges::copy(values, row.begin() + first);
         row.insert(row.end(), {seconds(cost->took), cost->partial});
     };
     for (const ModelCost& line : cost->models) {
@@ -152,7 +154,8 @@ Result<SqlPage> fetch_costs(SqlSession& session, const SqlScan& scan,
              seconds(line.took)});
     }
     for (const LimitCost& line : cost->limits)
-        add(line.agent, 8, {line.limit, sql_real_of(line.settled), sql_real_of(line.unsettled)});
+        add(line.agent, limit_column,
+            {line.limit, sql_real_of(line.settled), sql_real_of(line.unsettled)});
     for (const AgentCost& line : cost->agents)
         add(line.agent, 11, {number_value(line.runs), seconds(line.took)});
     return page;
@@ -333,16 +336,16 @@ const std::vector<SqlTable> sql_table_list{
      "task, agent, model, limit_name",
      {{"task", SqlType::text, "the id or key of the task", SqlUse::required},
       {"agent", SqlType::text, "the agent that spent it"},
-      {"model", SqlType::text, "the model, or NULL"},
+      {"model", SqlType::text, "the model; empty in other rows"},
       {"requests", SqlType::integer, "the requests to the model"},
       {"input_tokens", SqlType::integer, "their input tokens"},
       {"output_tokens", SqlType::integer, "their output tokens"},
       {"cached_tokens", SqlType::integer, "the part of the input from the provider's cache"},
       {"model_seconds", SqlType::real, "their time, as far as it was reported"},
-      {"limit_name", SqlType::text, "the limit, or NULL"},
+      {"limit_name", SqlType::text, "the limit; empty in other rows"},
       {"settled", SqlType::real, "the settlements and charges"},
       {"unsettled", SqlType::real, "the reservations without a recorded settlement"},
-      {"runs", SqlType::integer, "the agent's runs, or NULL"},
+      {"runs", SqlType::integer, "the agent's runs"},
       {"run_seconds", SqlType::real, "their time"},
       {"task_seconds", SqlType::real, "in each row: from the offer to the end, or until now"},
       {"partial", SqlType::integer, "in each row: 1 if the figures may be too low"}},

@@ -6,7 +6,7 @@ from decimal import Decimal
 import pytest
 
 import starling
-from starling.testing import FakeTask, Simulation, simulate
+from starling.testing import FakeTask, Simulation, call, simulate
 
 
 async def ask(task: starling.Task[object], model: str, tokens: int, fails: bool = False) -> str:
@@ -58,6 +58,8 @@ async def test_discarded_runs_failed_steps_and_subtasks_count_once(sim: Simulati
             select agent, sum(input_tokens), sum(settled) from costs
             where task = 'question' group by agent""")
         assert rows == [("cheap", 24, 27), ("dear", 200, 202.5)]
+        rows = await dear.sql("select model from costs where task = 'question' and model <> ''")
+        assert rows == [("small",), ("large",)]
         figures = {each.skill: each for each in (await dear.overview()).skills}["answer"]
         assert figures.tasks == 1
         assert figures.task_max_ms == pytest.approx(cost.took_ms, rel=0.01)
@@ -114,5 +116,5 @@ def test_a_report_needs_a_step_and_whole_counts() -> None:
         await search(task)
 
     task: FakeTask[object] = FakeTask(None)
-    asyncio.run(task.call(handle))
+    asyncio.run(call(handle, task))
     assert [(each["model"], each["input_tokens"]) for each in task.usage] == [("small", 7)]

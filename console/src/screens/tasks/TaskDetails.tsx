@@ -85,7 +85,7 @@ function Standing({ task }: { task: Api.Task }) {
   ) : null;
 }
 
-function FreshStart({ task: { attempts, fresh_starts } }: { task: Api.Task }) {
+function FreshStart({ task: { attempts, fresh_starts = 0 } }: { task: Api.Task }) {
   const index = attempts.map((run) => run.afresh).lastIndexOf(true);
   const run = attempts[index];
   if (!run) return null;
