@@ -127,15 +127,17 @@ async def test_a_requeue_voids_the_subtasks_that_it_abandons(dev: Any) -> None:
 
 async def test_too_many_unfinished_subtasks_with_output_are_refused(dev: Any) -> None:
     count, begun, all_begun = 400, [], asyncio.Event()
-    async with dev.connect() as mesh:
+    async with dev.connect() as mesh, dev.connect(node=2) as other:
 
-        @mesh.skill("dwell", slots=count)
         async def dwell(_: Any, task: Any) -> None:
             await task.emit("word")
             begun.append(task.id)
             if len(begun) == count:
                 all_begun.set()
             await asyncio.Event().wait()
+
+        for worker in (mesh, other):
+            worker.skill("dwell", slots=count // 2)(dwell)
 
         @mesh.skill("crowd")
         async def crowd(_: Any, task: Any) -> None:
