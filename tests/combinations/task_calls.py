@@ -178,15 +178,15 @@ class SubtaskOutput(OfTask):
             await task.emit("chunk")
 
     async def do(self, site: Site) -> None:
-        self._parents[site.task.id] = None
         await site.task.offer(self.name, name=f"speaker-{site.round}")
+        self._parents[site.task.id] = None
 
     async def read(self, mesh: starling.Mesh) -> Any:
         seen = starling.OutputCollector()
         for parent in self._parents:
             async for chunk in mesh.output(parent, subtasks=True):
                 seen.add(chunk)
-        return [chunk.data for chunk in seen.chunks if chunk.skill == self.name]
+        return sum(chunk.skill == self.name for chunk in seen.chunks)
 
 
 TASK_CALLS: list[Operation] = [
