@@ -529,6 +529,9 @@ export class TooManyOperations extends Invalid {}
 /** Too many writes are waiting for replication on this node. Nothing changed. */
 export class TooManyWaiting extends Overloaded {}
 
+/** The task has too many subtasks for one stream of output. */
+export class TreeTooLarge extends Invalid {}
+
 /** The key has a different type, or its type does not support this operation. */
 export class TypeMismatch extends Invalid {}
 
@@ -537,6 +540,9 @@ export class UpgradeBlocked extends Conflict {}
 
 /** The request needs a higher protocol level than the mesh has. Nothing changed. */
 export class UpgradeNeeded extends Conflict {}
+
+/** A report of a model's usage has no valid model, or its token counts are out of range. */
+export class UsageMalformed extends Invalid {}
 
 /** A value does not fit the type that the client asked for. */
 export class ValueMismatch extends Invalid {}
@@ -799,10 +805,12 @@ export const errorClasses: Readonly<Record<string, typeof StarlingError>> = {
   too_many_elements: TooManyElements,
   too_many_operations: TooManyOperations,
   too_many_waiting: TooManyWaiting,
+  tree_too_large: TreeTooLarge,
   type_mismatch: TypeMismatch,
   unknown: Unknown,
   upgrade_blocked: UpgradeBlocked,
   upgrade_needed: UpgradeNeeded,
+  usage_malformed: UsageMalformed,
   value_mismatch: ValueMismatch,
   value_too_deep: ValueTooDeep,
   value_too_long: ValueTooLong,

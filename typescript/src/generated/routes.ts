@@ -179,6 +179,16 @@ export type Agent = {
   workers: Worker[];
 };
 
+/** The runs of one agent. */
+export type AgentCost = {
+  /** The agent. */
+  agent: string;
+  /** Their number. A task that resumes after a suspension begins another run. */
+  runs: number;
+  /** Their time. */
+  took_ms: number;
+};
+
 /** A page of agents. */
 export type AgentPage = {
   /** The agents. */
@@ -291,6 +301,8 @@ export type Assignment = {
 
 /** An attempt to run a task. */
 export type Attempt = {
+  /** It discarded the records of earlier runs. Only the response for one task has it set. */
+  afresh: boolean;
   /** When it was awarded. */
   awarded_at: string | null;
   /** The attempt's opaque epoch. */
@@ -299,7 +311,10 @@ export type Attempt = {
   executed: boolean;
   /** The id of its node. */
   node: string | null;
-  /** Such as `running`, `done`, `failed`, `declined`, `suspended`, `crashed` or `lease_lost`. */
+  /**
+   * Such as `running`, `done`, `failed`, `declined`, `unable`, `suspended`, `crashed` or
+   * `lease_lost`.
+   */
   outcome: string;
   /** The reason for the outcome. */
   reason: string;
@@ -967,6 +982,26 @@ export type ContractSummary = {
   traceparent: string;
   /** The time by the writer's clock. */
   written_at: string | null;
+};
+
+/** One task of a tree, without its subtasks. */
+export type CostedTask = {
+  /** Its id. */
+  id: string;
+  /** Its own input tokens. */
+  input_tokens: number;
+  /** Its own output tokens. */
+  output_tokens: number;
+  /** The id of its parent; empty for the first task. */
+  parent: string;
+  /** Its skill. */
+  skill: string;
+  /** Its state. */
+  state: TaskState;
+  /** The time from its offer to its end, or until now. */
+  took_ms: number;
+  /** The agent that runs it or finished it. */
+  worker: string;
 };
 
 /** A token that the node has just signed. */
@@ -2145,6 +2180,18 @@ export type Limit = {
   unreported: Amount;
 };
 
+/** The amounts that one agent took from one limit. */
+export type LimitCost = {
+  /** The agent. */
+  agent: string;
+  /** The name of the limit. */
+  limit: string;
+  /** Its settlements and charges. */
+  settled: Amount;
+  /** Its reservations whose settlement the task has not recorded. */
+  unsettled: Amount;
+};
+
 /** A page of limits. */
 export type LimitPage = {
   /** The limits. */
@@ -2470,6 +2517,42 @@ export type MessagePage = {
 /** How far a message has come. */
 export type MessageState = "kept" | "delivered" | "read" | "answered" | "undeliverable";
 
+/** Data that a cost lacks. */
+export type MissingCost = {
+  /** The id of the task that it concerns. */
+  task: string;
+  /**
+   * `forgotten`: one of its subtasks is not stored. `unreachable`: too few of its replicas
+   * responded. `unrecorded`: it was offered before the mesh recorded costs. `old_runs`: its oldest
+   * attempts are not stored, so `agents` lacks them. `too_large`: it has too many subtasks, models
+   * or limits.
+   */
+  why:
+    | "forgotten"
+    | "unreachable"
+    | "unrecorded"
+    | "old_runs"
+    | "too_large";
+};
+
+/** The requests of one agent to one model. */
+export type ModelCost = {
+  /** The agent that reported them. */
+  agent: string;
+  /** The part of the input that came from the provider's cache. */
+  cached_tokens: number;
+  /** Their input tokens. */
+  input_tokens: number;
+  /** The name of the model. */
+  model: string;
+  /** Their output tokens. */
+  output_tokens: number;
+  /** Their number. */
+  requests: number;
+  /** Their time, as far as it was reported. */
+  took_ms: number;
+};
+
 /** A page of names. */
 export type NamePage = {
   /** The names. */
@@ -2590,14 +2673,24 @@ export type Outcome = "applied" | "not_applied" | "unknown";
 
 /** A chunk of a task's output, or a marker. */
 export type OutputChunk = {
+  /** With `subtasks`: the agent of its last run, or an empty string. */
+  agent?: string;
   /** Pass it as `after` to resume after this item, at any node. */
   cursor: string;
   /** What the handler emitted. A marker has an empty string. */
   data: unknown;
+  /** The item is no chunk: the subtask ended so. */
+  failure?: "dead_lettered" | "task_cancelled" | "output_gone";
   /** The number of valid chunks before this item. */
   index: number;
+  /** The item is no chunk: the task waits for a person, or no longer does. */
+  question?: OutputQuestion;
+  /** With `subtasks`: the skill of that task. */
+  skill?: string;
   /** The step that emitted it, or an empty string. */
   step: string;
+  /** With `subtasks`: the source, whose chunks `index` counts. Empty: all items are void. */
+  task?: string;
   /** This is a marker: the chunks from `index` on are void. */
   void: boolean;
 };
@@ -2612,6 +2705,20 @@ export type OutputPage = {
   items: OutputChunk[];
   /** The cursor to pass as `after`. */
   last: string;
+};
+
+/** A question on which a task waits, directly or through a vote. */
+export type OutputQuestion = {
+  /** The question's id. */
+  id: string;
+  /** Whether the task still waits for it. */
+  open: boolean;
+  /** The possible answers. If there are none, any value is one. */
+  options: string[];
+  /** The question. */
+  text: string;
+  /** The only person who may answer, or an empty string. */
+  to: string;
 };
 
 /** The events of a task's output. */
@@ -2808,7 +2915,7 @@ export type OverviewQuorum = {
   voters: number;
 };
 
-/** The runs of a skill's handlers that ended with a result or a failure. */
+/** A skill's tasks that are done, and its runs that ended with a result or a failure. */
 export type OverviewSkill = {
   /** The runs that returned a result. */
   done: number;
@@ -2822,6 +2929,14 @@ export type OverviewSkill = {
   failed: number;
   /** The name, or `(other)` past a node's limit. */
   skill: string;
+  /** The longest. */
+  task_max_ms: number | null;
+  /** Their median time from offer to result, with queues, retries and waits. */
+  task_p50_ms: number | null;
+  /** The 95th percentile. */
+  task_p95_ms: number | null;
+  /** The tasks that were done. */
+  tasks: number;
 };
 
 /** The pause of a skill. */
@@ -3490,6 +3605,8 @@ export type Task = {
   failed_step: string;
   /** When it ended. It is null in the responses to an offer and a cancellation. */
   finished_at: string | null;
+  /** How often it has started afresh. */
+  fresh_starts?: number;
   /** The state of the replicas. Opaque. */
   generation: number;
   /** Its id. */
@@ -3513,6 +3630,8 @@ export type Task = {
    * of at most 16 KiB keep it, the last only while results leave room.
    */
   payload_gone: boolean;
+  /** All its records are repeatable, so any other build may start it afresh. */
+  repeatable?: boolean;
   /** It was requeued since then, so any build of that agent name may take it. */
   requeued?: boolean;
   /** The result of a finished task. Listings omit it. */
@@ -3526,14 +3645,7 @@ export type Task = {
   /** How many results came too late. */
   stale_refused: number;
   /** Its state. */
-  state:
-    | "waiting"
-    | "open"
-    | "awarded"
-    | "running"
-    | "done"
-    | "dead"
-    | "cancelled";
+  state: TaskState;
   /** The number of all its steps. */
   step_count: number;
   /** Its last 256 steps. Only the response for one task or dead letter has them. */
@@ -3587,6 +3699,34 @@ export type TaskChoice = {
   retries?: boolean;
   /** The error of a failure, with at least `type` and `message`. It has at most 16 KiB. */
   value?: unknown;
+};
+
+/** The cost of a task with its subtasks at any depth. Each list has at most 100 items. */
+export type TaskCost = {
+  /** The runs by agent. */
+  agents: AgentCost[];
+  /** The id of the task. */
+  id: string;
+  /** The input tokens of all models. */
+  input_tokens: number;
+  /** The amounts by agent and limit. */
+  limits: LimitCost[];
+  /** The reasons for `partial`. */
+  missing: MissingCost[];
+  /** The tokens by agent and model, with those of discarded runs. */
+  models: ModelCost[];
+  /** The output tokens of all models. */
+  output_tokens: number;
+  /** The figures may be too low. */
+  partial: boolean;
+  /** Its state. */
+  state: TaskState;
+  /** The number of tasks: itself, its subtasks and its checks. */
+  tasks: number;
+  /** The time from its offer to its end, or until now. */
+  took_ms: number;
+  /** The tasks. Each is followed by its subtasks, the oldest first. */
+  tree: CostedTask[];
 };
 
 /** The tasks that pass all filters of a listing except `state`. */
@@ -3687,6 +3827,16 @@ export type TaskReplay = {
   /** The waits whose answer or event ended the task before its last requeue. */
   unfit: string[];
 };
+
+/** The state of a task. */
+export type TaskState =
+  | "waiting"
+  | "open"
+  | "awarded"
+  | "running"
+  | "done"
+  | "dead"
+  | "cancelled";
 
 /** A recorded step of a task, or a wait that has ended. */
 export type TaskStep = {
@@ -4433,6 +4583,11 @@ export interface Routes {
     body: {
       /** why, for people */
       reason?: string;
+      /**
+       * ask again after this time, or after a backoff if that is longer, unless the request's time
+       * ends first
+       */
+      retry_after_ms?: number;
     };
     response: Empty;
   };
@@ -5490,6 +5645,8 @@ export interface Routes {
     query: {
       /** only items after the one with this cursor */
       after?: string;
+      /** include its subtasks at any depth, and the questions for which they wait */
+      subtasks?: boolean;
       /** how long to wait for the first item */
       wait_ms?: number;
     };
@@ -5954,6 +6111,8 @@ export interface Routes {
       revision?: string;
       /** a JSON object from names of calls to "add", "repeat" or "reuse" */
       changed?: string;
+      /** its steps may run again, so other builds can start a task afresh */
+      repeatable?: boolean;
       /** fail with upgrade_needed while the mesh cannot give tasks an owner */
       exact?: boolean;
       /** what the skills do, for people and models */
@@ -5968,6 +6127,54 @@ export interface Routes {
       bidder?: boolean;
     };
     body: Record<string, never>;
+    response: WorkerStream;
+  };
+  /**
+   * registers a worker like GET, with its fields in the body, as proxies limit the length of a URL
+   */
+  "POST /v1/serve": {
+    path: Record<string, never>;
+    query: Record<string, never>;
+    body: {
+      /** the agent name to act as */
+      agent?: string;
+      /** dead-letter a task after this many failures; an offer or the policy overrides it */
+      attempts?: number;
+      /** maximum delay after a failure */
+      backoff_max_ms?: number;
+      /** delay after a task's first failure */
+      backoff_min_ms?: number;
+      /** a JSON object with the worker's bid for every task, such as {"cost": 2} */
+      bid?: Record<string, unknown>;
+      /** send a `bid` event for each task that the worker may bid for */
+      bidder?: boolean;
+      /** identifies the worker's code; without it, the worker owns no task */
+      build?: string;
+      /** a JSON object from names of calls to "add", "repeat" or "reuse" */
+      changed?: Record<string, unknown>;
+      /** what the skills do, for people and models */
+      description?: string;
+      /** fail with upgrade_needed while the mesh cannot give tasks an owner */
+      exact?: boolean;
+      /** how long dependents wait for a stopped handler to report; default 30 s */
+      grace_ms?: number;
+      /** a JSON object for the `require` of tasks, such as {"gpu": 24} */
+      labels?: Record<string, unknown>;
+      /** its steps may run again, so other builds can start a task afresh */
+      repeatable?: boolean;
+      /** retry a task until this long after its first failure */
+      retry_for_ms?: number;
+      /** builds with the same agent name and revision continue each other's tasks */
+      revision?: string;
+      /** the JSON Schema of the payloads, for the tool of a skill without a contract */
+      schema?: Record<string, unknown>;
+      /** the session from /v1/session, if the client has one */
+      session?: string;
+      /** the skills that the worker serves */
+      skill: string[];
+      /** number of concurrent tasks */
+      slots?: number;
+    };
     response: WorkerStream;
   };
   /** registers an agent while the connection is open; sends no events */
@@ -6019,6 +6226,8 @@ export interface Routes {
     body: {
       /** patterns of new calls that may begin before recorded ones */
       add?: string[];
+      /** only for one task: its next run discards its records, and repeats their effects */
+      afresh?: boolean;
       /** the agent name of that build; required if it is not attached */
       agent?: string;
       /** patterns of records that the new code need not reach */
@@ -6436,6 +6645,8 @@ export interface Routes {
     body: {
       /** patterns of new calls that may begin before recorded ones */
       add?: string[];
+      /** only for one task: its next run discards its records, and repeats their effects */
+      afresh?: boolean;
       /** the agent name of that build; required if it is not attached */
       agent?: string;
       /** patterns of records that the new code need not reach */
@@ -6516,6 +6727,33 @@ export interface Routes {
     };
     response: BeginReport;
   };
+  /** adds to what is spent of a limit, even beyond it, and even if the run no longer counts */
+  "POST /v1/tasks/{task}/charge": {
+    path: {
+      task: string;
+    };
+    query: Record<string, never>;
+    body: {
+      /** a number or a decimal string; without it, only fails if the limit is spent */
+      amount?: unknown;
+      /** the epoch from the task's assignment */
+      epoch: string;
+      /** with an amount: random, and the same only if this request is repeated */
+      id?: string;
+      /** the name of the limit */
+      limit: string;
+    };
+    response: Empty;
+  };
+  /** returns the tokens, amounts and time of a task with its subtasks, by agent and model */
+  "GET /v1/tasks/{task}/cost": {
+    path: {
+      task: string;
+    };
+    query: Record<string, never>;
+    body: Record<string, never>;
+    response: TaskCost;
+  };
   /** passes a task on to other workers without using up an attempt */
   "POST /v1/tasks/{task}/decline": {
     path: {
@@ -6531,6 +6769,8 @@ export interface Routes {
       diverged?: Record<string, unknown>;
       /** the epoch from the task's assignment */
       epoch: string;
+      /** never give it to this agent again, and dead-letter it if no other worker bids */
+      final?: boolean;
       /** why this worker does not want the task */
       reason?: string;
       /** with choices: the run has replayed a call or read `saved` */
@@ -6648,6 +6888,26 @@ export interface Routes {
     };
     response: Report;
   };
+  /** settles a reservation for a run that is stopped inside its block, and keeps the hold */
+  "POST /v1/tasks/{task}/settle": {
+    path: {
+      task: string;
+    };
+    query: Record<string, never>;
+    body: {
+      /** the handler named the amount because it was stopped */
+      after_stop?: boolean;
+      /** the epoch from the task's assignment */
+      epoch: string;
+      /** as in those details */
+      id: string;
+      /** as in the details of the reservation's wait */
+      limit: string;
+      /** a number or a decimal string */
+      spent: unknown;
+    };
+    response: Empty;
+  };
   /** returns one step of a task with its whole value */
   "GET /v1/tasks/{task}/step": {
     path: {
@@ -6673,6 +6933,8 @@ export interface Routes {
       epoch: string;
       /** 1 to 256 bytes; unique within the task */
       name: string;
+      /** another agent may discard the step, and start the task afresh */
+      repeatable?: boolean;
       /** with choices: the run has replayed a call or read `saved` */
       replayed?: boolean;
       /** how long the step took */
@@ -6704,6 +6966,30 @@ export interface Routes {
     };
     response: Report;
   };
+  /** adds one request to a model to the cost of a task */
+  "POST /v1/tasks/{task}/usage": {
+    path: {
+      task: string;
+    };
+    query: Record<string, never>;
+    body: {
+      /** the part of the input that came from the provider's cache */
+      cached_tokens?: number;
+      /** the epoch from the task's assignment */
+      epoch: string;
+      /** a random text, which is the same only if this request is repeated */
+      id?: string;
+      /** as the provider reports them */
+      input_tokens?: number;
+      /** 1 to 256 bytes */
+      model: string;
+      /** as the provider reports them */
+      output_tokens?: number;
+      /** how long the request took */
+      took_ms?: number;
+    };
+    response: Report;
+  };
   /** opens a wait, or joins the one that an earlier run opened, and returns without waiting */
   "POST /v1/tasks/{task}/wait": {
     path: {
@@ -6713,7 +6999,7 @@ export interface Routes {
     body: {
       /** the run's unacknowledged choices, at most 1,000; only if the assignment has `replay` */
       choices?: Record<string, unknown>[];
-      /** the length of a sleep, or the timeout for an event; at most 366 days */
+      /** the length of a sleep, or the timeout of an event or a reservation; at most 366 days */
       duration_ms?: number;
       /** the epoch from the task's assignment */
       epoch: string;
@@ -7013,6 +7299,8 @@ export interface Routes {
     query: {
       /** only items after the one with this cursor */
       after?: string;
+      /** include its subtasks at any depth, and the questions for which they wait */
+      subtasks?: boolean;
     };
     body: Record<string, never>;
     response: OutputStream;
@@ -7059,6 +7347,7 @@ export type StreamRoute =
   | "GET /v1/mail/receipts"
   | "GET /v1/questions/{id}/end"
   | "GET /v1/serve"
+  | "POST /v1/serve"
   | "GET /v1/session"
   | "GET /v1/tasks/{task}/watch"
   | "GET /v1/watch"
