@@ -256,7 +256,7 @@ test("a reservation waits its turn, and a cancelled step settles and charges", a
       timeout: timeout ?? undefined,
     }).then(() => "granted", (error) => error instanceof LimitReached));
   await agent.start();
-  await mesh.offer("stream", null, { id: "stream", wait: false });
+  await mesh.submit("stream", null, { id: "stream" });
   await started.opened;
   const patient = mesh.offer("brief", null);
   assert.deepEqual([await mesh.offer("brief", 0), await mesh.offer("brief", 200)], [true, true]);
