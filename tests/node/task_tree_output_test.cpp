@@ -207,6 +207,21 @@ TEST_CASE("a reader learns once that a subtask waits for a person, and once the 
     CHECK(mesh.read(2) == "a!payb");
 }
 
+TEST_CASE("a subtask past its retention is a gap only for a reader that lacks it", "[output]") {
+    Tree mesh;
+    mesh.apply({{"skills", Map{{"part", Map{{"keep", "1h"}}}}}});
+    mesh.run_part("part", "a");
+    mesh.emit(mesh.root, "b");
+    mesh.finish(mesh.root);
+    CHECK(mesh.read() == "ab.");
+    mesh.skip(2h);
+    mesh.run(10s);
+    mesh.cursor = mesh.items.at(0).cursor;
+    CHECK(mesh.read(2) == "b.");
+    mesh.cursor.clear();
+    CHECK(mesh.read(2) == "(output_gone)b.");
+}
+
 TEST_CASE("finished subtasks take no room in a cursor", "[output]") {
     Tree mesh;
     for (int number = 0; number < 40; ++number) mesh.run_part(std::to_string(number), "a");
