@@ -15,15 +15,18 @@ pytest.importorskip("langchain_openai")
 
 import agents
 import pydantic_ai
+from agents.testing import ScriptedModel, assistant_message
 from langchain_openai import ChatOpenAI
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.prebuilt import ToolNode, tools_condition
 from model_endpoint import ERROR_EVENT, HANG, Endpoint, client_of, serving, text_of
+from pydantic_ai.capabilities import NativeTool
+from pydantic_ai.models.function import FunctionModel
 from pydantic_ai.models.openai import OpenAIChatModel
 from pydantic_ai.providers.openai import OpenAIProvider
 
 import starling
-from starling.langgraph import serve
+from starling.langgraph import Saver, serve
 from starling.openai_agents import durable
 from starling.pydantic_ai import Durability
 from starling.testing import PrivateMesh
@@ -162,13 +165,16 @@ async def test_timeout_and_error_event_use_no_attempt(desk: Desk) -> None:
         assert await text_of(mesh, desk.skill) == "desk"
 
 
-async def test_hopeless_request_is_sent_once_by_each_agent_until_a_requeue(desk: Desk) -> None:
+@pytest.mark.parametrize("calls", [0, 1])
+async def test_hopeless_request_is_sent_once_by_each_agent_until_a_requeue(
+    desk: Desk, calls: int
+) -> None:
     async with desk.worker("cheap") as (mesh, cheap), desk.worker("dear", 9) as (_, dear):
-        cheap.failures, dear.failures = [400], [422]
+        cheap.failures, dear.failures, cheap.calls, dear.calls = [400], [422], calls, calls
         with pytest.raises(starling.DeadLettered, match="422"):
             await desk.ask(mesh)
-        assert (cheap.requests, dear.requests) == (1, 1)
-        await mesh.requeue(desk.skill)
+        assert (cheap.requests, dear.requests) == (1 + calls, 1)
+        await mesh.requeue_dead_letter(desk.skill)
         await mesh.result(desk.skill)
 
 
@@ -191,12 +197,49 @@ async def test_next_bidder_asks_its_own_model_after_a_decline(desk: Desk, stream
 
 async def test_task_is_not_repeatable_after_a_tool_call(desk: Desk) -> None:
     async with desk.worker() as (mesh, endpoint):
-        endpoint.calls, endpoint.failures = 1, [HANG]
+        endpoint.calls, endpoint.failures = 1, [503] * 10_000
         await mesh.offer(desk.skill, GO, id=desk.skill, wait=False)
         while endpoint.requests < 2:
             await asyncio.sleep(0.01)
         assert not (await mesh.task(desk.skill)).repeatable
-        await mesh.cancel(desk.skill)
+        endpoint.failures = []
+        await mesh.result(desk.skill)
+
+
+@pytest.mark.parametrize("is_hosted", [False, True])
+@pytest.mark.parametrize("framework", ["openai_agents", "pydantic_ai"])
+async def test_request_is_repeatable_unless_it_has_hosted_tools(
+    node: PrivateMesh, framework: str, is_hosted: bool
+) -> None:
+    model = ScriptedModel([[assistant_message("ok")]])
+    first = durable(agents.Agent("a", model=model, tools=[agents.WebSearchTool()] * is_hosted))
+    second = pydantic_ai.Agent(
+        FunctionModel(lambda *_: pydantic_ai.ModelResponse([pydantic_ai.TextPart("ok")])),
+        name="a",
+        capabilities=[Durability(), *[NativeTool(pydantic_ai.WebSearchTool())] * is_hosted],
+    )
+    async with node.connect() as mesh:
+
+        @mesh.skill("search")
+        async def search(text: str, task: starling.Task[str]) -> bool:
+            is_first = framework == "openai_agents"
+            await (agents.Runner.run(first, text) if is_first else second.run(text))
+            return (await mesh.task(task.id)).repeatable
+
+        assert await mesh.offer("search", "go", attempts=1) is not is_hosted
+
+
+async def test_langgraph_thread_of_release_0_3_is_continued(node: PrivateMesh) -> None:
+    paid: list[int] = []
+    graph = StateGraph(MessagesState).add_node("pay", lambda _: paid.append(1))
+    graph.add_node("reply", lambda _: {"messages": ["done"]})
+    graph.add_edge(START, "pay").add_edge("pay", "reply")
+    async with node.connect() as mesh:
+        task = await mesh.offer("earlier", GO, wait=False)
+        earlier = graph.compile(checkpointer=Saver(mesh), interrupt_after=["pay"])
+        await earlier.ainvoke(GO, {"configurable": {"thread_id": task.id}})
+        serve(mesh, "earlier", graph.compile())
+        assert ((await mesh.result(task.id))["messages"][-1]["content"], paid) == ("done", [1])
 
 
 def test_budget_must_be_a_name() -> None:
