@@ -12,7 +12,7 @@ import json
 from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable
 from typing import Any
 
-from .adapters import agent_steps, context_changes, metering
+from .adapters import agent_steps, metering
 from .adapters.agent_steps import DISCARDS_MAX as DISCARDS_MAX
 from .adapters.agent_steps import AgentRun, inside, scope, worker_loop
 from .adapters.extras import needs
@@ -65,6 +65,7 @@ with needs("pydantic-ai"):
     from pydantic_ai.toolsets import AbstractToolset, ToolsetTool
     from pydantic_core import SchemaValidator, core_schema, to_json
 
+    from .adapters import context_changes
     from .adapters.pydantic_ai_codec import Codec
 
 _ANY_OBJECT = SchemaValidator(core_schema.dict_schema())  # the node checks the contract

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
+pytest.importorskip("openai")
+
 import httpx
 import openai
-import pytest
 
 import starling
 from starling.adapters.outages import is_hopeless, is_outage, note_failure, outage_delay
