@@ -32,7 +32,7 @@ def subtasks_count_and_a_replay_reports_nothing(place: Place) -> None:
 def a_fresh_start_names_both_agents(place: Place) -> None:
     cheap = ASK.format("small", 7) + "; exit 1"
     with serving(place, "answer", cheap, "--as", "cheap", "--repeatable") as folder:
-        offer(place, "answer", "question", "--backoff", "2s..2s", "--attempts", "100")
+        offer(place, "answer", "question", "--backoff", "2s..2s", "--attempts", "32")
         until("the run fails", lambda: "failed" in place.run("task", "show", "question").stdout)
     folder.rename(folder.with_name("cheap"))
     with serving(place, "answer", ASK.format("large", 300), "--as", "dear"):

@@ -105,7 +105,7 @@ TEST_CASE("a cost includes subtasks at any depth, at every node and after a rest
     CHECK(cost.tree[2].skill == "leaf");
     CHECK(cost.tree[2].parent == cost.tree[1].id);
     CHECK(cost.tree[1].input_tokens == 20);
-    CHECK(cost.took >= cost.tree[2].took + 2s);
+    CHECK(cost.took >= cost.tree[2].took + 1s);  // a voter dates an end when it hears of it
     REQUIRE(cost.agents.size() == 3);
     CHECK(cost.agents[0].runs == 1);
     CHECK(cost.agents[0].took >= 2s);
@@ -269,11 +269,12 @@ TEST_CASE("a dropped dead letter knows its cost", "[costs]") {
 }
 
 TEST_CASE("a cost is partial when a subtask is forgotten", "[costs]") {
-    Team mesh(1);
+    Team mesh;
     mesh.apply({{"skills", Map{{"leaf", Map{{"keep", "1h"}}}}}});
     mesh.complete_tree();
+    mesh.run(3s);
     mesh.skip(2h);
-    mesh.run(1s);
+    mesh.run(5s);
     const TaskCost cost = mesh.cost();
     CHECK(cost.input_tokens == 120);
     REQUIRE(gaps_of(cost) == "forgotten");
