@@ -36,6 +36,7 @@ RULES: list[tuple[str, str, Refused | Kept]] = [
     ("*", "transact-shared transact-disk transact-volatile", Refused("key_not_strict")),
     ("*", "act-shared act-large act-disk act-volatile", Refused("key_not_strict")),
     ("task-without-a-quorum", "task-*", Refused("needs_key")),
+    ("task-without-a-quorum", "charge", Refused("invalid")),
     ("step", "task-lock task-reserve*", Refused("invalid")),
     ("pool-thread", "task-lock task-reserve*", Refused("step_repeated", 1)),
     ("redelivered-event", "set-large", Refused("value_too_long")),
