@@ -29,7 +29,7 @@ from .named_errors import (
     TooManyConnections,
 )
 from .records import Document
-from .tracing import fresh_id
+from .tracing import current_trace, fresh_id
 from .transport.session import Session
 from .transport.wire import Broken, EventStream, duration_field, milliseconds, path_of, query_of
 from .workers.runs import current_run
@@ -294,7 +294,7 @@ class NodeLock(Lease):
         fields = {**self.fields, "fence": self.fence}
         if self._wait is not None:
             fields["wait_ms"] = max(0, wait_ms - round((self._within - self._wait) * 1000))
-        return await node.open_stream(self.path, fields)
+        return await node.open_stream(self.path, fields, current_trace())
 
     async def abandon(self) -> None:
         """Releases the lease of an act that has not ended, so that the next act finds it free."""

@@ -230,7 +230,8 @@ class Votes(Agreement, Consulted):
 
         As a decorator, it registers the function that decide() asks, in place of an earlier one.
         The function receives a VoteRequest. It returns an option, a Vote, or a dict with `option`,
-        `confidence` and `reason`. If it raises or returns anything else, the elector is missing,
+        `confidence` and `reason`. If it raises Retry, or meets an outage of its model, it is asked
+        again until the round ends. If it raises or returns anything else, the elector is missing,
         and the decision says why. A function that is not a coroutine runs in a thread.
 
         `await mesh.vote(name, option)` casts a vote on a decision from propose(): this agent's if

@@ -7,6 +7,7 @@ import os
 import shutil
 from contextlib import aclosing, closing
 from pathlib import Path
+from typing import TypedDict
 
 import pytest
 from lone_node import LoneNode
@@ -95,6 +96,20 @@ def test_a_body_above_the_limit_of_the_proxy_is_not_blamed_on_the_node(node, url
     node.write("value", value)
     words = ["-c", '"$@" < value', "sh", node.program, "set", "large", "-", "--url", url]
     assert "a proxy refused" in node.run(*words, program="sh").stderr
+
+
+@pytest.mark.parametrize(("fields", "is_published"), [(150, True), (20_000, False)])
+def test_a_worker_with_a_large_schema_passes_the_proxy(node, url, fields, is_published):
+    def fill(form):
+        return "filled"
+
+    names = [f"field_of_the_form_{number}" for number in range(fields)]
+    fill.__annotations__["form"] = TypedDict("Form", dict.fromkeys(names, int | None), total=False)
+    with starling.connect_sync(url=url) as mesh:
+        mesh.skill("fill", description="é" * 500)(fill)
+        assert mesh.offer("fill", {}, within=60) == "filled"
+        tools = mesh.request("GET", "/v1/tools?skills=fill")
+        assert (names[0] in json.dumps(tools)) == is_published
 
 
 @pytest.fixture

@@ -146,6 +146,35 @@ async def test_electors_without_a_valid_vote_are_missing_with_the_reason(dev: Pr
         assert reason in decision.missing[name]
 
 
+class RateLimitError(Exception):
+    status_code = 429
+
+
+@pytest.mark.parametrize("error", [starling.Retry("busy"), RateLimitError(), ConnectionError()])
+async def test_an_elector_is_asked_again_after_a_retry_or_an_outage(
+    dev: PrivateMesh, error: Exception
+) -> None:
+    errors = [error, error]
+
+    async def recovers(_: VoteRequest) -> str:
+        if errors:
+            raise errors.pop()
+        return "yes"
+
+    async with electorate(dev, recovers=recovers) as mesh:
+        decision = await mesh.decide("refund?", YES_NO, electors=["recovers"])
+    assert (decision.outcome, decision.missing) == ("yes", {})
+
+
+async def test_an_elector_that_would_retry_after_the_round_is_missing(dev: PrivateMesh) -> None:
+    async def later(_: VoteRequest) -> None:
+        raise starling.Retry("come back tomorrow", after=86400)
+
+    async with electorate(dev, later=later) as mesh:
+        decision = await mesh.decide("refund?", YES_NO, electors=["later"])
+    assert "come back tomorrow" in decision.missing["later"]
+
+
 async def test_a_reason_that_exceeds_a_value_is_shortened(dev: PrivateMesh) -> None:
     reason = "é" * 200_000
     as_dict = {"option": "yes", "reason": reason}
@@ -231,6 +260,18 @@ def test_a_shell_program_and_a_blocking_client_are_electors(dev: PrivateMesh) ->
             shell.terminate()
     assert (decided.returncode, json.loads(decided.stdout)["outcome"]) == (0, "2")
     assert (undecided.returncode, list(json.loads(undecided.stdout)["missing"])) == (6, ["shell"])
+
+
+def test_a_shell_elector_is_asked_again_after_exit_code_75(
+    dev: PrivateMesh, tmp_path: Path
+) -> None:
+    script = "mkdir asked && exit 75; echo yes"
+    words = [dev.program, "run", "--vote", "--as", "patient", "--", "sh", "-c", script]
+    with dev.connect_sync("asker") as mesh, subprocess.Popen(words, cwd=tmp_path) as shell:
+        try:
+            assert mesh.decide("refund?", YES_NO, electors=["patient"]).outcome == "yes"
+        finally:
+            shell.terminate()
 
 
 def test_the_close_refund_of_the_example_ends_with_a_human(dev: PrivateMesh) -> None:

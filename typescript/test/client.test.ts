@@ -8,7 +8,7 @@ import { after, before, test } from "node:test";
 import { z } from "zod";
 import {
   Conflict, connect, Invalid, KeyMissing, type Mesh, NodeTooOld, NodeUnreachable, NotFound,
-  NumberInexact, Reject, TimedOut, ValueMismatch,
+  NumberInexact, Reject, Retry, TimedOut, ValueMismatch,
 } from "../src/index.js";
 import { agentAt, gate } from "./harness.js";
 import { eventually, type Nodes, startNodes } from "./nodes.js";
@@ -207,6 +207,29 @@ test("a message gets its reply, and a rejected one is undeliverable", async (t) 
   await eventually(() => replies.length);
   assert.deepEqual(replies, [["bob", "HELLO"]]);
   assert.equal((await mesh.call("GET /v1/mail/{id}", { path: { id } })).state, "undeliverable");
+});
+
+test("an elector is asked again after a Retry or an outage of its model", async (t) => {
+  const errors = [new Retry(), Object.assign(new Error("too many requests"), { status: 429 })];
+  const patient = agentAt(t, nodes.address(), "patient");
+  patient.onVote(() => {
+    const error = errors.pop();
+    if (error) throw error;
+    return "yes";
+  });
+  await patient.start();
+  const vote = await mesh.decide("Pay?", ["yes", "no"], { electors: ["patient"] });
+  assert.equal(vote.decided, "yes");
+});
+
+test("a worker serves its skill whatever the size of its schema", async (t) => {
+  const clerk = agentAt(t, nodes.address(), "clerk");
+  const sizes = [20_000, 2_000_000];
+  for (const size of sizes) {
+    clerk.skill(`form${size}`, { input: z.object({}).describe("x".repeat(size)) }, () => size);
+  }
+  await clerk.start();
+  for (const size of sizes) assert.equal(await mesh.offer(`form${size}`, {}), size);
 });
 
 test("electors vote, and a person answers", async (t) => {

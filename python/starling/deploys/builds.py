@@ -16,9 +16,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import CodeType, FunctionType
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Any, Literal, NamedTuple, TypeAlias
 
-from ..codec.values import to_json
 from ..errors import Invalid
 from ..layout import FOLDER
 from .fingerprints import _sources_of, _unwrapped
@@ -69,10 +68,9 @@ class Build:
         return cls(digest, revision or "", dict(changed or {}))
 
     @property
-    def query(self) -> dict[str, str | None]:
-        """Its part of the query of /v1/serve."""
-        changed = to_json(self.changed).decode() if self.changed else None
-        return {"build": self.digest, "revision": self.revision or None, "changed": changed}
+    def fields(self) -> dict[str, Any]:
+        """Its part of the request to /v1/serve."""
+        return {"build": self.digest, "revision": self.revision, "changed": self.changed}
 
 
 def checked_changed(changed: Mapping[str, Remedy] | None) -> dict[str, Remedy]:

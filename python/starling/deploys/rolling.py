@@ -21,7 +21,6 @@ from typing import Any, NamedTuple
 
 from ..bids import BUILD_LABEL, PAYLOAD_LABEL
 from ..codec.shapes import Definitions, Shape
-from ..codec.values import from_json, to_json
 from ..errors import Error, Invalid, NotFound, ValueMismatch
 from ..records import Document
 from ..task import Task
@@ -56,12 +55,11 @@ class Rollout:
         self._others: list[_Other] = []
         self._listed_at = -math.inf
 
-    def published_in(self, query: Mapping[str, Any]) -> dict[str, Any]:
-        """Adds the label to the query of /v1/serve."""
-        labels = from_json(query.get("labels", "{}").encode())
+    def published_with(self, labels: Mapping[str, Any]) -> dict[str, Any]:
+        """Adds its label to the user's own."""
         for name in sorted(labels.keys() & self._own.keys()):
             raise Invalid(f"the label name {name!r} is reserved", "rename the label")
-        return {**query, "labels": to_json(labels | self._own).decode()}
+        return {**labels, **self._own}
 
     def gives_way(self, refusal: Invalid) -> bool:
         """Whether to serve without the label, because the user's own leave no room for it."""

@@ -389,7 +389,10 @@ class LocalNode:
             time.sleep(BLOCKING_PAUSE)
 
     async def events(
-        self, path: str | Callable[[], str], on_lost: Callable[[], None] = lambda: None
+        self,
+        path: str | Callable[[], str],
+        on_lost: Callable[[], None] = lambda: None,
+        fields: dict[str, Any] | None = None,
     ) -> AsyncGenerator[Event, None]:
         """Every event of a stream, for ever: when the node restarts it is opened again.
 
@@ -400,7 +403,7 @@ class LocalNode:
         is_stalled = False  # such a node opens the stream before it refuses it
         while True:
             try:
-                stream = await self.open_stream(path if isinstance(path, str) else path())
+                stream = await self.open_stream(path if isinstance(path, str) else path(), fields)
                 try:
                     while True:
                         name, document = event = _unless_refused(await stream.next())
@@ -423,11 +426,11 @@ class LocalNode:
                     was_told = True
             await asyncio.sleep(backoff.take())
 
-    async def open_stream(self, path: str, fields: dict[str, Any] | None = None) -> EventStream:
+    async def open_stream(
+        self, path: str, fields: dict[str, Any] | None = None, trace: Trace | None = None
+    ) -> EventStream:
         """Opens a stream, with a POST if there are `fields`. The caller closes it."""
         self.check_caller()
-        # A GET opens a stream of deliveries, which outlasts the block that it was opened in.
-        trace = None if fields is None else current_trace()
         method = "GET" if fields is None else "POST"
         request = request_bytes(method, path, fields, _headers_of(trace, self))
         if self.is_closed:

@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, NamedTuple, TypeAlias
 
 from ..bids import NUMBERS, Bid, BidRequest
-from ..codec.values import to_json
+from ..codec.values import from_json, to_json
 from ..errors import Decline, Invalid
 from ..records import Document
 from ..tracing import follow
@@ -45,14 +45,13 @@ class Bidding:
             raise Invalid(f"invalid description={description!r}", "use a string")
         if labels is not None and not isinstance(labels, Mapping):
             raise Invalid(f"invalid labels={labels!r}", 'use a dict such as {"region": "eu"}')
-        self.query: dict[str, Any] = {"description": description}  # for /v1/serve
-        if labels:
-            self.query["labels"] = to_json(dict(labels)).decode()
+        self.fields: dict[str, Any] = {"description": description}  # for /v1/serve
+        self.labels: dict[str, Any] = from_json(to_json(dict(labels or {})))
         if isinstance(bid, Bid):
-            self.query["bid"] = to_json(_fields_of(bid)).decode()
+            self.fields["bid"] = _fields_of(bid)
         elif callable(bid):
             check_handler(bid)
-            self.query["bidder"] = True
+            self.fields["bidder"] = True
             self._function, self._is_async, self._arguments = bid, is_async(bid), arguments_of(bid)
         elif bid is not None:
             raise Invalid(

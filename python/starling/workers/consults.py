@@ -1,6 +1,6 @@
 """Handlers that the mesh asks by the agent's name: electors, writers in a conflict, arbiters.
 
-    `asked` event ──handler──> answer | any other end: a failure with its reason
+    `asked` event ──handler──> answer | Retry or an outage: it is asked again | a failure
           └── withdrawn, or its time is over: the handler is stopped, and nothing is sent
 
 A request that comes again while its handler runs, because the node restarted, does not run twice.
@@ -13,7 +13,8 @@ from contextlib import aclosing, suppress
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from ..errors import Error, Invalid, error_of
+from ..adapters.outages import is_outage, retry_after
+from ..errors import Error, Invalid, Retry, error_of
 from ..named_errors import ConsultationAnswered, ConsultationOver
 from ..records import Document
 from ..tracing import follow
@@ -21,7 +22,7 @@ from ..transport.local_node import log
 from ..transport.session import Session
 from ..transport.wire import path_of, query_of
 from .handlers import SLOTS_MAX, check_handler, name_of, parameters_of
-from .runs import Outcome, Run, outcome_of
+from .runs import Outcome, Run, outcome_of, reason_of
 from .serving import PASSING, Serving
 from .supervisor import Registration, Supervisor
 
@@ -68,6 +69,18 @@ class _Consultant(Serving):
             return False
         self._conversions = other._conversions
         return True
+
+    async def _call(
+        self, run: Run, handler: Callable[..., Any], is_coroutine: bool, arguments: Any
+    ) -> Any:
+        """No adapter is needed to recognize an outage, as such a handler may run twice anyway."""
+        try:
+            return await super()._call(run, handler, is_coroutine, arguments)
+        except Exception as error:
+            if not is_outage(error):
+                raise
+            log.warning("%s: %s meets an outage: %s", self.name, run.id, reason_of(error))
+            raise Retry(f"{type(error).__name__}: {error}", after=retry_after(error)) from error
 
     async def _read(self) -> None:
         async with aclosing(self._node.events(self._path)) as events:
@@ -142,7 +155,8 @@ class _Consultant(Serving):
                 outcome = outcome_of(error)
         if outcome.end != "stopped":
             path = path_of("consultations", request.id, "fail")
-            await self._post(path, {"reason": outcome.reason})
+            retry = {"retry_after_ms": outcome.after_ms} if outcome.end == "retry" else {}
+            await self._post(path, {"reason": outcome.reason, **retry})
 
 
 def check_consulted(handler: Callable[..., Any], slots: int = SLOTS) -> None:

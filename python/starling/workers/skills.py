@@ -27,7 +27,7 @@ from ..deploys.rolling import Rollout
 from ..deploys.takeover import look_for_tasks
 from ..errors import Decline, Error, Invalid, error_of
 from ..limit_records import ReservationUnreachable
-from ..named_errors import FinishUnknown, UpgradeNeeded
+from ..named_errors import FinishUnknown, MethodNotAllowed, UpgradeNeeded
 from ..records import Document
 from ..steps import step_pools
 from ..steps.attempts import SUSPENDED, Attempt
@@ -39,7 +39,6 @@ from ..steps.step_log import StepLog
 from ..task import Task
 from ..tracing import handle
 from ..transport.local_node import log
-from ..transport.wire import query_of
 from .bidding import Bidding
 from .handlers import arguments_of
 from .inputs import payload_schema_of
@@ -51,7 +50,7 @@ from .supervisor import Supervisor
 from .tracebacks import traceback_of
 
 DESCRIPTION_MAX = 1024  # bytes; nodes refuse a longer one
-TARGET_MAX = 15_000  # bytes of a path and its query; a node reads 16 KiB of headers
+SCHEMA_MAX = 32 * 1024  # bytes; nodes refuse a longer one
 REMEMBERED_MAX = 256  # results that came too late, in case their tasks come again
 NO_RUN_LIMIT = 30 * 86400.0  # seconds; the node sends this for a task without one
 START_WITHIN = 1.0  # seconds of its run limit, and at most 5%, that a task may wait for a slot
@@ -60,6 +59,8 @@ ESCAPED_MAX = 1000
 UPGRADE_LOOK = 1.0  # seconds between two requests to serve in a mesh that is not upgraded yet
 REPORT_WITHIN = 0.5  # seconds of its run limit that a failed run keeps for its report
 UNREACHABLE_AFTER_MS = 2000  # until a task tries again to reach its reservation
+
+_SCHEMA_TOO_LARGE = "skill %s: the payload's schema is too large for its tool; use a contract"
 
 
 class Skill(Serving):
@@ -85,15 +86,20 @@ class Skill(Serving):
         self._agent = session.agent
         self._session = session._session
         self._arguments = arguments_of(handler)
-        query = {"skill": name, "slots": slots, "agent": session.agent, "session": self._session}
-        query |= build.query | {"exact": True}
         self._rollout = Rollout(session, name, handler, build.digest)
-        self._path = "/v1/serve" + query_of(self._rollout.published_in(query | bidding.query))
-        self._schema = _schema_in_query(name, handler, TARGET_MAX - len(self._path))
-        self._query = query_of(query | bidding.query)
-        self._terms = self._query, self._schema
+        self._fields = build.fields | bidding.fields
+        self._fields.update(
+            skill=name,
+            slots=slots,
+            agent=session.agent,
+            session=self._session,
+            exact=True,
+            grace_ms=max(1, round(1000 * min(self._grace, AFTER_MAX))),
+            labels=self._rollout.published_with(bidding.labels),
+            schema=_schema_of(name, handler),
+        )
+        self._terms = to_json(self._fields)
         self._lookout: asyncio.Task[None] | None = None
-        self._grace_ms = max(1, round(1000 * min(self._grace, AFTER_MAX)))
         self.build = build
         self._bidding = bidding
         self._suspend_after = suspend_after
@@ -168,8 +174,7 @@ class Skill(Serving):
         try:
             while True:
                 try:
-                    path = f"{self._path}&grace_ms={self._grace_ms}{self._schema}"
-                    return await self._read_events(path)
+                    return await self._read_events()
                 except Error as error:
                     if _lacks_builds(error):
                         if not was_told:
@@ -177,7 +182,9 @@ class Skill(Serving):
                         was_told = True
                         await asyncio.sleep(UPGRADE_LOOK)
                     elif isinstance(error, Invalid) and self._rollout.gives_way(error):
-                        self._path = f"/v1/serve{self._query}"
+                        self._fields["labels"] = self._bidding.labels
+                    elif error.field == "schema" and self._fields.pop("schema", None):
+                        log.warning(_SCHEMA_TOO_LARGE, self._skill)
                     else:
                         raise
         finally:
@@ -185,8 +192,8 @@ class Skill(Serving):
             if self._lookout is not None:
                 self._lookout.cancel()
 
-    async def _read_events(self, path: str) -> None:
-        async with aclosing(self._node.events(path, self._on_lost)) as events:
+    async def _read_events(self) -> None:
+        async with aclosing(self._node.events("/v1/serve", self._on_lost, self._fields)) as events:
             async for name, document in events:
                 if name == "task":
                     self._take(document)
@@ -433,17 +440,16 @@ class Skill(Serving):
         return report_of_unfit(reason_of(error), what)
 
 
-def _schema_in_query(skill: str, handler: Callable[..., Any], room: int) -> str:
-    """The part of the query of /v1/serve that publishes the schema of the handler's payload."""
+def _schema_of(skill: str, handler: Callable[..., Any]) -> Document | None:
+    """The schema of the handler's payload, if it can be published."""
     try:
         schema = payload_schema_of(handler)
-        part = "&" + query_of({"schema": to_json(schema).decode()})[1:] if schema else ""
+        if len(to_json(schema)) <= SCHEMA_MAX:
+            return schema or None
     except (TypeError, ValueError, Invalid):  # such as a default value that is not JSON
-        return ""
-    if len(part) <= room:
-        return part
-    log.warning("skill %s: the payload's schema is too long for its tool; use a contract", skill)
-    return ""
+        return None
+    log.warning(_SCHEMA_TOO_LARGE, skill)
+    return None
 
 
 def description_of(handler: Callable[..., Any]) -> str:
@@ -469,6 +475,5 @@ def _version_of(task: Task) -> tuple[str, int]:
 
 
 def _lacks_builds(refusal: Error) -> bool:
-    """A node of release 0.3 does not know the fields."""
-    is_unknown = refusal.field in ("build", "changed", "exact", "revision")
-    return (is_unknown and refusal.name == "query_malformed") or isinstance(refusal, UpgradeNeeded)
+    """A node of release 0.3 takes only a GET."""
+    return isinstance(refusal, MethodNotAllowed | UpgradeNeeded)

@@ -1,7 +1,9 @@
 // The handler that casts an agent's votes.
 
 import type { Session } from "../client/session.js";
-import { ConsultationAnswered, ConsultationOver, isPassing, reasonOf } from "../errors.js";
+import {
+  ConsultationAnswered, ConsultationOver, isPassing, reasonOf, Retry, StarlingError,
+} from "../errors.js";
 import type { Consultation, ConsultationStream, Vote } from "../generated/routes.js";
 import { scopeOf } from "../scope.js";
 import { after } from "../timing.js";
@@ -29,7 +31,23 @@ export type Ballot = string | { option: string; reason?: string; confidence?: nu
 export type VoteHandler<T> =
   (request: VoteRequest<T>, context: HandlerContext) => Ballot | PromiseLike<Ballot>;
 
+const OUTAGES = /^(APIConnection(Timeout)?Error|TimeoutError|ECONN(REFUSED|RESET)|ETIMEDOUT)$/;
+
+/** Whether an error of a model's SDK is a rate limit, a server error or a lost connection. */
+function isOutage(error: unknown, depth = 4): boolean {
+  if (!(error instanceof Error) || error instanceof StarlingError || !depth) return false;
+  const more = error as { status?: unknown; statusCode?: unknown; code?: unknown };
+  const status = more.status ?? more.statusCode;
+  if (typeof status === "number") return status === 408 || status === 429 || status >= 500;
+  const names = [error.name, error.constructor.name, more.code];
+  if (names.some((name) => typeof name === "string" && OUTAGES.test(name))) return true;
+  // The AI SDK wraps the last of its own retries.
+  return isOutage(error.cause ?? (error as { lastError?: unknown }).lastError, depth - 1);
+}
+
 export class Elector extends Serving<ConsultationStream> {
+  readonly #running = new Map<string, Job>(); // by request, until its handler has ended
+
   constructor(session: Session, private readonly handler: VoteHandler<unknown>) {
     const own = { session: session.id, topic: "vote" };
     const query = queryOf({ ...own, agent: session.agent });
@@ -39,10 +57,22 @@ export class Elector extends Serving<ConsultationStream> {
 
   protected override onEvent({ event, data }: ConsultationStream): void {
     if (event !== "asked" && event !== "withdrawn") return;
-    const open = [...this.jobs].find((each) => each.id === data.id && !each.signal.aborted);
+    const open = this.#running.get(data.id);
     if (event === "withdrawn") return open?.stop("withdrawn");
+    if (open && !open.signal.aborted) return; // a restarted node asks again
     const job = new Job(data.id);
-    if (!open) this.begin(job, () => this.#answer(data, job)); // a restarted node asks again
+    this.#running.set(job.id, job);
+    this.begin(job, () => this.#answer(data, job));
+  }
+
+  async #choose(request: VoteRequest, signal: AbortSignal): Promise<Ballot> {
+    try {
+      return await this.handler(request, { signal });
+    } catch (error) {
+      if (signal.aborted || !isOutage(error)) throw error;
+      this.log(`its model has an outage: ${reasonOf(error)}`);
+      throw new Retry({ reason: reasonOf(error) });
+    }
   }
 
   async #answer({ id, data, within_ms, traceparent }: Consultation, job: Job): Promise<void> {
@@ -50,8 +80,9 @@ export class Elector extends Serving<ConsultationStream> {
     const cancelTimer = after(within_ms, () => job.stop("timed_out"));
     const scope = scopeOf(`the vote request ${id}`, traceparent);
     const request = data as VoteRequest;
-    const outcome = await this.outcomeOf(scope, () => this.handler(request, { signal }));
+    const outcome = await this.outcomeOf(scope, () => this.#choose(request, signal));
     cancelTimer();
+    if (this.#running.get(id) === job) this.#running.delete(id);
     if (signal.aborted) return;
     const post = (path: string, fields: object): Promise<unknown> =>
       this.session.transport.report(pathOf("consultations", id) + path, fields).catch((error) => {
@@ -60,7 +91,9 @@ export class Elector extends Serving<ConsultationStream> {
         }
       });
     if (outcome.end !== "done" || outcome.value === undefined) {
-      await post("/fail", { reason: outcome.end === "done" ? "it abstains" : outcome.reason });
+      const reason = outcome.end === "done" ? "it abstains" : outcome.reason;
+      const retry_after_ms = outcome.end === "retry" ? outcome.after : undefined;
+      await post("/fail", { reason, retry_after_ms });
       return;
     }
     await post("", { value: outcome.value }).catch((error: unknown) => {

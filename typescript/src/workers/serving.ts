@@ -46,7 +46,7 @@ export class Serving<E = never, J extends Pick<Job, "stop"> = Job> {
 
   constructor(
     readonly name: string, protected readonly session: Session, private readonly target: string,
-    private readonly accepted = "opened",
+    private readonly accepted = "opened", protected readonly body?: Record<string, unknown>,
   ) {}
 
   get isIdle(): boolean {
@@ -55,7 +55,10 @@ export class Serving<E = never, J extends Pick<Job, "stop"> = Job> {
 
   /** Takes work until close(), also across restarts of the node. It throws the node's refusal. */
   async serve(onReady: () => void): Promise<void> {
-    const streaming = { signal: this.#closing.signal, onLost: () => this.onLost?.() };
+    const { body } = this;
+    const streaming = {
+      signal: this.#closing.signal, onLost: () => this.onLost?.(), body, method: body && "POST",
+    };
     const events = this.session.transport.events<{ event: string }>(() => this.target, streaming);
     try {
       for await (const item of events) {

@@ -8,7 +8,7 @@ import type { Session } from "../client/session.js";
 import { Build, type Remedy } from "../deploys/build.js";
 import { type Code, rolloutDecline } from "../deploys/rollout.js";
 import {
-  cut, Decline, FinishUnknown, Invalid, isPassing, isSignal, QueryMalformed, reasonOf, Reject,
+  cut, Decline, FinishUnknown, Invalid, isPassing, isSignal, MethodNotAllowed, reasonOf, Reject,
   Retry, StarlingError, UpgradeNeeded,
 } from "../errors.js";
 import type * as api from "../generated/routes.js";
@@ -27,7 +27,7 @@ import { inputOf, Serving, stackOf, UnfitInput } from "./serving.js";
 import { Slots } from "./slots.js";
 
 const SUSPEND_AFTER = 10_000;
-const TARGET_MAX = 15_000; // bytes of a path and its query; a node reads 16 KiB of headers
+const SCHEMA_MAX = 32 * 1024; // bytes; nodes refuse a longer one
 const REMEMBERED_MAX = 256; // results that came too late, in case their tasks come again
 const NO_RUN_LIMIT = 30 * 86_400_000; // the node sends this for a task without one
 const START_WITHIN = 1000; // of its run limit, and at most 5%, that a task may wait for a slot
@@ -106,12 +106,11 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
     const identity = { skill, build: build.digest, agent, revision };
     const schema = jsonSchemaOf(options.input);
     const labels = { ...options.labels, starling_payload: digestOf(schema ?? "", 8) };
-    const target = "/v1/serve" + queryOf({
+    super(`skill ${skill}`, session, "/v1/serve", "opened", {
       ...identity, exact: true, ...fields, slots, session: session.id, grace_ms: Math.max(1, grace),
-      labels, ...(typeof bid === "function" ? { bidder: true } : { bid }),
+      labels, schema, ...(typeof bid === "function" ? { bidder: true } : { bid }),
     });
-    const whole = target + queryOf({ schema }).replace("?", "&");
-    super(`skill ${skill}`, session, whole.length <= TARGET_MAX ? whole : target);
+    if (encode(schema ?? null).length > SCHEMA_MAX) this.#dropSchema();
     const suspendAfter = milliseconds("suspendAfter", options.suspendAfter ?? SUSPEND_AFTER);
     this.#worker = {
       transport, agent, slots: new Slots(slots), grace, suspendAfter, build, errors,
@@ -135,13 +134,21 @@ export class SkillWorker extends Serving<api.WorkerStream, Run> {
           void this.#warnOfStranded();
         });
       } catch (error) {
-        // A node of 0.3.0 does not know the field.
-        const isOld = error instanceof QueryMalformed && ["build", "exact"].includes(error.field);
+        const isOfSchema = error instanceof StarlingError && error.field === "schema";
+        if (isOfSchema && this.#dropSchema()) continue;
+        const isOld = error instanceof MethodNotAllowed; // a node of 0.3.0 takes only a GET
         if (!isOld && !(error instanceof UpgradeNeeded)) throw error;
         if (!hasSaid) this.log("it waits for the mesh's upgrade; see `starling upgrade`");
         hasSaid = true;
       }
     }
+  }
+
+  /** The skill is served without it. Returns false if there was none. */
+  #dropSchema(): boolean {
+    if (!this.body?.schema) return false;
+    this.log("the input's schema is too large for its tool; use a contract");
+    return delete this.body.schema;
   }
 
   async #warnOfStranded(): Promise<void> {
