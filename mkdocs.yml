@@ -27,6 +27,7 @@ nav:
       - concepts/comparison.md
       - concepts/glossary.md
   - Core guides:
+      - guides/team.md
       - guides/state.md
       - guides/tasks.md
       - guides/allocation.md

@@ -40,7 +40,7 @@ support = agents.Agent(
     model_settings=agents.ModelSettings(include_usage=True),
     tools=[refund],
 )
-durable(support, stream=True)
+durable(support, stream=True, budget="tokens")
 
 
 @desk.skill(slots=32, backoff_max=5)

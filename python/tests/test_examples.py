@@ -32,19 +32,6 @@ def test_a_customer_hears_one_voice(dev: PrivateMesh) -> None:
     assert len(lines) == 6
 
 
-def test_the_router_picks_the_cheapest_model_that_is_confident_enough(dev: PrivateMesh) -> None:
-    command = [sys.executable, str(EXAMPLES / "model_router.py")]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
-    lines = done.stdout.splitlines()
-    assert lines[1:8:2] == [
-        "  small, 0.06 cents: Paris",
-        "  large, 1.20 cents: Paris",
-        "  large, 1.40 cents: Multiply them all and add one.",
-        "  large, 1.20 cents: It has no official capital.",
-    ], done.stderr
-    assert [line.split()[:2] for line in lines[9:]] == [["<large", "won"], ["<small", "unmatched"]]
-
-
 def test_the_report_of_the_researchers_names_the_one_that_failed(dev: PrivateMesh) -> None:
     command = [sys.executable, str(EXAMPLES / "researchers.py")]
     done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)

@@ -148,6 +148,7 @@ async def test_requeued_message_does_not_erase_later_ones(
     worker["support"].model = ScriptedModel(turns)
     async with worker["desk"].running() as mesh:
         await mesh.apply_policy(json.loads((DESK / "policy.json").read_text()))
+        await mesh.set_limit("tokens", 1000)
         with pytest.raises(starling.DeadLettered):
             await mesh.offer("reply", {"chat": "ann", "text": "x"}, id="x")
         await mesh.offer("reply", {"chat": "ann", "text": "y"})
@@ -169,6 +170,7 @@ async def test_refund_settles_its_reservation(
     async with worker["desk"].running() as mesh, asyncio.timeout(PATIENCE):
         await mesh.apply_policy(json.loads((DESK / "policy.json").read_text()))
         await mesh.set_limit("refunds", 500)
+        await mesh.set_limit("tokens", 1000)
         task = await mesh.offer("reply", {"chat": "ann", "text": "x"}, wait=False)
         while not (questions := await mesh.questions()):
             await asyncio.sleep(0.1)

@@ -148,6 +148,7 @@ def main():
         client = mesh.connect_sync(timeout=60)
         client.apply_policy(json.loads((DESK / "policy.json").read_text()))
         client.set_limit("refunds", BUDGET)
+        client.set_limit("tokens", 100 * BUDGET)
         for name, node in ("model", 1), ("web", 1), ("worker", 2):
             desk.start(name, node)
         url = f"http://127.0.0.1:{desk.port}/"

@@ -14,7 +14,6 @@ ALLOWED = [
     ("python_decoding", "needs the type statement", "scripts/newest_python runs it."),
     ("python_langgraph_saver", "STARLING_NIGHTLY=1", "scripts/newest_frameworks runs it."),
     ("python_langgraph_serve", "STARLING_NIGHTLY=1", "scripts/newest_frameworks runs it."),
-    ("python_model_panel", "STARLING_TEST_MODEL", "It downloads a language model."),
     ("python_openai_agents_outages", "STARLING_NIGHTLY=1", "scripts/newest_frameworks runs it."),
     ("python_pydantic_ai_conformance", "needs `fastmcp`", "It tests an optional dependency."),
     ("python_pydantic_ai_conformance", "by_start_order", "It is for another kind of engine."),
