@@ -6,7 +6,6 @@ import re
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
-from events_test import until
 from place import Place
 from steps_test import offer, reaches, serving, text
 
@@ -30,10 +29,10 @@ def subtasks_count_and_a_replay_reports_nothing(place: Place) -> None:
 
 
 def a_fresh_start_names_both_agents(place: Place) -> None:
-    cheap = ASK.format("small", 7) + "; exit 1"
+    cheap = ASK.format("small", 7) + "; echo 2s; exit 75"
     with serving(place, "answer", cheap, "--as", "cheap", "--repeatable") as folder:
-        offer(place, "answer", "question", "--backoff", "2s..2s", "--attempts", "32")
-        until("the run fails", lambda: "failed" in place.run("task", "show", "question").stdout)
+        offer(place, "answer", "question")
+        reaches(place, "question", "waiting", "backoff")
     folder.rename(folder.with_name("cheap"))
     with serving(place, "answer", ASK.format("large", 300), "--as", "dear"):
         reaches(place, "question", "done")
