@@ -293,7 +293,7 @@ class Mesh(
             def make() -> Skill:
                 text = description_of(handler) if description is None else description
                 bidding = Bidding(text, labels, bidder)
-                bidding.query |= retries | ({"repeatable": True} if repeatable else {})
+                bidding.fields |= retries | ({"repeatable": True} if repeatable else {})
                 return Skill(self, skill, slots, function, bidding, suspend_after, build)
 
             self._begin(Registration(("skill", skill), handler, make), replace=True)
