@@ -10,7 +10,7 @@
 //   charges_count_once        the second limit has each confirmed charge, and no more than was sent
 //
 // A lost disk, a removed node or a stepped clock can strand a hold, and an older level has no
-// queue, so plans with these check only the first. Not thread safe.
+// queue, so plans with these check none of them. Not thread safe.
 #pragma once
 
 #include "sim/clients/worker_load.hpp"
