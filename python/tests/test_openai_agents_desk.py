@@ -18,7 +18,8 @@ from typing import Any
 
 import httpx
 import pytest
-from agents.testing import ScriptedModel, assistant_message, function_call
+from agents import Usage
+from agents.testing import ModelStep, ScriptedModel, assistant_message, function_call
 from conftest import PATIENCE
 from mesh import free_ports
 
@@ -132,6 +133,12 @@ def test_bad_requests_are_refused_and_not_repeated(web: httpx.Client) -> None:
     assert "not available" in events_of(web, "/chats/eva/2", "no cursor")[0]["data"]
 
 
+def steps(*outputs: Any) -> list[ModelStep]:
+    """The desk's budget needs a model that reports its tokens."""
+    usage = Usage(requests=1, input_tokens=2, output_tokens=1, total_tokens=3)
+    return [ModelStep([each], usage=usage) for each in outputs]
+
+
 @pytest.fixture
 def own_mesh() -> Iterator[None]:
     with PrivateMesh(nodes=1) as mesh, mesh.as_default():
@@ -144,8 +151,8 @@ async def test_requeued_message_does_not_erase_later_ones(
     for name in "DESK_MODEL", "OPENAI_API_KEY":
         monkeypatch.setenv(name, "none")
     worker = runpy.run_path(str(DESK / "desk.py"))
-    turns = [starling.Reject("refused"), [assistant_message("to y")], [assistant_message("to x")]]
-    worker["support"].model = ScriptedModel(turns)
+    replies = steps(assistant_message("to y"), assistant_message("to x"))
+    worker["support"].model = ScriptedModel([starling.Reject("refused"), *replies])
     async with worker["desk"].running() as mesh:
         await mesh.apply_policy(json.loads((DESK / "policy.json").read_text()))
         await mesh.set_limit("tokens", 1000)
@@ -166,7 +173,7 @@ async def test_refund_settles_its_reservation(
         monkeypatch.setenv(name, "none")
     worker = runpy.run_path(str(DESK / "desk.py"))
     call = function_call("refund", {"order": "A-17", "euros": 12.5}, call_id="1")
-    worker["support"].model = ScriptedModel([[call], [assistant_message("Done.")]])
+    worker["support"].model = ScriptedModel(steps(call, assistant_message("Done.")))
     async with worker["desk"].running() as mesh, asyncio.timeout(PATIENCE):
         await mesh.apply_policy(json.loads((DESK / "policy.json").read_text()))
         await mesh.set_limit("refunds", 500)

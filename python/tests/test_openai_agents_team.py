@@ -70,7 +70,7 @@ def test_the_questions_of_the_guide_get_their_answers(shell: Callable[[str], str
 
     shell("starling limit set tokens 1 --unit tokens")
     until(lambda: not shell("starling task offer research 'What now?' --attempts 1 --wait"))
-    assert "tokens" in shell("starling dead ls")
+    assert "LimitReached" in shell("starling dead ls")
 
 
 def test_answers_and_budget_are_exact_after_an_outage_and_kills() -> None:
