@@ -99,7 +99,7 @@ class Story:
             assert result["text"] == f"A made-up answer of the {result['by']} model to: {question}"
             (subtask,) = [each for each in client.task_cost(task).tree if each.id != task]
             assert subtask.worker == result["by"], (subtask, result)
-            moved += client.task(subtask.id).document["fresh_starts"] > 0
+            moved += client.task(subtask.id).fresh_starts > 0
             expected = {"Will": "vote", "Should": "human:eva"}.get(question.split()[0])
             assert result.get("approved_by") == expected, (question, result)
             assert client.get(f"findings/{task}").value == f"{question}\n{result['text']}"
