@@ -177,6 +177,7 @@ struct RunState {
     const Bytes* checked_payload = nullptr;  // empty unless the task has a check
     // With the entries of discarded runs. Null unless the task has started afresh.
     std::shared_ptr<const LogEntries> whole_log{};
+    std::uint32_t number = 0;  // Attempt::run
 };
 
 // A local run that can write to its step log.

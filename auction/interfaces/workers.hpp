@@ -45,6 +45,7 @@ public:
     using Participant::expect_progress;
     using Participant::follow_run;
     using Participant::has_check;
+    using Participant::has_discarded_runs;
     using Participant::log_of;
     using Participant::note_activity;
     using Participant::progress;

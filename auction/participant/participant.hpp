@@ -120,6 +120,7 @@ public:
     [[nodiscard]] std::optional<DurableRun> durable_run_of(const TaskId& task) const;
     // Null: the run is over. It is valid until the next call of the auctions.
     [[nodiscard]] Takeover* takeover_of(const Award& award);
+    [[nodiscard]] bool has_discarded_runs(const Award& award);
     void note_activity(const Award& award);  // the handler is not stuck
     [[nodiscard]] bool has_check(const Award& award) const;
     // Returns the number of the change, for LogNews. Zero: the run is over, or its task has no key.

@@ -40,8 +40,8 @@ void Participant::begin_log(Job& job, Assignment& assignment, LogEntries entries
     job.has_started_afresh =
         worker != nullptr && roster_.verdict_on(worker->profile, skill, bound).starts_afresh;
     if (job.has_started_afresh) {
-        const FreshStart start{job.epoch.round, bound.binding.ownership.owner,
-                               worker->profile.code};
+        const FreshStart start{job.epoch.round, bound.binding.ownership.owner, worker->profile.code,
+                               job.run};
         entries.push_back(start.entry(job.started_ms));
     }
     if (std::ranges::any_of(entries, &LogEntry::is_fresh_start)) {
@@ -97,10 +97,14 @@ std::optional<RunState> Participant::follow_run(const Award& award) {
     if (job != nullptr && job->told) job->has_lost_steps = true;
     if (job == nullptr || job->told) return std::nullopt;
     job->is_followed = true;
-    return RunState{
-        &job->record,  job->epoch,         job->writer ? job->writer->confirmed() : nullptr,
-        job->log,      job->payload_bytes, &job->checked_payload,
-        job->whole_log};
+    return RunState{&job->record,
+                    job->epoch,
+                    job->writer ? job->writer->confirmed() : nullptr,
+                    job->log,
+                    job->payload_bytes,
+                    &job->checked_payload,
+                    job->whole_log,
+                    job->run};
 }
 
 // Renewals prove too little: the failure detector replaces a node before its lease ends, and the
@@ -134,6 +138,11 @@ std::optional<DurableRun> Participant::durable_run_of(const TaskId& task) const 
 Takeover* Participant::takeover_of(const Award& award) {
     Job* job = running(award);
     return job == nullptr ? nullptr : &job->takeover;
+}
+
+bool Participant::has_discarded_runs(const Award& award) {
+    const Job* job = running(award);
+    return job != nullptr && !job->told && job->whole_log != nullptr;
 }
 
 void Participant::note_activity(const Award& award) {

@@ -23,8 +23,9 @@ struct FreshStart {
     std::uint32_t round = 0;  // of the epoch of the run that has started afresh
     WorkerCode from{};
     WorkerCode to{};
+    std::uint32_t run = 0;  // Attempt::run of that run
 
-    STARLING_FIELDS(round, from, to)
+    STARLING_FIELDS(round, from, to, run)
 
     [[nodiscard]] LogEntry entry(std::uint64_t now_ms) const;
 };

@@ -108,19 +108,25 @@ std::optional<Error> fault_in_outage(const TaskFailAsk& ask) {
         "omit it, or say when to retry", Changed::no};
 }
 
-// A report that may end a task waits for the task's settlements.
-template <class Ask>
-void report_when_settled(const Serving& request, Ask ask) {
-    request.parts.the<EmitService>().precede(ask, request.turn);
+// A report that may end a task waits for the task's settlements. See StepService::end_blocks().
+template <class Ask, class Then>
+void when_settled(const Serving& request, Ask ask, bool passes_on, Then then) {
     StepService& steps = request.parts.the<StepService>();
-    RunSteps* run = steps.end_blocks(ask.award, ask.choices, request.turn);
-    if (run == nullptr) return on(request, std::as_const(ask));
+    RunSteps* run = steps.end_blocks(ask.award, ask.choices, passes_on, request.turn);
+    if (run == nullptr) return then(request, ask);
     request.parts.the<WorkerService>().await_report(ask.award, request.turn.now.boot_time);
-    auto report = [parts = &request.parts, call = request.call, held = std::move(ask)](
+    auto report = [parts = &request.parts, call = request.call, held = std::move(ask), then](
                       RunSteps* /*run*/, const Turn& later) {
-        on(Serving{*parts, call, later}, held);
+        then(Serving{*parts, call, later}, held);
     };
     steps.when_ready(*run, std::move(report), request.turn);
+}
+
+template <class Ask>
+void report_when_settled(const Serving& request, Ask ask, bool passes_on = false) {
+    request.parts.the<EmitService>().precede(ask, request.turn);
+    when_settled(request, std::move(ask), passes_on,
+                 [](const Serving& ready, const Ask& held) { on(ready, held); });
 }
 
 // An acceptance names a build, so a worker without one cannot continue the task.
@@ -240,12 +246,20 @@ void on(const Serving& request, const TaskFailAsk& ask) {
 }
 
 void on(const Serving& request, const TaskFailAndPauseAsk& ask) {
-    if (!ends_in_doubt(request, ask)) end_without_result(request, ask, {ask.where.escaped});
+    if (ends_in_doubt(request, ask)) return;
+    when_settled(request, ask, true, [](const Serving& ready, const TaskFailAndPauseAsk& held) {
+        end_without_result(ready, held, {held.where.escaped});
+    });
 }
 
 void on(const Serving& request, const TaskDeclineAsk& ask) {
     if (ends_in_doubt(request, ask)) return;
-    if (!ask.choices || !ask.choices->diverged) return end_without_result(request, ask, {});
+    if (!ask.choices || !ask.choices->diverged) {
+        const auto end = [](const Serving& ready, const TaskDeclineAsk& held) {
+            end_without_result(ready, held, {});
+        };
+        return ask.is_final ? when_settled(request, ask, true, end) : end(request, ask);
+    }
     Divergence stop = *ask.choices->diverged;
     if (!ask.reason.empty()) stop.reason = ask.reason;
     if (stop.reason.empty()) stop.reason = "the run has left the recorded path";
@@ -309,7 +323,8 @@ void serve_report(const Serving& request, TaskFinishAsk ask) {
 
 void serve_report(const Serving& request, TaskFailAsk ask) {
     if (const auto fault = fault_in_outage(ask)) return refuse_with(request, *fault);
-    if (!ends_in_doubt(request, ask)) report_when_settled(request, std::move(ask));
+    const bool postpones = ask.retry_after.has_value();
+    if (!ends_in_doubt(request, ask)) report_when_settled(request, std::move(ask), postpones);
 }
 
 template <class Ask>

@@ -168,6 +168,107 @@ TEST_CASE("a fresh start ends holds at their settled amount, or else in full", "
           1);
 }
 
+// Its runs reserve 400 of 1,000 around the step `model`.
+struct Spenders : Rivals {
+    Spenders() { must(reply(1, LimitSetAsk{"tokens", LimitAmount::whole(1000)})); }
+
+    Run holding(Worker& worker) {
+        Run task = next(worker);
+        const TaskWait wait = TaskWait::reserve("budget", "tokens", LimitAmount::whole(400));
+        const RunChoices began{
+            {{task.replay.value().next_choice++, ChoiceKind::began, "budget", wait.kind}}};
+        REQUIRE(must(reply(task.node, WaitOpenAsk{task.award, wait, began})).steps.size() == 1);
+        return task;
+    }
+
+    static RunChoices tried(const Run& task, ChoiceKind end = ChoiceKind::failed) {
+        const std::uint32_t first = task.replay.value().next_choice;
+        RunChoices sent{{{first, ChoiceKind::began, "model"}}};
+        if (end != ChoiceKind::began) sent.choices.push_back({first + 1, end, "model"});
+        return sent;
+    }
+
+    void meet_outage(const Run& task, const RunChoices& sent) {
+        must(reply(task.node, TaskFailAsk{task.award, "an outage", true, 1ms, sent, {{"model"}}}));
+    }
+
+    // What is spent, and what is held.
+    std::string counted() {
+        run(5s);
+        const LimitState limit = must(reply(1, LimitShowAsk{"tokens", 4s}));
+        return limit.spent.text() + " " + limit.held.text();
+    }
+};
+
+TEST_CASE("a fresh start frees a hold only if its steps have failed and its run has passed on",
+          "[afresh]") {
+    Spenders mesh;
+    mesh.offer(job());
+    const Run first = mesh.holding(mesh.cheap);
+    const int end = GENERATE(0, 1, 2, 3, 4, 5, 6);
+    RunChoices sent = Spenders::tried(first);
+    if (end == 2) sent = Spenders::tried(first, ChoiceKind::began);
+    if (end == 3) sent = Spenders::tried(first, ChoiceKind::gave_up);
+    if (end == 4) {
+        mesh.answer_with(first, "cheap");
+        sent = Spenders::tried(first, ChoiceKind::got);
+    }
+    if (end == 5)
+        sent.choices.push_back({.number = 3,
+                                .how = ChoiceKind::settled,
+                                .name = "budget",
+                                .value = Map{{"spent", 30}}});
+    if (end == 1) {
+        must(mesh.reply(first.node, TaskDeclineAsk{first.award, "too long", sent, true}));
+    } else if (end == 6) {
+        must(mesh.reply(first.node, TaskFailAsk{first.award, "broken", true, {}, sent}));
+    } else {
+        mesh.meet_outage(first, sent);
+    }
+    mesh.finish(mesh.next(mesh.dear));
+    CHECK(mesh.counted() == (end < 2 ? "0 0" : end == 5 ? "30 0" : "400 0"));
+}
+
+TEST_CASE("a hold stays unpaid only while each run that continues it passes on", "[afresh]") {
+    Spenders mesh;
+    mesh.dismiss(mesh.dear);
+    mesh.offer(job());
+    const Run first = mesh.holding(mesh.cheap);
+    mesh.meet_outage(first, Spenders::tried(first));
+    Run last = mesh.next(mesh.cheap);
+    CHECK(mesh.counted() == "0 400");
+    const bool is_lost = GENERATE(false, true);
+    const bool ends_in_outage = GENERATE(false, true);
+    if (is_lost) {
+        mesh.dismiss(mesh.cheap);
+        if (ends_in_outage) {
+            mesh.cheap = mesh.attach({"a", "cheap"}, 1, 3);
+            last = mesh.next(mesh.cheap);
+        }
+    }
+    mesh.dear = mesh.attach({"b", "dear"}, 10, 2);
+    if (ends_in_outage) {
+        mesh.meet_outage(last, Spenders::tried(last));
+    } else if (!is_lost) {
+        mesh.fail(last);
+    }
+    mesh.finish(mesh.next(mesh.dear));
+    CHECK(mesh.counted() == (ends_in_outage && !is_lost ? "0 0" : "400 0"));
+}
+
+TEST_CASE("a dead letter frees an unpaid hold, and reserves again after a requeue", "[afresh]") {
+    Spenders mesh;
+    mesh.dismiss(mesh.dear);
+    mesh.offer(job());
+    const Run first = mesh.holding(mesh.cheap);
+    must(mesh.reply(first.node,
+                    TaskDeclineAsk{first.award, "too long", Spenders::tried(first), true}));
+    CHECK(mesh.counted() == "0 0");
+    must(mesh.reply(1, DeadLetterRequeueAsk{"job"}));
+    mesh.holding(mesh.cheap);
+    CHECK(mesh.counted() == "0 400");
+}
+
 TEST_CASE("an ordered fresh start ends locks and subtasks, and happens once", "[afresh]") {
     Rivals mesh;
     mesh.offer(job("idle", "other"));

@@ -165,6 +165,31 @@ TEST_CASE("the timeout of a reservation outlasts its run, and zero does not queu
     CHECK_THAT(mesh.refusal(again, request), Catch::Contains("within the timeout"));
 }
 
+TEST_CASE("a timeout that reaches the next period waits for a spent limit", "[budgets]") {
+    Office mesh;
+    must(mesh.reply(1, LimitSetAsk{"rate", LimitAmount::whole(1000), {.period = 60s}}));
+    const Run first = mesh.start_task("first");
+    const Run second = mesh.start_task("second");
+    const auto rate = [](const std::string& name, std::int64_t amount,
+                         std::optional<Duration> timeout) {
+        TaskWait request = TaskWait::reserve(name, "rate", LimitAmount::whole(amount));
+        request.duration = timeout;
+        return request;
+    };
+    // The rest of the test needs the start of a period.
+    const auto period = [&] { return must(mesh.reply(1, LimitShowAsk{"rate", 4s})).period_number; };
+    for (const auto before = period(); period() == before;) mesh.run(1s);
+    must(
+        mesh.reply(first.node, TaskChargeAsk{first.award, {"rate", LimitAmount::whole(900), "a"}}));
+    CHECK_THAT(mesh.refusal(first, rate("endless", 600, {})), Catch::StartsWith("limit_reached"));
+    CHECK_THAT(mesh.refusal(first, rate("short", 600, 20s)), Catch::StartsWith("limit_reached"));
+    CHECK_THAT(mesh.refusal(first, rate("huge", 1001, 1h)), Catch::StartsWith("limit_reached"));
+    mesh.suspend(second, rate("budget", 600, 1h));
+    CHECK(mesh.open(first, rate("small", 100, {})).size() == 1);
+    CHECK_FALSE(mesh.next_within(mesh.workers["second"], 50s));
+    CHECK(mesh.open(mesh.next(mesh.workers["second"]), rate("budget", 600, 1h)).size() == 1);
+}
+
 TEST_CASE("a cancelled run settles before its hold counts in full", "[budgets]") {
     Office mesh;
     const Run first = mesh.holding("first", 600);

@@ -137,9 +137,14 @@ void HoldQueue::decide() {
     auto next = turns.begin();
     for (const auto& [since_ms, name] : waiting_) {
         const TaskHoldRecord& record = records_.at(name);
-        // The request gets the error limit_missing.
-        const HoldTurn decided = lines_.at(record.limit).is_missing ? HoldTurn::go : *next;
-        ++next;
+        const Line& line = lines_.at(record.limit);
+        HoldTurn decided = *next++;
+        // Such a waiter sets nothing aside in this period, and keeps its place for the next.
+        const bool lasts_period = decided == HoldTurn::spent || decided == HoldTurn::pinned;
+        if (lasts_period && line.state && record.place &&
+            record.place->awaits_next_period(*line.state))
+            decided = HoldTurn::wait;
+        if (line.is_missing) decided = HoldTurn::go;  // the request gets the error limit_missing
         turns_[name] = decided;
         if (decided != HoldTurn::wait && watched_.contains(name))
             news_.push_back(auction::topic_of_question(record.id));  // I2

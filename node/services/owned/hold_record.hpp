@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace starling::node {
@@ -22,9 +23,16 @@ struct HoldPlace {
     std::uint64_t since_ms = 0;
     LimitAmount amount{};
     std::vector<TaskId> ancestors{};
-    bool is_asking = false;  // a node may have granted the id
+    std::uint64_t until_ms = 0;  // 0: it has no timeout
+    bool is_asking = false;      // a node may have granted the id
 
-    STARLING_FIELDS(since_ms, amount, ancestors, is_asking)
+    // Then it waits even for an amount that is spent. Only a timeout asks for such a long wait.
+    [[nodiscard]] bool awaits_next_period(const LimitState& limit) const {
+        return limit.period != Duration{} && amount <= limit.amount &&
+               std::cmp_greater(until_ms, limit.resets_ms);
+    }
+
+    STARLING_FIELDS(since_ms, amount, ancestors, until_ms, is_asking)
 };
 
 struct HoldGrant {
@@ -43,11 +51,12 @@ struct TaskHoldRecord {
     bool revises = false;  // only this task settles it, so `spent` replaces an earlier amount
     std::optional<HoldGrant> grant{};  // until the hold ends
     std::optional<HoldPlace> place{};
+    bool is_unpaid = false;  // `spent` is the node's 0, which lapses if a run continues the block
 
     // Then it is certain that no node has granted the id.
     [[nodiscard]] bool only_waits() const { return place && !place->is_asking; }
 
-    STARLING_FIELDS_LATER((run, limit, id, spent, is_closed, revises), grant, place)
+    STARLING_FIELDS_LATER((run, limit, id, spent, is_closed, revises), grant, place, is_unpaid)
 };
 
 }  // namespace starling::node

@@ -41,7 +41,8 @@ TaskHoldRecord record_for(const HoldRequest& request) {
 }
 
 bool is_late(const HoldRequest& request, const Turn& turn) {
-    return request.until_ms != 0 && wall_ms(turn.now.mesh_time()) >= request.until_ms;
+    const std::uint64_t until_ms = request.place ? request.place->until_ms : 0;
+    return until_ms != 0 && wall_ms(turn.now.mesh_time()) >= until_ms;
 }
 
 Error refusal_in_queue(const LimitState& limit, LimitAmount amount, HoldTurn next) {
@@ -68,7 +69,9 @@ Value written_hold(const Value& current, TaskHoldRecord record, HoldWrite how) {
     const auto before = unpacked_record<TaskHoldRecord>(current);
     if (how == HoldWrite::stopped) record.is_closed = !before || before->is_closed;
     if (!before) return how == HoldWrite::cancels ? Value() : packed_record(record);
-    if (how == HoldWrite::discarded && before->spent) record.spent = before->spent;
+    const bool is_settled = before->spent && !before->is_unpaid;
+    if (record.is_unpaid && is_settled) return current;
+    if (how == HoldWrite::discarded && is_settled) record.spent = before->spent;
     if (how == HoldWrite::stopped && record.is_closed && !before->spent) record.run = before->run;
     const bool loses_settlement = before->is_closed && before->spent &&
                                   !(how == HoldWrite::by_run && record.is_closed && record.spent);
@@ -186,6 +189,7 @@ void TaskHolds::on_refused(const HoldRequest& request, const Result<ReserveOutco
         return then(tl::unexpected(error), turn);
     }
     const bool is_spent = outcome && !outcome->limit.stale &&
+                          !request.place->awaits_next_period(outcome->limit) &&
                           request.ask.amount.millionths >
                               outcome->limit.amount.millionths - outcome->limit.spent.millionths;
     const bool is_final = outcome ? is_spent || is_late(request, turn) : !may_pass(error);

@@ -25,7 +25,6 @@ struct HoldRequest {
     OwningRun run{};
     ReserveAsk ask{};
     std::optional<HoldPlace> place{};  // nothing: it does not queue
-    std::uint64_t until_ms = 0;        // 0: it has no timeout
     bool opens = false;                // the caller can pass a refusal to the handler
     bool has_asked = false;            // in this call
 };

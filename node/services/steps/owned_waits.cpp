@@ -67,6 +67,7 @@ TaskHoldRecord hold_after(const TaskChoice& choice, const auction::Wait* wait,
     if (wait != nullptr)
         record = {.run = run, .limit = wait->subject, .id = wait->id, .revises = true};
     record.spent = spent_in(choice);
+    record.is_unpaid = unpaid_until(choice).has_value();
     // The next attempt does not resume a failed block that has no wait.
     record.is_closed = choice.how == ChoiceKind::released ||
                        (choice.how == ChoiceKind::settled && wait == nullptr);
@@ -207,10 +208,10 @@ void OwnedWaits::reserve(const RunSteps& run, const NamedStep& step, const Start
     Decoder decoder;
     HoldRequest request{.run = run_of(run),
                         .ask = decoded<ReserveAsk>(decoder, wait.outcome).value_or(ReserveAsk{}),
-                        .until_ms = wait.until_ms,
                         .opens = step.request.has_value()};
     if (const auto state = workers_.follow_run(run.award); state && wait.since_ms != 0) {
-        request.place = {wait.since_ms, request.ask.amount, tasks_above(state->record->spec)};
+        request.place = {wait.since_ms, request.ask.amount, tasks_above(state->record->spec),
+                         wait.until_ms};
     } else if (wait.since_ms != 0) {
         return then(Probed{}, turn);  // the run is over
     }

@@ -112,6 +112,10 @@ void RunSpending::follow(const TaskChoice& choice, auction::Spending& change) {
     Hold& hold = found->second;
     std::optional<LimitAmount> spent = is_about_block(choice) ? spent_in(choice) : std::nullopt;
     if (choice.how == ChoiceKind::gave_up && !hold.settled) spent = LimitAmount{};
+    if (unpaid_until(choice) == 0 && hold.settled == LimitAmount{}) {
+        change.limits.push_back({{}, hold.limit, 0, hold.amount.millionths});
+        hold.settled.reset();
+    }
     if (!spent) return;
     change.limits.push_back({{},
                              hold.limit,

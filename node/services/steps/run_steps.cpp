@@ -98,6 +98,7 @@ TaskStep NamedStep::ended() const {
 RunSteps::RunSteps(const auction::Award& given, const auction::RunState& state)
     : award(given),
       epoch(state.epoch),
+      number(state.number),
       key_scope(state.record->key_scope()),
       log(state.log),
       whole_log(state.whole_log),

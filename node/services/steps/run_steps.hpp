@@ -125,7 +125,9 @@ public:
 
     auction::Award award;
     auction::Epoch epoch;  // when the run was first followed
+    std::uint32_t number;  // among the runs of the task
     std::map<std::string, NamedStep> steps;
+    std::set<std::string> maybe_paid;  // the holds that an earlier run may have spent
     std::uint64_t confirmed = 0;
     // These run when their change is confirmed, or when the run is over.
     std::multimap<std::uint64_t, std::function<void(bool counts, const Turn& turn)>> waiting;

@@ -63,6 +63,7 @@ Result<RunSteps*> StepService::run_for(const auction::Award& award, const Turn& 
     blocks_.catch_up(run, turn);
     if (run.whole_log != nullptr) end_discarded(run, turn);
     run.is_first = run.history.take_second_rules();
+    continue_holds(run);
     return &run;
 }
 

@@ -68,8 +68,9 @@ public:
 
     // The log of a task that ends is not read again, so its settlements must be applied first.
     // Returns the run, which has taken the choices, if its report has to wait for when_ready().
+    // `passes_on`: the handler postpones the task, or declines it for good.
     [[nodiscard]] RunSteps* end_blocks(const Award& award, const std::optional<RunChoices>& choices,
-                                       const Turn& turn);
+                                       bool passes_on, const Turn& turn);
     // I5. `then` gets null if the run is over, and a turn with the context of this one.
     void when_ready(RunSteps& run, std::function<void(RunSteps* run, const Turn& turn)> then,
                     const Turn& turn);
@@ -158,6 +159,9 @@ private:
     // leftovers.cpp
     void note_mark(const RunSteps& run, const std::string& step, const Value& mark);
     void end_discarded(RunSteps& run, const Turn& turn);
+    // Returns whether the run has any.
+    bool note_unpaid_holds(RunSteps& run, const Turn& turn);
+    static void continue_holds(RunSteps& run);
 
     // step_waits.cpp
     void open(RunSteps& run, const TaskWait& wait, WaitOpened opened, const Turn& turn);

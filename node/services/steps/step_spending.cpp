@@ -45,16 +45,21 @@ Error limit_spent(const LimitState& limit) {
 }  // namespace
 
 RunSteps* StepService::end_blocks(const Award& award, const std::optional<RunChoices>& choices,
-                                  const Turn& turn) {
+                                  bool passes_on, const Turn& turn) {
     const auto given = award_of(award);
-    RunSteps* run = given ? find(*given) : nullptr;
-    if (given && choices && std::ranges::any_of(choices->choices, is_about_block)) {
+    if (!given) return nullptr;
+    // A run that has made no call must still end the holds of the runs that it has discarded.
+    RunSteps* run = workers_.has_discarded_runs(*given) ? run_of(*given, turn) : find(*given);
+    bool has_all_choices = true;
+    if (choices && (passes_on || std::ranges::any_of(choices->choices, is_about_block))) {
         run = run_of(*given, turn);
         if (run == nullptr) settle_closing(award, choices, turn);
-        if (run != nullptr) static_cast<void>(take_choices(*run, choices, turn));
+        has_all_choices = run != nullptr && !take_choices(*run, choices, turn);
     }
-    if (run == nullptr || run->whole_log != nullptr) return run;
-    return choices && !run->history.blocks().all().empty() ? run : nullptr;
+    if (run == nullptr) return nullptr;
+    if (passes_on && has_all_choices && note_unpaid_holds(*run, turn)) return run;
+    const bool has_blocks = choices && !run->history.blocks().all().empty();
+    return has_blocks || run->whole_log != nullptr ? run : nullptr;
 }
 
 RunSteps* StepService::counting_or_closing(const auction::Award& award, const Turn& turn) {

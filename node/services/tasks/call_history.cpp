@@ -147,7 +147,7 @@ void CallHistory::add(TaskChoice choice) {
     next_choice_ = choice.number + 1;
     if (is_about_block(choice)) {
         blocks_.add(choice, ++place_, life_);
-        choices_[place_] = std::move(choice);
+        if (!unpaid_until(choice)) choices_[place_] = std::move(choice);  // no handler replays it
         return;
     }
     const std::string name = choice.name;
@@ -428,6 +428,21 @@ std::vector<TaskChoice> CallHistory::struck_by(std::span<const TaskChoice> sent)
         for (; each != end; ++each) struck.push_back(each->second);
     }
     return struck;
+}
+
+bool CallHistory::has_only_failed_steps_after(std::size_t place) const {
+    return std::ranges::all_of(calls_, [&](const auto& each) {
+        const CallRecord& call = each.second;
+        const std::size_t last = call.choices.empty() ? call.first : call.choices.back();
+        if (call.kind != TaskStepKind::step || last < place) return true;
+        const auto is_unfinished_or_unfit = [&](std::size_t at) {
+            const TaskChoice& choice = choices_.at(at);
+            return choice.how == ChoiceKind::gave_up || !choice.value["unfit"].is_null();
+        };
+        return call.result == nullptr &&
+               (call.choices.empty() || ends_with(call, ChoiceKind::failed)) &&
+               std::ranges::none_of(call.choices, is_unfinished_or_unfit);
+    });
 }
 
 bool CallHistory::has_releases() const {

@@ -99,6 +99,8 @@ public:
     // See BeginReport::struck.
     [[nodiscard]] std::vector<TaskChoice> struck_by(std::span<const TaskChoice> sent) const;
     [[nodiscard]] bool has_releases() const;
+    // Whether the function of each step since this place has raised, in all tries that still count.
+    [[nodiscard]] bool has_only_failed_steps_after(std::size_t place) const;
 
     [[nodiscard]] StepKey key_of(const TaskId& task, const auction::KeyScope& scope,
                                  const std::string& name) const;

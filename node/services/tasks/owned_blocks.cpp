@@ -15,6 +15,11 @@ std::optional<LimitAmount> spent_in(const TaskChoice& choice) {
     return amount_in(choice.value["spent"]);
 }
 
+std::optional<std::int64_t> unpaid_until(const TaskChoice& choice) {
+    const auto* run = choice.value["unpaid_until"].as<std::int64_t>();
+    return run != nullptr && choice.how == ChoiceKind::settled ? std::optional(*run) : std::nullopt;
+}
+
 std::optional<LimitAmount> amount_in(const Value& value) {
     const auto* whole = value.as<std::int64_t>();
     const auto* text = value.as<std::string>();

@@ -25,6 +25,9 @@ namespace starling::node {
 // Nothing unless it is a whole number, or a decimal one as text.
 [[nodiscard]] std::optional<LimitAmount> amount_in(const Value& value);
 [[nodiscard]] std::optional<LimitAmount> spent_in(const TaskChoice& choice);
+// Of the node's own choices about an unpaid hold (steps/leftovers.cpp): the run up to which it was
+// unpaid, or 0 if a later run has continued the block.
+[[nodiscard]] std::optional<std::int64_t> unpaid_until(const TaskChoice& choice);
 
 class OwnedBlocks {
 public:
