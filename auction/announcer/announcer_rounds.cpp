@@ -47,11 +47,18 @@ void prefer_latest_run(std::vector<Bid>& bids, const Attempts& attempts) {
     std::iter_swap(bids.begin(), std::ranges::max_element(bids, {}, last_award));
 }
 
+// Among bidders, the delay after an outage holds back only one agent name, and the market keeps it.
+bool may_skip_rest(const Work& work, const Digests& digests) {
+    return !work.attempts.empty() && work.attempts.back().end == AttemptEnd::postponed &&
+           work.attempts.back().retry.is_outage && digests.asks_for_quotes(work.record.spec.skill);
+}
+
 }  // namespace
 
 void Announcer::open(Work& work, Moment now, Effects& out) {
     enter(work, Stage::open, now.boot_time);
-    if (work.rest_until && now.boot_time < *work.rest_until) {
+    if (work.rest_until && now.boot_time < *work.rest_until &&
+        !may_skip_rest(work, shared_.digests)) {
         leave_line(work);
         work.reason = WaitReason::backoff;
         work.act_at = *work.rest_until;

@@ -63,7 +63,8 @@ bool Announcer::wake(const Custody& custody, Wakeup wakeup, Moment now, Effects&
         if (const auto ticket = std::exchange(work->ticket, std::nullopt)) open_.remove(*ticket);
     } else if (work->winner && is_winner(*work, work->winner->node, custody.highest)) {
         merge(work->attempts, custody.attempts);  // its winner's report is still on the way
-        end_attempt(*work, AttemptEnd::suspended, "", now);
+        const std::string_view reason = wakeup.is_rejection ? checked_reason : "";
+        end_attempt(*work, AttemptEnd::suspended, std::string(reason), now);
     } else if (work->epoch() < custody.highest && !talks_to_ledger(work->stage)) {
         leave_round(*work, out);  // it has not noticed that another node took the task over
         merge(work->attempts, custody.attempts);

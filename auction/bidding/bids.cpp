@@ -131,7 +131,8 @@ std::string_view name_of(Breaker breaker) {
 
 void Quote::encode(Writer& out) const {
     const bool has_workload = workload != 0 || starts_afresh;
-    out.list(9U + (has_workload ? 1U : 0U) + (starts_afresh ? 1U : 0U));
+    out.list(9U + (has_workload ? 1U : 0U) + (starts_afresh ? 1U : 0U) +
+             (starts_afresh && is_over_limit ? 1U : 0U));
     worker.encode(out);
     put_enum(out, outcome);
     price.encode(out);
@@ -142,7 +143,9 @@ void Quote::encode(Writer& out) const {
     out.uint(free);
     out.uint(slots);
     if (has_workload) out.uint(workload);
-    if (starts_afresh) out.boolean(true);
+    if (!starts_afresh) return;
+    out.boolean(true);
+    if (is_over_limit) out.boolean(true);
 }
 
 bool Quote::decode(Reader& in, Quote& quote) {
@@ -157,6 +160,7 @@ bool Quote::decode(Reader& in, Quote& quote) {
     quote.slots = static_cast<std::uint32_t>(in.uint(limits::workers));
     if (in.remaining() > 0) quote.workload = in.uint();
     if (in.remaining() > 0) quote.starts_afresh = in.boolean();
+    if (in.remaining() > 0) quote.is_over_limit = in.boolean();
     if (quote.outcome == BidOutcome::won) in.fail();
     return in.ok();
 }

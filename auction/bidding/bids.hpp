@@ -106,11 +106,14 @@ struct Quote {
     // Of a bid function: RosterEntry::workload when it was called. Otherwise zero.
     std::uint64_t workload = 0;
     bool starts_afresh = false;  // the worker would discard the records of the task
+    // It would exceed the limit of fresh starts. Only the runner knows whether a decline lifts it.
+    bool is_over_limit = false;
     // The runner fills these in. They are not sent.
     NodeId node{};
     Boot boot{};
     std::optional<std::int64_t> score{};
-    std::string note{};  // why it did not win
+    std::string note{};       // why it did not win
+    bool is_resting = false;  // it would take the task, but for the delay after its agent's outage
 
     [[nodiscard]] WorkerKey key() const { return {node, worker.id}; }
 

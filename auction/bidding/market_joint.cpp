@@ -76,7 +76,8 @@ void Market::review_joint(const std::string& name, Moment now, Effects& out) {
         const Work& work = *entry.work;
         allowed = std::min(allowed, bid_time(work.record.spec));
         tasks.push_back({open.task,
-                         open.round.rank(PastAttempts::of(work.record, work.attempts, now)),
+                         open.round.rank(PastAttempts::of(work.record, work.attempts, now,
+                                                          work.takers().binding.ownership)),
                          joint_turn(work, entry.overtaken, tasks.size())});
     }
     const std::set<WorkerKey> winners = assign_jointly(tasks);

@@ -33,12 +33,17 @@ WaitReason reason_for(const std::vector<Quote>& rows) {
     const auto any = [&](auto test) { return std::ranges::any_of(rows, test, &Quote::outcome); };
     if (any([](BidOutcome each) { return each <= BidOutcome::busy; })) return WaitReason::no_worker;
     if (any([](BidOutcome each) { return each >= BidOutcome::late; })) return WaitReason::no_bid;
+    if (std::ranges::any_of(rows, &Quote::is_resting)) return WaitReason::backoff;
+    const auto says = [&](std::string_view text) {
+        return std::ranges::any_of(rows, [&](const Quote& row) {
+            return row.price.reason.find(text) != std::string::npos;
+        });
+    };
+    if (says(declined_records_reason)) return WaitReason::diverged;
     const bool refused = any([](BidOutcome each) { return each == BidOutcome::declined; });
     if (refused) return WaitReason::all_declined;
-    const bool has_other_build = std::ranges::any_of(rows, [](const Quote& row) {
-        return row.price.reason.find(other_build_reason) != std::string::npos;
-    });
-    return has_other_build ? WaitReason::diverged : WaitReason::no_match;
+    const bool needs_acceptance = says(other_build_reason) || says(over_limit_reason);
+    return needs_acceptance ? WaitReason::diverged : WaitReason::no_match;
 }
 
 std::map<WorkerKey, std::uint32_t> room_after(const OpenRound& open, const Ranking& ranking,
@@ -143,7 +148,8 @@ void Market::close(Request request, Moment now, Effects& out) {
     }
     OpenRound open = leave_round(entry);
     const Work& work = *entry.work;
-    Ranking ranking = open.round.rank(PastAttempts::of(work.record, work.attempts, now));
+    Ranking ranking = open.round.rank(
+        PastAttempts::of(work.record, work.attempts, now, work.takers().binding.ownership));
     if (ranking.winner && ranking.winner->standing != Standing::able) {
         return sell(open, ranking);  // its answers may be incomplete, so the room stays
     }

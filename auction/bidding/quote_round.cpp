@@ -19,12 +19,23 @@ constexpr Duration last_attempt_waits = std::chrono::minutes{1};
 Duration age_of(const Attempt& attempt, Moment now) {
     const std::uint64_t time = wall_ms(now.wall);
     const std::uint64_t apart = std::max(time, attempt.ended_ms) - std::min(time, attempt.ended_ms);
-    constexpr std::uint64_t a_day_ms = 86'400'000;
-    return std::chrono::milliseconds{std::min(apart, a_day_ms)};
+    const auto most = static_cast<std::uint64_t>(count_ms(Duration{limits::task_duration_max}));
+    return std::chrono::milliseconds{std::min(apart, most)};
 }
 
 bool could_take_it(const Quote& quote) {
     return quote.outcome == BidOutcome::lost || quote.outcome == BidOutcome::busy;
+}
+
+bool is_bidding(const Quote& quote) {
+    return could_take_it(quote) || quote.is_resting;
+}
+
+// It stays a candidate, because the reason does not hold for the other tasks of the lane.
+void exclude(Quote& quote, std::string_view reason) {
+    quote.outcome = BidOutcome::unmatched;
+    quote.price.reason = reason;
+    quote.is_resting = false;
 }
 
 bool is_same_worker(const Attempt& attempt, const Quote& quote) {
@@ -47,8 +58,9 @@ auto handicap_of(const Quote& quote, const PastAttempts& past) {
     }
     const bool was_last =
         past.last_run == AttemptEnd::postponed && of_agent > 0 && of_agent == past.postponed.size();
-    return std::tuple(was_last, past.failed.contains(quote.key()), of_agent, of_worker,
-                      quote.starts_afresh);
+    const bool has_failed =
+        past.failed.contains(quote.key()) || past.rejected.contains(quote.worker.agent);
+    return std::tuple(was_last, has_failed, of_agent, of_worker, quote.starts_afresh);
 }
 
 // I5
@@ -58,10 +70,45 @@ void keep_for_owner(std::vector<Quote>& rows) {
     };
     if (std::ranges::none_of(rows, continues)) return;
     for (Quote& quote : rows) {
-        if (!could_take_it(quote) || !quote.starts_afresh) continue;
-        quote.outcome = BidOutcome::unmatched;
-        quote.price.reason = "another worker can continue the task's records";
+        if (could_take_it(quote) && quote.starts_afresh)
+            exclude(quote, "another worker can continue the task's records");
     }
+}
+
+// I7
+void limit_fresh_starts(std::vector<Quote>& rows, const PastAttempts& past) {
+    const auto has_declined = [&](const Quote& quote) {
+        return past.decliners.contains(quote.worker.agent);
+    };
+    const bool is_unwanted = past.decliners.contains(past.ownership.owner.agent);
+    for (Quote& quote : rows) {
+        if (quote.is_candidate && quote.is_over_limit && (!is_unwanted || has_declined(quote)))
+            exclude(quote, over_limit_reason);
+    }
+    const auto is_willing = [&](const Quote& each) {
+        return is_bidding(each) && !has_declined(each);
+    };
+    if (std::ranges::none_of(rows, is_willing)) return;
+    for (Quote& quote : rows) {
+        if (is_bidding(quote) && quote.starts_afresh && has_declined(quote))
+            exclude(quote, "its agent has declined this task, and another one has not");
+    }
+}
+
+// Returns when the first of the resting workers may take the task.
+std::optional<Duration> hold_back_outages(std::vector<Quote>& rows, const PastAttempts& past) {
+    std::optional<Duration> first;
+    for (Quote& quote : rows) {
+        Duration left{};
+        for (const Attempt& attempt : past.postponed) {
+            if (is_same_agent(attempt, quote)) left = attempt.rest;
+        }
+        if (quote.outcome != BidOutcome::lost || left <= Duration{0}) continue;
+        exclude(quote, "its agent waits for the end of an outage");
+        quote.is_resting = true;
+        first = std::min(left, first.value_or(left));
+    }
+    return first;
 }
 
 // If a later run was lost, its worker may come back.
@@ -70,18 +117,30 @@ std::optional<std::string> refusal_in(const QuoteTable& table, const PastAttempt
         past.last_run == AttemptEnd::unable || past.last_run == AttemptEnd::unwanted;
     if (past.unable.empty() || !was_declined || table.nodes_unasked > 0) return std::nullopt;
     const bool has_bidder = std::ranges::any_of(table.rows, [](const Quote& quote) {
-        return quote.outcome != BidOutcome::declined && quote.outcome != BidOutcome::unmatched;
+        return quote.is_resting ||
+               (quote.outcome != BidOutcome::declined && quote.outcome != BidOutcome::unmatched);
     });
     return has_bidder ? std::nullopt : std::optional(past.unable.back().reason);
 }
 
 }  // namespace
 
-PastAttempts PastAttempts::of(const Record& record, const Attempts& attempts, Moment now) {
+PastAttempts PastAttempts::of(const Record& record, const Attempts& attempts, Moment now,
+                              const Ownership& ownership) {
     PastAttempts past;
+    past.ownership = ownership;
+    const bool has_effects = !ownership.owner.build.empty() && !ownership.is_repeatable;
     Duration since_failure{};
     for (const Attempt& attempt : attempts) {
+        const std::string& agent = attempt.worker.agent;
+        if (is_decline(attempt.end) && agent == ownership.owner.agent)
+            past.has_owner_declined = true;
         if (attempt.epoch.life() < record.home.life) continue;
+        if (is_decline(attempt.end)) past.decliners.insert(agent);
+        const bool is_rejected = !has_effects && attempt.end == AttemptEnd::suspended &&
+                                 attempt.reason == checked_reason;
+        if (is_rejected) past.rejected.insert(agent);
+        if (attempt.executed) past.was_rejected = is_rejected;
         const WorkerKey worker{attempt.node, attempt.worker.id};
         if (attempt.end == AttemptEnd::failed || attempt.end == AttemptEnd::run_limit) {
             past.failed.insert(worker);
@@ -93,10 +152,12 @@ PastAttempts PastAttempts::of(const Record& record, const Attempts& attempts, Mo
         if (attempt.executed) past.last_run = attempt.end;
         if (attempt.end != AttemptEnd::postponed && attempt.end != AttemptEnd::unable) continue;
         auto& list = attempt.end == AttemptEnd::unable ? past.unable : past.postponed;
-        list.push_back({.epoch = attempt.epoch,
-                        .node = attempt.node,
-                        .reason = attempt.reason,
-                        .worker = attempt.worker});
+        list.push_back(
+            {.epoch = attempt.epoch,
+             .node = attempt.node,
+             .reason = attempt.reason,
+             .rest = attempt.retry.is_outage ? attempt.rest - age_of(attempt, now) : Duration{0},
+             .worker = attempt.worker});
     }
     if (past.failed.empty()) return past;
     const Attempts of_life = attempts_since(attempts, record.home.life);
@@ -191,6 +252,25 @@ void QuoteRound::adjust(Quote& quote, const PastAttempts& past) const {
     }
 }
 
+// I6. A node that has not answered may have the owner's worker.
+void QuoteRound::keep_answers_apart(const PastAttempts& past) {
+    if (!past.ownership.is_mixed()) return;
+    const std::string& owner = past.ownership.owner.agent;
+    const auto continues = [](const Quote& each) {
+        return each.is_candidate && !each.starts_afresh;
+    };
+    const bool has_owner = std::ranges::any_of(table_.rows, [&](const Quote& quote) {
+        return continues(quote) && quote.worker.agent == owner;
+    });
+    if (!has_owner && !past.has_owner_declined && silent_.empty()) return;
+    for (Quote& quote : table_.rows) {
+        if (!continues(quote) || quote.worker.agent == owner) continue;
+        exclude(quote, past.has_owner_declined
+                           ? declined_records_reason
+                           : "the task has effects, and stays with the agent whose answers it has");
+    }
+}
+
 void QuoteRound::sort(const PastAttempts& past) {
     const auto key_of = [&](const Quote& quote) {
         const auto holder = holders_.find(quote.node);
@@ -222,6 +302,12 @@ Ranking QuoteRound::rank(const PastAttempts& past) {
                         .price = {.reason = "the node did not answer"},
                         .node = node});
     }
+    std::optional<Duration> rest;
+    if (!has_holder()) {
+        keep_answers_apart(past);
+        rest = hold_back_outages(rows, past);
+        limit_fresh_starts(rows, past);
+    }
     const bool has_healthy = std::ranges::any_of(rows, [](const Quote& quote) {
         return could_take_it(quote) && quote.breaker == Breaker::closed;
     });
@@ -229,20 +315,23 @@ Ranking QuoteRound::rank(const PastAttempts& past) {
         if (could_take_it(quote) && has_healthy && quote.breaker == Breaker::open)  // I4
             quote.outcome = BidOutcome::breaker_open;
     }
-    if (past.last_run == AttemptEnd::suspended) keep_for_owner(rows);
+    if (past.last_run == AttemptEnd::suspended && !past.was_rejected) keep_for_owner(rows);
     const bool has_another = std::ranges::any_of(rows, [&](const Quote& quote) {
-        return could_take_it(quote) && !past.failed.contains(quote.key());
+        return is_bidding(quote) && !past.failed.contains(quote.key());
     });
     sort(past);
     Ranking ranking{std::move(table_), std::nullopt};
     ranking.despite_breaker = !has_healthy;
     pick_winner(ranking, past, has_another);
+    if (rest) ranking.waits = std::min(*rest, ranking.waits.value_or(*rest));
     ranking.refusal = refusal_in(ranking.table, past);
     for (Quote& quote : ranking.table.rows) {
         if (quote.outcome != BidOutcome::lost) continue;
         const auto is_own = [&](const Attempt& each) { return is_same_agent(each, quote); };
         if (past.failed.contains(quote.key())) {
             quote.note = "it has failed this task before";
+        } else if (past.rejected.contains(quote.worker.agent)) {
+            quote.note = "the check has rejected its agent's result";
         } else if (std::ranges::any_of(past.postponed, is_own)) {
             quote.note = "it has postponed this task before";
         } else if (quote.starts_afresh) {

@@ -7,7 +7,13 @@
 //       lowest score, the lowest load, a hash of task and worker. A bid without a score ranks last.
 //   I3  Awards that this runner made since the round began are subtracted from the free slots.
 //   I4  An open breaker excludes its worker only while a matching worker has a closed one.
-//   I5  After a suspension, a task starts afresh only if no worker could continue it.
+//   I5  After a suspension, a task starts afresh only if no worker could continue it. A
+//       rejected result counts as a failure of its agent instead, unless the task has effects.
+//   I6  Another agent name continues a mixed task (Ownership) only if no worker of the owner's name
+//       may, and that name has never declined it.
+//   I7  An agent that has declined a task starts it afresh only while no other agent bids that has
+//       not. Only such another agent exceeds the limit of fresh starts, and only to take the task
+//       from an owner that has declined it. So each agent exceeds the limit at most once.
 //
 // Not thread safe.
 #pragma once
@@ -28,12 +34,18 @@ struct PastAttempts {
     std::map<WorkerKey, std::string> declined;  // within the last minute, with the reason
     // For so long the last attempt waits for a worker that has not failed the task.
     Duration waits_for_another{};
-    std::vector<Attempt> postponed{};      // the oldest first, without their bids
-    std::vector<Attempt> unable{};         // likewise
+    std::vector<Attempt> postponed{};  // the oldest first; `rest` is what remains after an outage
+    std::vector<Attempt> unable{};     // the oldest first
     std::optional<AttemptEnd> last_run{};  // how it ended
 
-    [[nodiscard]] static PastAttempts of(const Record& record, const Attempts& attempts,
-                                         Moment now);
+    Ownership ownership{};
+    std::set<std::string> decliners{};  // agent names, in this life
+    bool has_owner_declined = false;    // in any life
+    std::set<std::string> rejected{};   // agent names (I5)
+    bool was_rejected = false;          // the last run
+
+    [[nodiscard]] static PastAttempts of(const Record& record, const Attempts& attempts, Moment now,
+                                         const Ownership& ownership = {});
 
     [[nodiscard]] bool empty() const {
         return failed.empty() && declined.empty() && postponed.empty() && unable.empty();
@@ -51,7 +63,7 @@ struct QuoteWinner {
 struct Ranking {
     QuoteTable table;
     std::optional<QuoteWinner> winner;
-    std::optional<Duration> waits{};  // at most so long, for a worker that has not failed the task
+    std::optional<Duration> waits{};  // at most so long, for a resting or an unfailed worker
     std::size_t choices = 0;          // so many of the first rows could win
     bool despite_breaker = false;
     // The reason of an agent that has declined the task for good, if no other worker bids for it.
@@ -93,6 +105,7 @@ public:
 
 private:
     void adjust(Quote& quote, const PastAttempts& past) const;
+    void keep_answers_apart(const PastAttempts& past);
     void sort(const PastAttempts& past);
     void pick_winner(Ranking& ranking, const PastAttempts& past, bool has_another) const;
 

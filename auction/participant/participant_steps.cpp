@@ -186,17 +186,17 @@ ReportVerdict Participant::suspend(const Award& award, LogChange change, Afterwa
              now, out);
         return ReportVerdict::unknown_task;
     }
+    const bool is_checked = !change.waits.empty() && change.waits[0].kind == TaskStepKind::check;
     change.attempts = {{.epoch = job->epoch,
                         .node = members_.self(),
                         .started_ms = job->started_ms,
                         .ended_ms = wall_ms(now.wall),
                         .end = AttemptEnd::suspended,
                         .executed = true,
-                        .reason = {},
+                        .reason = std::string(is_checked ? checked_reason : ""),
                         .run = job->run,
                         .worker = job->name}};
     change.stopped_at = job->takeover.accepted;
-    const bool is_checked = !change.waits.empty() && change.waits[0].kind == TaskStepKind::check;
     if (is_checked && job->record.key_scope().mesh != 0) ++change.spent.subtasks;
     write_log(award, std::move(change), now.boot_time);
     free_worker(award, afterwards, now.boot_time);

@@ -76,11 +76,12 @@ void Quoter::on_wanted(const NodeId& from, const QuoteWanted& message, const Quo
         if (worker.is_draining) continue;
         std::vector<Quote>& quotes = request.answer.quotes;
         quotes.push_back(quote_of(id, worker, request.requirement, room, now));
-        auto [objection, starts_afresh] = roster_.verdict_on(worker.profile, spec.skill, bound);
-        quotes.back().starts_afresh = starts_afresh;
-        if (objection && quotes.back().is_candidate) {
+        CodeVerdict verdict = roster_.verdict_on(worker.profile, spec.skill, bound);
+        quotes.back().starts_afresh = verdict.starts_afresh;
+        quotes.back().is_over_limit = verdict.is_over_limit;
+        if (verdict.objection && quotes.back().is_candidate) {
             quotes.back().outcome = BidOutcome::unmatched;
-            quotes.back().price.reason = std::move(*objection);
+            quotes.back().price.reason = std::move(*verdict.objection);
             quotes.back().is_candidate = false;
         }
         if (quotes.back().is_candidate && !message.task.is_zero()) note_asker(worker, from);

@@ -130,12 +130,18 @@ CodeVerdict Roster::verdict_on(const Profile& worker, const std::string& skill,
                          (to.agent.empty() || to.agent == code.agent));
     }
     if (bound.binding.is_open_to_all()) return {};
-    if (!accepted.allows(bound.task, ownership, code))
-        return afresh_if(ownership.may_start_afresh());
+    const bool is_allowed = accepted.allows(bound.task, ownership, code);
     // One program may run with two models. An acceptance lifts the limit of fresh starts.
-    if (ownership.is_repeatable && ownership.owner.agent != code.agent)
-        return afresh_if(ownership.may_start_afresh() || ownership.owner.build != code.build);
-    const bool has_stopped = std::ranges::count(bound.binding.stopped_by, worker.build) > 0;
+    if (ownership.is_repeatable && ownership.owner.agent != code.agent) {
+        CodeVerdict verdict = afresh_if(true);
+        verdict.is_over_limit = verdict.starts_afresh && !ownership.may_start_afresh() &&
+                                (!is_allowed || ownership.owner.build == code.build);
+        return verdict;
+    }
+    if (!is_allowed) return afresh_if(ownership.may_start_afresh());
+    const bool has_stopped = std::ranges::any_of(bound.binding.stopped_by, [&](std::uint64_t each) {
+        return each == worker.build || each == stop_of_agent(worker.build, code.agent);
+    });
     if (!has_stopped || accepted.lifts_stop(bound.task, ownership, code)) return {};
     return {"its build has stopped this task"};
 }

@@ -122,6 +122,10 @@ std::optional<bool> is_reused_by(const Differences& differences,
     return found;
 }
 
+std::uint64_t stop_of_agent(std::uint64_t build, std::string_view agent) {
+    return Hasher("starling/v1/stop").add(build).add(agent).finish64();
+}
+
 std::uint64_t hash_of_owner(std::string_view skill, const WorkerCode& owner) {
     Hasher hash("starling/v1/owner");
     return hash.add(skill).add(owner.build).add(owner.agent).add(owner.revision).finish64();

@@ -6,7 +6,8 @@
 // Invariants:
 //   I1  An acceptance names the builds that it passes tasks from, so it never covers a later one.
 //   I2  The acceptance of a build ends the earlier ones that passed its tasks on.
-//   I3  A build that has stopped a task gets it again only after a later acceptance.
+//   I3  A build that has stopped a task gets it again only after a later acceptance. The stop of
+//       an agent name other than the owner's concerns only that name.
 //   I4  If all records are repeatable, no other agent name continues them.
 //   I5  An acceptance with `afresh` discards one set of records, so effects repeat only once.
 //
@@ -123,6 +124,9 @@ struct Takeover {
 // The same for one set of differences, and all names of a call. A name precedes a pattern.
 [[nodiscard]] std::optional<bool> is_reused_by(const Differences& differences,
                                                std::span<const std::string> names);
+
+// I3. What LogHead::stopped_by has for one agent name of a Profile::build.
+[[nodiscard]] std::uint64_t stop_of_agent(std::uint64_t build, std::string_view agent);
 
 // For TaskFilter::except_owners.
 [[nodiscard]] std::uint64_t hash_of_owner(std::string_view skill, const WorkerCode& owner);

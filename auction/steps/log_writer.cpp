@@ -1,5 +1,6 @@
 #include "auction/steps/log_writer.hpp"
 
+#include "auction/steps/builds.hpp"
 #include "auction/steps/fresh_starts.hpp"
 #include "base/mutant.hpp"
 
@@ -24,6 +25,16 @@ void update_stops(LogHead& head, const std::optional<std::uint64_t>& build, std:
     builds.push_back(*build);
 }
 
+// Another agent name may make other calls with the same code, so its stop says nothing about the
+// owner. Very many names would displace each other from the list, and never stop trying.
+std::optional<std::uint64_t> stop_in(const LogChange& change, const LogHead& head) {
+    const WorkerCode& owner = head.ownership.owner;
+    const bool is_of_build = owner.build.empty() || owner.agent == change.stopping_agent ||
+                             head.stopped_by.size() >= stopping_builds_max / 2;
+    if (!change.stopped_by || is_of_build) return change.stopped_by;
+    return stop_of_agent(*change.stopped_by, change.stopping_agent);
+}
+
 void update_owner(LogHead& head, const LogChange& change) {
     if (!change.owner) return;
     Ownership& ownership = head.ownership;
@@ -34,12 +45,10 @@ void update_owner(LogHead& head, const LogChange& change) {
         head.stopped_by.clear();
         return;
     }
-    const bool is_result =
-        change.entry && change.entry->kind == TaskStepKind::step && !change.entry->is_choices();
     ownership.owner = *change.owner;
     ownership.is_requeued = false;
     ownership.is_repeatable = change.is_repeatable;
-    ownership.has_results = change.is_repeatable && (ownership.has_results || is_result);
+    ownership.has_results = ownership.has_results || change.has_repeatable_result;
 }
 
 }  // namespace
@@ -80,7 +89,7 @@ LogWriter::Pending LogWriter::next_write(Moment now) {
         if (!change.position.empty()) head.position = std::move(change.position);
         head.spending.add(change.spent);
         head.waits = std::move(change.waits);
-        stopped_by = change.stopped_by;
+        stopped_by = stop_in(change, head);
         stopped_at = change.stopped_at;
         write.message.attempts = std::move(change.attempts);
     }

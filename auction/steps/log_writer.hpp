@@ -37,6 +37,8 @@ struct LogChange {
     Spending spent{};                           // it is added to the totals of the head
     bool is_repeatable = false;                 // with `binds`: the task may still start afresh
     std::optional<std::uint32_t> kept_steps{};  // of a fresh start, which is a run's first change
+    bool has_repeatable_result = false;         // with `binds`: its entry is one
+    std::string stopping_agent{};               // with `stopped_by`
 };
 
 class LogWriter {

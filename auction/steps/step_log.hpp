@@ -129,7 +129,7 @@ struct Wait {
 // Appends as many as a view of a task shows, without their long fields.
 void add_shown(std::vector<Wait>& shown, std::span<const Wait> waits);
 
-// Hashes that stand for the code of workers (Profile::build).
+// Hashes that stand for the code of workers (Profile::build), or for one agent name of it.
 using Builds = std::vector<std::uint64_t>;
 inline constexpr std::size_t stopping_builds_max = 64;
 
@@ -143,7 +143,7 @@ struct Ownership {
     std::uint64_t stopped_at = 0;  // the newest acceptance that the stopping builds have known
 
     bool is_repeatable = false;           // all records since the last fresh start are
-    bool has_results = false;             // and one of them is the result of a step
+    bool has_results = false;             // any of them is the result of a repeatable step
     std::uint32_t fresh_starts = 0;       // since the offer
     std::uint32_t discarding_starts = 0;  // those of this life that have discarded such a result
 
@@ -151,6 +151,9 @@ struct Ownership {
     [[nodiscard]] bool may_start_afresh() const {
         return is_repeatable && (!has_results || discarding_starts < discarding_starts_max);
     }
+
+    // The task has both an effect and the answers of a model, which belong to the owner's agent.
+    [[nodiscard]] bool is_mixed() const { return has_results && !is_repeatable; }
 
     // NOLINTNEXTLINE(readability-implicit-bool-conversion): clang 14 reports the generated code
     friend auto operator<=>(const Ownership&, const Ownership&) = default;

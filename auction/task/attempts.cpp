@@ -20,6 +20,20 @@ void drop_earlier_tables(Attempts& attempts) {
     }
 }
 
+// Declines decide who may take the task, so the last one of each agent outlasts other attempts.
+Attempts::iterator first_to_forget(Attempts& attempts, const Epoch& spared) {
+    const auto older_end = attempts.begin() + static_cast<std::ptrdiff_t>(attempts.size() / 2);
+    for (auto each = attempts.begin(); each != older_end; ++each) {
+        const auto replaces = [&](const Attempt& later) {
+            return later.end == each->end && later.worker.agent == each->worker.agent;
+        };
+        const bool is_needed =
+            is_decline(each->end) && std::none_of(each + 1, attempts.end(), replaces);
+        if (each->epoch != spared && !is_needed) return each;
+    }
+    return attempts.begin() + (attempts.front().epoch == spared ? 1 : 0);
+}
+
 }  // namespace
 
 std::string_view name_of(AttemptEnd end) {
@@ -177,8 +191,7 @@ Attempt& attempt_of(Attempts& attempts, const Epoch& epoch, const NodeId& node) 
     if (place != attempts.end() && place->epoch == epoch) return *place;
     place = attempts.insert(place, Attempt{.epoch = epoch, .node = node, .reason = {}});
     if (attempts.size() <= limits::attempts_kept) return *place;
-    // The oldest goes, unless it is the one asked for: then the next.
-    attempts.erase(place == attempts.begin() ? place + 1 : attempts.begin());
+    attempts.erase(first_to_forget(attempts, epoch));
     return *position();
 }
 

@@ -333,7 +333,14 @@ struct Attempt {
 // At most limits::name_bytes of a text that somebody wrote, cut between two characters.
 [[nodiscard]] std::string cut_text(std::string text);
 
-// By epoch; the newest attempts_kept of them.
+// The reason of a suspended attempt that had a result. If the task runs again, it was rejected.
+inline constexpr std::string_view checked_reason = "its result went to the check";
+
+[[nodiscard]] constexpr bool is_decline(AttemptEnd end) {
+    return end == AttemptEnd::unwanted || end == AttemptEnd::unable;
+}
+
+// By epoch; at most attempts_kept. They are the newest, and the last decline of each agent.
 using Attempts = std::vector<Attempt>;
 
 // What `news` knows replaces what `into` knew of the same epoch; a refusal stays.

@@ -1,4 +1,6 @@
 // When another agent starts a task afresh, and what becomes of the discarded runs.
+#include "auction/task/task.hpp"
+#include "base/limits.hpp"
 #include "node/calls/builds.hpp"
 #include "node/calls/limits.hpp"
 #include "tests/node/step_mesh.hpp"
@@ -36,6 +38,19 @@ struct Rivals : Mesh {
 
     void postpone(const Run& task) {
         must(reply(task.node, TaskFailAsk{task.award, "an outage", true, 1ms}));
+    }
+
+    void meet_outage(const Run& task, Duration delay) {
+        must(reply(task.node, TaskFailAsk{task.award, "a 429", true, delay, {}, {}, 1h}));
+    }
+
+    // Begins a task that has an answer of the cheap model, and an effect.
+    Run begin_mixed(bool answers_first = true) {
+        const Run task = begin(cheap);
+        if (answers_first) answer_with(task, "cheap");
+        record(task, "tool", 1);
+        if (!answers_first) answer_with(task, "cheap");
+        return task;
     }
 
     Result<AcceptedTasks> order_fresh_start() {
@@ -98,6 +113,132 @@ TEST_CASE("another agent name of the same build continues a task with effects", 
     mesh.record(first, "pay", 1);
     mesh.decline(first);
     CHECK(values_of(mesh.next(mesh.dear).steps) == R"({"pay":1})");
+}
+
+TEST_CASE("a task with answers and effects waits for its busy agent", "[afresh]") {
+    Rivals mesh("a");
+    const Run first = mesh.begin_mixed(GENERATE(true, false));
+    const int end = GENERATE(0, 1, 2);
+    if (end == 0) mesh.meet_outage(first, 2s);
+    if (end == 1) must(mesh.reply(first.node, TaskFailAsk{first.award, "later", true, 2s}));
+    if (end == 2) mesh.suspend(first, TaskWait::sleep("rest", 2s));
+    const Run other = mesh.begin(mesh.cheap, job("other"));
+    CHECK_FALSE(mesh.next_within(mesh.dear, 5s));
+    mesh.finish(other);
+    mesh.fail(mesh.next(mesh.cheap));
+    CHECK(mesh.next(mesh.cheap).key == "job");
+    mesh.dismiss(mesh.cheap);
+    CHECK(mesh.next(mesh.dear).steps.size() >= 2);
+}
+
+TEST_CASE("no other agent continues answers and effects after a decline", "[afresh]") {
+    Rivals mesh("a");
+    mesh.decline(mesh.begin_mixed());
+    if (GENERATE(false, true)) mesh.dismiss(mesh.cheap);
+    CHECK_FALSE(mesh.next_within(mesh.dear, 10s));
+    const Divergence shown = mesh.show().diverged.value();
+    CHECK_THAT(shown.reason, Contains("cheap has declined"));
+    CHECK_THAT(shown.next, Contains("--afresh"));
+    must(mesh.order_fresh_start());
+    CHECK(mesh.next(mesh.dear).steps.empty());
+}
+
+TEST_CASE("a final decline dead-letters a task with answers and effects", "[afresh]") {
+    Rivals mesh("a");
+    mesh.decline(mesh.begin_mixed(), true);
+    CHECK(mesh.end_of().why == "failed: too hard");
+    mesh.dismiss(mesh.cheap);
+    must(mesh.reply(1, DeadLetterRequeueAsk{"job"}));
+    CHECK_FALSE(mesh.next_within(mesh.dear, 3s));
+}
+
+TEST_CASE("the stop of another agent name does not bar the owner", "[afresh]") {
+    Rivals mesh("a");
+    mesh.begin_mixed();
+    mesh.dismiss(mesh.cheap);
+    const Run second = mesh.next(mesh.dear);
+    const RunChoices stop{.diverged = Divergence{.reason = "another step"}};
+    must(mesh.reply(second.node, TaskDeclineAsk{second.award, "another step", stop}));
+    CHECK_FALSE(mesh.next_within(mesh.dear, 3s));
+    CHECK(mesh.show().why == "diverged");
+    mesh.cheap = mesh.attach({"a", "cheap"}, 1, 3);
+    mesh.finish(mesh.next(mesh.cheap));
+}
+
+TEST_CASE("a rejected result goes to the next agent, unless the task has effects", "[afresh]") {
+    Rivals mesh("a");
+    Worker twin = mesh.attach({"a", "cheap"}, 2, 1);
+    Worker reviewer = mesh.serve(1, "editor", "review");
+    TaskOffer checked = job();
+    checked.check = "review";
+    const Run first = mesh.begin(mesh.cheap, checked);
+    const bool has_effect = GENERATE(false, true);
+    mesh.answer_with(first, "cheap");
+    if (has_effect) mesh.record(first, "tool", 1);
+    must(mesh.reply(first.node, TaskFinishAsk{first.award, "cheap"}));
+    mesh.finish(mesh.next(reviewer), Map{{"accept", false}, {"reason", "too short"}});
+    const Run second = mesh.next(has_effect ? mesh.cheap : mesh.dear);
+    CHECK(second.steps.size() == (has_effect ? 2U : 0U));
+    CHECK(second.feedback == std::vector<std::string>{"too short"});
+    CHECK_FALSE(mesh.next_within(twin, 1s));
+}
+
+TEST_CASE("an agent that has declined waits while another one has an outage", "[afresh]") {
+    Rivals mesh("a");
+    const Run first = mesh.begin(mesh.cheap);
+    mesh.answer_with(first, "cheap");
+    mesh.decline(first);
+    mesh.meet_outage(mesh.next(mesh.dear), 130s);
+    CHECK_FALSE(mesh.next_within(mesh.cheap, 125s));
+    mesh.run(5s);
+    mesh.finish(mesh.next(mesh.dear));
+    CHECK(mesh.show().fresh_starts == 1);
+}
+
+TEST_CASE("a decline lifts the limit of fresh starts once for each agent", "[afresh]") {
+    Rivals mesh(GENERATE("a", "b"));
+    mesh.offer();
+    for (int run = 0; run < 6; ++run) {
+        const Run task = mesh.next(run % 2 == 0 ? mesh.cheap : mesh.dear);
+        CHECK(task.steps.empty());
+        mesh.answer_with(task, run);
+        if (run < 4) mesh.postpone(task);
+        if (run >= 4) mesh.decline(task);
+    }
+    mesh.dismiss(mesh.dear);
+    CHECK_FALSE(mesh.next_within(mesh.cheap, 130s));
+}
+
+TEST_CASE("the last decline of an agent outlasts later attempts", "[afresh]") {
+    auction::Attempts attempts;
+    for (std::uint32_t round = 1; round <= 100; ++round) {
+        auction::Epoch epoch;
+        epoch.round = round;
+        auction::Attempt& attempt = auction::attempt_of(attempts, epoch, {});
+        attempt.end = auction::AttemptEnd::unwanted;
+        attempt.worker.agent = round == 1 ? "cheap" : "dear";
+    }
+    CHECK(attempts.size() == limits::attempts_kept);
+    CHECK((attempts.front().worker.agent == "cheap" && attempts.back().epoch.round == 100));
+}
+
+TEST_CASE("the delay of an outage holds back only its agent", "[afresh]") {
+    Rivals mesh;
+    mesh.meet_outage(mesh.begin(mesh.cheap), 40s);
+    const auto second = mesh.next_within(mesh.dear, 3s);
+    REQUIRE(second);
+    mesh.decline(*second, true);
+    CHECK_FALSE(mesh.next_within(mesh.cheap, 30s));
+    CHECK(mesh.show().why == "backoff");
+    CHECK(mesh.next_within(mesh.cheap, 15s));
+}
+
+TEST_CASE("the delay of a handler's own retry holds back every agent", "[afresh]") {
+    Rivals mesh;
+    const Run first = mesh.begin(mesh.cheap);
+    must(mesh.reply(first.node, TaskFailAsk{first.award, "later", true, 20s}));
+    CHECK_FALSE(mesh.next_within(mesh.dear, 15s));
+    CHECK(mesh.next_within(mesh.dear, 10s));
 }
 
 TEST_CASE("a worker that can continue the records is preferred to a cheaper one", "[afresh]") {

@@ -209,6 +209,9 @@ void RunSteps::take_binding(auction::LogChange& change, const auction::Takeover*
     change.is_repeatable = takeover != nullptr && !change.saved && !has_lasting_wait_ &&
                            (!records || is_repeatable(*change.entry, *takeover)) &&
                            std::ranges::all_of(built_on_, may_repeat);
+    change.has_repeatable_result = takeover != nullptr && records &&
+                                   change.entry->kind == TaskStepKind::step &&
+                                   !change.entry->is_choices() && may_repeat(change.entry->name);
     built_on_.clear();
 }
 

@@ -46,6 +46,12 @@ std::string option_for_other_agent(const TaskInfo& task) {
     return option;
 }
 
+bool has_bid_reason(const TaskInfo& task, std::string_view text, const std::string& agent = {}) {
+    return std::ranges::any_of(task.bids, [&](const BidEntry& bid) {
+        return (agent.empty() || bid.agent == agent) && bid.reason.find(text) != std::string::npos;
+    });
+}
+
 }  // namespace
 
 Divergence trimmed_divergence(Divergence given) {
@@ -78,9 +84,16 @@ std::optional<Divergence> shown_divergence(const TaskInfo& task, const auction::
                                            const Bytes& stop) {
     if (task.state != TaskState::waiting || task.why != name_of(auction::WaitReason::diverged))
         return std::nullopt;
+    if (task.owner && has_bid_reason(task, auction::declined_records_reason)) {
+        return Divergence{
+            .reason = "the agent " + printable(task.owner->agent) +
+                      " has declined it after an effect, and no other may continue its answers",
+            .next = accept_command(task.id, "--afresh", "to start over, and repeat its effects")};
+    }
     if (!task.owner || !binding.stopped_by.empty()) return shown_stop(stop);
     const std::string to = option_for_other_agent(task);
-    if (binding.ownership.is_repeatable && !task.repeatable && !to.empty()) {
+    if (has_bid_reason(task, auction::over_limit_reason) &&
+        !has_bid_reason(task, auction::other_build_reason, task.owner->agent)) {
         return Divergence{.reason =
                               "it has started afresh four times, and no worker of its last "
                               "agent, " +

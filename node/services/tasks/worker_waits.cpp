@@ -76,7 +76,10 @@ void WorkerService::suspend(CallId call, const auction::Award& award,
     const auto server = slots_.server_of(award);
     auction::LogChange change{.position = here_.here(turn), .waits = std::move(waits)};
     const auction::Profile* profile = stops ? profile_of(award) : nullptr;
-    if (profile != nullptr) change.stopped_by = profile->build;
+    if (profile != nullptr) {
+        change.stopped_by = profile->build;
+        change.stopping_agent = profile->code.agent;
+    }
     // A task that was open to several builds must not stay so while it sleeps.
     const auction::Takeover* takeover = workers_.takeover_of(award);
     const auto binds = [](const auction::Wait& wait) { return binds_task(wait.name, wait.kind); };
