@@ -45,7 +45,7 @@ def member(name: str, *, cost: int, may_pass: bool) -> starling.Agent:
         text = re.sub(r"\s*\bCERTAIN\W*$", "", result.final_output)
         is_certain = text != result.final_output
         if may_pass and not is_certain:
-            raise starling.Decline("the model is not certain", final=True)
+            raise starling.Decline("the model is not certain")  # the next bidder starts afresh
         return {"text": text, "by": name, "certain": is_certain}
 
     @agent.vote

@@ -82,6 +82,17 @@ class Story:
         self.cheap.is_down = False
         self.team.results(tasks)
 
+    def absence(self):
+        """A hard question waits for the dear agent, and the cheap model answers it once."""
+        self.team.kill("team:dear")
+        self.team.await_workers(2)
+        before, tasks = len(self.cheap.counted), self.ask(2)
+        until("a declined question", lambda: any(
+            each.why == "all_declined" for each in self.team.client.tasks(skill="answer")))
+        self.team.start("team:dear")
+        assert [each["by"] for each in self.team.results(tasks)] == ["cheap", "dear"]
+        assert len(self.cheap.counted) == before + 2
+
     def kill_during_request(self, count, kill):
         """The cheap agent is the victim. Its first task must go on without it."""
         self.cheap.is_answering.clear()
@@ -124,6 +135,7 @@ def run(questions, outage):
         team.await_workers(3)
         story.calm(max(part, 2))
         story.outage(max(questions - 2 * part - len(story.questions), len(KINDS)), outage)
+        story.absence()
         story.check_budget()  # so far it is exact
         tasks = story.kill_during_request(part, lambda: team.kill("team:cheap"))
         team.start("team:cheap")
