@@ -33,7 +33,8 @@ class TaskBudgets:
         Args:
             name: The name of the wait, as for step().
             limit, amount, unit: As for Mesh.reserve.
-            timeout: How long to wait; by default without a limit. With 0, it does not queue.
+            timeout: How long to wait; by default without a limit. With 0, it does not queue. If it
+                reaches into the limit's next period, the task also waits for a spent amount.
 
         Raises:
             LimitReached: The amount is spent, the time has passed, or the holds in the way cannot

@@ -4,6 +4,7 @@ import asyncio
 import math
 
 import pytest
+from test_stops import scripted
 
 import starling
 from starling.testing import FakeTask, call
@@ -183,3 +184,89 @@ async def test_each_try_of_a_step_charges_also_after_a_cancellation(name):
         await started.wait()
         await mesh.cancel(name)
         await reaches(mesh, name, 10)
+
+
+def bid_for_answers(mesh, cost, model, ending=None):
+    @mesh.skill("answer", bid=starling.Bid(cost=cost), retry_for=60)
+    async def answer(_, task):
+        async with task.reserve("budget", "tokens", 400) as held:
+            used = await task.step("model", model, repeatable=True)
+            if ending != "unsettled":
+                held.settle(used)
+            if ending:
+                raise starling.Decline("too hard", final=True)
+        return mesh.agent
+
+
+def refusing(times, error=None):
+    requests = []
+
+    def model():
+        requests.append(None)
+        if len(requests) <= times:
+            raise error or starling.Retry("the provider refused", after=1, retry_for=60)
+        return 20
+
+    return model
+
+
+async def costs_of(mesh, task):
+    limits = (await mesh.task_cost(task)).limits
+    return sum(x.settled for x in limits), sum(x.unsettled for x in limits)
+
+
+@pytest.mark.parametrize("bidders", [1, 2])
+@scripted
+async def test_refused_requests_cost_nothing(sim, bidders):
+    model = refusing(7)
+    async with starling.connect("cheap") as cheap, starling.connect("dear") as dear:
+        await cheap.set_limit("tokens", 1000)
+        for cost, mesh in enumerate([cheap, dear][:bidders]):
+            bid_for_answers(mesh, 1 + cost, model)
+            await mesh.ready()
+        await cheap.offer("answer", id="q")
+        assert bool((await cheap.task("q")).fresh_starts) == (bidders == 2)
+        await reaches(cheap, "tokens", 20)
+        assert await costs_of(cheap, "q") == (20, 0)
+
+
+@pytest.mark.parametrize(("ending", "spent"), [("settled", 40), ("unsettled", 420)])
+@scripted
+async def test_an_answered_request_counts_after_a_fresh_start(sim, ending, spent):
+    async with starling.connect("cheap") as cheap, starling.connect("dear") as dear:
+        await cheap.set_limit("tokens", 1000)
+        bid_for_answers(cheap, 1, refusing(0), ending)
+        bid_for_answers(dear, 10, refusing(0))
+        await asyncio.gather(cheap.ready(), dear.ready())
+        assert await cheap.offer("answer", id="q") == "dear"
+        await reaches(cheap, "tokens", spent)
+        assert sum(await costs_of(cheap, "q")) == spent
+
+
+@pytest.mark.parametrize("is_hopeless", [False, True])
+@scripted
+async def test_a_dead_letter_of_refused_requests_costs_nothing(sim, is_hopeless):
+    error = starling.Decline("the prompt is too long", final=True) if is_hopeless else None
+    async with starling.connect("cheap") as mesh:
+        await mesh.set_limit("tokens", 1000)
+        bid_for_answers(mesh, 1, refusing(math.inf, error))
+        with pytest.raises(starling.Failed):
+            await mesh.offer("answer", id="q")
+        await reaches(mesh, "tokens", 0)
+        assert await costs_of(mesh, "q") == (0, 0)
+
+
+@pytest.mark.parametrize("suspend_after", [0, math.inf])
+@pytest.mark.parametrize(("used", "timeout"), [(0, None), (600, 600)])
+@scripted
+async def test_waiters_are_served_across_periods(sim, used, timeout, suspend_after):
+    async with starling.connect("writer") as mesh:
+        await mesh.set_limit("tokens", 1000, per=5)
+
+        @mesh.skill("answer", slots=8, suspend_after=suspend_after)
+        async def answer(number, task):
+            async with task.reserve("budget", "tokens", 600, timeout=timeout) as held:
+                await task.step("model", lambda: asyncio.sleep(1 + number * 0.7))
+                held.settle(used)
+
+        await asyncio.gather(*(mesh.offer("answer", n, attempts=1) for n in range(8)))
