@@ -129,13 +129,18 @@ async def _model_step(
     async def request(reported: list[Tokens]) -> Any:
         try:
             stored = await body()
-        except Exception as error:
-            attempts = error.attempts if isinstance(error, FallbackExceptionGroup) else ()
-            reported += _tokens_of(streamed_before_failing(error), *attempts)
+        except BaseException as error:
+            if isinstance(error, FallbackExceptionGroup):
+                reported += _tokens_of_attempts(error.attempts)
+            if begun := streamed_before_failing(error):
+                reported.append(_tokens_of(begun, is_due=False))
             raise
         response = JSON_CODEC.load(ModelResponse, stored.get("response", stored))
-        reported += _tokens_of(*response.failed_attempts or (), response)
-        reported[-1].is_due = response.state != "suspended"  # a background job reports at its end
+        reported += _tokens_of_attempts(response.failed_attempts or ())
+        # A background job reports at its end.
+        used = _tokens_of(response, is_due=response.state != "suspended")
+        if used.is_due or used.input or used.output:
+            reported.append(used)
         return stored
 
     has_effects = any(
@@ -147,13 +152,15 @@ async def _model_step(
     return await agent_steps.model_step(task, name, request, has_effects=has_effects)
 
 
-def _tokens_of(*responses: Any) -> list[Tokens]:
+def _tokens_of(response: Any, *, is_due: bool) -> Tokens:
+    model, usage = response.model_name or "", response.usage
+    return Tokens(model, usage.input_tokens, usage.output_tokens, usage.cache_read_tokens, is_due)
+
+
+def _tokens_of_attempts(attempts: Iterable[Any]) -> list[Tokens]:
     """A model with fallbacks also reports the attempts from which it has moved on."""
-    usages = [(x.model_name or "", x.usage) for x in responses if x and x.usage is not None]
-    return [
-        Tokens(model, each.input_tokens, each.output_tokens, each.cache_read_tokens, is_due=False)
-        for model, each in usages
-    ]
+    used = (_tokens_of(each, is_due=False) for each in attempts if each.usage is not None)
+    return [each for each in used if each.input or each.output]
 
 
 def _is_custom(leaf: AbstractToolset[Any]) -> bool:

@@ -22,6 +22,17 @@ def with_status(status: int, **body: Any) -> Exception:
     return openai.APIStatusError(str(body), response=response, body=body)
 
 
+def over_limit(kind: str, left: int, **headers: str) -> Exception:
+    headers |= {"x-ratelimit-limit-tokens": "30000", "x-ratelimit-remaining-tokens": str(left)}
+    response: Any = httpx.Response(429, request=REQUEST, headers=headers)
+    body = {"type": kind, "code": "rate_limit_exceeded"}
+    return openai.RateLimitError(f"{kind} {headers}", response=response, body=body)
+
+
+def without_choices(document: object) -> Exception:
+    return RuntimeError(f"no choices (possible provider error payload): {document}")
+
+
 def in_stream(**body: Any) -> Exception:
     return openai.APIError("no", REQUEST, body={"message": "no", **body})
 
@@ -55,6 +66,13 @@ OUTAGES = [
     *map(with_status, (408, 429, 500, 503, 529)),
     with_status(200, type="error", error={"type": "overloaded_error", "message": "no"}),
     with_status(200, type="error", error={"type": "api_error", "message": "no"}),
+    with_status(429, code="insufficient_quota"),
+    with_status(429, type="tokens", message="Request too large: Limit 30000, Requested 90000"),
+    over_limit("tokens", 29999),
+    over_limit("requests", 30000),
+    over_limit("tokens", 30000, **{"retry-after": "900"}),
+    without_choices({"metadata": {"raw": "x" * 5000}, "code": 502}),
+    without_choices({"message": "no"}),
     in_stream(),
     in_stream(code=503),
     in_stream(type="invalid_request_error", code="rate_limit_exceeded"),
@@ -78,6 +96,9 @@ HOPELESS = [
     with_status(200, type="error", error={"type": "invalid_request_error", "message": "no"}),
     in_stream(code="context_length_exceeded"),
     in_stream(code=400),
+    with_status(413, type="tokens", code="rate_limit_exceeded"),
+    over_limit("tokens", 30000),
+    without_choices({"code": 400}),
     of_aws("ValidationException", 400),
     of_aws("validationException"),
     caused(with_status(400)),
@@ -88,6 +109,9 @@ OTHERS = [
     with_status(400, message="Your credit balance is too low"),
     with_status(400, code="tool_use_failed", failed_generation="{"),
     in_stream(type="authentication_error"),
+    without_choices({"code": 401}),
+    without_choices("{'code': 502"),
+    ValueError("the model wrote: {'code': 502}"),
     ValueError("the timeout must be positive"),
     FileNotFoundError("model.gguf"),
     in_except_block("a mistake in the fallback"),
@@ -95,7 +119,7 @@ OTHERS = [
 ]
 
 
-@pytest.mark.parametrize("error", OUTAGES + HOPELESS + OTHERS, ids=repr)
+@pytest.mark.parametrize("error", OUTAGES + HOPELESS + OTHERS, ids=lambda x: repr(x)[:200])
 def test_error_of_a_request_gets_its_verdict(error: Exception) -> None:
     assert (outage_delay(error), is_hopeless(error)) == (None, False)
     note_failure(error)

@@ -131,11 +131,12 @@ async def model_step(
     request: Callable[[list[Tokens]], Awaitable[Any]],
     *,
     has_effects: bool,
+    model: str = "",
 ) -> Any:
     """`request` adds to its list the usage that the provider reports."""
 
     async def body() -> Any:
-        async with metered(task, worker_loop()) as reported:
+        async with metered(task, worker_loop(), model) as reported:
             try:
                 return await request(reported)
             except Exception as error:

@@ -16,6 +16,7 @@ from ..steps.usage import report_usage
 from ..task import Task
 from ..workers.runs import in_loop, reason_of
 from .outages import note_hopeless
+from .stream_usage import StreamUsage, watching
 
 MODEL_BYTES = 256  # of its name
 
@@ -53,9 +54,7 @@ async def check_limits(task: Task[Any], limits: Iterable[str]) -> None:
 
 
 async def book(task: Task[Any], limits: Iterable[str], used: Tokens, took: float) -> None:
-    """Runs in the event loop of the task's worker."""
-    if not (used.is_due or used.input or used.output):
-        return
+    """Runs in the event loop of the task's worker. A response without usage is a request too."""
     counts = {"input_tokens": used.input, "output_tokens": used.output}
     model = reason_of(used.model, MODEL_BYTES) or "unknown"
     await asyncio.gather(
@@ -76,11 +75,22 @@ def require_usage(limits: tuple[str, ...], used: Tokens) -> None:
         raise error
 
 
+def _count_once(reported: list[Tokens], streams: list[StreamUsage]) -> None:
+    """Corrects the usage of a framework that has added up the repeated totals of a stream."""
+    repeated = {each.summed_input: each for each in streams if each.summed_input != each.input}
+    for used in reported:
+        if once := repeated.get(used.input):
+            used.input, used.output, used.cached = once.counts()
+
+
 @asynccontextmanager
 async def metered(
-    task: Task[Any], worker: asyncio.AbstractEventLoop
+    task: Task[Any], worker: asyncio.AbstractEventLoop, model: str
 ) -> AsyncIterator[list[Tokens]]:
-    """Encloses a request, which lists its usage. That counts even if the request then fails."""
+    """Encloses a request, which lists its usage. That counts even if the request then fails.
+
+    `model` is empty if the framework takes that name from the response.
+    """
     limits = budgets.get()
     await check_limits(task, limits)
     reported: list[Tokens] = []
@@ -90,10 +100,16 @@ async def metered(
         for used in reported:
             await book(task, limits, used, took / len(reported))
 
-    try:
-        yield reported
-    finally:
-        if reported:
-            await asyncio.shield(in_loop(worker, book_all(time.monotonic() - began)))
+    with watching() as streams:
+        try:
+            yield reported
+        except BaseException:
+            if streams and not any(each.input or each.output for each in reported):
+                reported[:] = (Tokens(model or x.model, *x.counts(), is_due=False) for x in streams)
+            raise
+        finally:
+            if reported:
+                _count_once(reported, streams)
+                await asyncio.shield(in_loop(worker, book_all(time.monotonic() - began)))
     for used in reported:
         require_usage(limits, used)

@@ -28,6 +28,7 @@ from . import agent_steps, metering
 from . import openai_agents_responses as stored_form
 from .metering import Tokens
 from .openai_agents_run import DurableRun
+from .stream_usage import counts_of
 
 _LOCAL_TOOLS = ApplyPatchTool, ComputerTool, CustomTool, LocalShellTool
 _POSITIONAL = inspect.getfullargspec(Model.get_response).args[1:]
@@ -105,7 +106,7 @@ class DurableModel:
         try:
             with metering.charging(self._budget):
                 stored: Document = await agent_steps.model_step(
-                    task, run.request, request, has_effects=_has_effects(given)
+                    task, run.request, request, has_effects=_has_effects(given), model=self._name()
                 )
         except Exception as error:
             run.error = error
@@ -148,12 +149,12 @@ class DurableModel:
         response = stored_form.response_in(last, done, settings.preserve_raw_usage is True)
         return self._stored(response, last.response.model or reported[-1].model, last)
 
+    def _name(self) -> str:
+        return str(getattr(self._model, "model", None) or type(self._model).__name__)
+
     def _tokens(self, usage: Usage) -> Tokens:
-        name = getattr(self._model, "model", None) or type(self._model).__name__
-        taken, cached = usage.input_tokens or 0, usage.input_tokens_details.cached_tokens or 0
-        # Some providers count the model's reasoning only in the total.
-        made = max(usage.output_tokens or 0, (usage.total_tokens or 0) - taken)
-        return Tokens(str(name), taken, made, cached)
+        counts = usage.input_tokens, usage.output_tokens, usage.total_tokens
+        return Tokens(self._name(), *counts_of(*counts, usage.input_tokens_details.cached_tokens))
 
     def _stored(self, response: ModelResponse, model: str, event: Any = None) -> Document:
         about = {"object": "response", "agent": self._agent, "model": str(model)}

@@ -9,6 +9,7 @@ An adapter notes the verdict on the exception, and it takes effect if that escap
 
 from __future__ import annotations
 
+import ast
 import math
 import re
 import time
@@ -34,6 +35,8 @@ _STATUS_FIELDS = "status_code", "HTTPStatusCode", "status", "code"
 _CODE_FIELDS = "code", "Code", "type", "status", "provider_error_code", "provider_error_type"
 # Some integrations keep only the text of an error.
 _CODES_IN_TEXT = re.compile(r"(?:\bcode='?|^(?=\w+_\w+:)|\b(?=\w+Exception:))(\w+)").findall
+# The OpenAI Agents SDK quotes the error document of a response with the status 200 after this.
+_BEFORE_DOCUMENT = "(possible provider error payload): "
 
 _SAYS_BUSY = re.compile("throttl|ratelimit|toomanyrequests|overload").search
 _SAYS_DOWN = re.compile(
@@ -122,6 +125,8 @@ def _own_verdict(error: BaseException) -> _Verdict | None:
     kinds = [kind.__name__ for kind in type(error).__mro__]
     words = re.sub("[^a-z ]", "", " ".join(map(str, [*filter(None, codes), *kinds])).lower())
     refusal: _Verdict = "other" if _MAY_PASS(f"{words} {text}") else "hopeless"
+    if status == 413 or _exceeds_whole_rate(error, codes):  # both have the code of a rate limit
+        return refusal
     if _SAYS_BUSY(words):  # some providers throttle with the status 400
         return "outage"
     if status in _HOPELESS_STATUSES:
@@ -140,14 +145,31 @@ def _own_verdict(error: BaseException) -> _Verdict | None:
     return "other" if refusal == "other" else "outage"
 
 
+def _exceeds_whole_rate(error: BaseException, codes: list[Any]) -> bool:
+    """Whether a limit of tokens has refused the request although none of them was used.
+
+    The headers describe only the limit of a minute. That of a day says how long to wait.
+    """
+    headers = _headers_of(error)
+    limit, left = (_field(headers, f"x-ratelimit-{each}-tokens") for each in ("limit", "remaining"))
+    is_unused = str(limit).isdecimal() and limit == left
+    return "tokens" in codes and is_unused and not retry_after(error)
+
+
 def _parts_of(holder: Any, depth: int = 3) -> Iterator[Any]:
     """An exception with the responses and error documents that it carries."""
     yield holder
     inner = [_field(holder, x) for x in ("response", "ResponseMetadata", "body", "error", "Error")]
-    inner += holder.args[:1] if isinstance(holder, BaseException) else ()
+    inner += (*holder.args[:1], _quoted_in(holder)) if isinstance(holder, BaseException) else ()
     for each in inner if depth else ():
         if not isinstance(each, str | bytes | int | BaseException | None):
             yield from _parts_of(each, depth - 1)
+
+
+def _quoted_in(error: BaseException) -> Any:
+    with suppress(Exception):
+        return ast.literal_eval(str(error).partition(_BEFORE_DOCUMENT)[2])
+    return None
 
 
 def _field(holder: Any, name: str) -> Any:
@@ -178,9 +200,13 @@ def _with_causes(error: BaseException | None, depth: int = _DEPTH) -> Iterator[B
             yield from _with_causes(each, depth - 1)
 
 
-def _asked_delay(error: BaseException) -> float:
+def _headers_of(error: BaseException) -> Any:
     found = (_field(each, name) for each in _parts_of(error) for name in ("headers", "HTTPHeaders"))
-    headers: Any = next(filter(None, found), {})
+    return next(filter(None, found), {})
+
+
+def _asked_delay(error: BaseException) -> float:
+    headers = _headers_of(error)
     for read in (
         lambda: float(headers["retry-after-ms"]) / 1000,
         lambda: float(headers["retry-after"]),

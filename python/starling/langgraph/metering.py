@@ -13,6 +13,7 @@ from langchain_core.outputs import LLMResult
 
 from ..adapters import metering
 from ..adapters.metering import Tokens
+from ..adapters.stream_usage import StreamUsage, counts_in, counts_of
 from ..errors import Invalid
 from ..task import Task
 
@@ -27,6 +28,7 @@ class Meter(BaseCallbackHandler):
         self.loop = asyncio.get_running_loop()
         self._task, self._limits = task, limits
         self._requests: dict[UUID, tuple[str, float]] = {}  # with their models and starts
+        self._streams: dict[UUID, StreamUsage] = {}  # of the requests that have had a chunk
         self._bookings: list[Future[None]] = []
 
     def handlers(self) -> list[BaseCallbackHandler]:
@@ -54,30 +56,48 @@ class Meter(BaseCallbackHandler):
                 "use a chat model, or remove budget=",
             )
 
+    def on_llm_new_token(self, token: Any, **run: Any) -> None:
+        used = self._streams.setdefault(run["run_id"], StreamUsage())
+        used.add(*_counts_of(_usage_of(run.get("chunk"))))
+
     def on_llm_end(self, response: LLMResult, **run: Any) -> None:
-        if used := self._book(run["run_id"], response, is_due=True):
+        if used := self._book(run["run_id"], response, None):
             metering.require_usage(self._limits, used)
 
     def on_llm_error(self, error: BaseException, **run: Any) -> None:
-        self._book(run["run_id"], run.get("response"), is_due=False)
+        self._book(run["run_id"], run.get("response"), error)
 
-    def _book(self, call: UUID, response: LLMResult | None, is_due: bool) -> Tokens | None:
+    def _book(
+        self, call: UUID, response: LLMResult | None, error: BaseException | None
+    ) -> Tokens | None:
+        stream = self._streams.pop(call, None)
         if (request := self._requests.pop(call, None)) is None:
             return None
         # Each of several choices carries the usage of the whole request.
-        messages = [
-            getattr(x[0], "message", None) for x in getattr(response, "generations", ()) if x
-        ]
-        usage: Any = next(filter(None, (getattr(x, "usage_metadata", None) for x in messages)), {})
+        usages = (_usage_of(each[0]) for each in getattr(response, "generations", ()) if each)
+        usage: Any = next(filter(None, usages), {})
         if usage.get("total_cost") == 0:  # LangChain marks a response from its cache in this way
             return None
-        taken = usage.get("input_tokens") or 0
-        made = max(usage.get("output_tokens") or 0, (usage.get("total_tokens") or 0) - taken)
-        cached = (usage.get("input_token_details") or {}).get("cache_read") or 0
-        used = Tokens(request[0], taken, made, cached, is_due)
+        # The client of OpenAI raises with a structured response that was cut off or filtered.
+        completion = getattr(error, "completion", None)
+        counts = _counts_of(usage) if usage else counts_in(completion)
+        if stream and (stream.summed_input != stream.input or not any(counts)):
+            counts = stream.counts()
+        if error is not None and not (stream or completion or any(counts)):
+            return None
+        used = Tokens(request[0], *counts, is_due=error is None)
         booking = metering.book(self._task, self._limits, used, time.monotonic() - request[1])
         self._bookings.append(asyncio.run_coroutine_threadsafe(booking, self.loop))
         return used
+
+
+def _usage_of(generation: Any) -> Any:
+    return getattr(getattr(generation, "message", None), "usage_metadata", None) or {}
+
+
+def _counts_of(usage: Any) -> tuple[int, int, int]:
+    taken, made, total = (usage.get(f"{each}_tokens") for each in ("input", "output", "total"))
+    return counts_of(taken, made, total, (usage.get("input_token_details") or {}).get("cache_read"))
 
 
 class _Gate(BaseCallbackHandler):
