@@ -171,9 +171,10 @@ async def test_hopeless_request_is_sent_once_by_each_agent_until_a_requeue(
 ) -> None:
     async with desk.worker("cheap") as (mesh, cheap), desk.worker("dear", 9) as (_, dear):
         cheap.failures, dear.failures, cheap.calls, dear.calls = [400], [422], calls, calls
-        with pytest.raises(starling.DeadLettered, match="422"):
+        # After a tool call, the task stays with the agent whose model has answered.
+        with pytest.raises(starling.DeadLettered, match=": 400" if calls else ": 422"):
             await desk.ask(mesh)
-        assert (cheap.requests, dear.requests) == (1 + calls, 1)
+        assert (cheap.requests, dear.requests) == ((2, 0) if calls else (1, 1))
         await mesh.requeue_dead_letter(desk.skill)
         await mesh.result(desk.skill)
 
