@@ -390,7 +390,7 @@ def spoken_names(files):
 
 @rule
 def missing_file(files):
-    known = set(spoken_names(files))
+    known = {*spoken_names(files), "llama.cpp"}  # a project, and no file
     for file in files:
         root = file.path.parents[file.name.count("/")]
         text = spoken_text(file)

@@ -46,6 +46,10 @@ WaitReason reason_for(const std::vector<Quote>& rows) {
     return needs_acceptance ? WaitReason::diverged : WaitReason::no_match;
 }
 
+PastAttempts past_of(const Work& work, Moment now) {
+    return PastAttempts::of(work.record, work.attempts, now, work.takers().binding.ownership);
+}
+
 std::map<WorkerKey, std::uint32_t> room_after(const OpenRound& open, const Ranking& ranking,
                                               const std::set<WorkerKey>& winners) {
     std::map<WorkerKey, std::uint32_t> room;
@@ -148,8 +152,7 @@ void Market::close(Request request, Moment now, Effects& out) {
     }
     OpenRound open = leave_round(entry);
     const Work& work = *entry.work;
-    Ranking ranking = open.round.rank(
-        PastAttempts::of(work.record, work.attempts, now, work.takers().binding.ownership));
+    Ranking ranking = open.round.rank(past_of(work, now));
     if (ranking.winner && ranking.winner->standing != Standing::able) {
         return sell(open, ranking);  // its answers may be incomplete, so the room stays
     }

@@ -19,10 +19,15 @@ bool has_room_for(const Spending& totals, std::size_t bytes) {
     return spending_frame_bytes + bytes <= spending_bytes_max;
 }
 
-// Returns false if the line does not fit.
+// Returns false if the line does not fit. Requests without tokens have a line of their own, so that
+// a reader can tell that the totals lack them.
 bool add_tokens(Spending& totals, const ModelSpending& more) {
+    const auto has_tokens = [](const ModelSpending& each) {
+        return each.input_tokens > 0 || each.output_tokens > 0;
+    };
     auto line = std::ranges::find_if(totals.models, [&](const ModelSpending& each) {
-        return each.agent == more.agent && each.model == more.model;
+        return each.agent == more.agent && each.model == more.model &&
+               has_tokens(each) == has_tokens(more);
     });
     if (line == totals.models.end()) {
         if (!has_room_for(totals, model_line_bytes + more.agent.size() + more.model.size()))

@@ -86,7 +86,7 @@ std::string missing_cost_text(const Value& missing) {
     const std::string why = text_at(missing, "why");
     if (why == "forgotten") return "a subtask of " + task + " is not stored";
     if (why == "unreachable") return "too few replicas of " + task + " responded";
-    if (why == "unrecorded") return task + " was offered before the mesh recorded costs";
+    if (why == "unrecorded") return task + " has a request without usage, or predates 0.4.0";
     if (why == "old_runs") return "the oldest runs of " + task + " are not stored";
     return task + " has too many subtasks, models or limits";
 }

@@ -51,6 +51,8 @@ void add_totals(TaskCost& cost, const auction::Spending& totals) {
                                span_between(0, line.took_ms)});
         cost.input_tokens = auction::bounded_sum(cost.input_tokens, line.input_tokens);
         cost.output_tokens = auction::bounded_sum(cost.output_tokens, line.output_tokens);
+        if (line.input_tokens == 0 && line.output_tokens == 0)
+            cost.missing.push_back({cost.id, CostGap::unrecorded});
     }
     for (const auction::LimitSpending& line : totals.limits)
         cost.limits.push_back({line.agent, line.limit, {line.settled}, {line.unsettled}});

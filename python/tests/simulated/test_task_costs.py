@@ -66,6 +66,24 @@ async def test_discarded_runs_failed_steps_and_subtasks_count_once(sim: Simulati
 
 
 @simulate(seeds=0, faults=())
+async def test_a_request_without_tokens_makes_the_cost_partial(sim: Simulation) -> None:
+    async with starling.connect("desk") as mesh:
+
+        @mesh.skill
+        async def answer(task: starling.Task[object]) -> None:
+            async def requests() -> None:
+                for tokens in (5, 0, 7):
+                    await task.report_usage("small", input_tokens=tokens, output_tokens=0)
+
+            await task.step("ask", requests)
+
+        await mesh.offer("answer", id="question")
+        cost = await mesh.task_cost("question")
+        assert [(x.model, x.requests, x.input_tokens) for x in cost.models] == [("small", 3, 12)]
+        assert (cost.partial, [x.why for x in cost.missing]) == (True, ["unrecorded"])
+
+
+@simulate(seeds=0, faults=())
 async def test_a_request_counts_once_although_the_workers_node_restarts(sim: Simulation) -> None:
     async with starling.connect("desk", node=sim.address(2)) as mesh:
         await mesh.set_limit("llm", 100)

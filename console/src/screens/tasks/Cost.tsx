@@ -18,7 +18,7 @@ const DEPTH_SHOWN = 6;
 const GAPS: Record<Api.MissingCost["why"], (task: string) => string> = {
   forgotten: (task) => `a subtask of ${task} is not stored`,
   unreachable: (task) => `too few replicas of ${task} responded`,
-  unrecorded: (task) => `${task} was offered before the mesh recorded costs`,
+  unrecorded: (task) => `${task} has a request without usage, or predates 0.4.0`,
   old_runs: (task) => `the oldest runs of ${task} are not stored`,
   too_large: (task) => `${task} has too many subtasks, models or limits`,
 };
