@@ -308,7 +308,7 @@ TEST_CASE("a log write is refused if its segment or its head does not fit", "[au
     head.saved.resize(limits::saved_in_head);
     head.waits.front().taken.resize(limits::waits_in_head_bytes);
     CHECK(passes(LogWrite{task, std::make_shared<const LogHead>(head)}));
-    head.waits.front().taken.resize(limits::waits_in_head_bytes + 3072);
+    head.waits.front().taken.resize(limits::waits_in_head_bytes + spending_bytes_max + 3072);
     CHECK_FALSE(passes(LogWrite{task, std::make_shared<const LogHead>(head)}));
 }
 

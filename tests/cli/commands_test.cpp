@@ -53,6 +53,7 @@ bool asks_a_node(const Command& command) {
                                                    "task reserve",
                                                    "task settle",
                                                    "task charge",
+                                                   "task usage",
                                                    "task decide"};
     return asking.contains(command.name) ||
            (groups.contains(command.group) && !others.contains(command.name));

@@ -214,6 +214,7 @@ TEST_CASE("a subtask past its retention is a gap only for a reader that lacks it
     mesh.emit(mesh.root, "b");
     mesh.finish(mesh.root);
     CHECK(mesh.read() == "ab.");
+    mesh.run(3s);
     mesh.skip(2h);
     mesh.run(10s);
     mesh.cursor = mesh.items.at(0).cursor;

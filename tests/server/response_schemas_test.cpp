@@ -73,7 +73,8 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
     task.offer.emplace();
     task.diverged.emplace();
     task.owner.emplace();
-    task.requeued = true;
+    task.requeued = task.repeatable = true;
+    task.fresh_starts = 1;
     task.state = TaskState::dead;
     task.why = "deadline: no result in time";
     task.discarded_steps = 1;

@@ -60,8 +60,7 @@ Error refusal_in_queue(const LimitState& limit, LimitAmount amount, HoldTurn nex
 }
 
 Error hold_reopens() {
-    return {
-        ErrorCode::conflict, "wait_unknown", "the wait has to be opened again", {}, Changed::no};
+    return {ErrorCode::invalid, "wait_unknown", "the wait has to be opened again", {}, Changed::no};
 }
 
 // Returns null if there is to be no record.

@@ -166,7 +166,8 @@ void post_task_charge(Node& node, const HttpRequest& request, const Exchange& ex
     const Award award = award_in(in, request, "/charge");
     const bool only_checks = !in.has("amount");
     TaskCharge charge{in.required("limit")};
-    if (!only_checks) charge = {charge.limit, cost_field_in(in, "amount"), in.required("id")};
+    charge.id = only_checks ? in.text("id") : in.required("id");
+    if (!only_checks) charge.amount = cost_field_in(in, "amount");
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.ask(only_checks ? calls::check_limit(award, charge.limit)
                                      : calls::charge_limit(award, charge)),
