@@ -19,7 +19,7 @@ class OutputQuestion:
     id: str  # for `answer_question` and `question`
     text: str
     options: list[str]
-    to: str  # the only person who may answer; "" if anybody may
+    to: str  # the only person who may answer; "" if any person may
     open: bool  # False: the task no longer waits for it
 
 

@@ -133,7 +133,7 @@ async def test_a_worker_with_a_very_long_schema_warns_and_serves(
     def wide(data: Any) -> None:
         pass
 
-    fields: Any = {f"field_{number}": (int, 0) for number in range(300)}
+    fields: Any = {f"field_{number}": (int, 0) for number in range(1000)}
     wide.__annotations__["data"] = create_model("Wide", **fields)
     async with own.connect(timeout=50) as mesh:
         mesh.skill(wide)

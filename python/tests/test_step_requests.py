@@ -40,7 +40,8 @@ class Worker:
 
     @property
     def actions(self) -> list[str]:
-        return [path.rpartition("/")[2] for _, path, fields in self._node.asked if fields]
+        paths = [path for _, path, fields in self._node.asked if fields and path != "/v1/serve"]
+        return [path.rpartition("/")[2] for path in paths]
 
     def sent(self, action: str) -> list[Any]:
         return [fields for _, path, fields in self._node.asked if path.endswith(action)]

@@ -351,6 +351,19 @@ def steps(ask):
     assert ask("POST /v1/dead-letters/{task}/requeue-graph", task)["count"] == 2
 
 
+def costs(ask):
+    ask("POST /v1/limits/{limit}", "tokens", amount=100)
+    worker = ask.stream("POST /v1/serve", skill=["answer"])
+    task = ask("POST /v1/tasks", skill="answer", key="costly")["id"]
+    run = {"epoch": worker("task")["epoch"]}
+    assert ask("POST /v1/tasks/{task}/usage", task, **run, model=TEXT, input_tokens=7)["counts"]
+    ask("POST /v1/tasks/{task}/charge", task, **run, limit="tokens", amount=7, id="first")
+    assert ask("GET /v1/limits/{limit}", "tokens")["spent"] == 7
+    ask("POST /v1/tasks/{task}/settle", task, status=400, **run, limit="tokens", id="no", spent=1)
+    assert ask("GET /v1/tasks/{task}/cost", task)["models"][0]["model"] == TEXT
+    ask("POST /v1/tasks/{task}/finish", task, **run)
+
+
 def schedules(ask):
     schedule = "/v1/schedules/{schedule}"
     made = ask("POST " + schedule, "a/b", skill="rare", payload=TEXT, cron="0 0 29 2 */7")
@@ -446,7 +459,7 @@ def main():
             with contextlib.ExitStack() as stack:
                 ask = Talk(client, stack)
                 for part in (node, state, events, mail, agreement, limits, tasks, bids, features,
-                             schedules, steps, causes, mismatches):
+                             schedules, steps, costs, causes, mismatches):
                     part(ask)
                 ask("POST /v1/leave")
                 assert ask.node.wait(PATIENCE) == 0

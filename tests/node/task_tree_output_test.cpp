@@ -236,7 +236,7 @@ TEST_CASE("a tree beyond the limit is refused before its subtasks are read", "[o
         mesh.call(3, WaitOpenAsk{mesh.root.award, Tree::subtask(std::to_string(number), "none")});
     }
     mesh.open(mesh.root, Tree::subtask("last", "none"));
-    CHECK(mesh.read() == " tree_too_large");
+    CHECK(error_of(mesh.reply(1, OutputAsk{"job", "", 1500ms, true})) == "tree_too_large");
 }
 
 TEST_CASE("the cursor of a tree is not that of a single output", "[output]") {

@@ -2523,9 +2523,9 @@ export type MissingCost = {
   task: string;
   /**
    * `forgotten`: one of its subtasks is not stored. `unreachable`: too few of its replicas
-   * responded. `unrecorded`: it was offered before the mesh recorded costs. `old_runs`: its oldest
-   * attempts are not stored, so `agents` lacks them. `too_large`: it has too many subtasks, models
-   * or limits.
+   * responded. `unrecorded`: a request of it has no tokens, or it was offered before the mesh
+   * recorded costs. `old_runs`: its oldest attempts are not stored, so `agents` lacks them.
+   * `too_large`: it has too many subtasks, models or limits.
    */
   why:
     | "forgotten"
