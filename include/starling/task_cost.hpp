@@ -72,7 +72,7 @@ struct CostedTask {
 enum class CostGap : std::uint8_t {
     forgotten,    // a subtask of the task is not stored: it has expired, or its offer has failed
     unreachable,  // too few replicas of the task responded
-    unrecorded,   // the task was offered before the mesh recorded costs
+    unrecorded,   // a request has no tokens, or the task is from before costs were recorded
     old_runs,     // only the last 32 attempts of the task are stored, so `agents` lacks runs
     too_large,    // the tree has too many tasks to be read in time, or too many names
 };
