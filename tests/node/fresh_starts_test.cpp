@@ -46,7 +46,7 @@ struct Rivals : Mesh {
 
     // Begins a task that has an answer of the cheap model, and an effect.
     Run begin_mixed(bool answers_first = true) {
-        const Run task = begin(cheap);
+        Run task = begin(cheap);
         if (answers_first) answer_with(task, "cheap");
         record(task, "tool", 1);
         if (!answers_first) answer_with(task, "cheap");
@@ -354,11 +354,12 @@ TEST_CASE("a fresh start frees a hold only if its steps have failed and its run 
         mesh.answer_with(first, "cheap");
         sent = Spenders::tried(first, ChoiceKind::got);
     }
-    if (end == 5)
+    if (end == 5) {
         sent.choices.push_back({.number = 3,
                                 .how = ChoiceKind::settled,
                                 .name = "budget",
                                 .value = Map{{"spent", 30}}});
+    }
     if (end == 1) {
         must(mesh.reply(first.node, TaskDeclineAsk{first.award, "too long", sent, true}));
     } else if (end == 6) {
