@@ -5,6 +5,7 @@
 #pragma once
 
 #include <array>
+#include <cstddef>
 #include <cstdint>
 
 namespace starling {
@@ -16,6 +17,9 @@ enum class Kind : std::uint8_t {
     // 3 is not used
     mark = 4,      // how far my journal is
     recalled = 5,  // how far yours was, as I know
+
+    // slow links
+    backlog = 127,  // more bulk data is waiting for my link to you
 
     // large values
     blob_wanted = 6,  // it waits for the disk, which paces a download
@@ -191,11 +195,39 @@ enum class Kind : std::uint8_t {
     return kind == Kind::ping || kind == Kind::pong;
 }
 
+// The frames of a link keep their order only within a lane (node/links/lanes.hpp).
+enum class Lane : std::uint8_t { membership, votes, ordinary, bulk };
+
+inline constexpr std::size_t lane_count = 4;
+
+inline constexpr auto lanes_of_kinds = [] {
+    std::array<Lane, 256> all{};
+    all.fill(Lane::ordinary);
+    const auto put = [&](Lane lane, auto... kinds) {
+        ((all[static_cast<std::size_t>(kinds)] = lane), ...);
+    };
+    put(Lane::membership, Kind::hello, Kind::reject, Kind::mark, Kind::recalled, Kind::backlog,
+        Kind::ping, Kind::pong, Kind::cells, Kind::table_digest, Kind::table_entries, 15, 16);
+    put(Lane::votes, Kind::purge, Kind::prepare, Kind::promise, Kind::accept, Kind::accepted,
+        Kind::conflict, Kind::read, Kind::read_ok, Kind::decision_opened, Kind::seats,
+        Kind::edit_asked, Kind::edit_ended, Kind::lease_wanted, Kind::lease_queue, Kind::electorate,
+        17);
+    // Heads follow the batches that they name, so that nobody asks for what is on its way.
+    put(Lane::bulk, Kind::batches, Kind::heads, Kind::log_gone, Kind::snapshot, Kind::blob_piece,
+        Kind::piece, Kind::events_given, Kind::group_log_given, Kind::steps_copied,
+        Kind::salvage_given, 19);
+    return all;
+}();
+
+[[nodiscard]] constexpr Lane lane_of(Kind kind) {
+    return lanes_of_kinds[static_cast<std::size_t>(kind)];
+}
+
 // Whether a frame of this kind promises something and so waits until everything its sender knew
 // when it was made is durable.  The others leave at once.
 [[nodiscard]] constexpr bool promises(Kind kind) {
     constexpr std::array open = {
-        Kind::hello, Kind::reject, Kind::recalled,
+        Kind::hello, Kind::reject, Kind::recalled, Kind::backlog,
         // gossip
         Kind::ping, Kind::pong, Kind::cells, Kind::table_digest, Kind::table_entries,
         Kind::revocations,

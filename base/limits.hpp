@@ -36,15 +36,17 @@ inline constexpr std::size_t certificate_bytes = 1024;
 inline constexpr std::size_t claim_bytes = 2048;
 
 // Links
-inline constexpr std::size_t link_queue_frames = 256;
-inline constexpr std::size_t link_queue_bytes = 1024 * 1024;
+inline constexpr std::size_t link_queue_frames = 1024;  // in each lane
+inline constexpr std::size_t link_queue_bytes = 4 * 1024 * 1024;
 inline constexpr std::size_t all_queues_bytes = 64 * 1024 * 1024;
 inline constexpr std::size_t push_sockets = 64;
 inline constexpr std::size_t addresses_per_member = 4;
 inline constexpr std::size_t frames_per_turn = 512;
 inline constexpr std::size_t calls_per_turn = 512;
 inline constexpr Duration probe_timeout = 1s;
-inline constexpr Duration dial_timeout = 3500ms;
+inline constexpr Duration dial_timeout = 3500ms;    // until TCP has connected
+inline constexpr Duration handshake_timeout = 15s;  // after that
+inline constexpr Duration backlog_awaited = 60s;    // by a request whose response waits in it
 inline constexpr Duration redial_base = 20ms;
 inline constexpr Duration redial_cap = 5s;
 

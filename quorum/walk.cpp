@@ -17,8 +17,8 @@ using namespace std::chrono_literals;
 // I2.  6,400 rounds a second take about two thirds of the frames that a peer accepts.
 constexpr std::size_t rounds_per_pause = 64;
 constexpr Duration rounds_pause = 10ms;
-constexpr std::size_t rounds_open = limits::link_queue_frames / 2;
-constexpr std::uint64_t rounds_open_bytes = limits::link_queue_bytes / 2;
+constexpr std::size_t rounds_open = limits::link_queue_frames / 8;
+constexpr std::uint64_t rounds_open_bytes = limits::link_queue_bytes / 8;
 
 constexpr Duration round_within = 5s;
 constexpr Duration pause_after_failure = 500ms;

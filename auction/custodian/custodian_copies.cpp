@@ -14,7 +14,7 @@ constexpr std::size_t copies_scanned = 8 * tasks_per_page;  // tasks without a k
 constexpr std::size_t copy_small_bytes = 16 * 1024;         // of payload and result
 constexpr std::size_t copies_page_bytes = 96 * 1024;        // and one task more
 constexpr std::size_t copies_large = 64;                    // requested at a time
-constexpr std::size_t copies_large_bytes = limits::link_queue_bytes / 2;
+constexpr std::size_t copies_large_bytes = limits::link_queue_bytes / 8;
 
 TaskCopy copy_from(const Custody& entry, const Retention& retention, BootTime now) {
     TaskCopy copy{entry.record,

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::uint64_t log_read_tags = first_tag(Fetcher::step_logs);
 constexpr std::size_t log_pages_given = 1024;
-constexpr std::size_t log_bytes_asked = limits::link_queue_bytes / 2;
+constexpr std::size_t log_bytes_asked = limits::link_queue_bytes / 8;
 constexpr std::size_t log_page_bytes_min = 8 * 1024;  // bounds the number of frames
 constexpr std::size_t log_refusal_rounds = 3;
 
