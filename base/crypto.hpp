@@ -1,5 +1,5 @@
 // Ed25519 signatures (libsodium) under a domain, behind a seam: the simulator memoises
-// verification.
+// verification. Also the encryption of messages between the holders of two such keys.
 //
 // Signing is deterministic (RFC 8032); nothing here draws entropy: seeds come from outside.
 // Thread safe: keys are immutable, the functions pure.
@@ -10,6 +10,7 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 namespace starling {
@@ -28,10 +29,21 @@ public:
 
     [[nodiscard]] Signature sign(std::string_view domain, ByteView bytes) const;
 
+    // A secret that only this key and that of `other` can compute (X25519). Returns nothing if
+    // `other` is not a valid key.
+    [[nodiscard]] std::optional<Hash256> secret_with(const NodeId& other) const;
+
 private:
     NodeId id_;
     std::array<std::uint8_t, 64> secret_{};
 };
+
+// XChaCha20-Poly1305. `context` is authenticated, and is not part of the result.
+// REQUIRES: no nonce is used twice with one key.
+[[nodiscard]] Bytes encrypted(const Hash256& key, std::uint64_t nonce, ByteView context,
+                              ByteView plain);
+[[nodiscard]] std::optional<Bytes> decrypted(const Hash256& key, std::uint64_t nonce,
+                                             ByteView context, ByteView cipher);
 
 // From here on a draw of entropy by libsodium is a broken assertion: for a process that simulates.
 void forbid_entropy();

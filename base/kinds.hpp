@@ -36,6 +36,13 @@ enum class Kind : std::uint8_t {
     revocations = 119,     // removals, and rotations of the authority
     removal_notice = 120,  // the same, to the node that they bar
 
+    // routes
+    hop_news = 15,           // a beat of a hop, with reports for the map
+    routed_membership = 16,  // a sealed packet of a routed link, in each lane
+    routed_votes = 17,
+    routed_ordinary = 18,
+    routed_bulk = 19,
+
     // crdt
     batches = 20,          // signed batches of one origin, in order
     want = 21,             // missing range of an origin
@@ -207,20 +214,26 @@ inline constexpr auto lanes_of_kinds = [] {
         ((all[static_cast<std::size_t>(kinds)] = lane), ...);
     };
     put(Lane::membership, Kind::hello, Kind::reject, Kind::mark, Kind::recalled, Kind::backlog,
-        Kind::ping, Kind::pong, Kind::cells, Kind::table_digest, Kind::table_entries, 15, 16);
+        Kind::ping, Kind::pong, Kind::cells, Kind::table_digest, Kind::table_entries,
+        Kind::hop_news, Kind::routed_membership);
     put(Lane::votes, Kind::purge, Kind::prepare, Kind::promise, Kind::accept, Kind::accepted,
         Kind::conflict, Kind::read, Kind::read_ok, Kind::decision_opened, Kind::seats,
         Kind::edit_asked, Kind::edit_ended, Kind::lease_wanted, Kind::lease_queue, Kind::electorate,
-        17);
+        Kind::routed_votes);
     // Heads follow the batches that they name, so that nobody asks for what is on its way.
     put(Lane::bulk, Kind::batches, Kind::heads, Kind::log_gone, Kind::snapshot, Kind::blob_piece,
         Kind::piece, Kind::events_given, Kind::group_log_given, Kind::steps_copied,
-        Kind::salvage_given, 19);
+        Kind::salvage_given, Kind::routed_bulk);
     return all;
 }();
 
 [[nodiscard]] constexpr Lane lane_of(Kind kind) {
     return lanes_of_kinds[static_cast<std::size_t>(kind)];
+}
+
+// The router's own frames, which only direct links carry (node/routes).
+[[nodiscard]] constexpr bool is_routing(Kind kind) {
+    return kind >= Kind::hop_news && kind <= Kind::routed_bulk;
 }
 
 // Whether a frame of this kind promises something and so waits until everything its sender knew
@@ -231,6 +244,9 @@ inline constexpr auto lanes_of_kinds = [] {
         // gossip
         Kind::ping, Kind::pong, Kind::cells, Kind::table_digest, Kind::table_entries,
         Kind::revocations,
+        // routes: the frames inside a packet have passed their own gates
+        Kind::hop_news, Kind::routed_membership, Kind::routed_votes, Kind::routed_ordinary,
+        Kind::routed_bulk,
         // crdt
         Kind::want, Kind::heads, Kind::log_gone, Kind::snapshot_wanted,
         // quorum: what a proposer asks (its boot is durable, and no boot uses a round twice), and

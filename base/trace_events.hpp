@@ -134,6 +134,10 @@
     STARLING_EVENT(voter_needed, "node.voter_needed", warn, "working needed")                     \
     STARLING_EVENT(values_not_handed_over, "node.values_not_handed_over", error, "values")        \
     STARLING_EVENT(volatile_full, "node.volatile_full", warn, "keys")                             \
-    STARLING_EVENT(relays_silent, "node.relays_silent", warn, "silent working")
+    STARLING_EVENT(relays_silent, "node.relays_silent", warn, "silent working")                  \
+    STARLING_EVENT(link_routed, "node.link_routed", debug, "peer via hops")                       \
+    STARLING_EVENT(map_started, "node.map_started", info, "by")                                   \
+    STARLING_EVENT(map_ended, "node.map_ended", info, "hops")                                     \
+    STARLING_EVENT(hop_silent, "node.hop_silent", info, "peer")
 // NOLINTEND
 // clang-format on

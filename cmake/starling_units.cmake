@@ -118,6 +118,7 @@ starling_unit(node queues HOT services/groups/records/checkpoints
 starling_unit(node core WARM "core/(core|rollback|(member|decision|write|task|token)_requests)")
 starling_unit(node tables WARM core/)
 starling_unit(node kit WARM kit/ links/ blobs/ calls/)
+starling_unit(node routes WARM routes/)
 starling_unit(node state WARM services/state/)
 starling_unit(node groups WARM services/groups/)
 starling_unit(node tasks WARM "services/(tasks|gates)/")

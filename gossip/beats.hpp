@@ -8,6 +8,8 @@
 //       this node, so that it wakes less often; the next is not earlier for that.
 //   I2  While the observers stay the same, each hears no later than next_to() told it.  Those that
 //       come have their turn after all others: no promise is broken for them.
+//   I3  A beat that crosses several hops takes as many periods, so each node forwards about as many
+//       beats as it sends. A round of all observers still takes at most `round_max`.
 //
 // Not thread safe.
 #pragma once
@@ -16,6 +18,7 @@
 #include "base/limits.hpp"
 #include "base/moment.hpp"
 
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <vector>
@@ -24,11 +27,15 @@ namespace starling::gossip {
 
 class Beats {
 public:
+    static constexpr Duration round_max = 20 * limits::heartbeat_period;
+
     // The first is due at `phase`.
     explicit Beats(BootTime phase) : next_(phase) {}
 
     // Replaces the observers; those that stay keep their turns.
     void tell(std::span<const NodeId> observers);
+
+    void set_hops(const NodeId& observer, std::uint32_t hops);  // I3
 
     // Whose turn it is; nobody: not yet.
     [[nodiscard]] std::optional<NodeId> tick(BootTime now);
@@ -41,7 +48,14 @@ public:
     [[nodiscard]] Duration next_to(const NodeId& observer, BootTime now) const;
 
 private:
-    std::vector<NodeId> turns_;  // the first is next
+    struct Turn {
+        NodeId observer;
+        std::uint32_t hops = 1;
+    };
+
+    [[nodiscard]] Duration length_of(const Turn& turn) const;
+
+    std::vector<Turn> turns_;  // the first is next
     BootTime next_;
 };
 

@@ -7,7 +7,7 @@ namespace {
 
 constexpr Duration distance_renewed = std::chrono::seconds{30};
 constexpr Duration distance_kept = std::chrono::minutes{10};  // it outlasts an idle connection
-constexpr Duration distance_max = std::chrono::seconds{1};    // more is congestion
+constexpr Duration distance_max = std::chrono::seconds{3};    // more is congestion
 
 }  // namespace
 

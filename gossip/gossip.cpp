@@ -230,6 +230,11 @@ MemberState Gossip::state(const NodeId& id) const {
     return suspect ? MemberState::suspect : state;
 }
 
+Boot Gossip::boot_of(const NodeId& id) const {
+    const auto record = members_.find(id);
+    return record && record->claim() ? record->claim()->boot : Boot{};
+}
+
 std::size_t Gossip::alive_count() const {
     return members_.count(MemberState::alive);
 }
@@ -358,7 +363,12 @@ std::optional<BootTime> Gossip::replicated_until(BootTime now) const {
 }
 
 Duration Gossip::farthest() const {
-    return std::max(heartbeats_.farthest(), distances_.longest());
+    return std::max({heartbeats_.farthest(), distances_.longest(), paths_.farthest});
+}
+
+std::optional<Duration> Gossip::round_trip_to(const NodeId& id) const {
+    const MappedPath* path = paths_.find(id);
+    return path != nullptr ? path->round_trip : heartbeats_.round_trip_to(id);
 }
 
 Departure Gossip::departure(BootTime now) const {

@@ -41,10 +41,12 @@
 #include "gossip/open_cells.hpp"
 #include "gossip/opinions.hpp"
 #include "gossip/outbox.hpp"
+#include "gossip/paths.hpp"
 #include "gossip/peers.hpp"
 #include "gossip/questions.hpp"
 #include "gossip/revocations.hpp"
 #include "gossip/rings.hpp"
+#include "gossip/setup.hpp"
 #include "gossip/showing.hpp"
 
 #include <cstdint>
@@ -56,23 +58,6 @@
 #include <vector>
 
 namespace starling::gossip {
-
-struct Setup {
-    SigningKey key;
-    Genesis genesis;
-    Certificate certificate;  // this node's own
-    Boot boot;
-    std::vector<std::string> addresses;
-    std::string name;
-    Contacts contacts;               // null: nobody; this node may be among them
-    std::vector<std::string> seeds;  // addresses to try for contacts not yet met
-    std::uint64_t random_seed = 0;
-    std::shared_ptr<Commons> commons;  // of this mesh; null: this node has its own
-    Bytes attributes{};                // of its claims
-    Rotations rotations{};             // of the mesh file
-    Levels levels{};                   // of its release
-    Duration ephemeral{};              // see ClaimTerms
-};
 
 enum class Verdict : std::uint8_t {
     taken,
@@ -116,6 +101,7 @@ public:
     void on_link_lost(const NodeId& peer, Moment now);              // also after hanging up
     void on_refused(const NodeId& peer);  // a dial or probe found nobody listening
     void on_denied(Moment now);           // somebody listens there, and does not admit this node
+    void on_paths(Paths paths);
 
     void set_state_root(std::uint64_t root) { roots_state_ = root; }
 
@@ -209,7 +195,8 @@ public:
 
     [[nodiscard]] std::optional<MemberView> member(const NodeId& id) const;
     [[nodiscard]] MemberState state(const NodeId& id) const;
-    [[nodiscard]] std::size_t alive_count() const;  // suspects and this node included
+    [[nodiscard]] Boot boot_of(const NodeId& id) const;  // zero without a claim
+    [[nodiscard]] std::size_t alive_count() const;       // suspects and this node included
 
     // Everybody whose certificate holds, this node included.
     [[nodiscard]] std::size_t known_count() const { return members_.size(); }
@@ -241,6 +228,13 @@ public:
 
     // Whom to keep a link to, ascending.
     [[nodiscard]] const std::vector<NodeId>& neighbours() const { return neighbours_; }
+
+    // Where floods go, ascending: to the neighbours, or along the hops while there is a map.
+    [[nodiscard]] const std::vector<NodeId>& flood_targets() const;
+
+    [[nodiscard]] const Paths& paths() const { return paths_; }
+
+    [[nodiscard]] std::vector<Overdue> overdue() const { return heartbeats_.overdue(judge_.now()); }
 
     [[nodiscard]] bool observes(const NodeId& id) const { return heartbeats_.watches(id); }
 
@@ -283,11 +277,9 @@ public:
 
     [[nodiscard]] Heartbeats::RoundTrip round_trip() const { return heartbeats_.round_trip(); }
 
-    [[nodiscard]] std::optional<Duration> round_trip_to(const NodeId& id) const {
-        return heartbeats_.round_trip_to(id);
-    }
+    [[nodiscard]] std::optional<Duration> round_trip_to(const NodeId& id) const;
 
-    // The longest round trip to a subject, or to a peer of a recent exchange.
+    // The longest round trip to a subject, over a path, or to a peer of a recent exchange.
     [[nodiscard]] Duration farthest() const;
 
     [[nodiscard]] Departure departure(BootTime now) const;
@@ -469,6 +461,7 @@ private:
     BootTime unsettled_until_{};             // of the newest link
 
     Distances distances_;
+    Paths paths_;
 
     bool unreached_ = false;
     std::uint64_t reaches_changed_ = 0;

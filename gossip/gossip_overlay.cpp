@@ -78,7 +78,19 @@ void Gossip::on_rings_changed(BootTime now) {
     for (const NodeId& id : heartbeats_.watch(ids_of(subjects_), judge_.at(now))) {
         if (peers_.is_up(id)) heartbeats_.on_link_up(id, judge_.at(now));
     }
+    heartbeats_.follow(paths_);
     update_neighbours(now);
+}
+
+void Gossip::on_paths(Paths paths) {
+    if (paths == paths_) return;
+    paths_ = std::move(paths);
+    heartbeats_.follow(paths_);
+    tell_observers();
+}
+
+const std::vector<NodeId>& Gossip::flood_targets() const {
+    return paths_.has_map ? paths_.hops : neighbours_;
 }
 
 void Gossip::update_neighbours(BootTime now) {
@@ -104,6 +116,10 @@ void Gossip::tell_observers() {
     std::ranges::copy_if(observers_, std::back_inserter(linked),
                          [&](const NodeId& id) { return peers_.is_up(id); });
     beats_.tell(linked);
+    for (const NodeId& id : linked) {
+        const MappedPath* path = paths_.find(id);
+        beats_.set_hops(id, path != nullptr ? path->hops : 1);
+    }
 }
 
 // ---------------------------------------------------------------- ways of news
@@ -117,8 +133,9 @@ void Gossip::send_news(BootTime now, Effects& out) {
     if (outbox_.is_far_due(now)) outbox_.flush_far(members_, far_links(now), now, out);
 }
 
-// While most are silent, and without a place on the rings, every link.
+// With a map, the hops. While most are silent, and without a place on the rings, every link.
 const std::vector<NodeId>& Gossip::near_links(BootTime now) {
+    if (paths_.has_map && !leaving_) return paths_.hops;
     if (heartbeats_.is_isolated() || leaving_ || neighbours_.empty()) return peers_.links();
     linked_neighbours_.clear();
     add_near_links();
@@ -155,7 +172,7 @@ void Gossip::add_other_links(std::size_t count) {
 // In a storm claims take few ways even from who tells all.  Whom they miss then learns them when
 // tables are compared, in one frame with all that it misses.
 std::vector<NodeId> Gossip::storm_links(std::span<const NodeId> near) {
-    if (!outbox_.is_storm() || heartbeats_.is_isolated() || leaving_) return {};
+    if (!outbox_.is_storm() || heartbeats_.is_isolated() || leaving_ || paths_.has_map) return {};
     return few_of(near);
 }
 
@@ -208,7 +225,8 @@ std::vector<NodeId> Gossip::far_links(BootTime now) const {
 // News take the rings to whoever is on them, and heartbeats show whom they missed.  A full mesh is
 // small enough to tell everybody everything.
 bool Gossip::is_settled(const NodeId& id, const Peer& peer, BootTime now) const {
-    return !rings_.is_full_mesh() && now - peer.up_since >= link_settled && rings_.contains(id);
+    const bool is_flooded = paths_.has_map || !rings_.is_full_mesh();
+    return is_flooded && now - peer.up_since >= link_settled && rings_.contains(id);
 }
 
 }  // namespace starling::gossip

@@ -67,7 +67,7 @@ Verdict Gossip::on_ping(const NodeId& from, const Ping& ping, Moment now, Effect
 }
 
 void Gossip::on_exchange(const NodeId& peer, BootTime now, Effects& out) {
-    if (rings_.is_full_mesh()) return;
+    if (rings_.is_full_mesh() || paths_.has_map) return;
     Peer* entry = peers_.find(peer);
     if (entry == nullptr || !entry->is_up || observes(peer)) return;
     if (distances_.on_exchange(*entry, now)) ping(peer, entry->measuring, out);

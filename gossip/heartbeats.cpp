@@ -1,6 +1,7 @@
 #include "gossip/heartbeats.hpp"
 
 #include "base/limits.hpp"
+#include "gossip/beats.hpp"
 #include "gossip/rings.hpp"
 
 #include <algorithm>
@@ -37,6 +38,19 @@ std::vector<NodeId> Heartbeats::watch(std::span<const NodeId> subjects, JudgeTim
     return added;
 }
 
+void Heartbeats::follow(const Paths& paths) {
+    for (auto& [subject, watch] : watched_) {
+        const MappedPath* path = paths.find(subject);
+        if (path != nullptr && path->hops > 1) watch.round_trip = path->round_trip;
+        if (std::exchange(watch.has_path, path != nullptr) == (path != nullptr)) continue;
+        idle_until_ = due_at_ = JudgeTime::min();
+        watch.wants_ping = watch.wants_ping || !watch.has_path;
+        watch.was_linked = true;  // the map has done the work of the first dial
+        watch.asked.reset();
+        changes_ += std::exchange(watch.reported, false) ? 1U : 0U;
+    }
+}
+
 void Heartbeats::renew(const NodeId& subject, JudgeTime now) {
     const auto found = find(subject);
     if (found == watched_.end()) return;
@@ -45,6 +59,7 @@ void Heartbeats::renew(const NodeId& subject, JudgeTime now) {
     const Watch before = std::exchange(watch, Watch{});
     watch.since = watch.heard = watch.pinged = now;
     watch.was_linked = before.was_linked;
+    watch.has_path = before.has_path;
     watch.round_trip = before.round_trip;  // of the path, not of a life
     watch.deviation = before.deviation;
 }
@@ -67,10 +82,22 @@ Heard Heartbeats::on_heard(const NodeId& peer, JudgeTime now) {
 
 void Heartbeats::on_pong(const NodeId& peer, std::uint32_t sequence, JudgeTime now) {
     const auto found = find(peer);
-    if (sequence == 0 || found == watched_.end() || found->second.sequence != sequence) return;
+    if (sequence == 0 || found == watched_.end()) return;
     Watch& watch = found->second;
-    watch.answered = sequence;
-    const Duration sample = std::max(now - watch.pinged, Duration::zero());
+    if (sequence == watch.sequence) {
+        watch.answered = sequence;
+        watch.late_sample.reset();
+        add_sample(watch, std::max(now - watch.pinged, Duration::zero()));
+    } else if (sequence == watch.timed) {  // I8
+        watch.answered = std::max(watch.answered, sequence);
+        const Duration sample = now - watch.timed_at;
+        if (watch.late_sample) add_sample(watch, std::min(sample, *watch.late_sample));
+        watch.late_sample = sample;
+    }
+    if (sequence >= watch.timed) watch.timed = 0;
+}
+
+void Heartbeats::add_sample(Watch& watch, Duration sample) {
     if (watch.round_trip == Duration::zero()) {
         watch.round_trip = sample;
         watch.deviation = sample / 2;
@@ -85,7 +112,10 @@ void Heartbeats::on_promised(const NodeId& peer, JudgeTime next) {
     const auto found = find(peer);
     if (found == watched_.end()) return;
     Watch& watch = found->second;
-    watch.promised = std::min(next, watch.heard + promise_max);
+    // The beats of a mapped subject are slower, and nothing depends on their punctuality.
+    const Duration lateness = watch.has_path ? limits::heartbeat_period : Duration{};
+    const Duration most = watch.has_path ? Beats::round_max + lateness : promise_max;
+    watch.promised = std::min(next, watch.heard + most) + lateness;
 }
 
 bool Heartbeats::on_link_up(const NodeId& peer, JudgeTime now) {
@@ -129,7 +159,7 @@ bool Heartbeats::on_accused(const NodeId& subject, JudgeTime now) {
     if (found == watched_.end()) return false;
     Watch& watch = found->second;
     if (watch.refused || watch.reported) return false;  // my opinion is out
-    if (now - watch.heard <= ack_of(watch)) return true;
+    if (watch.has_path || now - watch.heard <= ack_of(watch)) return true;
     watch.owes_answer = true;
     watch.wants_ping = !watch.asked.has_value();
     return false;
@@ -209,6 +239,14 @@ std::size_t Heartbeats::silent_count(JudgeTime now) const {
     return static_cast<std::size_t>(std::ranges::count_if(watched_, silent));
 }
 
+std::vector<Overdue> Heartbeats::overdue(JudgeTime now) const {
+    std::vector<Overdue> all;
+    for (const auto& [subject, watch] : watched_) {
+        if (is_overdue(watch, now)) all.push_back({subject, now - *watch.asked, watch.round_trip});
+    }
+    return all;
+}
+
 bool Heartbeats::has_died_with_most(const NodeId& subject) const {
     if (!is_outage_) return false;
     const auto found = find(subject);
@@ -240,7 +278,7 @@ bool Heartbeats::accuses_anybody() const {
 bool Heartbeats::heard_within(const NodeId& subject, JudgeTime now, Duration span) const {
     const auto found = find(subject);
     if (found == watched_.end() || is_accused_by_me(subject)) return false;
-    return now - found->second.heard <= span;
+    return found->second.has_path || now - found->second.heard <= span;
 }
 
 Duration Heartbeats::ack_timeout(const NodeId& subject) const {
@@ -270,6 +308,7 @@ Heartbeats::RoundTrip Heartbeats::round_trip() const {
 std::optional<Duration> Heartbeats::round_trip_to(const NodeId& subject) const {
     const auto found = find(subject);
     if (found == watched_.end() || found->second.answered == 0) return std::nullopt;
+    if (found->second.late_sample && found->second.round_trip == Duration{}) return std::nullopt;
     return found->second.round_trip;
 }
 
@@ -299,7 +338,7 @@ bool Heartbeats::is_overdue(const Watch& watch, JudgeTime now) const {
 
 std::size_t Heartbeats::unheard_since(JudgeTime time) const {
     const auto unheard = [&](const auto& each) {
-        return !each.second.refused && each.second.heard < time;
+        return !each.second.refused && !each.second.has_path && each.second.heard < time;
     };
     return static_cast<std::size_t>(std::ranges::count_if(watched_, unheard));
 }
@@ -328,14 +367,19 @@ void Heartbeats::ping(const NodeId& subject, Watch& watch, JudgeTime now, Due& d
     watch.promised.reset();
     watch.sequence = ++sequence_;
     watch.wants_ping = false;
-    if (!watch.asked) watch.asked = now;
+    if (!watch.asked && !watch.has_path) watch.asked = now;
+    if (watch.timed == 0) {
+        watch.timed = watch.sequence;
+        watch.timed_at = now;
+    }
     due.pings.push_back(subject);
 }
 
 // One subject is overdue: whether the others still answer decides who of us is cut off.
 void Heartbeats::doubt_all(JudgeTime since) {
     for (auto& [subject, watch] : watched_) {
-        if (watch.heard < since && !watch.asked && !watch.refused) watch.wants_ping = true;
+        if (watch.has_path || watch.refused) continue;
+        if (watch.heard < since && !watch.asked) watch.wants_ping = true;
     }
 }
 

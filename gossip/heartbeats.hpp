@@ -20,6 +20,9 @@
 //       exactly that before the first round trip.  Other lives of a subject answer over the same
 //       path.
 //   I6  Until idle_until_ time alone changes nothing: most turns are pings of other nodes.
+//   I7  A subject to which the map has a path is not silent. When it loses the path, it is pinged.
+//   I8  A response that a later ping has overtaken measures the round trip only if the one before
+//       was as late, because the subject may just have paused.
 //
 // Not thread safe.
 #pragma once
@@ -27,6 +30,7 @@
 #include "base/ids.hpp"
 #include "gossip/judge_clock.hpp"
 #include "gossip/messages.hpp"
+#include "gossip/paths.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -49,6 +53,7 @@ public:
 
     // Replaces the subjects; those that stay keep their history.  Who is new.
     std::vector<NodeId> watch(std::span<const NodeId> subjects, JudgeTime now);
+    void follow(const Paths& paths);  // I7
     // The subject is somebody new: another boot or incarnation.
     void renew(const NodeId& subject, JudgeTime now);
 
@@ -93,6 +98,7 @@ public:
     [[nodiscard]] bool is_isolated() const { return isolated_.has_value(); }
 
     [[nodiscard]] std::size_t silent_count(JudgeTime now) const;
+    [[nodiscard]] std::vector<Overdue> overdue(JudgeTime now) const;
 
     [[nodiscard]] bool watches(const NodeId& subject) const {
         return find(subject) != watched_.end();
@@ -146,7 +152,13 @@ private:
         bool refused = false;
         Duration round_trip{};  // smoothed, and its deviation (RFC 6298)
         Duration deviation{};
+        bool has_path = false;    // I7
+        std::uint32_t timed = 0;  // the oldest ping without a response, or 0
+        JudgeTime timed_at{};
+        std::optional<Duration> late_sample;  // I8
     };
+
+    static void add_sample(Watch& watch, Duration sample);
 
     [[nodiscard]] static Duration ack_of(const Watch& watch);
     [[nodiscard]] static JudgeTime overdue_at(const Watch& watch);

@@ -54,6 +54,7 @@ target_sources(starling_node PRIVATE
   core/core_levels.cpp
   core/core_metrics.cpp
   core/core_removals.cpp
+  core/core_routes.cpp
   core/core_tick.cpp
   core/decision_requests.cpp
   core/folded_values.cpp
@@ -113,6 +114,14 @@ target_sources(starling_node PRIVATE
   policy/storage_rules.cpp
   policy/vector_rule.cpp
   policy/voter_rules.cpp
+  routes/hop_map.cpp
+  routes/hops.cpp
+  routes/pathfinder.cpp
+  routes/router.cpp
+  routes/seals.cpp
+  routes/search.cpp
+  routes/streams.cpp
+  routes/tunnels.cpp
   services/agreement/agreement_answers.cpp
   services/agreement/agreement_service.cpp
   services/agreement/lease_holds.cpp

@@ -154,6 +154,8 @@ public:
     // The voters that the failure detector believes alive.  A hint.
     void on_reachable(std::span<const NodeId> alive) { registers_.on_reachable(alive); }
 
+    void on_round_trip(Duration farthest) { registers_.on_round_trip(farthest); }
+
     void on_tick(Moment now, Effects& out);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 

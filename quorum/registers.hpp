@@ -144,6 +144,11 @@ public:
     // as alive until the next call.
     void on_reachable(std::span<const NodeId> alive);
 
+    void on_round_trip(Duration farthest) { farthest_ = farthest; }
+
+    // How long a request with this timeout may take. The default grows with the round trip.
+    [[nodiscard]] Duration time_allowed(Duration timeout) const;
+
     // What the register of the electorate held.
     void adopt(const Electorate& electorate, Moment now, Effects& out);
 
@@ -249,6 +254,7 @@ private:
 
     Desk desk_;
     std::uint64_t register_bytes_;
+    Duration farthest_{};  // the longest round trip to a member
     std::vector<NodeId> away_;
     std::set<NodeId> without_memory_;     // as they said in this epoch
     std::map<NodeId, BootTime> copying_;  // new voters, and until when they count as copying

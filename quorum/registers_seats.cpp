@@ -152,6 +152,14 @@ void Registers::take_seat(const Handover& handed, Effects& out) {
     desk_.learn(handed.round);
 }
 
+// Clients fill in the default themselves, so the node knows it only by its value.
+Duration Registers::time_allowed(Duration timeout) const {
+    constexpr Duration usual = std::chrono::seconds{4};
+    constexpr int round_trips = 10;
+    if (timeout == usual) timeout = std::max(usual, round_trips * farthest_);
+    return std::clamp(timeout, Duration{}, limits::operation_lifetime);
+}
+
 void Registers::on_reachable(std::span<const NodeId> alive) {
     std::vector<NodeId> away;
     std::ranges::copy_if(voter_nodes(), std::back_inserter(away), [&](const NodeId& node) {

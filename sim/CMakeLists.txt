@@ -31,6 +31,7 @@ target_sources(starling_sim PRIVATE
   checks/head_check.cpp
   checks/history.cpp
   world/host.cpp
+  world/host_routes.cpp
   world/host_stall.cpp
   world/host_threads.cpp
   world/identities.cpp

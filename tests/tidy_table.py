@@ -32,7 +32,7 @@ PLACES = {                           # longest first: where a path belongs
 # The folders of a component from the bottom up.  Each may include itself and those in earlier rows.
 LAYERS = {
     "node": [["calls"], ["kit"], ["links", "policy", "client", "founding", "blobs"],
-             ["services/gates"],
+             ["routes"], ["services/gates"],
              ["services/members", "services/agreement", "services/tasks", "services/voters"],
              ["services/recovery"],
              ["services/state"], ["services/events"], ["services/groups"], ["services/claims"],

@@ -40,6 +40,14 @@ enum class Voting : std::uint8_t {
     decline,  // it does not become a voter, and a spare replaces it if it is one
 };
 
+// A direct connection of a member, over which it forwards frames for others.
+struct MemberHop {
+    std::string id;  // of the member at its other end
+    std::uint64_t round_trip_us = 0;
+
+    friend bool operator==(const MemberHop&, const MemberHop&) = default;
+};
+
 struct Member {
     std::string id;    // 64 hexadecimal digits: the node's public key
     std::string name;  // for people; may be empty, need not be unique
@@ -72,6 +80,13 @@ struct Member {
 
     // Its Options::ephemeral: the voters remove it once it has been gone for this time.
     std::optional<std::chrono::nanoseconds> ephemeral{};
+
+    // The ids of the members that forward this node's frames to it, in order. It is empty if the
+    // way is direct, or if none is known.
+    std::vector<std::string> via{};
+
+    // Its hops in the map. It is empty without a map, or if the map has no path to the member.
+    std::vector<MemberHop> hops{};
 };
 
 // The part of a stream that an item belongs to: first the current state, then its changes.

@@ -70,6 +70,9 @@ struct STARLING_EXPORT Status {
 
     // Likewise, the members that fell silent while their writes were waiting for their disks.
     std::vector<std::string> stalled_members{};
+
+    std::uint32_t routed_links = 0;  // of `links`, those that pass through other members
+    bool has_map = false;            // direct links do not suffice, so members share their hops
 };
 
 // One page of a listing, in the order of ids.

@@ -28,10 +28,10 @@ using namespace std::chrono_literals;
 
 constexpr Duration reject_period = 1s;  // between two REJECTs to one sender
 
-// Most frames are gossip's, and end there unless a member changed.
+// Most frames are gossip's or the router's, and end there unless a member changed.
 bool is_gossip(Kind kind) {
     return is_heartbeat(kind) || kind == Kind::cells || kind == Kind::table_digest ||
-           kind == Kind::table_entries;
+           kind == Kind::table_entries || is_routing(kind);
 }
 
 // Every connection carries the other kinds, even if no request ever uses it.
@@ -100,12 +100,12 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
                 .may_have_forgotten = setup.journal != setup.certificate.journal,
                 .seats = seats_of(quorum.registers())},
                records, now),
-      members(std::make_unique<MemberService>(gossip, setup.genesis, quorum.registers())),
+      members(std::make_unique<MemberService>(gossip, setup.genesis, quorum.registers(), router)),
       blobs(records, gossip, setup.boot, now.boot_time),
       clock(gossip, quorum, level, records, now),
-      services(Cores{setup,    gossip,    links,  store,    quorum,  auctions, rules, hooks,
-                     calls,    decisions, causes, step_ids, blobs,   permits,  clock, level,
-                     departed, marks,     health, verifier, records, now},
+      services(Cores{setup, gossip,   links,     router, store,    quorum,  auctions, rules,
+                     hooks, calls,    decisions, causes, step_ids, blobs,   permits,  clock,
+                     level, departed, marks,     health, verifier, records, now},
                [this](std::size_t service) { ticks.adopt_hooks(service); }),
       quota(setup.random_seed) {
     level.learn(level.record(), out);  // the mesh file or the release may be new
@@ -160,7 +160,8 @@ void NodeCore::Parts::settle_voters(Moment now, Effects& out) {
 void NodeCore::Parts::settle(Moment now, Effects& out) {
     if (services_touched) settle_voters(now, out);
     gossip.set_state_root(store.root());
-    if (!gossip.has_news() && !links.has_changes() && overlay == gossip.overlay_changes()) return;
+    const bool has_news = gossip.has_news() || links.has_changes() || router.has_news();
+    if (!has_news && overlay == gossip.overlay_changes()) return;
     services_touched = true;
     if (STARLING_MUTANT(532, true, false)) wakeups.wake_all();
     for (const auto& certificate : gossip.take_certificates()) {
@@ -195,6 +196,9 @@ void NodeCore::Parts::on_member_change(const gossip::MemberChange& change, Momen
                                        Effects& out) {
     if (change.node == self()) return;
     if (change.is_removed) close_links_to(change.node, now, out);
+    if (change.is_removed || change.to == gossip::MemberState::introduced) {
+        router.forget(change.node);
+    }
     switch (change.to) {
         case gossip::MemberState::introduced:
             return;
@@ -212,27 +216,39 @@ void NodeCore::Parts::on_member_change(const gossip::MemberChange& change, Momen
 }
 
 void NodeCore::Parts::settle_links(Moment now, Effects& out) {
+    const bool rerouted = router.has_news();
+    if (rerouted) settle_paths();
     const std::uint64_t current = gossip.overlay_changes();
-    const bool moved = overlay != current;
-    overlay = current;
-    bool relinked = false;
-    if (moved && kept != gossip.neighbours()) {
-        relinked = true;
-        kept = gossip.neighbours();
-        links.keep(kept, now, out);
+    const bool moved = std::exchange(overlay, current) != current || rerouted;
+    if (moved) {
+        std::vector<NodeId> next;
+        std::ranges::set_union(gossip.neighbours(), gossip.paths().hops, std::back_inserter(next));
+        if (kept != next) {
+            kept = std::move(next);
+            links.keep(kept, now, out);
+        }
     }
     const auto changes = links.take_changes();
-    for (const LinkChanged& changed : changes) on_link_changed(changed, now, out);
-    if (relinked || !changes.empty()) settle_floods(now, out);
+    for (const LinkChanged& changed : changes) {
+        if (router.on_link(changed, now.boot_time)) on_link_changed(changed, now, out);
+    }
+    if (moved || !changes.empty()) settle_floods(changes, now, out);
     if (moved) tell_reachable();
     if (moved || !changes.empty()) settle_relays();
     direct_writes.tell_store(flooded);
 }
 
 // HELLO is on its way before anything is flooded over a new link.
-void NodeCore::Parts::settle_floods(Moment now, Effects& out) {
-    const std::vector<NodeId> before = std::exchange(flooded, {});
-    std::ranges::set_intersection(links.linked(), kept, std::back_inserter(flooded));
+void NodeCore::Parts::settle_floods(std::span<const LinkChanged> changes, Moment now,
+                                    Effects& out) {
+    std::vector<NodeId> before = std::exchange(flooded, {});
+    std::ranges::set_intersection(links.linked(), gossip.flood_targets(),
+                                  std::back_inserter(flooded));
+    for (const LinkChanged& changed : changes) {  // another link may have taken its place at once
+        if (changed.change == LinkChange::lost && std::erase(before, changed.peer) > 0) {
+            auctions.on_link_down(changed.peer);
+        }
+    }
     for (const NodeId& peer : before) {
         if (!std::ranges::binary_search(flooded, peer)) auctions.on_link_down(peer);
     }
@@ -246,7 +262,7 @@ void NodeCore::Parts::settle_floods(Moment now, Effects& out) {
 void NodeCore::Parts::settle_relays() {
     relays = flooded;
     const bool all_there = flooded.size() == kept.size() && !gossip.accuses_anybody();
-    if (!all_there) return;
+    if (!all_there || gossip.paths().has_map) return;
     std::erase_if(relays, [&](const NodeId& peer) { return !gossip.observes(peer); });
 }
 
@@ -360,6 +376,7 @@ FrameVerdict NodeCore::open(const NodeId& from, const FrameHeader& header, ByteV
         is_dropped ? FrameVerdict::handled : row->handle(*parts_, {from, header, now}, reader, out);
     if (verdict != FrameVerdict::handled || from == id()) return verdict;
     parts_->gossip.on_heard(from, now, out);
+    if (header.kind != Kind::hello) parts_->router.on_heard(from, header, now.boot_time);
     if (is_exchange(header.kind)) parts_->gossip.on_exchange(from, now.boot_time, out);
     return verdict;
 }

@@ -80,6 +80,13 @@ public:
     FrameVerdict on_frame(const NodeId& from, ByteView frame, Moment now, Effects& out);
     void on_link(const LinkEvent& event, Moment now, Effects& out);
 
+    // The driver offers each frame for another node once its gate lets it pass. True: the link is
+    // routed, so the node has taken the frame, and needs a turn. False: the transport sends it.
+    [[nodiscard]] bool route(const NodeId& to, Kind kind, ByteView body, Moment now);
+    // The frames that have arrived over routed links. After each on_frame(), the driver passes them
+    // to on_frame() in order, so that it sees them like any others.
+    [[nodiscard]] std::vector<RoutedFrame> take_routed();
+
     // A call of a local program (node/calls/): answered through Effects::answer, once, or as a
     // stream.
     void on_call(CallId call, ByteView request, Moment now, Effects& out);

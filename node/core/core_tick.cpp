@@ -26,6 +26,7 @@ constexpr int call_rounds = 8;  // in one turn; further calls between services w
 void NodeCore::Parts::want_receivers(Moment now, Effects& out) {
     for (std::size_t i = 0; i < out.outgoing().size(); ++i) {
         const NodeId to = out.outgoing()[i].to;
+        if (is_routing(out.outgoing()[i].kind)) continue;  // the router dials for itself
         if (to != self() && !gossip.is_removed(to)) links.want(to, now, out);
     }
 }
@@ -156,7 +157,13 @@ void NodeCore::on_tick(Moment now, Backlog backlog, Effects& out) {
     if (parts.calls.has_work() || parts.clock.has_stepped(now)) parts.touch();
     const bool quiet = parts.is_quiet(now.boot_time, out) && parts.gossip.on_beat(now, input, out);
     if (quiet) parts.want_receivers(now, out);
-    if (!quiet || !out.links().empty()) parts.tick_all(now, input, out);
+    if (!quiet || !out.links().empty() || parts.links.has_changes()) {
+        parts.tick_all(now, input, out);
+    }
+    if (parts.tick_router(now, input, out)) {
+        parts.settle(now, out);
+        parts.tick_all(now, input, out);
+    }
     parts.withhold_from_removed(out);
     parts.decisions.on_answers(out, now.boot_time);
     parts.step_ids.on_answers(out, parts.decoder);
@@ -169,7 +176,7 @@ void NodeCore::on_tick(Moment now, Backlog backlog, Effects& out) {
     const bool has_recovered = parts.quorum.registers().electorate().is_recovered_by(id());
     if (STARLING_MUTANT(361, has_recovered, false)) out.hold_until_durable(Kind::electorate);
     parts.deadline = earlier(parts.others_due, parts.gossip.next_beat());
-    parts.gossip.on_sleep(*parts.deadline);
+    parts.gossip.on_sleep(next_deadline());
 }
 
 // Only gossip came in, if anything, and only heartbeats may be due.
@@ -228,7 +235,8 @@ void NodeCore::audit_ticks() {
 }
 
 std::optional<BootTime> NodeCore::next_deadline() const {
-    return parts_->deadline ? *parts_->deadline : parts_->next_deadline();
+    const auto cores = parts_->deadline ? *parts_->deadline : parts_->next_deadline();
+    return earlier(cores, parts_->router.next_deadline());
 }
 
 }  // namespace starling::node

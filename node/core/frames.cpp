@@ -69,6 +69,7 @@ FrameVerdict on_hello(Parts& parts, const Arrival& arrival, const gossip::Hello&
     parts.follow_level(arrival.from, arrival.header, out);
     out.trace(Event::link_heard, arrival.from.prefix(), arrival.header.link.value,
               hello.claim.boot.value);
+    parts.router.on_heard(arrival.from, arrival.header, arrival.now.boot_time);
     parts.links.answer(arrival.from, arrival.now, out);
     return answer;
 }
@@ -121,10 +122,16 @@ FrameVerdict open_entries(Parts& parts, const Arrival& arrival, Reader& body, Ef
     return verdict_of(parts.gossip.on_table_entries(arrival.from, entries, arrival.now, out));
 }
 
+FrameVerdict to_router(Parts& parts, const Arrival& arrival, Reader& body, Effects& out) {
+    const bool is_decoded =
+        parts.router.on_frame(arrival.from, arrival.header.kind, body, arrival.now, out);
+    return is_decoded ? FrameVerdict::handled : FrameVerdict::malformed;
+}
+
 FrameVerdict on_batches(Parts& parts, const Arrival& arrival, const crdt::Batches& message,
                         Effects& out) {
-    const auto verdict =
-        parts.store.on_batches(arrival.from, message, parts.relays, arrival.now, out);
+    const auto verdict = parts.store.on_batches(arrival.from, message,
+                                                parts.relays_from(arrival.from), arrival.now, out);
     return verdict >= crdt::BatchVerdict::malformed ? FrameVerdict::refused : FrameVerdict::handled;
 }
 
@@ -339,6 +346,11 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     {Kind::cells, "cells", limits::body_bytes, open_cells},
     gossip_row<gossip::TableDigest, &Gossip::on_table_digest>("table_digest", small_body),
     {Kind::table_entries, "table_entries", limits::body_bytes, open_entries},
+    {Kind::hop_news, "hop_news", limits::body_bytes, to_router},
+    {Kind::routed_membership, "routed_membership", limits::body_bytes, to_router},
+    {Kind::routed_votes, "routed_votes", limits::body_bytes, to_router},
+    {Kind::routed_ordinary, "routed_ordinary", limits::body_bytes, to_router},
+    {Kind::routed_bulk, "routed_bulk", limits::body_bytes, to_router},
     store_row<crdt::Batches, on_batches>("batches"),
     store_row<crdt::Want, on_want>("want"),
     store_row<crdt::Heads, on_heads>("heads"),

@@ -83,6 +83,7 @@ void PartTicks::tick(const Turn& turn) {
     if (const Duration farthest = parts_.gossip.farthest(); farthest != farthest_) {
         farthest_ = farthest;
         parts_.auctions.on_round_trip(farthest);
+        parts_.quorum.on_round_trip(farthest);
         wakeups_.announce(WakeOn::auctions);
     }
     notice_conditions(turn.now);

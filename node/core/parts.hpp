@@ -15,6 +15,7 @@
 #include "node/core/call_steps.hpp"
 #include "node/core/core.hpp"
 #include "node/core/part_ticks.hpp"
+#include "node/core/routing.hpp"
 #include "node/core/services.hpp"
 #include "node/core/wakeups.hpp"
 #include "node/kit/mesh_level.hpp"
@@ -37,6 +38,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -51,6 +53,7 @@ struct NodeCore::Parts final : AddressBook {
           Effects& out);
 
     [[nodiscard]] std::optional<Route> route_to(const NodeId& peer) const override;
+    [[nodiscard]] bool has_path_to(const NodeId& peer, BootTime now) const override;
 
     [[nodiscard, gnu::always_inline]] Turn turn(Moment now, Effects& out) const {
         return {links.linked(), flooded, clock.corrected(now), out};
@@ -100,7 +103,7 @@ struct NodeCore::Parts final : AddressBook {
     void settle(Moment now, Effects& out);
     void settle_voters(Moment now, Effects& out);
     void settle_links(Moment now, Effects& out);
-    void settle_floods(Moment now, Effects& out);
+    void settle_floods(std::span<const LinkChanged> changes, Moment now, Effects& out);
     void settle_relays();
     void on_link_changed(const LinkChanged& changed, Moment now, Effects& out);
     void on_member_changes(Moment now, Effects& out);
@@ -128,6 +131,10 @@ struct NodeCore::Parts final : AddressBook {
     void close_links_to(const NodeId& removed, Moment now, Effects& out);
     bool refuses_removed(const NodeId& from, Moment now, Effects& out);
     void withhold_from_removed(Effects& out) const;
+    // core_routes.cpp
+    [[nodiscard]] bool tick_router(Moment now, gossip::Input input, Effects& out);
+    void settle_paths();
+    [[nodiscard]] std::span<const NodeId> relays_from(const NodeId& peer);
     // core_tick.cpp
     void catch_up(Moment now, Effects& out);
     void check_ready(Moment now, Effects& out);
@@ -157,11 +164,14 @@ struct NodeCore::Parts final : AddressBook {
     gossip::Gossip gossip;
     Decoder& decoder = gossip.commons().decoder;
     Links links;
+    GossipHost router_host{gossip, level};
+    Router router{{setup.key, setup.boot, setup.random_seed, verifier}, router_host, links};
     RemovalNotices notices{gossip, links};
-    std::vector<NodeId> flooded;  // neighbours that are linked, ids ascending
-    std::vector<NodeId> relays;   // of these, whom others' batches are passed on to
-    std::vector<NodeId> kept;     // by the links, of late
-    std::uint64_t overlay = 0;    // gossip's number of what `kept` and `relays` come from
+    std::vector<NodeId> flooded;        // gossip's flood targets that are linked, ids ascending
+    std::vector<NodeId> relays;         // of these, whom others' batches are passed on to
+    std::vector<NodeId> kept;           // by the links, of late
+    std::uint64_t overlay = 0;          // gossip's number of what `kept` and `relays` come from
+    std::vector<NodeId> relays_beyond;  // the result of the last relays_from()
     std::vector<NodeId> reachable_voters;
     Marks marks;
     std::optional<NodeId> awaited;    // one who did not tell yet what it remembers of this node

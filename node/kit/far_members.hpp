@@ -28,11 +28,11 @@ inline constexpr std::size_t direct_members_max = 32;
     return ids;
 }
 
-// The live peers that are not neighbours, ascending.
+// The live peers that this node's floods do not reach directly, ascending.
 [[nodiscard]] inline std::vector<NodeId> far_members(const gossip::Gossip& gossip) {
     std::vector<NodeId> ids = live_peers(gossip);
-    std::erase_if(
-        ids, [&](const NodeId& id) { return std::ranges::binary_search(gossip.neighbours(), id); });
+    const std::vector<NodeId>& near = gossip.flood_targets();
+    std::erase_if(ids, [&](const NodeId& id) { return std::ranges::binary_search(near, id); });
     return ids;
 }
 

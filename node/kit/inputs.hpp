@@ -91,6 +91,12 @@ struct LinkEvent {
     std::uint32_t detail = 0;
 };
 
+// A whole frame that has arrived over a routed link, whose seal proves the sender.
+struct RoutedFrame {
+    NodeId from;
+    Bytes frame;
+};
+
 // What the driver knows about itself; PONG carries it to the neighbours.
 struct DriverHealth {
     Duration oldest_batch{};  // age of the oldest batch not yet durable

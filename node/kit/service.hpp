@@ -62,6 +62,7 @@ class Links;
 class Marks;
 class MeshLevel;
 class Permits;
+class Router;
 class StandingRules;
 class StepIds;
 class VoterClock;
@@ -72,6 +73,7 @@ struct Cores {
     const Setup& setup;
     gossip::Gossip& gossip;
     Links& links;
+    Router& router;
     crdt::Store& store;
     quorum::Quorum& quorum;
     auction::Auctions& auctions;

@@ -6,6 +6,7 @@
 #include "node/kit/public_values.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/kit/write_hook.hpp"
+#include "quorum/quorum.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -34,7 +35,8 @@ Error record_contended(const std::string& key) {
 
 StrictRecords::StrictRecords(const Cores& cores, std::string_view prefix, Decodes decodes,
                              Follower follower)
-    : store_(cores.store),
+    : quorum_(cores.quorum),
+      store_(cores.store),
       calls_(cores.calls),
       prefix_(prefix),
       decodes_(decodes),
@@ -112,7 +114,7 @@ void StrictRecords::change(const std::string& name, Change change, Then then, co
                            Duration timeout) {
     const BootTime now = turn.now.boot_time;
     const auto [queue, is_new] = queues_.try_emplace(name);
-    const Duration within = std::clamp(timeout, Duration{}, limits::operation_lifetime);
+    const Duration within = quorum_.registers().time_allowed(timeout);
     queue->second.jobs.push_back({std::move(change), std::move(then), now, now + within});
     if (is_new) attempt(name, turn);
 }

@@ -121,6 +121,7 @@ private:
     void finish(const std::string& name, const std::optional<Error>& error, const Turn& turn);
     [[nodiscard]] static Duration time_left(const Queue& queue, BootTime now);
 
+    const quorum::Quorum& quorum_;
     crdt::Store& store_;
     ServiceCalls& calls_;
     std::string prefix_;

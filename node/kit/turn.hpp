@@ -22,7 +22,7 @@ using Rights = std::shared_ptr<const TokenInfo>;
 
 struct Turn {
     std::span<const NodeId> links;       // peers with an outgoing connection, ids ascending
-    std::span<const NodeId> neighbours;  // of these, the ones on the rings: floods go there
+    std::span<const NodeId> neighbours;  // of these, where floods go: on the rings, or the hops
     Moment now;
     Effects& out;
     const CallContext* context = nullptr;  // set while a client's call is served

@@ -3,6 +3,7 @@
 // Beyond seven members, a node's neighbours are no longer all the others. Forwarding over the rings
 // then takes about three times as many frames as one to each member. A busy writer therefore dials
 // the others too, up to direct_members_max. Those links end by themselves once it is quiet.
+// With a map it does not, because each copy would cross the same hops again.
 //
 // Not thread safe.
 #pragma once
@@ -31,7 +32,8 @@ public:
         const auto is_alive = [&](const NodeId& peer) { return gossip_.is_alive(peer); };
         const std::vector<NodeId>& linked = links_.linked();
         const auto reached = static_cast<std::size_t>(std::ranges::count_if(linked, is_alive));
-        if (reached + 1 < gossip_.alive_count() || reached >= direct_members_max) {
+        if (reached + 1 < gossip_.alive_count() || reached >= direct_members_max ||
+            gossip_.paths().has_map) {
             return store_.on_reach(crdt::Reach::some);
         }
         std::vector<NodeId> others;
@@ -51,6 +53,7 @@ public:
             batches_ = 0;
         }
         if (++batches_ != busy_batches || gossip_.alive_count() > direct_members_max) return;
+        if (gossip_.paths().has_map) return;
         for (const NodeId& peer : far_members(gossip_)) links_.want(peer, now, out);
     }
 

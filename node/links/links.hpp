@@ -10,6 +10,9 @@
 //      └──── not kept ───────── waiting <────────────────┘
 //                                  └── kept, jitter over ──> dialling
 //
+// The router (node/routes) can replace a link by a routed one, which is up at once and has no
+// connection. A trial is a dial beside such a link, which may then take its place.
+//
 // Invariants:
 //   I1  A peer has at most one outgoing connection; every dial has a link id greater than all
 //       before.
@@ -24,6 +27,7 @@
 //       Nor is it reported from an address that is not the peer's.
 //   I7  look_at_ is never later than the first thing that time will bring: a tick before it does
 //       nothing, however many outlets there are.
+//   I8  A trial has a greater id than its routed link.
 //
 // Not thread safe.
 #pragma once
@@ -58,6 +62,11 @@ public:
 
     // Nothing for a node that is unknown, expired or without an address.
     [[nodiscard]] virtual std::optional<Route> route_to(const NodeId& peer) const = 0;
+
+    // Whether a new link to this peer should be a routed one.
+    [[nodiscard]] virtual bool has_path_to(const NodeId& /*peer*/, BootTime /*now*/) const {
+        return false;
+    }
 };
 
 // News for the other cores.
@@ -76,6 +85,21 @@ struct LinkChanged {
 };
 
 enum class Incoming : std::uint8_t { newest, unknown, old };
+
+// One outlet, as the router sees it.
+struct OutletView {
+    LinkId link;
+    bool is_up = false;
+    bool is_routed = false;
+    bool is_wanted = false;    // by the cores, and not only by the router
+    bool is_dialling = false;  // or probing; also for a trial
+    bool has_trial_connected = false;
+    BootTime since{};                     // when it came up, or else began to try
+    std::optional<LinkChange> failure{};  // the last one since it was up
+    Duration handshake{};                 // how long its last successful dial took
+
+    [[nodiscard]] bool is_direct() const { return is_up && !is_routed; }
+};
 
 class Links {
 public:
@@ -107,6 +131,16 @@ public:
     // Closes the connection and stops dialling, kept or not, until the next keep() or want().
     void forget(const NodeId& peer, Effects& out);
 
+    // For the router. Dials the peer directly, unless that is under way or done. Beside a routed
+    // link it is a trial. An empty address stands for the next one of the peer.
+    void seek(const NodeId& peer, const std::string& address, Moment now, Effects& out);
+    // Replaces the link or the dial by a routed link.
+    void go_around(const NodeId& peer, Moment now, Effects& out);
+    // Replaces the routed link by its trial. REQUIRES: the trial has connected.
+    void go_direct(const NodeId& peer, Moment now, Effects& out);
+    // Ends the routed link, which has no path any more.
+    void end_routed(const NodeId& peer, Moment now, Effects& out);
+
     void on_event(const LinkEvent& event, Moment now, Effects& out);
     void on_tick(Moment now, Effects& out);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
@@ -115,6 +149,20 @@ public:
 
     // Peers with an outgoing connection, ids ascending.
     [[nodiscard]] const std::vector<NodeId>& linked() const { return linked_; }
+
+    // Those of linked() whose links are not routed.
+    [[nodiscard]] const std::vector<NodeId>& direct() const { return direct_; }
+
+    [[nodiscard]] bool is_direct(const NodeId& peer) const;
+    [[nodiscard]] bool is_routed(const NodeId& peer) const;
+
+    // The peers with an outlet in any state, ids ascending.
+    [[nodiscard]] const std::vector<NodeId>& peers() const { return peers_; }
+
+    [[nodiscard]] OutletView view(const NodeId& peer) const;
+
+    // It grows whenever a view() may have changed.
+    [[nodiscard]] std::uint64_t version() const { return version_; }
 
     // The link id of the connection to this peer; zero when there is none.
     [[nodiscard]] LinkId link_to(const NodeId& peer) const;
@@ -144,6 +192,14 @@ private:
         BootTime used{};        // last want()
         BootTime deadline{};    // of waiting
         std::string address;    // last one tried
+        bool is_wanted = false;
+        bool is_routed = false;  // then its state is `up`
+        bool has_trial_connected = false;
+        LinkId trial;  // zero: there is none
+        BootTime since{};
+        BootTime dialled{};
+        Duration handshake{};
+        std::optional<LinkChange> failure;
     };
 
     struct Inlet {
@@ -155,7 +211,11 @@ private:
     Outlet& make(const NodeId& peer);
     void remove(const NodeId& peer);
     void dial(const NodeId& peer, Outlet& outlet, Moment now, Effects& out);
-    void connect(const NodeId& peer, const CurveKey& curve, Outlet& outlet, Effects& out);
+    void dial_directly(const NodeId& peer, Outlet& outlet, Moment now, Effects& out);
+    void connect(const NodeId& peer, const CurveKey& curve, Outlet& outlet, Moment now,
+                 Effects& out);
+    void begin_wanting(const NodeId& peer, Outlet& outlet, Moment now, Effects& out);
+    void on_trial(Outlet& outlet, const LinkEvent& event, Moment now, Effects& out);
     void redial(const NodeId& peer, Moment now, Effects& out);
     void probe(const NodeId& peer, Outlet& outlet, Effects& out);
     void pause(Outlet& outlet, Moment now);
@@ -179,6 +239,8 @@ private:
     std::vector<NodeId> peers_;  // those with an outlet, ascending
     HashIndex<NodeId, Inlet> inlets_;
     std::vector<NodeId> linked_;
+    std::vector<NodeId> direct_;
+    std::uint64_t version_ = 0;
     std::optional<BootTime> look_at_;  // when a tick has to look at the outlets
     std::vector<LinkChanged> changes_;
 };

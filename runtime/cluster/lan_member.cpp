@@ -60,8 +60,9 @@ void LanMember::on_status(const std::optional<Status>& status, BootTime now) {
     const std::uint32_t missing = status->suspect + status->dead + status->absent + status->left;
     const std::pair seen(missing, status->addresses);
     if (std::exchange(seen_, seen) != seen) changed_ = now;
-    if (missing == 0 && status->links > 0) return;
-    if (now - changed_ > lan_eager_for && now - announced_ < lan_calm_period) return;  // I2
+    if (missing == 0 && status->links > 0 && !status->has_map) return;
+    const bool is_eager = status->has_map || now - changed_ <= lan_eager_for;
+    if (!is_eager && now - announced_ < lan_calm_period) return;  // I2
     announced_ = now;
     const node::PeerQuery query{run_, 0, 0};
     const LanPresence presence{query, mesh_tag(mesh_, query)};

@@ -4,6 +4,7 @@
 // Invariants:
 //   I1  It reads a bounded number of datagrams a second, and drops the others unread.
 //   I2  It announces itself every second for a minute after each change, and then every 10 s.
+//       While there is a map, it does so every second, because members may come within range.
 //   I3  It logs each socket error when it begins.
 //
 // Not thread safe.

@@ -238,8 +238,12 @@ node::Backlog DriverLoop::take_in(Moment now, Effects& out) {
     transport_->step(now);
     core_->on_unresolved_names(transport_->unresolved());
     for (const node::LinkEvent& event : transport_->take_events()) core_->on_link(event, now, out);
-    transport_->deliver(
-        now, [&](const NodeId& from, ByteView frame) { core_->on_frame(from, frame, now, out); });
+    transport_->deliver(now, [&](const NodeId& from, ByteView frame) {
+        core_->on_frame(from, frame, now, out);
+        for (const node::RoutedFrame& inner : core_->take_routed()) {
+            core_->on_frame(inner.from, inner.frame, now, out);
+        }
+    });
     for (const Bytes& frame : std::exchange(own_frames_, {})) {
         core_->on_frame(core_->id(), frame, now, out);
     }
@@ -356,7 +360,7 @@ void DriverLoop::send(const Effects& turn, Gate gate, Moment now) {
         if (frame.gate != gate) continue;
         if (frame.to == core_->id()) {
             keep_own(frame.kind, turn.view(frame.body), now);
-        } else {
+        } else if (!core_->route(frame.to, frame.kind, turn.view(frame.body), now)) {
             transport_->send(frame.to, frame.kind, turn.view(frame.body), now);
         }
     }

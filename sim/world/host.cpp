@@ -281,6 +281,7 @@ void Host::take(const Arrival& arrival, Duration now) {
         around_.watcher.on_heard(told(arrival.from, Kind{arrival.head[1]}, arrival.body, now));
     core_->on_frame(arrival.from, frame, moment(now), effects_);
     around_.bodies.release(arrival.body);
+    take_routed(now);
 }
 
 void Host::take(const node::LinkEvent& event, Duration now) {
@@ -356,6 +357,7 @@ void Host::send(const HeldFrame& frame, Duration now) {
     said.made = frame.made;
     around_.watcher.on_said(said);
     const bool own = frame.to == id();
+    if (!own && route(frame, now)) return;
     if (!own && around_.machine == nullptr) {
         around_.network.send(setup_.number, frame.to, frame.kind, frame.body, now);
         return;
@@ -363,18 +365,6 @@ void Host::send(const HeldFrame& frame, Duration now) {
     around_.bodies.retain(frame.body);
     if (!own) return pass(frame, now);
     accept(OwnFrame{frame.kind, frame.body}, now);
-}
-
-Told Host::told(const NodeId& peer, Kind kind, Bodies::Handle body, Duration now) const {
-    return {.host = setup_.number,
-            .peer = peer,
-            .kind = kind,
-            .body = around_.bodies.view(body),
-            .number = around_.bodies.number_of(body),
-            .batch = disk_.written(),
-            .durable = disk_.durable(),
-            .now = now,
-            .made = now};
 }
 
 void Host::carry_out_answers(std::uint64_t gate) {

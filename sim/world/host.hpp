@@ -306,7 +306,6 @@ private:
     void carry_out_links(Duration now);
     void carry_out_sends(std::uint64_t gate, Duration now);
     void send(const HeldFrame& frame, Duration now);
-    [[nodiscard]] Told told(const NodeId& peer, Kind kind, Bodies::Handle body, Duration now) const;
     void carry_out_answers(std::uint64_t gate);
     void start_disk(Duration now);
     void on_synced(Duration now);
@@ -314,6 +313,11 @@ private:
     void wake_at(std::optional<BootTime> deadline, Duration now);
     void on_wake(Duration now);
     void discard_inputs();
+
+    // host_routes.cpp
+    [[nodiscard]] bool route(const HeldFrame& frame, Duration now);
+    void take_routed(Duration now);
+    [[nodiscard]] Told told(const NodeId& peer, Kind kind, Bodies::Handle body, Duration now) const;
 
     // host_threads.cpp: on a machine with cores
     void claim(Thread thread, Duration now);

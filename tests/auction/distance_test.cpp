@@ -27,7 +27,8 @@ TEST_CASE("waits for answers are stretched to the distance, and not without limi
     const Timing far = near.stretched(300ms);
     CHECK(far.agree_within == 1200ms);
     CHECK(far.answer_within == 2400ms);
-    CHECK(near.stretched(1h).answer_within < 4s);
+    CHECK(near.stretched(400ms).answer_within < 4s);  // the default timeout, which grows from there
+    CHECK(near.stretched(1h).answer_within < limits::operation_lifetime);
 }
 
 TEST_CASE("where answers are known to take long, no award is repeated before it can be agreed to",

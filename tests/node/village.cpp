@@ -247,8 +247,11 @@ void Village::step() {
         const Kind kind = read_header(arrived.frame)->kind;
         if (kind == crdt::Batches::kind && starved.contains(arrived.to)) continue;
         if (lost.contains(kind)) continue;
-        if (core && !deaf.contains(arrived.to))
-            core->on_frame(arrived.from, arrived.frame, now_at(arrived.to), effects[arrived.to]);
+        if (!core || deaf.contains(arrived.to)) continue;
+        core->on_frame(arrived.from, arrived.frame, now_at(arrived.to), effects[arrived.to]);
+        for (const RoutedFrame& inner : core->take_routed()) {
+            core->on_frame(inner.from, inner.frame, now_at(arrived.to), effects[arrived.to]);
+        }
     }
     for (std::size_t i = 0; i < houses_.size(); ++i) {
         if (!houses_[i].core) continue;
@@ -280,13 +283,14 @@ void Village::carry_out(std::size_t index, Effects& out) {
         const auto to = index_of(outgoing.to);
         const auto link = house.links.find(outgoing.to);
         const bool own = outgoing.to == id(index);
+        const ByteView body = out.view(outgoing.body);
+        if (!own && house.core->route(outgoing.to, outgoing.kind, body, now_at(index))) continue;
         if (!to || (!own && link == house.links.end())) continue;
         const auto header = header_bytes({.version = house.core->level(),
                                           .kind = outgoing.kind,
                                           .link = own ? LinkId{} : link->second,
                                           .sent_ms = sent_ms_of(now_.boot_time)});
         Bytes frame(header.begin(), header.end());
-        const ByteView body = out.view(outgoing.body);
         frame.insert(frame.end(), body.begin(), body.end());
         if (drops && drops(index, *to, outgoing.kind)) continue;
         const auto dials = [&](const LinkCommand& command) {

@@ -228,8 +228,7 @@ void AgreementService::on_tick(const Turn& turn) {
 
 quorum::Caller AgreementService::caller(CallId call, const std::string& name, Duration timeout,
                                         const Turn& turn) {
-    const BootTime deadline =
-        turn.now.boot_time + std::clamp(timeout, Duration{0}, limits::operation_lifetime);
+    const BootTime deadline = turn.now.boot_time + quorum_.registers().time_allowed(timeout);
     asked_[call] = {name, turn.now.boot_time, std::nullopt, deadline, std::nullopt, {}};
     return {call, name, deadline};
 }

@@ -95,7 +95,7 @@ void Holds::begin(CallId program, const LeaseHoldAsk& ask, const Turn& turn) {
     hold.stage = options.fence != 0 ? Stage::held : Stage::acquiring;
     hold.agent = options.holder;
     hold.term = options.term;
-    hold.timeout = std::clamp(options.timeout, Duration{0}, limits::operation_lifetime);
+    hold.timeout = quorum_.registers().time_allowed(options.timeout);
     hold.program = program;
     hold.fence = options.fence;
     hold.is_confirmed = hold.is_moving = false;

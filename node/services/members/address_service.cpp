@@ -4,6 +4,7 @@
 #include "node/kit/api_endpoint.hpp"
 #include "node/kit/service_type.hpp"
 #include "node/links/links.hpp"
+#include "node/routes/router.hpp"
 
 #include <algorithm>
 #include <string>
@@ -46,6 +47,7 @@ void AddressService::on(CallId call, const PeerHintAsk& ask, const Turn& turn) {
         if (!is_known || !gossip_.is_alive(ask.node)) {
             links_.try_address(ask.node, ask.address, turn.now, turn.out);
         }
+        router_.on_hint(ask.node, ask.address, turn.now, turn.out);
     }
     turn.out.answer(call, Ok{Done{}});
 }

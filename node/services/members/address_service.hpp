@@ -15,7 +15,8 @@ class AddressService final : public Service {
 public:
     using Asks = AddressAsks;
 
-    explicit AddressService(const Cores& cores) : gossip_(cores.gossip), links_(cores.links) {}
+    explicit AddressService(const Cores& cores)
+        : gossip_(cores.gossip), links_(cores.links), router_(cores.router) {}
 
     void on(CallId call, const OwnAddressesAsk& ask, const Turn& turn);
     void on(CallId call, const PeerHintAsk& ask, const Turn& turn);
@@ -25,6 +26,7 @@ public:
 private:
     gossip::Gossip& gossip_;
     Links& links_;
+    Router& router_;
 };
 
 }  // namespace starling::node

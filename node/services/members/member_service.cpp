@@ -5,6 +5,7 @@
 #include "node/kit/api_endpoint.hpp"
 #include "node/kit/departures.hpp"
 #include "node/kit/voting.hpp"
+#include "node/routes/router.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -158,6 +159,8 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
     answer.removed_voters = static_cast<std::uint32_t>(removed_voters(gossip_, electorate));
     answer.rotations = static_cast<std::uint32_t>(gossip_.authority().generation());
     answer.links = static_cast<std::uint32_t>(turn.links.size());
+    answer.routed_links = static_cast<std::uint32_t>(router_.routed_links());
+    answer.has_map = router_.has_map();
     answer.unreached = gossip_.is_unreached();
     answer.converged = gossip_.converged();
     answer.as_of = facts.as_of;
@@ -179,7 +182,7 @@ void MemberService::on(CallId call, const MembersAsk& ask, const Turn& turn) {
     // One more than goes into the page tells whether there are more.
     for (const NodeId& id : gossip_.ids_after(after, max + 1)) {
         Member record = member_of(*gossip_.member(id), turn);
-        bytes += 128 + record.name.size();
+        bytes += 128 + record.name.size() + 80 * (record.via.size() + record.hops.size());
         for (const std::string& address : record.addresses) bytes += address.size() + 4;
         if (page.members.size() >= max || bytes > limits::page_bytes) {
             page.more = true;
@@ -335,7 +338,10 @@ Member MemberService::member_of(const gossip::MemberView& view, const Turn& turn
     record.voter = is_voter(view.id);
     if (view.heard) record.last_heard = turn.now.boot_time - *view.heard;
     record.linked = std::binary_search(turn.links.begin(), turn.links.end(), view.id);
-    const auto round_trip = record.linked ? gossip_.round_trip_to(view.id) : std::nullopt;
+    for (const NodeId& forwarder : router_.via(view.id)) record.via.push_back(forwarder.hex());
+    record.hops = router_.hops_of(view.id);
+    const bool is_reached = record.linked || gossip_.paths().find(view.id) != nullptr;
+    const auto round_trip = is_reached ? gossip_.round_trip_to(view.id) : std::nullopt;
     if (round_trip) {
         record.round_trip_us =
             static_cast<std::uint64_t>(*round_trip / std::chrono::microseconds(1));

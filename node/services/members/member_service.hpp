@@ -21,6 +21,8 @@
 
 namespace starling::node {
 
+class Router;
+
 // What the status says beyond the membership.
 struct NodeFacts {
     Boot boot;
@@ -37,8 +39,8 @@ class MemberService {
 public:
     // All outlive the service.
     MemberService(gossip::Gossip& gossip, const gossip::Genesis& genesis,
-                  const quorum::Registers& registers)
-        : gossip_(gossip), genesis_(genesis), registers_(registers) {}
+                  const quorum::Registers& registers, const Router& router)
+        : gossip_(gossip), genesis_(genesis), registers_(registers), router_(router) {}
 
     [[nodiscard]] Status status(const NodeFacts& facts, const Turn& turn) const;
     void on(CallId call, const MembersAsk& ask, const Turn& turn);
@@ -79,6 +81,7 @@ private:
     gossip::Gossip& gossip_;
     const gossip::Genesis& genesis_;
     const quorum::Registers& registers_;
+    const Router& router_;
     std::set<CallId> streams_;
     std::set<CallId> leaving_;
     std::set<CallId> draining_;

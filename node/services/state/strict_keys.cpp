@@ -83,7 +83,7 @@ StrictKeys::StrictKeys(const Cores& cores, StateSteps& steps)
 
 quorum::Caller StrictKeys::caller(Asked asked, Duration within, BootTime now) {
     const CallId call = calls_.next_id();
-    const quorum::Caller caller{call, asked.key, now + within};
+    const quorum::Caller caller{call, asked.key, now + quorum_.registers().time_allowed(within)};
     asked.deadline = caller.deadline;
     asked_.emplace(call, std::move(asked));
     return caller;

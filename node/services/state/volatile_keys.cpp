@@ -323,10 +323,13 @@ void VolatileKeys::on_member(const gossip::MemberChange& change) {
 }
 
 const std::vector<NodeId>& VolatileKeys::readers() {
-    const std::uint64_t root = gossip_.roots().table;
+    // With a map, each copy would cross the same hops again.
+    const std::uint64_t root = gossip_.paths().has_map ? 0 : gossip_.roots().table;
     if (std::exchange(readers_of_, root) == root) return readers_;
     readers_.clear();
-    if (gossip_.alive_count() <= direct_members_max) readers_ = live_peers(gossip_);
+    if (!gossip_.paths().has_map && gossip_.alive_count() <= direct_members_max) {
+        readers_ = live_peers(gossip_);
+    }
     return readers_;
 }
 
