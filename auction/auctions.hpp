@@ -100,7 +100,7 @@ public:
     // the same turn, with the same number and memory.
     void recover(const Seats& seats, SalvagedTasks salvaged, Moment now, Effects& out);
 
-    // For the pieces of salvaged results (Need::salvage).
+    // For the pieces of salvaged results (Need::salvage), and for news of slow links.
     [[nodiscard]] LongResults& long_results() { return long_results_; }
 
     // The electorate in which this node last copied the tasks with a key.

@@ -26,6 +26,10 @@ bool GivenSnapshots::Given::covers(const Dot& dot) const {
 
 void GivenSnapshots::on_wanted(const NodeId& from, const SnapshotWanted& wanted, Moment now,
                                Effects& out) {
+    const auto place = given_.find(from);
+    const bool is_running = place != given_.end() && place->second.number == wanted.number;
+    // A taker repeats its request while the part is crossing a slow link.
+    if (is_running) place->second.expires = now.boot_time + limits::snapshot_patience;
     if (wanted.part == 0) {
         Request& request = requests_[from];
         if (STARLING_MUTANT(153, wanted.number <= request.number, false)) return;  // I4
@@ -33,10 +37,9 @@ void GivenSnapshots::on_wanted(const NodeId& from, const SnapshotWanted& wanted,
         given_.erase(from);
         return;
     }
-    const auto place = given_.find(from);
-    if (place == given_.end()) return;
-    const Given& given = place->second;
-    if (given.number == wanted.number && given.part == wanted.part) send_part(from, now, out);
+    if (!is_running || place->second.part != wanted.part) return;
+    place->second.room = wanted.bytes == 0 ? part_bytes : std::min(wanted.bytes, part_bytes);
+    send_part(from, now, out);
 }
 
 // I5.
@@ -105,7 +108,7 @@ void GivenSnapshots::Given::add_heads(Snapshot& next_part) {
 }
 
 void GivenSnapshots::Given::read_on(const Values& values) {
-    const std::size_t most = STARLING_BUGGIFY(answers_in_small_frames) ? 1 : part_bytes;
+    const std::size_t most = STARLING_BUGGIFY(answers_in_small_frames) ? 1 : room;
     const auto is_full = [&] {
         return ready_bytes >= most || ready.size() >= limits::snapshot_part_items;
     };
@@ -168,7 +171,7 @@ void GivenSnapshots::Given::encode(const SlotKey& key, Slot rows) {
 std::vector<Bytes> GivenSnapshots::Given::take_slots() {
     std::vector<Bytes> slots;
     std::size_t bytes = 0;
-    while (!ready.empty() && (slots.empty() || bytes + ready.front().size() <= part_bytes)) {
+    while (!ready.empty() && (slots.empty() || bytes + ready.front().size() <= room)) {
         bytes += ready.front().size();
         slots.push_back(std::move(ready.front()));
         ready.pop_front();

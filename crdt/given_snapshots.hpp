@@ -72,6 +72,7 @@ private:
         std::map<SlotKey, Slot> gone;  // kept aside
         std::deque<Bytes> ready;       // read, not yet sent
         std::size_t ready_bytes = 0;
+        std::size_t room = 0;  // for the slots of the next part, unless the first is larger
         GivenIds::Cursor ids;
         BootTime expires{};
 

@@ -38,14 +38,16 @@ bool Batches::decode(Reader& in, Batches& out) {
 }
 
 void Want::encode(Writer& out) const {
-    out.list(evidence ? 2 : 1);
+    const bool has_later = evidence || bytes != 0;
+    out.list(1 + (has_later ? 1U : 0U) + (bytes != 0 ? 1U : 0U));
     out.list(ranges.size() * 4);
     for (const Range& range : ranges) {
         write_origin(out, range.origin);
         out.uint(range.from);
         out.uint(range.to);
     }
-    if (evidence) out.boolean(true);
+    if (has_later) out.boolean(evidence);
+    if (bytes != 0) out.uint(bytes);
 }
 
 bool Want::decode(Reader& in, Want& out) {
@@ -57,6 +59,7 @@ bool Want::decode(Reader& in, Want& out) {
         if (from == 0 || out.ranges.back().to < from) items.fail();
     }
     if (in.remaining() > 0) out.evidence = in.boolean();
+    if (in.remaining() > 0) out.bytes = in.uint();
     return in.ok();
 }
 

@@ -53,13 +53,13 @@ std::size_t pieces_in(const Batch& batch) {
 }
 
 // How many of the batches fit into one frame without their pieces.
-std::size_t fitting(std::span<const ByteView> stored) {
+std::size_t fitting(std::span<const ByteView> stored, std::size_t room) {
     const std::size_t most = STARLING_BUGGIFY(one_batch_a_frame) ? 1 : limits::batches_per_frame;
     std::size_t bytes = 0;
     std::size_t count = 0;
     for (const ByteView batch : stored) {
         bytes += batch.size();
-        if (bytes > frame_room || count == most) {
+        if (bytes > (count == 0 ? frame_room : room) || count == most) {
             STARLING_PROBE(range_cut_to_frame);
             break;
         }
@@ -86,7 +86,8 @@ WantVerdict Serves::on_want(const NodeId& from, const Want& want, const Volatile
             return WantVerdict::too_many;
         }
         const std::uint64_t tag = tag_base | next_tag_++;
-        running_.emplace(tag, Running{from, want.evidence, {}, order.number_of(range.origin)});
+        const std::size_t room = want.bytes == 0 ? frame_room : std::min(want.bytes, frame_room);
+        running_.emplace(tag, Running{from, want.evidence, {}, order.number_of(range.origin), room});
         ++running_for_[from];
         out.fetch(tag, Table::batches, key_of(Dot{range.origin, range.from}),
                   key_of(Dot{range.origin, range.to}));
@@ -101,7 +102,7 @@ bool Serves::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Eff
     const NodeId peer = serve.peer;
     if (!serve.batch.empty()) {
         send_whole(serve, stored, out);
-    } else if (const auto run = stored.first(fitting(stored)); !run.empty()) {
+    } else if (const auto run = stored.first(fitting(stored, serve.room)); !run.empty()) {
         const bool needs_pieces = !serve.evidence && std::ranges::any_of(run, has_pieces);
         if (needs_pieces && fetch_pieces(tag, body_of(run), out)) return true;
         if (!needs_pieces)
@@ -143,7 +144,7 @@ void Serves::send_whole(const Running& running, std::span<const ByteView> pieces
         }
         bytes += sealed.body.size() + Signature::size + header_room;
         for (const ByteView piece : own) bytes += piece.size() + header_room;
-        if (bytes > frame_room) break;
+        if (bytes > (whole.batches.empty() ? frame_room : running.room)) break;
         pieces = pieces.subspan(own.size());
         sealed.lacks_pieces = false;
         sealed.pieces.assign(own.begin(), own.end());

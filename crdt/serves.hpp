@@ -42,6 +42,7 @@ private:
         bool evidence = false;
         Bytes batch;  // a BATCHES body, whose pieces are being fetched
         std::uint64_t volatile_write = 0;
+        std::size_t room = 0;  // for the batches of the response, unless the first is larger
     };
 
     static void send_whole(const Running& running, std::span<const ByteView> pieces, Effects& out);

@@ -73,14 +73,16 @@ bool LogGone::decode(Reader& in, LogGone& out) {
 }
 
 void SnapshotWanted::encode(Writer& out) const {
-    out.list(2);
+    out.list(bytes == 0 ? 2 : 3);
     out.uint(number);
     out.uint(part);
+    if (bytes != 0) out.uint(bytes);
 }
 
 bool SnapshotWanted::decode(Reader& in, SnapshotWanted& out) {
     out.number = in.uint();
     out.part = in.uint();
+    if (in.remaining() > 0) out.bytes = in.uint();
     return in.ok();
 }
 

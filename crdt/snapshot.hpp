@@ -39,6 +39,7 @@ struct SnapshotWanted {
 
     std::uint64_t number = 0;
     std::uint64_t part = 0;
+    std::uint64_t bytes = 0;  // level 16: of its slots, of which it has one at least; 0: any
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, SnapshotWanted& out);

@@ -38,7 +38,7 @@ bool Store::origin_reused() const {
 }
 
 WantVerdict Store::on_want(const NodeId& from, const Want& message, Effects& out) {
-    Want stored{{}, message.evidence};
+    Want stored{{}, message.evidence, message.bytes};
     for (Range range : message.ranges) {
         if (origins_.is_retired(range.origin) && !message.evidence) {
             STARLING_PROBE(retired_wanted);
@@ -55,6 +55,17 @@ WantVerdict Store::on_want(const NodeId& from, const Want& message, Effects& out
         if (range.from <= range.to) stored.ranges.push_back(range);
     }
     return serves_.on_want(from, stored, volatile_order_, out);
+}
+
+void Store::on_backlog(const NodeId& from, Moment now, Effects& out) {
+    pulls_.on_backlog(from, now.boot_time);
+    taken_.on_backlog(from, now.boot_time, out);
+}
+
+void Store::use_level_16() {
+    has_level_16_ = true;
+    pulls_.use_budgets();
+    taken_.use_budgets();
 }
 
 bool Store::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Effects& out) {
@@ -199,7 +210,7 @@ void Store::ask_holders(std::span<const NodeId> members, Moment now, Effects& ou
 void Store::ask_on(Moment now, Effects& out) {
     if (!pace_.has_room()) return;
     pulls_.ask(origins_, now, out);
-    taken_.ask_on(out);
+    taken_.ask_on(now.boot_time, out);
 }
 
 bool Store::on_disk(std::uint64_t handed, std::uint64_t durable) {

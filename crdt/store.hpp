@@ -165,6 +165,8 @@ public:
     WantVerdict on_want(const NodeId& from, const Want& message, Effects& out);
     HeadsVerdict on_heads(const NodeId& from, const Heads& message, Moment now, Effects& out);
     CopiesVerdict on_copies(const NodeId& from, const Copies& message);
+    // More bulk data is waiting for the peer's slow link, so its responses will be late.
+    void on_backlog(const NodeId& from, Moment now, Effects& out);
     void on_log_gone(const NodeId& from, const LogGone& message, Moment now, Effects& out);
     void on_snapshot_wanted(const NodeId& from, const SnapshotWanted& message, Moment now,
                             Effects& out);
@@ -342,7 +344,7 @@ public:
     [[nodiscard]] const Volumes& volumes() const { return volumes_; }
 
     // Later batches of this node may have a Batch::order, and the operations of that level.
-    void use_level_16() { has_level_16_ = true; }
+    void use_level_16();
 
     // Later batches do not enter the index of history.hpp.
     void stop_indexing_history() { indexes_history_ = false; }
@@ -383,6 +385,7 @@ private:
     void take_effect(const Section& section, const Batch& batch, std::uint64_t first, Cause cause,
                      const Step& step);
 
+    void note_response(const NodeId& from, const Batches& message, BootTime now);
     BatchVerdict receive(const NodeId& from, const SealedBatch& sealed, const Batches& message,
                          const Step& step);
     [[nodiscard]] std::optional<BatchVerdict> known(const Parcel& parcel, const Step& step);

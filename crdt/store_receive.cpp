@@ -35,6 +35,7 @@ BatchVerdict Store::on_batches(const NodeId& from, const Batches& message,
     seal(out);
     const Step step{links, now, out};
     const std::size_t records = out.stored().size();
+    if (message.freshness == Freshness::stored) note_response(from, message, now.boot_time);
     BatchVerdict worst = BatchVerdict::applied;
     for (const SealedBatch& sealed : message.batches) {
         worst = std::max(worst, receive(from, sealed, message, step));
@@ -44,6 +45,18 @@ BatchVerdict Store::on_batches(const NodeId& from, const Batches& message,
     if (message.freshness == Freshness::stored) pace_.add(out, records);
     ask_on(now, out);
     return worst;
+}
+
+void Store::note_response(const NodeId& from, const Batches& message, BootTime now) {
+    if (message.batches.empty()) return;
+    const auto first = decoded<Batch>(decoder_, message.batches.front().body);
+    if (!first) return;
+    std::size_t bytes = 0;
+    for (const SealedBatch& sealed : message.batches) {
+        bytes += sealed.body.size() + Signature::size;
+        for (const ByteView piece : sealed.pieces) bytes += piece.size();
+    }
+    pulls_.on_response(from, first->origin, bytes, now);
 }
 
 BatchVerdict Store::receive(const NodeId& from, const SealedBatch& sealed, const Batches& message,
@@ -67,10 +80,12 @@ BatchVerdict Store::receive(const NodeId& from, const SealedBatch& sealed, const
     parcel.from = from;
     const Dot dot = parcel.batch.dot_of(0);
     const auto early = known(parcel, step);
+    const bool follows_gap = dot.counter > origins_.counter_of(dot.origin) + 1;
     // Without its pieces a batch is evidence, and no more.
     const BatchVerdict verdict = early      ? *early
                                  : is_whole ? place(std::move(parcel), step)
                                             : BatchVerdict::malformed;
+    if (message.freshness != Freshness::stored && !early) pulls_.on_live(from, dot.origin, follows_gap);
     if (refuses(verdict)) {
         step.out.trace(Event::batch_refused, dot.origin.node.prefix(), dot.counter,
                        static_cast<std::uint64_t>(verdict));
@@ -228,7 +243,7 @@ void Store::keep(const Parcel& parcel, Effects& out) {
     volumes_.note(batch.origin);
     origins_.advance(batch, parcel.chain, parcel.size(), out);
     applied_lately_.insert(parcel.signature, batch.origin.node);
-    pulls_.moved(batch.origin, batch.last());
+    pulls_.moved(batch.origin, batch.last(), parcel.freshness);
     if (!batch.retired.empty()) end_origins(batch, out);
 }
 

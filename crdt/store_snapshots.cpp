@@ -75,7 +75,7 @@ bool Store::on_snapshot(const NodeId& from, const Snapshot& message, std::span<c
     if (verdict != TakenSnapshot::Part::refused) given_ids_.take(message.ids, now.wall, out);
     if (verdict == TakenSnapshot::Part::last) take_over({links, now, out});
     pace_.add(out, records);
-    if (pace_.has_room()) taken_.ask_on(out);
+    if (pace_.has_room()) taken_.ask_on(now.boot_time, out);
     return verdict != TakenSnapshot::Part::refused;
 }
 

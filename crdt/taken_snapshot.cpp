@@ -153,12 +153,26 @@ void TakenSnapshot::begin(const NodeId& giver, Moment now, Effects& out) {
     next_ = {};
     expires_ = now.boot_time + limits::snapshot_patience;
     is_asked_ = false;
-    ask_on(out);
+    budget_ = {};
+    ask_on(now.boot_time, out);
 }
 
-void TakenSnapshot::ask_on(Effects& out) {
+void TakenSnapshot::ask_on(BootTime now, Effects& out) {
     if (!is_copying() || std::exchange(is_asked_, true)) return;
-    out.send(giver_, SnapshotWanted{number_, part_});
+    asked_at_ = now;
+    out.send(giver_, request());
+}
+
+void TakenSnapshot::on_backlog(const NodeId& from, BootTime now, Effects& out) {
+    if (!is_copying() || !is_asked_ || from != giver_) return;
+    if (now >= asked_at_ + limits::backlog_awaited) return;
+    if (expires_ - now > limits::snapshot_patience * 3 / 4) return;
+    expires_ = now + limits::snapshot_patience;
+    out.send(giver_, request());
+}
+
+SnapshotWanted TakenSnapshot::request() const {
+    return {number_, part_, has_budgets_ ? budget_.bytes() : 0};
 }
 
 bool TakenSnapshot::brings(const Dot& last) const {
@@ -178,7 +192,9 @@ TakenSnapshot::Part TakenSnapshot::on_part(const NodeId& from, const Snapshot& p
     for (const SnapshotHead& each : part.heads) heads_[each.origin] = each.head;
     if (part.heads.empty()) has_heads_ = true;
     Decoder decoder;
+    std::size_t size = 0;
     for (const ByteView bytes : part.slots) {
+        size += bytes.size();
         auto slot = decoded<SnapshotSlot>(decoder, bytes);
         if (!slot || !has_heads_ || !follows(*slot) || is_later_than(heads_, *slot)) {
             end(out);
@@ -192,6 +208,7 @@ TakenSnapshot::Part TakenSnapshot::on_part(const NodeId& from, const Snapshot& p
         return Part::refused;
     }
     ++part_;
+    budget_.on_response(size, now.boot_time - asked_at_);
     expires_ = now.boot_time + limits::snapshot_patience;
     is_asked_ = false;
     if (!part.is_last) return Part::taken;

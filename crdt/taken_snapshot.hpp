@@ -22,6 +22,7 @@
 #include "base/effects.hpp"
 #include "base/moment.hpp"
 #include "base/records.hpp"
+#include "crdt/frame_budget.hpp"
 #include "crdt/snapshot.hpp"
 #include "crdt/staged_slots.hpp"
 
@@ -57,7 +58,13 @@ public:
                                Moment now, Effects& out);
 
     // Asks for the next part, if one came since the last question.
-    void ask_on(Effects& out);
+    void ask_on(BootTime now, Effects& out);
+
+    // The part may be waiting for a slow link, so neither end gives up yet.
+    void on_backlog(const NodeId& from, BootTime now, Effects& out);
+
+    // Later requests say how large their parts may be.
+    void use_budgets() { has_budgets_ = true; }
 
     // How far an origin was at this node and at the other one.  Under (node, boot 0): up to which
     // boot the node's origins were retired.
@@ -90,6 +97,7 @@ public:
 private:
     enum class Phase : std::uint8_t { none, copying, joining };
 
+    [[nodiscard]] SnapshotWanted request() const;
     // Whether it goes on where the last one ended.
     [[nodiscard]] bool follows(const SnapshotSlot& slot) const;
     void take(SnapshotSlot slot, const Values& values, Effects& out);
@@ -108,6 +116,9 @@ private:
     NodeId giver_;
     std::uint64_t part_ = 0;  // the next one
     bool is_asked_ = false;   // for that one
+    BootTime asked_at_{};
+    FrameBudget budget_;
+    bool has_budgets_ = false;
     BootTime expires_{};
     HeadMap heads_;
     bool has_heads_ = false;             // all

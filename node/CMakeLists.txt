@@ -100,6 +100,7 @@ target_sources(starling_node PRIVATE
   links/removal_notices.cpp
   links/rival_notices.cpp
   links/rollback_marks.cpp
+  links/send_window.cpp
   policy/conflict_rules.cpp
   policy/conflicts.cpp
   policy/dropped_rules.cpp

@@ -103,9 +103,9 @@ target_sources(starling_runtime PRIVATE
   transport/bundle.cpp
   transport/disturbances.cpp
   transport/door_keeper.cpp
+  transport/fragments.cpp
   transport/inlet.cpp
   transport/link.cpp
-  transport/link_queue.cpp
   transport/name_book.cpp
   transport/probe.cpp
   transport/push_socket.cpp

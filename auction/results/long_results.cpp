@@ -313,6 +313,16 @@ void LongResults::end(const ContentsKey& key, bool whole, Effects& out) {
     collected_.push_back({key, whole, std::move(collection.mapped().waiting)});
 }
 
+void LongResults::on_backlog(const NodeId& from, BootTime now) {
+    for (const ContentsKey& key : under_way_) {
+        const Collection& collection = collections_.at(key);
+        const std::vector<NodeId>& sources = collection.sources;
+        if (sources[collection.asked % sources.size()] != from) continue;
+        if (now < collection.since.value_or(now) + limits::backlog_awaited)
+            timers_.set(key, now + timing_.piece_within);
+    }
+}
+
 void LongResults::on_tick(BootTime now, Effects& out) {
     if (std::exchange(loaded_, false)) {
         for (auto each = kept_.begin(); each != kept_.end();) {

@@ -98,6 +98,8 @@ public:
 
     Verdict on_wanted(const NodeId& from, const PieceWanted& message, Effects& out);
     Verdict on_piece(const NodeId& from, const Piece& message, BootTime now, Effects& out);
+    // The pieces that were asked of this node may be waiting for its slow link.
+    void on_backlog(const NodeId& from, BootTime now);
     // REQUIRES: the tag is of Fetcher::long_results.
     void on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Effects& out);
 

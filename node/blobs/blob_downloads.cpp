@@ -189,6 +189,16 @@ void BlobDownloads::on_piece(const NodeId& from, const BlobPiece& piece, const T
     }
 }
 
+void BlobDownloads::on_backlog(const NodeId& from, BootTime now) {
+    for (auto& [ref, download] : downloads_) {
+        if (download.stage != Stage::requested || download.source != from) continue;
+        if (now >= download.requested + limits::backlog_awaited) continue;
+        timers_.erase({download.due, ref});
+        download.due = std::max(download.due, now + blob_piece_within);
+        timers_.emplace(download.due, ref);
+    }
+}
+
 void BlobDownloads::on_tick(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     while (!timers_.empty() && timers_.begin()->first <= now) {

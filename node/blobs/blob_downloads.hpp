@@ -62,6 +62,8 @@ public:
     void set_disk_low(bool is_low) { is_disk_low_ = is_low; }
 
     void on_piece(const NodeId& from, const BlobPiece& piece, const Turn& turn);
+    // The pieces that were asked of this node may be waiting for its slow link.
+    void on_backlog(const NodeId& from, BootTime now);
     void on_tick(const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 

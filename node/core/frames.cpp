@@ -99,6 +99,13 @@ FrameVerdict on_recalled(Parts& parts, const Arrival& arrival, const Recalled& r
     return FrameVerdict::handled;
 }
 
+FrameVerdict on_backlog(Parts& parts, const Arrival& arrival, const BacklogNotice&, Effects& out) {
+    parts.store.on_backlog(arrival.from, arrival.now, out);
+    parts.blobs.downloads.on_backlog(arrival.from, arrival.now.boot_time);
+    parts.auctions.long_results().on_backlog(arrival.from, arrival.now.boot_time);
+    return FrameVerdict::handled;
+}
+
 template <class M,
           gossip::Verdict (gossip::Gossip::*Handle)(const NodeId&, const M&, Moment, Effects&)>
 FrameVerdict to_gossip(Parts& parts, const Arrival& arrival, const M& message, Effects& out) {
@@ -337,6 +344,7 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     row<Reject, on_reject>("reject", small_body),
     concerning(WakeOn::own_input, row<Mark, on_mark>("mark", small_body)),
     row<Recalled, on_recalled>("recalled", small_body),
+    row<BacklogNotice, on_backlog>("backlog", small_body),
     row<BlobWanted, to_blobs<BlobWanted>>("blob_wanted", small_body),
     row<BlobPiece, to_blobs<BlobPiece>>("blob_piece"),
     row<BlobKeep, to_blobs<BlobKeep>>("blob_keep", small_body),

@@ -39,6 +39,16 @@ struct Reject {
     }
 };
 
+// The sender's link is slow, and more bulk data is waiting for it (lanes.hpp). The receiver should
+// not take a late response for a lost one.
+struct BacklogNotice {
+    static constexpr Kind kind = Kind::backlog;
+
+    static void encode(Writer& out) { out.list(0); }
+
+    static bool decode(Reader& in, BacklogNotice& /*out*/) { return in.ok(); }
+};
+
 // How far the sender's journal is: what it kept of votes and grants before it said so.
 struct Mark {
     static constexpr Kind kind = Kind::mark;

@@ -5,12 +5,12 @@
 #include "node/links/envelope.hpp"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 namespace starling::io {
 namespace {
 
-constexpr Kind bundle_kind{0};
 constexpr std::size_t size_field_bytes = 2;
 constexpr std::size_t entry_overhead = size_field_bytes + limits::frame_header_bytes;
 
@@ -27,7 +27,7 @@ ByteView take_entry(ByteView& entries) {
 // Zero unless the message is a well-formed bundle.
 std::size_t entries_in(ByteView message) {
     const auto header = node::read_header(message);
-    if (!header || header->kind != bundle_kind) return 0;
+    if (!header || header->kind != wrapper_kind) return 0;
     std::size_t count = 0;
     for (ByteView rest = node::body_of(message); !rest.empty(); ++count) {
         if (count == Bundle::frames_max || take_entry(rest).empty()) return 0;
@@ -38,7 +38,7 @@ std::size_t entries_in(ByteView message) {
 }  // namespace
 
 bool Bundle::may_hold(Kind kind, std::size_t body_bytes) {
-    return !is_urgent(kind) && entry_overhead + body_bytes <= bytes_max / 4;
+    return lane_of(kind) != Lane::membership && entry_overhead + body_bytes <= bytes_max / 4;
 }
 
 bool Bundle::has_room_for(std::size_t body_bytes) const {
@@ -61,11 +61,31 @@ QueuedFrame Bundle::take() {
     auto header = node::read_header(first);
     STARLING_ASSERT(header.has_value());
     const bool is_single = frames_ == 1;
-    if (!is_single) header->kind = bundle_kind;
+    const Lane lane = lane_of(header->kind);
+    if (!is_single) header->kind = wrapper_kind;
     QueuedFrame message = framed(*header, is_single ? node::body_of(first) : ByteView(bytes_));
+    message.lane = lane;
     message.frames = std::exchange(frames_, 0);
     bytes_.clear();
     return message;
+}
+
+std::vector<QueuedFrame> Bundle::take_by_lane() {
+    std::array<Bundle, lane_count> lanes;
+    for (ByteView entries(bytes_); !entries.empty();) {
+        const ByteView frame = take_entry(entries);
+        const auto header = node::read_header(frame);
+        STARLING_ASSERT(header.has_value());
+        lanes.at(static_cast<std::size_t>(lane_of(header->kind)))
+            .add(frame.first(limits::frame_header_bytes), node::body_of(frame));
+    }
+    bytes_.clear();
+    frames_ = 0;
+    std::vector<QueuedFrame> messages;
+    for (Bundle& lane : lanes) {
+        if (!lane.empty()) messages.push_back(lane.take());
+    }
+    return messages;
 }
 
 void for_each_frame(ByteView message, const std::function<void(ByteView)>& visit) {

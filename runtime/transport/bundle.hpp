@@ -7,10 +7,11 @@
 #pragma once
 
 #include "base/bytes.hpp"
-#include "runtime/transport/link_queue.hpp"
+#include "runtime/transport/queued_frame.hpp"
 
 #include <cstddef>
 #include <functional>
+#include <vector>
 
 namespace starling::io {
 
@@ -20,7 +21,7 @@ public:
     static constexpr std::size_t frames_max = 64;
     static constexpr std::size_t bytes_max = 32 * 1024;
 
-    // Urgent frames travel alone, so that they can overtake others in a link's queue.
+    // Frames of the membership lane travel alone, so that they leave at once.
     [[nodiscard]] static bool may_hold(Kind kind, std::size_t body_bytes);
 
     [[nodiscard]] bool empty() const { return frames_ == 0; }
@@ -30,8 +31,14 @@ public:
     // REQUIRES: may_hold() and has_room_for().
     void add(ByteView header, ByteView body);
 
+    // The size of its message, at most.
+    [[nodiscard]] std::size_t size() const { return limits::frame_header_bytes + bytes_.size(); }
+
     // Empties the bundle. A single frame is sent as itself. REQUIRES: !empty().
     [[nodiscard]] QueuedFrame take();
+
+    // The same with a message for each lane, so that those which have to wait can overtake each other.
+    [[nodiscard]] std::vector<QueuedFrame> take_by_lane();
 
 private:
     Bytes bytes_;

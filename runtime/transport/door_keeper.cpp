@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
@@ -15,6 +16,8 @@
 #include <cstring>
 #include <string>
 #include <system_error>
+#include <utility>
+#include <vector>
 
 namespace starling::io {
 namespace {
@@ -23,6 +26,7 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t room_needed = 4;  // descriptors
 constexpr Duration shut_for = 100ms;    // at least
+constexpr Duration handshakes_reviewed_every = 250ms;
 constexpr int failures_per_turn = 100'000;
 
 std::string next_address() {
@@ -67,9 +71,8 @@ bool DoorKeeper::watch(const Socket& socket, int listener) {
     reserve_ = new_reserve();
     const std::string address = next_address();
     if (!reserve_.is_open() || !has_room()) return false;
-    if (zmq_socket_monitor(socket.get(), address.c_str(), ZMQ_EVENT_ACCEPT_FAILED) != 0) {
-        return false;
-    }
+    const int events = ZMQ_EVENT_ACCEPT_FAILED | ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED;
+    if (zmq_socket_monitor(socket.get(), address.c_str(), events) != 0) return false;
     monitor_ = Socket(context_, ZMQ_PAIR);
     if (!monitor_.valid()) return false;
     monitor_.set(ZMQ_RCVHWM, 0);
@@ -98,28 +101,67 @@ std::optional<std::size_t> DoorKeeper::step(BootTime now) {
     }
     std::optional<std::size_t> sent;
     for (int i = 0; stirred_ && i < failures_per_turn; ++i) {
-        const auto error = next_failure();
+        const auto error = next_failure(now);
         if (!error) {
             stirred_ = false;
-            return sent;
+            break;
         }
         // Most that is read then is older than what was done about it.
         if (!opens_at_ && is_shortage(*error) && !has_room()) sent = shut(now);
     }
+    if (callers_.size() <= slow_handshakes_max) {
+        review_at_.reset();
+    } else if (review_at_ <= now) {
+        review_at_ = now + handshakes_reviewed_every;
+        end_slow_handshakes(now);
+    }
     return sent;
 }
 
-std::optional<int> DoorKeeper::next_failure() {
-    Message event;
-    while (!monitor_.receive(event)) {
-        if ((monitor_.events() & ZMQ_POLLIN) == 0) return std::nullopt;
+void DoorKeeper::on_message(Message& message) {
+    if (callers_.empty()) return;
+    callers_.erase(zmq_msg_get(message.get(), ZMQ_SRCFD));
+}
+
+// Notes the callers that come and go before it.
+std::optional<int> DoorKeeper::next_failure(BootTime now) {
+    while (true) {
+        Message event;
+        while (!monitor_.receive(event)) {
+            if ((monitor_.events() & ZMQ_POLLIN) == 0) return std::nullopt;
+        }
+        Message address;
+        [[maybe_unused]] const bool second_part = monitor_.receive(address);
+        std::uint16_t number = 0;
+        int value = 0;  // an errno, or a descriptor
+        if (event.size() < sizeof number + sizeof value) return 0;
+        std::memcpy(&number, event.data(), sizeof number);
+        std::memcpy(&value, event.data() + sizeof number, sizeof value);
+        if (number == ZMQ_EVENT_ACCEPT_FAILED) return value;
+        callers_.erase(value);
+        if (number == ZMQ_EVENT_ACCEPTED) callers_.emplace(value, now);
     }
-    Message address;
-    [[maybe_unused]] const bool second_part = monitor_.receive(address);
-    std::uint32_t error = 0;  // behind the number of the event
-    if (event.size() < sizeof(std::uint16_t) + sizeof error) return 0;
-    std::memcpy(&error, event.data() + sizeof(std::uint16_t), sizeof error);
-    return static_cast<int>(error);
+}
+
+// I3. ZeroMQ reports the end of a connection before it closes the descriptor. So a copy is that of
+// the caller if the monitor has no such report after it was made.
+void DoorKeeper::end_slow_handshakes(BootTime now) {
+    std::vector<std::pair<BootTime, int>> slow;
+    for (const auto& [descriptor, since] : callers_) {
+        if (now - since >= usual_handshake) slow.emplace_back(since, descriptor);
+    }
+    std::ranges::sort(slow);
+    slow.resize(slow.size() - std::min(slow.size(), slow_handshakes_max));
+    for (const auto& [since, descriptor] : slow) {
+        reserve_ = {};  // the callers may have taken all other descriptors
+        const Descriptor copy(::fcntl(descriptor, F_DUPFD_CLOEXEC, 0));
+        while (next_failure(now)) stirred_ = true;  // a failure that lasts is reported again
+        const auto caller = callers_.find(descriptor);
+        if (!copy.is_open() || caller == callers_.end() || caller->second != since) continue;
+        ::shutdown(copy.get(), SHUT_RDWR);
+        callers_.erase(caller);
+    }
+    if (!reserve_.is_open()) reserve_ = new_reserve();
 }
 
 bool DoorKeeper::has_room() {

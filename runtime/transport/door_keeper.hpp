@@ -1,4 +1,4 @@
-// Shuts the door while the process has no descriptors for callers.
+// Shuts the door while the process has no descriptors for callers, and bounds slow handshakes.
 //
 //   accept() fails ──monitor──> step(): who waits is sent away, packets of others are dropped
 //                                  └──100 ms, and again until there are descriptors──> open
@@ -9,8 +9,9 @@
 //
 // Invariants:
 //   I1  The door is not shut while there are descriptors.
-//   I2  The monitor hears of failed accepts alone, and is read in every turn: one that is not read
-//       grows.
+//   I2  The monitor is read in every turn: one that is not read grows.
+//   I3  A handshake may take long, for the sake of slow links. But of the callers that have sent no
+//       frame after `usual_handshake`, only the newest `slow_handshakes_max` keep their sockets.
 //
 // Not thread safe.
 #pragma once
@@ -21,12 +22,16 @@
 #include "runtime/os/zmq_socket.hpp"
 
 #include <cstddef>
+#include <map>
 #include <optional>
 
 namespace starling::io {
 
 class DoorKeeper final : public Watcher {
 public:
+    static constexpr std::size_t slow_handshakes_max = 128;
+    static constexpr Duration usual_handshake = std::chrono::seconds{3};
+
     DoorKeeper(const Context& context, Poller& poller) : context_(context), poller_(poller) {}
 
     // Looks after a socket that is about to be bound to `listener`.  False: errno says why not.
@@ -37,8 +42,13 @@ public:
     // How many callers were sent away just now; nothing: the door stays as it is, or opens.
     [[nodiscard]] std::optional<std::size_t> step(BootTime now);
 
-    // When step() has to look whether it may open.
-    [[nodiscard]] std::optional<BootTime> next_deadline() const { return opens_at_; }
+    // A message came, so the handshake of its connection is over.
+    void on_message(Message& message);
+
+    // When step() has to look whether it may open, or has to end handshakes.
+    [[nodiscard]] std::optional<BootTime> next_deadline() const {
+        return earlier(opens_at_, review_at_);
+    }
 
     // Whether step() would find something.
     [[nodiscard]] bool is_stirred() const { return stirred_; }
@@ -46,7 +56,8 @@ public:
     void on_ready() override { stirred_ = true; }
 
 private:
-    [[nodiscard]] std::optional<int> next_failure();
+    [[nodiscard]] std::optional<int> next_failure(BootTime now);
+    void end_slow_handshakes(BootTime now);
     [[nodiscard]] bool has_room();
     void open();
     [[nodiscard]] std::size_t shut(BootTime now);
@@ -57,6 +68,8 @@ private:
     int listener_ = -1;                 // the socket's
     Descriptor reserve_;                // given up for a moment to take callers
     std::optional<BootTime> opens_at_;  // the door is shut
+    std::map<int, BootTime> callers_;  // without a frame so far: their descriptors, and since when
+    std::optional<BootTime> review_at_;
     bool stirred_ = false;
 };
 

@@ -78,7 +78,7 @@ Result<void> Inlet::bind(const CurvePair& own, const std::string& address) {
     socket_.set(ZMQ_LINGER, 0);
     socket_.set(ZMQ_RCVHWM, 64);
     socket_.set(ZMQ_MAXMSGSIZE, wire_bytes_max);
-    socket_.set(ZMQ_HANDSHAKE_IVL, 3000);
+    socket_.set(ZMQ_HANDSHAKE_IVL, static_cast<int>(count_ms(limits::handshake_timeout)));
     socket_.watch_for_silence();
     socket_.set(ZMQ_CURVE_SERVER, 1);
     socket_.set(ZMQ_CURVE_SECRETKEY, ByteView(own.secret));
@@ -125,11 +125,18 @@ void Inlet::hand_out(Message& message, const OnFrame& on_frame) {
     const bool more = zmq_msg_more(message.get()) != 0;
     const bool part = std::exchange(in_parts_, more) || more;
     const auto from = node_of(message);
+    door_keeper_.on_message(message);
     if (part || !from || !allowed_.has(*from)) {  // I2
         ++ignored_;
         return;
     }
-    for_each_frame(message.view(), [&](ByteView frame) { on_frame(*from, frame); });
+    const auto visit = [&](ByteView frame) { on_frame(*from, frame); };
+    if (is_fragment(message.view())) {
+        if (const auto whole = reassembly_.add(*from, message.view())) for_each_frame(*whole, visit);
+        return;
+    }
+    if (!reassembly_.empty()) reassembly_.on_whole(*from, message.view());
+    for_each_frame(message.view(), visit);
 }
 
 }  // namespace starling::io

@@ -18,6 +18,7 @@
 #include "runtime/os/zmq_socket.hpp"
 #include "runtime/transport/allow_list.hpp"
 #include "runtime/transport/door_keeper.hpp"
+#include "runtime/transport/fragments.hpp"
 #include "runtime/transport/zap_handler.hpp"
 #include <starling/error.hpp>
 
@@ -70,6 +71,7 @@ private:
     DoorKeeper door_keeper_;
     std::string address_;
     std::vector<Message> collected_;
+    Reassembly reassembly_;
     bool watched_ = false;
     bool ready_ = true;
     bool in_parts_ = false;

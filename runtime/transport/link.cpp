@@ -1,5 +1,8 @@
 #include "runtime/transport/link.hpp"
 
+#include "base/protocol.hpp"
+#include "node/links/messages.hpp"
+
 #include <algorithm>
 #include <cerrno>
 #include <utility>
@@ -7,8 +10,8 @@
 namespace starling::io {
 namespace {
 
-// A connection that ends after so much of the handshake's time (3 s) was never answered.
-constexpr Duration handshake_silent = std::chrono::milliseconds{2900};
+constexpr Duration window_look_min = std::chrono::microseconds{200};
+constexpr Duration window_look_max = std::chrono::milliseconds{20};
 
 }  // namespace
 
@@ -16,12 +19,12 @@ Link::Link(Poller& poller, const NodeId& peer, LinkId id, const CurveKey& curve,
     : poller_(poller), peer_(peer), id_(id), curve_(curve), deadline_(now + limits::dial_timeout) {}
 
 std::optional<BootTime> Link::deadline() const {
-    if (is_connected()) return std::nullopt;
-    return deadline_;
+    return is_connected() ? look_at_ : deadline_;
 }
 
 void Link::connect(std::unique_ptr<PushSocket> socket, const Endpoint& to, BootTime now) {
     to_ = to;
+    dialled_at_ = now;
     deadline_ = now + limits::dial_timeout;  // I1
     probe_.reset();
     socket_ = std::move(socket);
@@ -47,11 +50,12 @@ std::optional<Link::End> Link::on_event(PushSocket::Event event, Moment now, boo
     if (is_connected()) return End{node::LinkNews::lost, 0};
     switch (event) {
         case PushSocket::Event::tcp_connected:
-            tcp_connected_ = now.boot_time;
+            deadline_ = now.boot_time + limits::handshake_timeout;
             return std::nullopt;
         case PushSocket::Event::connected:
             state_ = State::connected;
             connected = true;
+            if (const auto progress = socket_->progress()) handshake_bytes_ = progress->acknowledged;
             return std::nullopt;
         case PushSocket::Event::not_made:
             ask_why(now);
@@ -63,14 +67,16 @@ std::optional<Link::End> Link::on_event(PushSocket::Event event, Moment now, boo
         case PushSocket::Event::lost:
             break;
     }
-    const bool silent = now.boot_time - tcp_connected_ >= handshake_silent;
+    // The other end gives up on a slow handshake at about the same time as this one.
+    const bool silent = now.boot_time - dialled_at_ >= limits::handshake_timeout;
     return End{silent ? node::LinkNews::timed_out : node::LinkNews::lost, 0};
 }
 
 void Link::ask_why(Moment now) {
     socket_.reset();
     state_ = State::asking;
-    deadline_ = std::min(deadline_, now.boot_time + limits::probe_timeout);
+    // The second refusal takes as long as the first.
+    deadline_ = now.boot_time + (now.boot_time - dialled_at_) + limits::probe_timeout;
     probe_ = std::make_unique<Probe>(poller_, to_, deadline_);
 }
 
@@ -89,24 +95,65 @@ bool Link::greet(QueuedFrame& hello) {
     return true;
 }
 
-std::size_t Link::flush() {
-    if (state_ != State::open) return 0;
+std::size_t Link::flush(std::uint8_t level, BootTime now) {
+    if (state_ != State::open || (queue_.empty() && !look_at_)) return 0;
+    read_acknowledgements(now);
+    const bool may_cut = level >= level_16;
     std::size_t count = 0;
-    while (QueuedFrame* frame = queue_.front()) {
-        if (socket_->send(frame->message)) {
-            count += frame->frames;
-            queue_.pop();
-        } else {
+    while (const auto part = queue_.next(handshake_bytes_ ? &window_ : nullptr, may_cut)) {
+        Message fragment = part->is_whole() ? Message() : fragment_of(*part);
+        if (!send(part->is_whole() ? part->frame->message : fragment, now)) {
             socket_->watch_room(true);
-            if (!socket_->has_room()) return count;  // asked in the same turn: no wake-up is lost
+            if (socket_->has_room()) continue;  // asked in the same turn: no wake-up is lost
+            plan_look(now);
+            return count;
+        }
+        if (part->is_last) count += part->frame->frames;
+        queue_.pop(*part);
+        if (may_cut && queue_.take_backlog_notice(now.time_since_epoch())) {
+            queue_.push(framed({level, Kind::backlog, id_, node::sent_ms_of(now)},
+                               encoded(node::BacklogNotice{})));
         }
     }
     socket_->watch_room(false);
+    if (!queue_.empty()) window_.on_full(now.time_since_epoch());
+    plan_look(now);
     return count;
 }
 
-bool Link::send_at_once(QueuedFrame& frame) {
-    return state_ == State::open && queue_.empty() && socket_->send(frame.message);
+bool Link::is_free_for(Lane lane, std::size_t size, BootTime now) {
+    if (state_ != State::open || !queue_.empty()) return false;
+    if (!handshake_bytes_) return true;
+    window_.age(now.time_since_epoch());
+    if (LinkQueue::fits(lane, size, window_)) return true;
+    read_acknowledgements(now);
+    return LinkQueue::fits(lane, size, window_);
+}
+
+bool Link::send_at_once(QueuedFrame& frame, BootTime now) {
+    return is_free_for(frame.lane, frame.size, now) && send(frame.message, now);
+}
+
+bool Link::send(Message& message, BootTime now) {
+    const std::size_t bytes = PushSocket::wire_size(message.size());
+    if (!socket_->send(message)) return false;
+    window_.on_sent(bytes, now.time_since_epoch());
+    return true;
+}
+
+void Link::read_acknowledgements(BootTime now) {
+    const auto progress = handshake_bytes_ ? socket_->progress() : std::nullopt;
+    if (!handshake_bytes_ || !progress || progress->acknowledged < *handshake_bytes_) return;
+    window_.on_acknowledged(progress->acknowledged - *handshake_bytes_, progress->least_round_trip,
+                            now.time_since_epoch());
+}
+
+void Link::plan_look(BootTime now) {  // I2
+    look_at_.reset();
+    if (const auto began = window_.round_began()) {
+        const Duration waited = now.time_since_epoch() - *began;
+        look_at_ = now + std::clamp(waited / 8, window_look_min, window_look_max);
+    }
 }
 
 }  // namespace starling::io

@@ -5,7 +5,9 @@
 //                └── next of ways ───────┘               errno is the reason)
 //
 //   I1  Each dial has limits::dial_timeout from its own beginning: what a name server took is not
-//       counted.
+//       counted. Once TCP has connected, the handshake has limits::handshake_timeout.
+//   I2  While the window is full, nothing wakes the driver for an acknowledgement. So the link has a
+//       deadline to look, which is the later the longer the link has waited.
 //
 // Not thread safe.
 #pragma once
@@ -16,7 +18,7 @@
 #include "node/core/core.hpp"
 #include "runtime/os/poller.hpp"
 #include "runtime/transport/bundle.hpp"
-#include "runtime/transport/link_queue.hpp"
+#include "runtime/transport/fragments.hpp"
 #include "runtime/transport/probe.hpp"
 #include "runtime/transport/push_socket.hpp"
 #include "runtime/transport/ways.hpp"
@@ -71,11 +73,15 @@ public:
     // Sends HELLO, which opens the link; false when it is open or not connected.
     bool greet(QueuedFrame& hello);
 
-    // Hands over what waits, as far as there is room; returns the number of frames.
-    std::size_t flush();
+    // Hands over what waits, as far as there is room; returns the number of frames. `level` is the
+    // mesh's: the peer may not know fragments and notices of a backlog.
+    std::size_t flush(std::uint8_t level, BootTime now);
 
-    // Hands one frame over at once; false when others wait, there is no room, or it is not open.
-    [[nodiscard]] bool send_at_once(QueuedFrame& frame);
+    // False when others wait, the window is full, or the link is not open.
+    [[nodiscard]] bool is_free_for(Lane lane, std::size_t size, BootTime now);
+
+    // Hands one frame over at once; false when the link is not free, or the socket has no room.
+    [[nodiscard]] bool send_at_once(QueuedFrame& frame, BootTime now);
 
     void on_ready() override { stirred_ = true; }
 
@@ -85,19 +91,25 @@ private:
     [[nodiscard]] std::optional<End> on_event(PushSocket::Event event, Moment now, bool& connected);
     [[nodiscard]] std::optional<End> step_asking(Moment now);
     void ask_why(Moment now);
+    [[nodiscard]] bool send(Message& message, BootTime now);
+    void read_acknowledgements(BootTime now);
+    void plan_look(BootTime now);
 
     Poller& poller_;
     NodeId peer_;
     LinkId id_;
     CurveKey curve_;
-    BootTime deadline_;  // of the name server, then of the dial
+    BootTime deadline_;  // of the name server, then of the dial, then of the handshake
     State state_ = State::naming;
     bool stirred_ = true;
     Endpoint to_;
-    BootTime tcp_connected_{};
+    BootTime dialled_at_{};
     std::unique_ptr<PushSocket> socket_;
     std::unique_ptr<Probe> probe_;
     LinkQueue queue_;
+    node::SendWindow window_;
+    std::optional<std::uint64_t> handshake_bytes_;  // nothing: the link has no window
+    std::optional<BootTime> look_at_;  // I2
 };
 
 }  // namespace starling::io

@@ -50,6 +50,18 @@ public:
     // False: no room (EAGAIN) or no connection; the message is still the caller's.
     [[nodiscard]] bool send(Message& message) { return socket_.send(message); }
 
+    // What the kernel knows of the connection.
+    struct Progress {
+        std::uint64_t acknowledged = 0;  // bytes, with those of the handshake
+        Duration least_round_trip{};
+    };
+
+    // Nothing before TCP has connected, or if the system does not tell.
+    [[nodiscard]] std::optional<Progress> progress() const;
+
+    // The bytes that TCP carries for a message of this size.
+    [[nodiscard]] static std::size_t wire_size(std::size_t message_bytes);
+
     [[nodiscard]] bool has_room() const { return (socket_.events() & ZMQ_POLLOUT) != 0; }
 
 private:
@@ -63,6 +75,7 @@ private:
     Socket monitor_;
     Watcher* watcher_ = nullptr;
     bool watching_room_ = false;
+    int tcp_ = -1;  // ZeroMQ owns it
 };
 
 }  // namespace starling::io

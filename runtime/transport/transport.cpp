@@ -162,6 +162,7 @@ SendVerdict Transport::send(const NodeId& to, Kind kind, ByteView body, Moment n
         return SendVerdict::no_link;
     }
     Link& link = *found->second;
+    now_ = now.boot_time;
     const LinkRule rule = disturbances_->of(to, now.boot_time);
     if (rule.cut || lossy_.contains(to)) {
         lossy_.insert(to);
@@ -194,32 +195,48 @@ void Transport::flush() {
 
 void Transport::put_bundle(Link& link) {
     if (link.bundle.empty()) return;
-    QueuedFrame message = link.bundle.take();
-    put(link, message);
+    if (link.is_free_for(Lane::bulk, link.bundle.size(), now_)) {
+        QueuedFrame message = link.bundle.take();
+        put(link, message);
+        return;
+    }
+    for (QueuedFrame& message : link.bundle.take_by_lane()) put(link, message);
 }
 
 SendVerdict Transport::put(Link& link, QueuedFrame& frame) {
     const NodeId to = link.peer();
     const Kind kind = frame.kind;
     const std::size_t size = frame.size;
-    if (link.send_at_once(frame)) {
+    if (link.send_at_once(frame, now_)) {
         frames_sent_ += frame.frames;
         return SendVerdict::sent;
     }
-    if (queued_bytes_ + size > limits::all_queues_bytes) {
+    LinkQueue& queue = link.queue();
+    const auto is_same = [&](QueuedFrame& waiting) {
+        return waiting.kind == kind && std::ranges::equal(node::body_of(waiting.message.view()),
+                                                          node::body_of(frame.message.view()));
+    };
+    if (queue.repeats(frame, is_same)) return SendVerdict::queued;
+    // Stalled links must not take the room that a healthy one needs for a moment.
+    if (queued_bytes_ + size > limits::all_queues_bytes && !queue.is_empty(frame.lane)) {
         drop(to, frame, DropReason::all_full);
         return SendVerdict::all_full;
     }
     const bool greeted = kind == Kind::hello && link.greet(frame);  // I2
-    if (!greeted && !link.queue().push(frame)) {
+    if (!greeted && !queue.has_room_for(frame)) {
         drop(to, frame, DropReason::queue_full);
         return SendVerdict::queue_full;
     }
-    const std::size_t before = link.queue().bytes();
+    if (!greeted) queue.push(std::move(frame));
     queued_bytes_ += size;
-    frames_sent_ += link.flush();
-    queued_bytes_ -= before - link.queue().bytes();
-    return link.queue().empty() ? SendVerdict::sent : SendVerdict::queued;
+    flush(link);
+    return queue.empty() ? SendVerdict::sent : SendVerdict::queued;
+}
+
+void Transport::flush(Link& link) {
+    queued_bytes_ -= link.queue().bytes();
+    frames_sent_ += link.flush(level_, now_);
+    queued_bytes_ += link.queue().bytes();
 }
 
 void Transport::deliver_late(Moment now) {
@@ -249,6 +266,7 @@ void Transport::end_lossy(Moment now) {  // I6
 
 void Transport::step(Moment now) {
     stirred_ = false;
+    now_ = now.boot_time;
     if (!lossy_.empty()) end_lossy(now);
     deliver_late(now);
     take_names(now);
@@ -310,9 +328,7 @@ void Transport::step_links(Moment now) {
             ended.emplace_back(link.get(), *how);
             continue;
         }
-        const std::size_t before = link->queue().bytes();
-        frames_sent_ += link->flush();
-        queued_bytes_ -= before - link->queue().bytes();
+        flush(*link);
     }
     for (const auto& [link, how] : ended) {
         if (link->is_connected()) {
@@ -358,10 +374,7 @@ void Transport::drop_queue(Link& link, DropReason reason) {
         drop(link.peer(), unsent, reason);
     }
     queued_bytes_ -= link.queue().bytes();
-    while (QueuedFrame* frame = link.queue().front()) {
-        drop(link.peer(), *frame, reason);
-        link.queue().pop();
-    }
+    link.queue().clear([&](QueuedFrame& frame) { drop(link.peer(), frame, reason); });
 }
 
 void Transport::drop(const NodeId& to, QueuedFrame& queued, DropReason reason) {

@@ -9,7 +9,7 @@
 //   I1  A peer has at most one link; a link is never reused after its end.
 //   I2  HELLO is the first frame on every link: until it is sent the others wait.
 //   I3  Frames for a peer wait from dial() on, at most limits::link_queue_frames and _bytes for
-//       each link and limits::all_queues_bytes in all; what is dropped is traced and counted. A
+//       each lane and limits::all_queues_bytes in all; what is dropped is traced and counted. A
 //       bundle takes the place of one frame.
 //   I4  Every dial ends in exactly one event, and a connected one in a second: lost.  Only
 //       hang_up() and a newer dial() end a link without an event.
@@ -22,7 +22,8 @@
 //   I8  A peer behind a relay is never reported as refused: the relay's death is not the peer's.
 //   I9  A name that does not resolve is dialled at its last addresses, and is looked up again
 //       every few seconds for as long as a link uses it.
-//  I10  Bundling never changes the order of the frames for a peer.
+//  I10  The frames of a lane keep their order, and so do all while none has to wait
+//       (node/links/lanes.hpp).
 //
 // Not thread safe: everything happens in the driver's thread; ZeroMQ's I/O thread, the handler of
 // its authentication and the resolver share nothing else with it.
@@ -161,6 +162,7 @@ private:
     void probe_next(NamedProbe& probe, Moment now);
     SendVerdict put(Link& link, QueuedFrame& frame);
     void put_bundle(Link& link);
+    void flush(Link& link);
     void deliver_late(Moment now);
     void end_lossy(Moment now);
     void take_names(Moment now);
@@ -198,6 +200,7 @@ private:
     std::set<NodeId> bundling_;  // peers whose bundles may hold frames
     std::set<NodeId> lossy_;     // peers whose links lost frames to a cut
     std::map<NodeId, Bytes> held_hellos_;
+    BootTime now_{};  // of the last step() or send()
     std::size_t queued_bytes_ = 0;
     std::uint64_t frames_sent_ = 0;
     std::uint64_t frames_received_ = 0;

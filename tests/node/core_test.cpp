@@ -52,7 +52,7 @@ TEST_CASE("every kind of frame has one row, in the order of kinds", "[node][fram
         CHECK(row_of(row.kind) == &row);
         last = row.kind;
     }
-    CHECK(row_of(static_cast<Kind>(127)) == nullptr);
+    CHECK(row_of(static_cast<Kind>(3)) == nullptr);
 }
 
 TEST_CASE("frames that cannot be opened change nothing and are counted", "[node][frames]") {
