@@ -100,6 +100,9 @@ public:
     // the same turn, with the same number and memory.
     void recover(const Seats& seats, SalvagedTasks salvaged, Moment now, Effects& out);
 
+    // This node's response to a listing.
+    [[nodiscard]] QueryAnswer page_of(const Query& query, BootTime now) const;
+
     // For the pieces of salvaged results (Need::salvage), and for news of slow links.
     [[nodiscard]] LongResults& long_results() { return long_results_; }
 
@@ -215,7 +218,6 @@ private:
     void use_collected(Moment now, Effects& out);
     void use_log_reads(Moment now, Effects& out);
     bool compare_suspended(const Duty& duty, Progress& answer, BootTime now, Effects& out);
-    [[nodiscard]] QueryAnswer page_of(const Query& query, BootTime now) const;
     [[nodiscard]] QueryAnswer answer_of(const Query& query, BootTime now) const;
 
     Timing near_;          // as set up

@@ -58,7 +58,7 @@ struct Want {
     static constexpr Kind kind = Kind::want;
 
     std::vector<Range> ranges;
-    bool evidence = false;  // what is stored of them is enough
+    bool evidence = false;    // what is stored of them is enough
     std::uint64_t bytes = 0;  // level 16: of each response, which has one batch at least; 0: any
 
     void encode(Writer& out) const;

@@ -137,8 +137,11 @@ void Pulls::ask(const Origins& origins, Moment now, Effects& out) {
         goal.asked_at = now.boot_time;
         goal.has_moved = false;
         const Peer& peer = peers_[goal.asked];
-        goal.expires = now.boot_time + (STARLING_BUGGIFY(pull_expires_early) ? limits::pull_timeout / 16 : peer.patience);
-        out.send(goal.asked, Want{{{origin, from, goal.to}}, false, has_budgets_ ? peer.budget.bytes() : 0});
+        goal.expires =
+            now.boot_time +
+            (STARLING_BUGGIFY(pull_expires_early) ? limits::pull_timeout / 16 : peer.patience);
+        out.send(goal.asked,
+                 Want{{{origin, from, goal.to}}, false, has_budgets_ ? peer.budget.bytes() : 0});
         out.trace(Event::range_wanted, origin.node.prefix(), from, goal.to);
     }
 }

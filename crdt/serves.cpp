@@ -87,7 +87,8 @@ WantVerdict Serves::on_want(const NodeId& from, const Want& want, const Volatile
         }
         const std::uint64_t tag = tag_base | next_tag_++;
         const std::size_t room = want.bytes == 0 ? frame_room : std::min(want.bytes, frame_room);
-        running_.emplace(tag, Running{from, want.evidence, {}, order.number_of(range.origin), room});
+        running_.emplace(tag,
+                         Running{from, want.evidence, {}, order.number_of(range.origin), room});
         ++running_for_[from];
         out.fetch(tag, Table::batches, key_of(Dot{range.origin, range.from}),
                   key_of(Dot{range.origin, range.to}));

@@ -85,7 +85,8 @@ BatchVerdict Store::receive(const NodeId& from, const SealedBatch& sealed, const
     const BatchVerdict verdict = early      ? *early
                                  : is_whole ? place(std::move(parcel), step)
                                             : BatchVerdict::malformed;
-    if (message.freshness != Freshness::stored && !early) pulls_.on_live(from, dot.origin, follows_gap);
+    if (message.freshness != Freshness::stored && !early)
+        pulls_.on_live(from, dot.origin, follows_gap);
     if (refuses(verdict)) {
         step.out.trace(Event::batch_refused, dot.origin.node.prefix(), dot.counter,
                        static_cast<std::uint64_t>(verdict));

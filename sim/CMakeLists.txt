@@ -30,6 +30,7 @@ target_sources(starling_sim PRIVATE
   plan/fault_reader.cpp
   checks/head_check.cpp
   checks/history.cpp
+  checks/history_paths.cpp
   world/host.cpp
   world/host_routes.cpp
   world/host_stall.cpp
@@ -48,7 +49,9 @@ target_sources(starling_sim PRIVATE
   world/machine.cpp
   world/memo_verifier.cpp
   network/network.cpp
+  network/graph.cpp
   network/links.cpp
+  network/queues.cpp
   network/strays.cpp
   world/newcomers.cpp
   world/voter_policy.cpp
@@ -131,6 +134,7 @@ target_sources(starling_sim PRIVATE
   plan/deadlines.cpp
   plan/swarm_events.cpp
   plan/swarm_fleet.cpp
+  plan/swarm_graphs.cpp
   plan/swarm_lasting.cpp
   plan/periods.cpp
   clients/progress_load.cpp

@@ -120,6 +120,7 @@ struct Onlookers {
                  &rumours, &heads, &lost, &retention, &timings, &epochs}) {
             world.watch(*each);
         }
+        if (has_upgrade(world.plan())) membership.excuse_cuts();
         // A fault of a relay also strikes the connections to its guests.
         const NetworkModel& network = world.plan().network;
         if (network.loss > 0 || network.guests > 0)

@@ -135,7 +135,7 @@ Result<void> refuse(const Invocation& call, std::vector<std::string_view> option
 Result<Job> job_of_file(const Invocation& call) {
     if (auto fine = refuse(call,
                            {"nodes", "seed", "swarm", "durable", "bank", "services", "joint",
-                            "walls", "fleet", "progress", "plan-out", "duration"},
+                            "walls", "fleet", "progress", "graphs", "plan-out", "duration"},
                            "without a scenario file, which sets everything itself");
         !fine) {
         return tl::unexpected(fine.error());
@@ -262,6 +262,7 @@ std::vector<Option> run_options() {
         {"walls", "", "use the scenario that sim sweep --walls generates for this seed"},
         {"fleet", "", "use the scenario that sim sweep --fleet generates for this seed"},
         {"progress", "", "use the scenario that sim sweep --progress generates for this seed"},
+        {"graphs", "", "use the scenario that sim sweep --graphs generates for this seed"},
         {"crashes", "N", "number of times to kill and restart a node (default one per 25s round)"},
         {"partitions", "N", "number of network partitions (default one per round)"},
         {"loss", "SHARE", "share of packets that TCP must send again, such as 20% (default 0%)"},

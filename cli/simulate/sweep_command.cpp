@@ -338,6 +338,7 @@ const std::vector<Command> sim_sweep_table{
           {"fleet", "",
            "like --swarm, but with volatile keys, tasks without a quorum and lossy links"},
           {"progress", "", "like --swarm, but work must go on beside a hung disk or a broken link"},
+          {"graphs", "", "like --progress, but only some pairs of nodes have a link"},
           {"with", "FAULT", "skip the seeds whose scenario does not have this fault"},
           {"nodes", "N", "number of nodes (default 5, or 7 with --swarm)", "", 'n'},
           {"duration", "TIME", "virtual time per run (default 20s, or 1m with --swarm)"},

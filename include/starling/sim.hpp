@@ -57,6 +57,10 @@ struct Scenario {
     // section decides everything.  Of a plan without one, the faults and models are used, with the
     // seed, nodes and duration from above.
     std::string plan{};
+
+    // Which pairs of nodes have a link: a shape, and further fields of a plan's [graph] section,
+    // such as "line", "grid columns=7" or "radios range=30% speed=1%". Empty: all pairs.
+    std::string graph{};
 };
 
 struct BrokenRule {
@@ -132,7 +136,7 @@ public:
     // The condition must hold from `within` after the last repair of a fault until the end.
     void eventually(const std::string& rule, std::chrono::nanoseconds within, Condition condition);
 
-    // Calls `step` at the start and then after each period of at least 1 ms, to cut and heal links.
+    // Calls `step` at the start and then after each period of at least 1 ms, to change links.
     // A cut link is a fault: `eventually` waits until none is left, but must hold at the end.
     void every(std::chrono::nanoseconds period,
                std::function<void(const View& view, Links& links)> step);

@@ -1,4 +1,5 @@
-// The links of a simulated mesh, which a scenario cuts and heals while it runs (World::every).
+// The links of a simulated mesh, which a scenario cuts, heals and narrows while it runs
+// (World::every).
 //
 //     world.every(1s, [](const View& view, Links& links) {
 //         distance(view, 0, 1) > radio_range ? links.cut(0, 1) : links.heal(0, 1);
@@ -26,6 +27,10 @@ public:
 
     // Ends such a cut, if there is one. The faults of the plan stay in force.
     void heal(std::uint32_t one, std::uint32_t other);
+
+    // Limits the link to this rate in each direction, until the next call; 0 lifts the limit. A
+    // narrow link is a property of the network, so `eventually` does not wait for its end.
+    void narrow(std::uint32_t one, std::uint32_t other, std::uint32_t bytes_per_second);
 
 private:
     Steering& steering_;

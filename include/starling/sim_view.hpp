@@ -52,7 +52,7 @@ public:
     [[nodiscard]] std::int64_t sum(const std::string& name) const;  // of all integers noted
     [[nodiscard]] std::optional<Value> last(std::uint32_t node, const std::string& name) const;
 
-    // Acknowledged tasks, as a node listed them within the last second or two.
+    // The tasks that running nodes have stored, as of the last second. This costs no traffic.
     [[nodiscard]] std::vector<TaskInfo> tasks() const;
 
 private:

@@ -34,6 +34,10 @@
 #include <utility>
 #include <vector>
 
+namespace starling {
+struct TaskInfo;
+}
+
 namespace starling::node {
 
 struct FrameHeader;  // node/links/envelope.hpp
@@ -143,6 +147,11 @@ public:
     // The concurrent values of a key that have a deadline, including expired ones, each with that
     // deadline. No call returns this; the simulator checks watches with it.
     [[nodiscard]] ValueDeadlines sibling_deadlines(const std::string& key) const;
+
+    // The tasks that these nodes know, merged as in a listing. The simulator looks at them this
+    // way, because a listing would add traffic. Each node comes with the time on its clock.
+    [[nodiscard]] static std::vector<TaskInfo> tasks_of(
+        std::span<const std::pair<const NodeCore*, BootTime>> nodes);
 
     // The time by which this node dates events and decides what has expired.
     [[nodiscard]] WallTime mesh_time(Moment now) const;

@@ -4,6 +4,7 @@
 #include "node/services/agreement/agreement_service.hpp"
 #include "node/services/state/state_service.hpp"
 #include "node/services/tasks/task_service.hpp"
+#include "node/services/tasks/task_values.hpp"
 
 #include <cstdint>
 #include <map>
@@ -83,6 +84,28 @@ void NodeCore::check(CheckedPart part, Invariants& found) const {
             for (const auto& service : parts_->services) service->check(found);
             parts_->ticks.check(found);
     }
+}
+
+std::vector<TaskInfo> NodeCore::tasks_of(
+    std::span<const std::pair<const NodeCore*, BootTime>> nodes) {
+    std::map<TaskId, auction::TaskView> views;
+    for (const auto& [node, now] : nodes) {
+        auction::Query query{.request = 0, .task = {}, .after = {}};
+        query.limit = limits::list_entries;
+        for (bool more = true; more;) {
+            const auction::QueryAnswer page = node->parts_->auctions.page_of(query, now);
+            for (const auction::TaskView& view : page.views) {
+                const auto [known, is_new] = views.emplace(view.id, view);
+                if (!is_new) merge(known->second, view);
+                query.after = view.id;
+            }
+            more = page.more && !page.views.empty();
+        }
+    }
+    std::vector<TaskInfo> tasks;
+    tasks.reserve(views.size());
+    for (const auto& [task, view] : views) tasks.push_back(info_of(view));
+    return tasks;
 }
 
 }  // namespace starling::node

@@ -1,5 +1,5 @@
-// The frames that wait for one connection, and which of them leaves next. The real transport and the
-// simulated network both use it.
+// The frames that wait for one connection, and which of them leaves next. The real transport and
+// the simulated network both use it.
 //
 //   membership ─┐ first; a short frame does not wait for the window
 //   votes ──────┤ next; these two may exceed the window by half     ──window──> the connection
@@ -161,7 +161,8 @@ private:
 
     // How many of these bytes may leave now. Waiting for a quarter of the window keeps fragments
     // from becoming ever smaller.
-    [[nodiscard]] static std::size_t share_of(Lane lane, std::size_t rest, const SendWindow& window) {
+    [[nodiscard]] static std::size_t share_of(Lane lane, std::size_t rest,
+                                              const SendWindow& window) {
         if (lane == Lane::membership && rest <= short_bytes) return rest;
         const std::size_t most = window.size() + (lane <= Lane::votes ? window.size() / 2 : 0);
         const std::size_t room = most - std::min(most, window.under_way());

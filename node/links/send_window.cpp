@@ -49,7 +49,8 @@ void SendWindow::resize(Duration took, Duration least_round_trip) {
     const auto micros = [](Duration time) {
         return static_cast<std::size_t>(time / std::chrono::microseconds{1}) + 1;
     };
-    const std::size_t fitting = size_ * micros(least_round_trip + ambient_ + allowed) / micros(took);
+    const std::size_t fitting =
+        size_ * micros(least_round_trip + ambient_ + allowed) / micros(took);
     size_ = std::clamp(fitting, bytes_min, std::min(2 * size_, bytes_max));
 }
 

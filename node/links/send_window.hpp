@@ -1,4 +1,5 @@
-// How many bytes a connection may have under way, so that a heartbeat waits only briefly behind them.
+// How many bytes a connection may have under way, so that a heartbeat waits only briefly behind
+// them.
 //
 // The kernels at both ends would take megabytes, which a slow link needs minutes for. The window
 // holds the rest back in the node, where other frames can overtake it (lanes.hpp). It reads TCP's
@@ -30,7 +31,8 @@ public:
     static constexpr std::size_t first_bytes = 4 * 1024;
     static constexpr std::size_t idle_bytes = 16 * 1024;
     static constexpr std::size_t bytes_max = 16 * 1024 * 1024;
-    // Of waiting behind the connection's own bytes; or a quarter of the round trip, if that is more.
+    // Of waiting behind the connection's own bytes; or a quarter of the round trip, if that is
+    // more.
     static constexpr Duration allowed_delay = std::chrono::milliseconds{150};
     static constexpr Duration ambient_max = std::chrono::milliseconds{400};
 

@@ -37,7 +37,8 @@ public:
     // Empties the bundle. A single frame is sent as itself. REQUIRES: !empty().
     [[nodiscard]] QueuedFrame take();
 
-    // The same with a message for each lane, so that those which have to wait can overtake each other.
+    // The same with a message for each lane, so that those which have to wait can overtake each
+    // other.
     [[nodiscard]] std::vector<QueuedFrame> take_by_lane();
 
 private:

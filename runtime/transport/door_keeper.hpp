@@ -68,7 +68,7 @@ private:
     int listener_ = -1;                 // the socket's
     Descriptor reserve_;                // given up for a moment to take callers
     std::optional<BootTime> opens_at_;  // the door is shut
-    std::map<int, BootTime> callers_;  // without a frame so far: their descriptors, and since when
+    std::map<int, BootTime> callers_;   // without a frame so far: their descriptors, and since when
     std::optional<BootTime> review_at_;
     bool stirred_ = false;
 };

@@ -132,7 +132,8 @@ void Inlet::hand_out(Message& message, const OnFrame& on_frame) {
     }
     const auto visit = [&](ByteView frame) { on_frame(*from, frame); };
     if (is_fragment(message.view())) {
-        if (const auto whole = reassembly_.add(*from, message.view())) for_each_frame(*whole, visit);
+        if (const auto whole = reassembly_.add(*from, message.view()))
+            for_each_frame(*whole, visit);
         return;
     }
     if (!reassembly_.empty()) reassembly_.on_whole(*from, message.view());

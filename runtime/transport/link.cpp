@@ -10,7 +10,7 @@
 namespace starling::io {
 namespace {
 
-constexpr Duration window_look_min = std::chrono::microseconds{200};
+constexpr Duration window_look_min = std::chrono::milliseconds{1};
 constexpr Duration window_look_max = std::chrono::milliseconds{20};
 
 }  // namespace
@@ -55,7 +55,8 @@ std::optional<Link::End> Link::on_event(PushSocket::Event event, Moment now, boo
         case PushSocket::Event::connected:
             state_ = State::connected;
             connected = true;
-            if (const auto progress = socket_->progress()) handshake_bytes_ = progress->acknowledged;
+            if (const auto progress = socket_->progress())
+                handshake_bytes_ = progress->acknowledged;
             return std::nullopt;
         case PushSocket::Event::not_made:
             ask_why(now);

@@ -6,8 +6,8 @@
 //
 //   I1  Each dial has limits::dial_timeout from its own beginning: what a name server took is not
 //       counted. Once TCP has connected, the handshake has limits::handshake_timeout.
-//   I2  While the window is full, nothing wakes the driver for an acknowledgement. So the link has a
-//       deadline to look, which is the later the longer the link has waited.
+//   I2  While the window is full, nothing wakes the driver for an acknowledgement. So the link has
+//       a deadline to look, which is the later the longer the link has waited.
 //
 // Not thread safe.
 #pragma once
@@ -109,7 +109,7 @@ private:
     LinkQueue queue_;
     node::SendWindow window_;
     std::optional<std::uint64_t> handshake_bytes_;  // nothing: the link has no window
-    std::optional<BootTime> look_at_;  // I2
+    std::optional<BootTime> look_at_;               // I2
 };
 
 }  // namespace starling::io

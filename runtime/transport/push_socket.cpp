@@ -131,7 +131,8 @@ std::optional<PushSocket::Progress> PushSocket::progress() const {
 
 // ZMTP puts flags and a size of one or eight bytes before the box of CURVE.
 std::size_t PushSocket::wire_size(std::size_t message_bytes) {
-    const std::size_t boxed = message_bytes + static_cast<std::size_t>(wire_bytes_max) - limits::frame_bytes;
+    const std::size_t boxed =
+        message_bytes + static_cast<std::size_t>(wire_bytes_max) - limits::frame_bytes;
     return boxed + (boxed <= UINT8_MAX ? 2 : 9);
 }
 
@@ -148,7 +149,8 @@ std::optional<PushSocket::Event> PushSocket::next_event() {
         std::uint16_t number = 0;
         if (event.size() < sizeof number + sizeof tcp_) continue;
         std::memcpy(&number, event.data(), sizeof number);
-        if (number == ZMQ_EVENT_CONNECTED) std::memcpy(&tcp_, event.data() + sizeof number, sizeof tcp_);
+        if (number == ZMQ_EVENT_CONNECTED)
+            std::memcpy(&tcp_, event.data() + sizeof number, sizeof tcp_);
         if (const auto meaning = meaning_of(number)) return meaning;
     }
 }

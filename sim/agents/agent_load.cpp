@@ -15,7 +15,6 @@ using namespace std::chrono_literals;
 constexpr Duration look_period = 10ms;        // at processes
 constexpr Duration listing_period = 1s;       // of tasks
 constexpr std::uint64_t steps_max = 100'000;  // of all agents in one instant
-constexpr std::uint32_t listed_at_once = 256;
 constexpr const char* agents_let_time_pass = "agents_let_time_pass";
 
 }  // namespace
@@ -93,26 +92,12 @@ void AgentLoad::watch_state(AgentMachine& machine) {
 void AgentLoad::list_tasks() {
     if (!ground_.tasks_offered || next_listing_ > ground_.now) return;
     next_listing_ = ground_.now + listing_period;
-    const auto can_tell = [&](const auto& machine) {
-        return machine->is_up() && is_running(*machine);
-    };
-    const auto machine = std::ranges::find_if(machines_, can_tell);
-    if (machine != machines_.end()) ask_tasks(**machine, {});
-}
-
-void AgentLoad::ask_tasks(AgentMachine& machine, const std::string& after) {
-    TaskQuery query;
-    query.after = after;
-    query.max = listed_at_once;
-    auto [asked, read_page] = detail::request_of(node::TaskListAsk{query});
-    if (!asked) return;
-    machine.call(std::move(asked->bytes),
-                 [this, &machine, read = read_page](const Result<Bytes>& body, bool) {
-                     auto page = read(*body, machine.clock().time_since_epoch());
-                     if (!page) return;
-                     for (TaskInfo& task : page->tasks) ground_.witness.on_task(std::move(task));
-                     if (page->more && !page->last.empty()) ask_tasks(machine, page->last);
-                 });
+    std::vector<std::pair<const node::NodeCore*, BootTime>> nodes;
+    for (const auto& machine : machines_) {
+        if (machine->is_up()) nodes.emplace_back(show_(machine->host()).core, machine->clock());
+    }
+    for (TaskInfo& task : node::NodeCore::tasks_of(nodes)) ground_.witness.on_task(std::move(task));
+    rules_.look(ground_.witness, 0);
 }
 
 void AgentLoad::work_off() {

@@ -1,7 +1,7 @@
 // The agents of a world as its clients: they begin with each process that is ready and end with it.
 //
 //   World ──act──> AgentLoad ──> AgentMachine of each host ──> agents
-//     └──answers, crashes──^  └─ a watch on each node, listings ──> Witness ──> Rules
+//     └──answers, crashes──^  └─ a watch on each node, its tasks ──> Witness ──> Rules
 //
 // Invariants:
 //   I1  A paused process does nothing: what is for its agents waits.
@@ -28,6 +28,7 @@ namespace starling::sim {
 struct ProcessShown {
     bool ready = false;
     std::uint64_t starts = 0;
+    const node::NodeCore* core = nullptr;
 };
 
 class AgentLoad final : public Workload {
@@ -52,7 +53,6 @@ private:
     void look_after_processes();
     void watch_state(AgentMachine& machine);
     void list_tasks();
-    void ask_tasks(AgentMachine& machine, const std::string& after);
     void work_off();
     void tell_complaints();
     [[nodiscard]] bool is_running(const AgentMachine& machine) const;

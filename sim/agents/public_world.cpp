@@ -50,7 +50,19 @@ Result<Plan> plan_from_faults(const agents::Scenario& scenario) {
 
 Result<Plan> plan_of(const agents::Scenario& scenario) {
     auto plan = scenario.plan.empty() ? plan_from_faults(scenario) : plan_from_text(scenario);
-    if (plan) plan->load = no_load();
+    if (!plan) return plan;
+    plan->load = no_load();
+    // Agents are written for one network, so the swarm's graphs are not for them.
+    if (scenario.plan.empty()) plan->graph = {};
+    if (scenario.graph.empty()) return plan;
+    if (plan->graph.shape != Shape::full) {
+        return failure(ErrorCode::invalid, "plan_invalid",
+                       "the scenario has a graph, and its plan has another",
+                       "leave Scenario::graph empty, or remove [graph] from the plan");
+    }
+    const auto shaped = plan_from("[graph] shape=" + scenario.graph, "Scenario::graph");
+    if (!shaped) return tl::unexpected(shaped.error());
+    plan->graph = shaped->graph;
     return plan;
 }
 

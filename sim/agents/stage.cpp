@@ -121,7 +121,7 @@ Result<Performance> perform(const Stage& stage) {
     World* shown = nullptr;
     AgentLoad load(ground, stage.actors, rules, [&](std::uint32_t host) {
         const Host& machine = shown->host(host);
-        return ProcessShown{machine.ready(), machine.counts().starts};
+        return ProcessShown{machine.ready(), machine.counts().starts, machine.core()};
     });
     World world(stage.plan);
     shown = &world;

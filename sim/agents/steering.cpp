@@ -55,6 +55,26 @@ void Steering::heal(std::uint32_t one, std::uint32_t other) {
     healed_at_ = std::max(healed_at_, now_);
 }
 
+void Steering::narrow(std::uint32_t one, std::uint32_t other, std::uint32_t byte_rate) {
+    const Link link = std::minmax(one, other);
+    if (!check_link(link) || one == other) return;
+    const auto before = rates_.find(link);
+    const std::optional known =
+        before == rates_.end() ? std::nullopt : std::optional(before->second);
+    if (known && known->first == byte_rate) return;
+    rates_.erase(link);
+    if (byte_rate > 0) {
+        Fault fault;
+        fault.kind = FaultKind::narrow;
+        fault.left = {link.first};
+        fault.right = {link.second};
+        fault.amount = byte_rate;
+        rates_[link] = {byte_rate, levers_.inject(std::move(fault))};
+    }
+    // Only now, or the frames that wait would leave without any limit.
+    if (known) levers_.lift(known->second);
+}
+
 bool Steering::check_link(const Link& link) {
     if (link.second >= nodes_ && !unknown_host_) unknown_host_ = link.second;
     return link.second < nodes_;
@@ -66,6 +86,10 @@ void agents::Links::cut(std::uint32_t one, std::uint32_t other) {
 
 void agents::Links::heal(std::uint32_t one, std::uint32_t other) {
     steering_.heal(one, other);
+}
+
+void agents::Links::narrow(std::uint32_t one, std::uint32_t other, std::uint32_t bytes_per_second) {
+    steering_.narrow(one, other, bytes_per_second);
 }
 
 }  // namespace starling::sim

@@ -53,6 +53,7 @@ public:
 
     void cut(std::uint32_t one, std::uint32_t other);
     void heal(std::uint32_t one, std::uint32_t other);
+    void narrow(std::uint32_t one, std::uint32_t other, std::uint32_t byte_rate);
 
 private:
     using Link = std::pair<std::uint32_t, std::uint32_t>;  // the lower host first
@@ -63,6 +64,7 @@ private:
     std::uint32_t nodes_;
     Levers levers_;
     std::map<Link, std::uint32_t> cuts_;  // and the numbers of their faults
+    std::map<Link, std::pair<std::uint32_t, std::uint32_t>> rates_;  // the rate, and its fault
     Duration now_{};
     Duration healed_at_;
     std::optional<std::uint32_t> unknown_host_;

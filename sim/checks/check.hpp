@@ -13,6 +13,7 @@
 #include "base/kinds.hpp"
 #include "base/moment.hpp"
 #include "base/trace.hpp"
+#include "sim/network/graph.hpp"
 #include "sim/plan/fault.hpp"
 
 #include <cstdint>
@@ -120,6 +121,9 @@ public:
     // A process began with this boot; a fault of the plan struck, or was repaired.
     virtual void on_started(std::uint32_t host, Boot boot, Duration now) = 0;
     virtual void on_fault(const Fault& fault, Phase phase, Duration now) = 0;
+
+    // Only these pairs are linked from now on; with null, all are.
+    virtual void on_graph(const Graph* /*graph*/, Duration /*now*/) {}
 
     // A process ended by itself, because of a fault that went before.
     virtual void on_ended(std::uint32_t /*host*/, Duration /*now*/) {}

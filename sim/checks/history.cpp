@@ -36,6 +36,7 @@ void History::on_started(std::uint32_t host, Boot boot, Duration now) {
 }
 
 void History::on_fault(const Fault& fault, Phase phase, Duration now) {
+    stretches_.clear();
     const bool begins = phase == Phase::begins;
     switch (fault.kind) {
         case FaultKind::crash:  // on_started() ends the outage
@@ -60,6 +61,7 @@ void History::on_fault(const Fault& fault, Phase phase, Duration now) {
             return note(cuts_, fault, phase, now);
         case FaultKind::delay:
         case FaultKind::throttle:
+        case FaultKind::narrow:
         case FaultKind::refuse:
         case FaultKind::slow:
         case FaultKind::lose:
@@ -111,6 +113,7 @@ void History::on_loss_until(Duration end) {
 
 // The last outage may be open and must stay the last, so a stall goes in front.
 void History::on_stalled(std::uint32_t host, Interval interval) {
+    stretches_.clear();
     std::vector<Interval>& out = hosts_.at(host).out;
     if (!out.empty() && out.front().to != open_end && overlap(out.front(), interval)) {
         out.front().to = std::max(out.front().to, interval.to);
@@ -147,16 +150,6 @@ bool History::was_half_cut(std::uint32_t host, Interval interval) const {
     });
 }
 
-bool History::was_partly_cut(std::uint32_t observer, std::uint32_t subject,
-                             Interval interval) const {
-    const std::vector<bool> heard = heard_by(observer, interval);
-    std::uint32_t witnesses = 0;
-    for (std::uint32_t host = 0; host < hosts(); ++host) {
-        if (heard[host] && were_parted(host, subject, interval)) ++witnesses;
-    }
-    return witnesses >= 2;
-}
-
 Duration History::deaf_since(std::uint32_t host, Interval interval) const {
     Duration since = interval.from;
     for (const Interval& out : hosts_.at(host).out) {
@@ -190,32 +183,10 @@ bool History::was_slandered(Interval interval) const {
         slanders_, [&](const Spell& spell) { return overlap(spell.interval, interval); });
 }
 
-bool History::was_healed(std::uint32_t host, Interval interval) const {
-    return any_cut(host, [&](const Spell& cut) {
-        return overlap({cut.interval.to, cut.interval.to}, interval);
-    });
-}
-
 template <class Property>
 bool History::any_cut(std::uint32_t host, Property property) const {
     return std::ranges::any_of(
         cuts_, [&](const Spell& cut) { return concerns(cut.fault, host) && property(cut); });
-}
-
-// Whom the observer heard, over any number of others, while no cut stood between each two.
-std::vector<bool> History::heard_by(std::uint32_t observer, Interval interval) const {
-    std::vector<bool> heard(hosts_.size());
-    std::vector<std::uint32_t> next{observer};
-    while (!next.empty()) {
-        const std::uint32_t host = next.back();
-        next.pop_back();
-        if (heard[host]) continue;
-        heard[host] = true;
-        for (std::uint32_t other = 0; other < hosts(); ++other) {
-            if (!heard[other] && !were_parted(host, other, interval)) next.push_back(other);
-        }
-    }
-    return heard;
 }
 
 void History::note(std::vector<Spell>& spells, const Fault& fault, Phase phase, Duration now) {
@@ -234,6 +205,7 @@ void History::begin_outage(std::uint32_t host, Duration now) {
 }
 
 void History::end_outage(std::uint32_t host, Duration now) {
+    stretches_.clear();
     std::vector<Interval>& out = hosts_.at(host).out;
     if (!out.empty() && out.back().to == open_end) out.back().to = now;
 }

@@ -8,15 +8,20 @@
 //   I1  A host is down until it is first started.
 //   I2  An outage or a cut without an end yet lasts until `open_end`.
 //   I3  Intervals are closed: those that share one instant overlap.
+//   I4  A path counts if it stays whole for `path_stands`, and leads only over hosts that are
+//       neither out nor strained. Nodes need a moment to find one.
 //
 // Not thread safe.
 #pragma once
 
 #include "base/ids.hpp"
 #include "base/moment.hpp"
+#include "sim/network/graph.hpp"
 #include "sim/plan/fault.hpp"
 
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <vector>
 
 namespace starling::sim {
@@ -34,11 +39,14 @@ inline constexpr Duration open_end = Duration::max();
 
 class History {
 public:
+    static constexpr Duration path_stands = std::chrono::seconds{3};
+
     explicit History(std::uint32_t hosts) : hosts_(hosts) {}
 
     void on_started(std::uint32_t host, Boot boot, Duration now);
     void on_fault(const Fault& fault, Phase phase, Duration now);
     void on_ended(std::uint32_t host, Duration now);
+    void on_graph(const Graph* graph, Duration now);
     void on_loss_until(Duration end);  // of packets, between all hosts
     // The host has paused itself, because its disk has stalled. That is an outage too.
     void on_stalled(std::uint32_t host, Interval interval);
@@ -72,16 +80,23 @@ public:
     // Whether a member spoke for others of who is dead: opinions are not signed.
     [[nodiscard]] bool was_slandered(Interval interval) const;
 
-    // Whether the partition was not clean: two hosts that were kept from the subject all the time
-    // could tell the observer so, directly or over others that no cut kept apart.
-    [[nodiscard]] bool was_partly_cut(std::uint32_t observer, std::uint32_t subject,
-                                      Interval interval) const;
+    // Whether the two lacked a path at some time in the interval (I4).
+    [[nodiscard]] bool lacked_path(std::uint32_t a, std::uint32_t b, Interval interval) const;
+
+    // Whether the host lacked one to some host that was running.
+    [[nodiscard]] bool was_apart(std::uint32_t host, Interval interval) const;
+
+    // The same, if there is a graph: the loss of a host or link can then part those far from it.
+    [[nodiscard]] bool is_split_by_graph(std::uint32_t host, Interval interval) const {
+        return !graphs_.empty() && was_apart(host, interval);
+    }
+
+    // Whether it regained a path to such a host, which may have taken it for dead meanwhile.
+    [[nodiscard]] bool was_rejoined(std::uint32_t host, Interval interval) const;
 
     // When the first of the times began in which the host was out, cut off or strained during the
     // interval; the interval's begin if there was none.
     [[nodiscard]] Duration deaf_since(std::uint32_t host, Interval interval) const;
-
-    [[nodiscard]] bool was_healed(std::uint32_t host, Interval interval) const;
 
 private:
     struct Past {
@@ -100,7 +115,20 @@ private:
     template <class Property>
     [[nodiscard]] bool any_cut(std::uint32_t host, Property property) const;
 
-    [[nodiscard]] std::vector<bool> heard_by(std::uint32_t observer, Interval interval) const;
+    // The network during `path_stands` from a whole second.
+    struct Stretch {
+        std::vector<bool> links;  // of each pair: it was whole all the time
+        std::vector<bool> runs;
+        std::vector<bool> forwards;
+        std::vector<std::uint32_t> components;  // among those that forward
+
+        [[nodiscard]] bool has_path(std::uint32_t a, std::uint32_t b) const;
+    };
+
+    // history_paths.cpp
+    [[nodiscard]] std::vector<const Stretch*> stretches_of(Interval interval) const;
+    [[nodiscard]] Stretch stretch_of(Interval interval) const;
+
     static void note(std::vector<Spell>& spells, const Fault& fault, Phase phase, Duration now);
     void begin_outage(std::uint32_t host, Duration now);
     void end_outage(std::uint32_t host, Duration now);
@@ -109,6 +137,8 @@ private:
     std::vector<Spell> cuts_;
     std::vector<Spell> strains_;
     std::vector<Spell> slanders_;
+    std::map<Duration, std::optional<Graph>> graphs_;  // each from its time on
+    mutable std::map<Duration, Stretch> stretches_;    // computed since the last change
 };
 
 }  // namespace starling::sim

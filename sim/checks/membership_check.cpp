@@ -212,7 +212,7 @@ void MembershipCheck::check_accusers(std::uint32_t observer, std::uint32_t subje
     const Life life{standing.boot, standing.incarnation};
     if (!judged_.insert({subject, life}).second || now == recovered_at_) return;
     const Interval lately{now - excused_for, now};
-    if (judges(now) < 3 || history_.was_slandered(lately)) return;
+    if (judges(observer, now) < 3 || history_.was_slandered(lately)) return;
     // He may know only one of them, whom he cannot hear.
     if (history_.was_undialled(observer, lately)) return;
     findings_.looked(one_accuser_never_kills);
@@ -231,7 +231,8 @@ void MembershipCheck::check_noticed(const Crash& crash, Duration now) {
     for (std::uint32_t observer = 0; observer < history_.hosts(); ++observer) {
         if (observer == crash.host || history_.is_down(observer)) continue;
         if (history_.was_out(observer, since) || history_.was_cut(observer, since)) continue;
-        if (history_.was_strained(observer, since)) continue;
+        if (history_.was_strained(observer, since) || history_.is_split_by_graph(observer, since))
+            continue;
         findings_.looked(crash_is_noticed);
         const Standing& standing = seen(observer, crash.host);
         if (standing.ended && standing.boot >= crash.boot) continue;
@@ -265,21 +266,26 @@ bool MembershipCheck::has_excuse(std::uint32_t observer, std::uint32_t subject,
     // Who was away hears on its return what was so meanwhile.
     const Duration away = history_.deaf_since(observer, {now - caught_up_within, now});
     const Interval lately{std::min(away, now) - excused_for, now};
-    return history_.was_out(subject, lately) || history_.were_parted(observer, subject, lately) ||
-           history_.was_half_cut(subject, lately) || history_.was_strained(subject, lately) ||
-           history_.was_undialled(observer, lately) ||
-           history_.was_healed(subject, {now - healing_for, now}) ||
-           history_.was_slandered({now - excused_for, now}) ||
-           history_.was_partly_cut(observer, subject, {now - partly_for, now});
+    const Interval healing{now - healing_for, now};
+    if (history_.was_out(subject, lately) || history_.was_strained(subject, lately) ||
+        history_.was_undialled(observer, lately) ||
+        history_.was_slandered({now - excused_for, now}))
+        return true;
+    if (!has_routes_ && history_.was_cut(subject, {std::min(lately.from, healing.from), now}))
+        return true;
+    return history_.lacked_path(observer, subject, lately) ||
+           history_.was_rejoined(subject, healing) ||
+           (history_.was_half_cut(subject, lately) && history_.was_apart(subject, lately));
 }
 
 // How many could tell that the subject lives: nodes that ran and were cut off from nobody lately.
-std::uint32_t MembershipCheck::judges(Duration now) const {
+std::uint32_t MembershipCheck::judges(std::uint32_t observer, Duration now) const {
     const Interval lately{now - excused_for, now};
     std::uint32_t count = 0;
     for (std::uint32_t host = 0; host < history_.hosts(); ++host) {
         const bool fit = !history_.is_down(host) && !history_.was_out(host, lately) &&
-                         !history_.was_cut(host, lately) && !history_.was_strained(host, lately);
+                         !history_.was_cut(host, lately) && !history_.was_strained(host, lately) &&
+                         !history_.lacked_path(observer, host, lately);
         count += fit ? 1U : 0U;
     }
     return count;

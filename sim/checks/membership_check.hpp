@@ -13,11 +13,10 @@
 //                            did not withdraw, as far as their judge has heard
 //
 // Excuses of no_false_death, each for a while after its reason:
-//   the subject was crashed, stopped or frozen, or had paused itself for its disk; it was cut off
-//   from the observer, or one way from anybody, or such a cut healed; it was strained: slow,
-//   throttled, dialled in vain, or behind a network that delays or loses; the partition was not
-//   clean, so that two who could not hear the subject told the observer so; the observer itself was
-//   out or cut off, and learns on its return what held good in that time.
+//   the subject was crashed, stopped or frozen, or had paused itself for its disk; it had no path
+//   to the observer, or had none to somebody and was cut one way, or regained such a path; it was
+//   strained: slow, throttled, dialled in vain, or behind a network that delays or loses; the
+//   observer itself was out or cut off, and learns on its return what held good in that time.
 //
 // Not thread safe.
 #pragma once
@@ -47,8 +46,6 @@ public:
 
     // Until an observer that was away has read what waited for it.
     static constexpr Duration caught_up_within = std::chrono::milliseconds{1000};
-    // Who is accused for this long may be dead: a partition that is not clean for longer excuses.
-    static constexpr Duration partly_for = std::chrono::milliseconds{1000};
 
     MembershipCheck(const std::vector<NodeId>& ids, Findings& findings);
 
@@ -56,6 +53,11 @@ public:
     void on_started(std::uint32_t host, Boot boot, Duration now) override;
     void on_fault(const Fault& fault, Phase phase, Duration now) override;
     void on_ended(std::uint32_t host, Duration now) override;
+
+    void on_graph(const Graph* graph, Duration now) override { history_.on_graph(graph, now); }
+
+    // For a mesh that may be below the level of routes, where any cut can cause a death.
+    void excuse_cuts() { has_routes_ = false; }
 
     void excuse_loss_until(Duration end) { history_.on_loss_until(end); }
 
@@ -117,7 +119,7 @@ private:
     [[nodiscard]] bool has_lost_judges(const Crash& crash, Duration now) const;
     [[nodiscard]] bool has_excuse(std::uint32_t observer, std::uint32_t subject,
                                   Duration now) const;
-    [[nodiscard]] std::uint32_t judges(Duration now) const;
+    [[nodiscard]] std::uint32_t judges(std::uint32_t observer, Duration now) const;
     void violated(const char* invariant, std::uint32_t observer, std::uint32_t subject,
                   Duration now);
     [[nodiscard]] const Standing& seen(std::uint32_t observer, std::uint32_t subject) const;
@@ -128,6 +130,7 @@ private:
     std::uint64_t& falls_looked_for_;  // of invariants that every news of a member is held against
     std::uint64_t& raises_looked_for_;
     History history_;
+    bool has_routes_ = true;
     Duration recovered_at_ = Duration::min();  // a forced recovery declares silent members dead
     HostNumbers hosts_;
     std::vector<std::vector<Standing>> standings_;  // by subject: all that were ever seen

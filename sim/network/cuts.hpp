@@ -1,4 +1,4 @@
-// Which hosts cannot reach which: the partitions that are in force.
+// Which hosts cannot reach which: the partitions that are in force, and the graph.
 //
 //      cut {ann, bob} | {eve, dan}  one_way: ann, bob do not reach eve, dan; these do reach them
 //
@@ -6,6 +6,7 @@
 #pragma once
 
 #include "sim/network/border.hpp"
+#include "sim/network/graph.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -33,6 +34,9 @@ public:
         cuts_.push_back({number, Border(left, right, direction, hosts_)});
     }
 
+    // It outlives its use. Null: all pairs are linked.
+    void set_graph(const Graph* graph) { graph_ = graph; }
+
     void remove(std::uint64_t number) {
         if (const auto link = links_.extract(number)) broken_.erase(broken_.find(link.mapped()));
         std::erase_if(cuts_, [&](const Cut& cut) { return cut.number == number; });
@@ -48,6 +52,7 @@ public:
 
     // Whether a packet from one host reaches the other.
     [[nodiscard]] bool reaches(std::uint32_t from, std::uint32_t to) const {
+        if (graph_ != nullptr && !graph_->has_link(from, to)) return false;
         if (broken_.contains(std::minmax(from, to))) return false;
         return std::ranges::none_of(
             cuts_, [&](const Cut& cut) { return cut.border.is_crossed(from, to); });
@@ -67,6 +72,7 @@ private:
     };
 
     std::size_t hosts_;
+    const Graph* graph_ = nullptr;
     std::vector<Cut> cuts_;
     // Cuts of one link are looked up, because a fleet that spreads out has thousands of them.
     std::multiset<Link> broken_;

@@ -18,8 +18,9 @@ constexpr std::uint32_t no_route = 113;
 constexpr Duration syn_retry_first = 1s;  // Linux: 1 s, then doubled
 constexpr unsigned syn_retries = 2;
 constexpr Duration handshake_look = 100ms;
-constexpr int handshake_trips =
-    5;  // CURVE, after the SYN: HELLO, WELCOME, INITIATE, READY and a half
+// Between the SYN and READY: its response, ZMTP's greeting in three steps, and HELLO, WELCOME and
+// INITIATE of CURVE.
+constexpr int handshake_trips = 7;
 
 // 6 to 18 of 100 redials to a killed process are accepted: its listening socket lives a moment
 // longer than its connections.
@@ -127,7 +128,9 @@ void Network::on_due(const Appointment& due, Duration now) {
         case Happening::unacked:
             return on_unacked(due.subject, now);
         case Happening::dial_expired:
-            return expire(due.subject);
+            return expire(due.subject, now);
+        case Happening::acknowledged:
+            return on_acknowledged(due.subject, extra, now);
         case Happening::stray:
         case Happening::departed:
         case Happening::turn:
@@ -136,6 +139,7 @@ void Network::on_due(const Appointment& due, Duration now) {
         case Happening::core:
         case Happening::piece:
         case Happening::fault:
+        case Happening::graph:
         case Happening::disk_kept:
         case Happening::workload:
         case Happening::checkpoint:
@@ -198,7 +202,8 @@ void Network::aim(std::uint32_t slot, std::string_view address, Duration timeout
     connection.to_moves = endpoints_[connection.to].moves;
     schedule(Happening::dial_step, slot,
              connection.began + latency(connection, connection.from, connection.to));
-    schedule(Happening::dial_expired, slot, connection.began + timeout);
+    connection.deadline = connection.began + timeout;
+    schedule(Happening::dial_expired, slot, connection.deadline);
 }
 
 void Network::step(std::uint32_t slot, Duration now) {
@@ -230,6 +235,8 @@ void Network::step_syn(std::uint32_t slot, Duration now) {
     if (connection.phase == Phase::probing) {
         return settle(slot, {node::LinkNews::probe_accepted, 0}, back);
     }
+    if (back >= connection.deadline) return;  // dial_expired ends it
+    connection.deadline = back + limits::handshake_timeout;
     connection.phase = Phase::handshake;
     connection.to_epoch = target.epoch;
     Duration done = now;
@@ -297,8 +304,12 @@ void Network::conclude(std::uint32_t slot, Outcome outcome) {
     ends_.on_link(dialler, event);
 }
 
-void Network::expire(std::uint32_t slot) {
-    if (unsettled(connections_[slot])) conclude(slot, {node::LinkNews::timed_out, 0});
+void Network::expire(std::uint32_t slot, Duration now) {
+    const Connection& connection = connections_[slot];
+    if (!unsettled(connection)) return;
+    if (now < connection.deadline)
+        return schedule(Happening::dial_expired, slot, connection.deadline);
+    conclude(slot, {node::LinkNews::timed_out, 0});
 }
 
 void Network::on_peer_gone(std::uint32_t slot, Duration now) {

@@ -46,21 +46,21 @@ void Network::send(std::uint32_t host, const NodeId& to, Kind kind, Bodies::Hand
 
     const std::uint32_t slot = *outlet;
     Connection& connection = connections_[slot];
-    const std::size_t bytes = bodies_.view(body).size() + limits::frame_header_bytes;
+    Waiting frame{kind, body, lane_of(kind),
+                  bodies_.view(body).size() + limits::frame_header_bytes};
+    const Queue::Part whole{&frame, 0, frame.size, true};
     if (connection.phase == Phase::greeting && kind == Kind::hello) {
         // The first frame of a link introduces it: what waited since the dial goes after it.
-        enter_pipe(slot, kind, body, now);
+        enter_pipe(slot, whole, now);
         connection.phase = Phase::open;
         return flush(slot, now);
     }
-    const bool room = connection.pipe_bytes + bytes <= model_.pipe_bytes;
-    if (connection.phase == Phase::open && connection.queue.empty() && room) {
-        return enter_pipe(slot, kind, body, now);
+    const bool is_free = connection.phase == Phase::open && !has_window(connection) &&
+                         (!connection.sending || connection.sending->queue.empty());
+    if (is_free && connection.pipe_bytes + frame.size <= model_.pipe_bytes) {
+        return enter_pipe(slot, whole, now);
     }
-    if (!fits_queue(endpoint, connection, bytes)) {
-        return drop(host, to, kind, DropReason::queue_full);  // I3
-    }
-    enqueue(connection, kind, body);
+    enqueue(slot, frame, now);
 }
 
 void Network::consumed(const Arrival& arrival, Duration now) {
@@ -89,13 +89,10 @@ void Network::unclog(std::uint64_t number, Duration now) {
     }
 }
 
-void Network::throttle(std::uint32_t host, std::uint64_t byte_rate, Duration now) {
-    Endpoint& endpoint = endpoints_.at(host);
-    const bool relieved = endpoint.byte_rate > 0 && byte_rate == 0;
-    endpoint.byte_rate = byte_rate;
-    endpoint.wire_free = now;
-    for (std::uint32_t slot = 0; relieved && slot < connections_.size(); ++slot) {
-        if (connections_[slot].from == host) hasten(slot, now);
+void Network::set_graph(const Graph* graph, Duration now) {
+    cuts_.set_graph(graph);
+    for (std::uint32_t slot = 0; slot < connections_.size(); ++slot) {
+        mend(slot, Resume::retransmitted, now);
     }
 }
 
@@ -109,59 +106,35 @@ std::vector<std::pair<std::uint32_t, std::uint32_t>> Network::open_connections()
     return open;
 }
 
-bool Network::fits_queue(const Endpoint& endpoint, const Connection& connection,
-                         std::size_t bytes) const {
-    return connection.queue.size() < limits::link_queue_frames &&
-           connection.queue_bytes + bytes <= limits::link_queue_bytes &&
-           endpoint.queue_bytes + bytes <= limits::all_queues_bytes;
-}
-
-void Network::enqueue(Connection& connection, Kind kind, Bodies::Handle body) {
-    const std::size_t bytes = bodies_.view(body).size() + limits::frame_header_bytes;
-    bodies_.retain(body);
-    connection.queue.push_back({kind, body});
-    connection.queue_bytes += bytes;
-    endpoints_[connection.from].queue_bytes += bytes;
-}
-
-void Network::enter_pipe(std::uint32_t slot, Kind kind, Bodies::Handle body, Duration now) {
+void Network::enter_pipe(std::uint32_t slot, const Queue::Part& part, Duration now) {
     Connection& connection = connections_[slot];
-    const std::size_t bytes = bodies_.view(body).size() + limits::frame_header_bytes;
+    const std::size_t bytes = part.size + (part.is_whole() ? 0 : node::fragment_overhead);
     Endpoint& sender = endpoints_[connection.from];
     const BootTime sent = sender.setup.clock->at(now).boot_time;
-    bodies_.retain(body);
-    ++counts_.frames;
+    bodies_.retain(part.frame->body);
+    counts_.frames += part.is_last ? 1U : 0U;
     counts_.bytes += bytes;
 
     // Later frames never overtake earlier ones (I1).
-    const Duration left =
-        after_losses(slot, bytes, onto_wire(connection, bytes, departure(sender, bytes, now)));
+    const Duration left = after_losses(slot, bytes, departure(connection, bytes, now));
     const Duration arrives = std::max(left + latency(connection, connection.from, connection.to),
                                       connection.last_arrival + Duration{1});
-    Flight flight{node::header_bytes({sender.level, kind, connection.link, node::sent_ms_of(sent)}),
-                  body, arrives, now};
-    if (sender.babble > 0) babble_after(slot, flight, now);
-    if (adversary_ != nullptr && !adversary_->is_idle()) lie_after(slot, flight, now);
-    if (!weather_.is_calm() && waylay(slot, flight, now)) return bodies_.release(flight.body);
-
+    const node::FrameHeader header{sender.level, part.frame->kind, connection.link,
+                                   node::sent_ms_of(sent)};
+    Flight flight{node::header_bytes(header), part.frame->body, arrives, now, 0, part.is_last};
+    if (part.is_last) {
+        if (sender.babble > 0) babble_after(slot, flight, now);
+        if (adversary_ != nullptr && !adversary_->is_idle()) lie_after(slot, flight, now);
+        if (!weather_.is_calm() && waylay(slot, flight, now)) return bodies_.release(flight.body);
+        connection.pipe_bytes += bodies_.view(flight.body).size() + limits::frame_header_bytes;
+    }
+    if (connection.sending && has_window(connection)) {
+        flight.windowed = static_cast<std::uint32_t>(bytes);
+        connection.sending->window.on_sent(bytes, now);
+    }
     connection.last_arrival = arrives;
-    connection.pipe_bytes += bodies_.view(flight.body).size() + limits::frame_header_bytes;
     connection.pipe.push_back(flight);
     if (!connection.stalled) schedule_arrival(slot, now);
-}
-
-void Network::flush(std::uint32_t slot, Duration now) {
-    Connection& connection = connections_[slot];
-    while (!connection.queue.empty()) {
-        const Waiting next = connection.queue.front();
-        const std::size_t bytes = bodies_.view(next.body).size() + limits::frame_header_bytes;
-        if (connection.pipe_bytes + bytes > model_.pipe_bytes) return;
-        connection.queue.pop_front();
-        connection.queue_bytes -= bytes;
-        endpoints_[connection.from].queue_bytes -= bytes;
-        enter_pipe(slot, next.kind, next.body, now);
-        bodies_.release(next.body);
-    }
 }
 
 void Network::arrive(std::uint32_t slot, Duration now) {
@@ -177,6 +150,10 @@ void Network::arrive(std::uint32_t slot, Duration now) {
 
     const Flight flight = connection.pipe.front();
     connection.pipe.pop_front();
+    if (flight.windowed > 0) {
+        connection.sending->arrived += flight.windowed;
+        acknowledge(slot, now);
+    }
     deliver(slot, flight);
     if (!connection.pipe.empty()) return schedule_arrival(slot, now);
     if (connection.phase == Phase::draining) free_slot(slot);
@@ -184,6 +161,7 @@ void Network::arrive(std::uint32_t slot, Duration now) {
 
 void Network::deliver(std::uint32_t slot, const Flight& flight) {
     const Connection& connection = connections_[slot];
+    if (!flight.is_last) return bodies_.release(flight.body);
     const Endpoint& receiver = endpoints_[connection.to];
     if (!receiver.running || receiver.epoch != connection.to_epoch) {  // I2
         ++counts_.lost;
@@ -213,40 +191,12 @@ void Network::drop(std::uint32_t host, const NodeId& to, Kind kind, DropReason r
     ends_.on_dropped(host, to, kind, reason);
 }
 
-void Network::drop_queue(Connection& connection) {
-    endpoints_[connection.from].queue_bytes -= connection.queue_bytes;
-    connection.queue_bytes = 0;
-    for (const Waiting& waiting : connection.queue) {
-        bodies_.release(waiting.body);
-        drop(connection.from, connection.peer, waiting.kind, DropReason::connection_ended);
-    }
-    connection.queue.clear();
-}
-
 void Network::lose_pipe(Connection& connection, std::size_t kept) {
     while (connection.pipe.size() > kept) {
-        ++counts_.lost;
+        counts_.lost += connection.pipe.back().is_last ? 1U : 0U;
         bodies_.release(connection.pipe.back().body);
         connection.pipe.pop_back();
     }
-}
-
-// Later than it was sent when the host may send only so much a second.
-Duration Network::departure(Endpoint& endpoint, std::size_t bytes, Duration now) {
-    if (endpoint.byte_rate == 0) return now;
-    const std::uint64_t takes = bytes * 1'000'000'000ULL / endpoint.byte_rate;
-    endpoint.wire_free =
-        std::max(now, endpoint.wire_free) + Duration{static_cast<std::int64_t>(takes)};
-    return endpoint.wire_free;
-}
-
-// Its connection has a bandwidth of its own.
-Duration Network::onto_wire(Connection& connection, std::size_t bytes, Duration now) const {
-    if (model_.bandwidth == 0) return now;
-    const std::uint64_t takes = bytes * 1'000'000'000ULL / model_.bandwidth;
-    connection.wire_free =
-        std::max(now, connection.wire_free) + Duration{static_cast<std::int64_t>(takes)};
-    return connection.wire_free;
 }
 
 bool Network::passes_there(const Connection& connection) const {
@@ -319,7 +269,9 @@ void Network::mend(std::uint32_t slot, Resume resume, Duration now) {
         connection.peer_gone = false;
         schedule(Happening::peer_gone, slot, on);
     }
-    if (there && back) connection.unacked_since.reset();
+    if (!there || !back || !connection.unacked_since) return;
+    connection.unacked_since.reset();
+    if (connection.sending && connection.sending->window.under_way() > 0) acknowledge(slot, on);
 }
 
 Duration Network::retransmission_after(Duration since, Duration now) const {
@@ -336,14 +288,17 @@ void Network::schedule(Happening what, std::uint32_t slot, Duration at, std::uin
     timetable_.push(at, {what, slot, std::uint64_t{extra} << 32U | connections_[slot].generation});
 }
 
-Duration Network::latency(Connection& connection, std::uint32_t from, std::uint32_t to) {
+Duration Network::base_latency(std::uint32_t from, std::uint32_t to) {
     const auto spread = static_cast<std::uint64_t>(model_.latency_spread.count());
     const std::uint64_t base = drawn(Purpose::base, from, to, 0) % (spread + 1);
+    const Duration late = weather_.is_calm() ? Duration{} : weather_.delay(from, to);
+    return least_latency(from, to) + Duration{static_cast<std::int64_t>(base)} + late;
+}
+
+Duration Network::latency(Connection& connection, std::uint32_t from, std::uint32_t to) {
     const std::uint64_t counter = connection.number << 32U | connection.draws++;
     Rng jitter(drawn(Purpose::jitter, from, to, counter));
-    const Duration late = weather_.is_calm() ? Duration{} : weather_.delay(from, to);
-    return least_latency(from, to) + Duration{static_cast<std::int64_t>(base)} +
-           jitter.exponential(model_.jitter_mean) + late;
+    return base_latency(from, to) + jitter.exponential(model_.jitter_mean);
 }
 
 std::uint64_t Network::drawn(Purpose purpose, std::uint32_t a, std::uint32_t b,

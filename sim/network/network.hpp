@@ -2,7 +2,8 @@
 // duplicates, loss only when a connection ends or a queue is full.
 //
 //      send() ──> queue ──> pipe (socket buffers and wire) ──arrival──> Ends::on_arrival
-//        queue: until HELLO went out, and while the pipe is full
+//        queue: until HELLO went out, and while the pipe is full. Where a rate applies, it has the
+//               window of the real transport, and cuts frames as that does (node/links/lanes.hpp)
 //        pipe:  cut off, it stalls; it goes on with TCP's retransmissions after the heal, or the
 //               connection ends after `unacked_max`
 //
@@ -10,10 +11,10 @@
 //      probe:  free ──> probing ──> free
 //
 // Invariants:
-//   I1  Frames of one connection arrive in the order of sending, without gaps; what is missing is
+//   I1  Frames of one lane arrive in the order of sending, without gaps; what is missing is
 //       the tail of a connection that ended.
 //   I2  Nothing arrives over a cut, nor at a process started after the connection was made.
-//   I3  A queue holds at most limits::link_queue_frames and limits::link_queue_bytes, a host's
+//   I3  A lane holds at most limits::link_queue_frames and limits::link_queue_bytes, a host's
 //       queues limits::all_queues_bytes; what does not fit is dropped and counted.
 //       I1 and I3 hold for what is in pipes.  A hostile network (faults lose, duplicate, reorder,
 //       replay, flip, garbage) also sends strays, frames beside the pipe: whatever TCP and CURVE
@@ -31,6 +32,7 @@
 #include "base/hash_index.hpp"
 #include "base/protocol.hpp"
 #include "node/core/core.hpp"
+#include "node/links/lanes.hpp"
 #include "sim/network/adversary.hpp"
 #include "sim/network/bodies.hpp"
 #include "sim/network/cuts.hpp"
@@ -44,6 +46,7 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -161,6 +164,19 @@ public:
     // A cut whose packets were only held up: ends with all of them going on at once.
     void unclog(std::uint64_t number, Duration now);
 
+    // Only the pairs of this graph are linked from now on; with null, all are. Call it again when
+    // the graph has changed. It outlives its use.
+    void set_graph(const Graph* graph, Duration now);
+
+    // Whether a packet from one host reaches the other directly.
+    [[nodiscard]] bool reaches(std::uint32_t from, std::uint32_t to) const {
+        return cuts_.reaches(from, to);
+    }
+
+    // All that crosses between the sides of the fault shares its rate, in each direction.
+    void narrow(const Fault& fault);
+    void widen(const Fault& fault, Duration now);
+
     // Delays and hostile shares between sides.
     void hamper(const Fault& fault) { weather_.add(fault, endpoints_.size()); }
 
@@ -210,6 +226,8 @@ private:
         Bodies::Handle body;
         Duration arrives{};
         Duration sent{};
+        std::uint32_t windowed = 0;  // the bytes that count in the window
+        bool is_last = true;         // else it is a fragment, and the last one brings the frame
     };
 
     // A frame beside the pipe of its connection.
@@ -224,7 +242,26 @@ private:
 
     struct Waiting {
         Kind kind{};
-        Bodies::Handle body;
+        Bodies::Handle body{};
+        Lane lane{};
+        std::size_t size = 0;
+    };
+
+    using Queue = node::Lanes<Waiting>;
+
+    // Most connections of a large mesh never need it.
+    struct Sending {
+        Queue queue;
+        node::SendWindow window;
+        std::uint64_t arrived = 0;  // of the bytes that count in the window
+    };
+
+    struct Narrows {
+        std::uint32_t number = 0;
+        Border there;  // from left to right
+        Border both;
+        std::uint64_t byte_rate = 0;
+        std::array<Duration, 2> free_at{};  // of each direction
     };
 
     static constexpr std::uint32_t no_host = UINT32_MAX;
@@ -250,13 +287,13 @@ private:
         std::optional<Duration> arrival_at;  // the appointment that counts
         Fifo<Flight> pipe;
         std::size_t pipe_bytes = 0;  // unread by the process, in flight or not
-        Fifo<Waiting> queue;
+        std::unique_ptr<Sending> sending;
         Duration wire_free{};  // with a bandwidth: when what was sent has left
         NodeId peer;
         std::uint32_t sealed_for = no_host;  // whose key the dialler used
         Duration began{};
+        Duration deadline{};  // of the dial, and then of the handshake
         unsigned attempts = 0;
-        std::size_t queue_bytes = 0;
         std::optional<Duration> unacked_since;
         LossySender lossy;
     };
@@ -285,22 +322,15 @@ private:
     };
 
     // network.cpp: frames
-    bool fits_queue(const Endpoint& endpoint, const Connection& connection,
-                    std::size_t bytes) const;
-    void enqueue(Connection& connection, Kind kind, Bodies::Handle body);
-    void enter_pipe(std::uint32_t slot, Kind kind, Bodies::Handle body, Duration now);
-    void flush(std::uint32_t slot, Duration now);
+    void enter_pipe(std::uint32_t slot, const Queue::Part& part, Duration now);
     void arrive(std::uint32_t slot, Duration now);
     void deliver(std::uint32_t slot, const Flight& flight);
     void schedule_arrival(std::uint32_t slot, Duration not_before);
     void await_acknowledgement(std::uint32_t slot, Duration now);
     void drop(std::uint32_t host, const NodeId& to, Kind kind, DropReason reason);
-    void drop_queue(Connection& connection);
     void lose_pipe(Connection& connection, std::size_t kept);
     void mend(std::uint32_t slot, Resume resume, Duration now);
     void hasten(std::uint32_t slot, Duration now);
-    static Duration departure(Endpoint& endpoint, std::size_t bytes, Duration now);
-    Duration onto_wire(Connection& connection, std::size_t bytes, Duration now) const;
     [[nodiscard]] Duration after_losses(std::uint32_t slot, std::size_t bytes, Duration now);
     [[nodiscard]] bool passes_there(const Connection& connection) const;
     [[nodiscard]] bool passes_back(const Connection& connection) const;
@@ -309,6 +339,16 @@ private:
     [[nodiscard]] Rng loss_draws(Connection& connection);
     [[nodiscard]] Duration least_latency(std::uint32_t from, std::uint32_t to) const;
     [[nodiscard]] Duration retransmission_after(Duration since, Duration now) const;
+
+    // queues.cpp: lanes, windows and rates
+    void enqueue(std::uint32_t slot, const Waiting& frame, Duration now);
+    void flush(std::uint32_t slot, Duration now);
+    void drop_queue(Connection& connection);
+    void acknowledge(std::uint32_t slot, Duration not_before);
+    void on_acknowledged(std::uint32_t slot, std::uint32_t arrived, Duration now);
+    [[nodiscard]] bool has_window(const Connection& connection) const;
+    // When the last of these bytes has passed every rate on its way.
+    [[nodiscard]] Duration departure(Connection& connection, std::size_t bytes, Duration now);
 
     // strays.cpp: what a hostile network does
     bool waylay(std::uint32_t slot, Flight& flight, Duration now);
@@ -340,7 +380,7 @@ private:
     void retry_syn(std::uint32_t slot, Duration now);
     void settle(std::uint32_t slot, Outcome outcome, Duration at);
     void conclude(std::uint32_t slot, Outcome outcome);
-    void expire(std::uint32_t slot);
+    void expire(std::uint32_t slot, Duration now);
     void on_peer_gone(std::uint32_t slot, Duration now);
     void on_unacked(std::uint32_t slot, Duration now);
     void lose(std::uint32_t slot);
@@ -351,6 +391,8 @@ private:
 
     void schedule(Happening what, std::uint32_t slot, Duration at, std::uint32_t extra = 0);
     [[nodiscard]] bool unsettled(const Connection& connection) const;
+    // Without the jitter of a frame.
+    [[nodiscard]] Duration base_latency(std::uint32_t from, std::uint32_t to);
     [[nodiscard]] Duration latency(Connection& connection, std::uint32_t from, std::uint32_t to);
     [[nodiscard]] std::uint64_t drawn(Purpose purpose, std::uint32_t a, std::uint32_t b,
                                       std::uint64_t counter);
@@ -362,6 +404,7 @@ private:
     Ends& ends_;
     Cuts cuts_;
     Weather weather_;
+    std::vector<Narrows> narrows_;
     Adversary* adversary_ = nullptr;  // or nobody lies
     std::vector<Stray> strays_;
     std::vector<std::uint32_t> free_strays_;

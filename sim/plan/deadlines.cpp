@@ -11,7 +11,9 @@ namespace starling::sim {
 
 using namespace std::chrono_literals;
 
-Duration longest_way(const Plan& plan) {
+namespace {
+
+Duration longest_hop(const Plan& plan) {
     const NetworkModel& network = plan.network;
     if (!network.regions.matrix) return network.latency_min + network.latency_spread;
     Duration longest{};
@@ -21,6 +23,14 @@ Duration longest_way(const Plan& plan) {
         }
     }
     return longest + network.latency_spread;
+}
+
+}  // namespace
+
+Duration longest_way(const Plan& plan) {
+    if (plan.graph.shape == Shape::full) return longest_hop(plan);
+    if (plan.graph.moves()) return longest_hop(plan) * (plan.nodes - 1);
+    return longest_hop(plan) * Graph(plan.graph, plan.nodes, plan.seed).hops_across();
 }
 
 // Eight round trips and a margin, because the node may have to dial its peers first.

@@ -7,7 +7,7 @@
 
 namespace starling::sim {
 
-// The one-way latency between the two hosts that are farthest apart.
+// The one-way latency between the two hosts that are farthest apart, over all hops of a graph.
 [[nodiscard]] Duration longest_way(const Plan& plan);
 
 // The timeout of the clients' final requests.

@@ -112,6 +112,8 @@ enum class FaultKind : std::uint8_t {
     // The disk that restore_disk replaced comes back, so what ran meanwhile was a clone of it:
     // kill -9; at the end a process starts from the original.
     return_disk,
+
+    narrow,  // all that crosses between the sides in one direction shares this rate
 };
 
 // Whom a fault strikes: one host, or what goes between two sides.
@@ -187,6 +189,7 @@ inline constexpr auto fault_rows = std::to_array<FaultRow>({
     {FaultKind::cancel_upgrade, "cancel-upgrade", Target::host, Amount::none, false},
     {FaultKind::renumber, "renumber", Target::host, Amount::none, false},
     {FaultKind::return_disk, "return-disk", Target::host, Amount::none, true},
+    {FaultKind::narrow, "narrow", Target::sides, Amount::byte_rate, true},
 });
 
 static_assert(static_cast<std::size_t>(fault_rows.back().kind) + 1 == fault_rows.size());

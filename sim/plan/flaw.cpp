@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 #include <vector>
 
 namespace starling::sim {
@@ -179,6 +180,23 @@ std::optional<PlanFlaw> flaw_of_guests(const Plan& plan) {
                     "actions or changes of address"};
 }
 
+std::optional<PlanFlaw> flaw_of_graph(const Plan& plan) {
+    const GraphModel& graph = plan.graph;
+    if (graph.shape == Shape::full) return std::nullopt;
+    const auto flawed = [](std::string_view name, std::string what) {
+        const auto field = std::ranges::find(plan_fields(), name, &PlanField::name);
+        return PlanFlaw{PlanPart::field, static_cast<std::size_t>(field - plan_fields().begin()),
+                        std::move(what)};
+    };
+    if (plan.nodes > graph_nodes_max) {
+        return flawed("shape", "a graph has at most " + std::to_string(graph_nodes_max) +
+                                   " nodes, but the scenario has " + std::to_string(plan.nodes));
+    }
+    if (graph.from < graph.until) return std::nullopt;
+    return flawed("shape", "the graph ends at until=" + time_text(graph.until) +
+                               ", which is not after from=" + time_text(graph.from));
+}
+
 }  // namespace
 
 std::optional<PlanFlaw> flaw_of(const Plan& plan) {
@@ -186,6 +204,7 @@ std::optional<PlanFlaw> flaw_of(const Plan& plan) {
     for (std::size_t index = 0; index < plan.faults.size(); ++index) {
         if (auto flaw = FaultJudge(plan, index).flaw()) return flaw;
     }
+    if (auto flaw = flaw_of_graph(plan)) return flaw;
     if (auto flaw = flaw_of_guests(plan)) return flaw;
     if (auto flaw = flaw_of_ephemeral(plan)) return flaw;
     return flaw_of_moves(plan);

@@ -15,17 +15,15 @@ bool all_reach_a_quorum(const FaultPeriod& period, std::uint32_t nodes) {
     const std::size_t tolerated = (voters_among(nodes) - 1) / 2;
     for (std::uint32_t host = 0; host < nodes; ++host) {
         if (period.sick.contains(host)) continue;
-        std::set<std::uint32_t> missing = period.sick;
-        for (const auto& [from, to] : period.broken) {
-            if (from == host) missing.insert(to);
-        }
-        if (missing.size() > tolerated) return false;
+        const auto reached = std::ranges::count(period.components, period.components[host]);
+        if (nodes - static_cast<std::size_t>(reached) > tolerated) return false;
     }
     return true;
 }
 
-FaultPeriod period_between(const Plan& plan, Duration from, Duration until) {
+FaultPeriod period_between(const Plan& plan, const Graph* graph, Duration from, Duration until) {
     FaultPeriod period{from, until};
+    period.has_graph = graph != nullptr && plan.graph.from <= from && from < plan.graph.until;
     for (const Fault& fault : plan.faults) {
         if (fault.at > from) continue;
         if (!makes_host_sick(fault.kind) && fault.kind != FaultKind::cut) return period;
@@ -37,6 +35,13 @@ FaultPeriod period_between(const Plan& plan, Duration from, Duration until) {
             }
         }
     }
+    // Moving radios stay connected, but which of them a fault would part is not known here.
+    const bool is_struck = !period.sick.empty() || !period.broken.empty();
+    if (period.has_graph && plan.graph.moves() && is_struck) return period;
+    period.components = components_of(plan.nodes, [&](std::uint32_t a, std::uint32_t b) {
+        return !period.sick.contains(a) && !period.sick.contains(b) &&
+               !period.broken.contains({a, b}) && (!period.has_graph || graph->has_link(a, b));
+    });
     period.is_workable = all_reach_a_quorum(period, plan.nodes);
     return period;
 }
@@ -48,10 +53,17 @@ std::vector<FaultPeriod> fault_periods(const Plan& plan) {
     for (const Fault& fault : plan.faults) {
         changes.insert({fault.at, std::min(fault.at + fault.lasts, plan.healed_at)});
     }
+    std::optional<Graph> graph;
+    if (plan.graph.shape != Shape::full) {
+        graph.emplace(plan.graph, plan.nodes, plan.seed);
+        changes.insert({std::min(plan.graph.from, plan.healed_at),
+                        std::min(plan.graph.until, plan.healed_at)});
+    }
     std::vector<FaultPeriod> periods;
     Duration from{};
     for (const Duration until : changes) {
-        periods.push_back(period_between(plan, std::exchange(from, until), until));
+        periods.push_back(
+            period_between(plan, graph ? &*graph : nullptr, std::exchange(from, until), until));
     }
     return periods;
 }
@@ -64,7 +76,8 @@ const FaultPeriod* period_that_owes(std::span<const FaultPeriod> periods, const 
             if (end && period.sick.contains(*end)) return nullptr;
         }
         if (!period.is_workable || !period.has_fault()) continue;
-        if (ends.client && ends.worker && period.broken.contains({*ends.client, *ends.worker}))
+        const auto& components = period.components;
+        if (ends.client && ends.worker && components[*ends.client] != components[*ends.worker])
             continue;
         if (std::max(began, period.from) + bound <= period.until) return &period;
     }

@@ -8,7 +8,8 @@
 //
 // Invariants:
 //   I1  Equal options give equal plans; faults are in the order of time.
-//   I2  At healed_at every host runs and nothing is cut, so that what follows must converge.
+//   I2  At healed_at every host runs and nothing is cut but by the graph, which is connected. So
+//       what follows must converge.
 //   I3  The plan, not the seed, says what happens: removing a line moves no other.
 //
 // Values and pure functions: thread safe to read.
@@ -18,6 +19,7 @@
 #include "base/rng.hpp"
 #include "sim/clients/workers.hpp"
 #include "sim/disk/disk.hpp"
+#include "sim/network/graph.hpp"
 #include "sim/network/network.hpp"
 #include "sim/plan/fault.hpp"
 #include "sim/world/host.hpp"
@@ -103,6 +105,7 @@ struct Plan {
     bool buggify = false;                  // the nodes take legal but rare turns (base/buggify.hpp)
     std::uint8_t upgrade_from = protocol;  // the level in the mesh file of an upgrade
     NetworkModel network;
+    GraphModel graph;
     DiskModel disk;
     ProcessModel process;
     Load load;

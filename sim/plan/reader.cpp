@@ -20,6 +20,18 @@ struct Place {
     std::size_t column = 0;
 };
 
+Read<std::uint64_t> take_shape(PlanCursor& cursor) {
+    const auto found = std::ranges::find(shape_names, cursor.word());
+    if (found == shape_names.end()) {
+        std::string known;
+        for (const std::string_view name : shape_names)
+            known += (known.empty() ? "a shape: " : ", ") + std::string(name);
+        return tl::unexpected(mistake_at(cursor, known));
+    }
+    cursor.take_word();
+    return static_cast<std::uint64_t>(found - shape_names.begin());
+}
+
 class PlanReader {
 public:
     explicit PlanReader(std::string_view name) : name_(name) {
@@ -100,7 +112,8 @@ private:
         cursor.take_word();
         if (!cursor.take("=")) return mistake_at(cursor, "=");
         const Place place{line_, cursor.column()};
-        const auto value = take_quantity(cursor, found->quantity);
+        const auto value =
+            found->name == "shape" ? take_shape(cursor) : take_quantity(cursor, found->quantity);
         if (!value) return value.error();
         if (const auto missed = range_missed(*found, *value)) return Mistake{place.column, *missed};
         found->write(plan_, *value);
@@ -128,6 +141,15 @@ private:
 
     Result<Plan> finish() {
         if (const auto flaw = flaw_of(plan_.network.regions)) return failed(regions_at_, *flaw);
+        for (const auto& [index, place] : places_) {
+            const PlanField& field = plan_fields()[index];
+            if (field.section != "graph" || field.name == "shape" || plan_.graph.uses(field.name))
+                continue;
+            const std::string_view shape =
+                shape_names.at(static_cast<std::size_t>(plan_.graph.shape));
+            return failed(
+                place, std::string(field.name) + " has no effect with shape=" + std::string(shape));
+        }
         if (!place_given("healed_at")) plan_.healed_at = plan_healed_at(plan_.duration);
         if (const auto place = place_given("loss_until")) {
             const bool is_fixed = place_given("healed_at").has_value();

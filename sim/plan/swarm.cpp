@@ -4,6 +4,7 @@
 #include "sim/plan/swarm_events.hpp"
 #include "sim/plan/swarm_fading.hpp"
 #include "sim/plan/swarm_fleet.hpp"
+#include "sim/plan/swarm_graphs.hpp"
 #include "sim/plan/swarm_lasting.hpp"
 #include "sim/plan/swarm_losses.hpp"
 #include "sim/plan/swarm_moves.hpp"
@@ -431,15 +432,14 @@ std::vector<std::string_view> habits_of(std::uint64_t seed) {
 
 SwarmOptions swarm_options(std::uint64_t seed, Focus focus) {
     if (focus == Focus::none) return {.seed = seed};
-    const auto nodes = static_cast<std::uint32_t>(5 + seed % 3);
-    if (focus == Focus::progress) return {nodes, seed, 72s, focus};
+    const auto nodes = static_cast<std::uint32_t>(5 + seed % (focus == Focus::graphs ? 8 : 3));
+    if (focus >= Focus::progress) return {nodes, seed, 72s, focus};
     return {nodes, seed, focus == Focus::steps || focus == Focus::bank ? 48s : 60s, focus};
 }
 
 Result<Plan> swarm_plan(const SwarmOptions& options) {
-    if (auto fine = check_shape(options.nodes, options.duration, swarm_duration_min); !fine) {
+    if (auto fine = check_shape(options.nodes, options.duration, swarm_duration_min); !fine)
         return tl::unexpected(fine.error());
-    }
     Plan plan;
     plan.seed = options.seed;
     plan.nodes = options.nodes;
@@ -468,9 +468,8 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
         Author author(plan, habit);
         habits.at(habit).write(author);
     }
-    if (Rng rng = rng_of(plan.seed, SwarmDraw::put_back); rng.chance(1, 5)) {
-        put_a_disk_back(plan, rng);
-    }
+    Rng put_back = rng_of(plan.seed, SwarmDraw::put_back);
+    if (put_back.chance(1, 5)) put_a_disk_back(plan, put_back);
     if (Rng rng = rng_of(plan.seed, SwarmDraw::moves); rng.chance(1, 4)) move_hosts(plan, rng);
     const bool alone = company_of(plan.seed).one_split;
     Rng strobe = rng_of(plan.seed, SwarmDraw::strobe);
@@ -492,8 +491,9 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     add_services(plan, options.focus, rng_of(plan.seed, SwarmDraw::services));
     if (!alone && options.focus == Focus::none)
         lose_members(plan, rng_of(plan.seed, SwarmDraw::losses));
-    if (!alone || options.focus == Focus::progress)
+    if (!alone || options.focus >= Focus::progress)
         let_faults_last(plan, options.focus, rng_of(plan.seed, SwarmDraw::lasting));
+    shape_network(plan, options.focus);
     return plan;
 }
 

@@ -16,6 +16,7 @@
 //           ──> in one of thirty each: a removal, or a forced recovery (swarm_losses.hpp)
 //           ──> in one of sixteen: a disk hangs or a link breaks for long (swarm_lasting.hpp)
 //           ──> in as many: that is the only fault, and progress is judged meanwhile
+//           ──> in about a tenth each: a graph, and a narrow link (swarm_graphs.hpp)
 //
 //      0   faults of all kinds, by chance at once    faulty      nothing but repair  duration
 //      |────────────────────────────────────────────────|──────────────────────────────────|
@@ -43,11 +44,21 @@
 namespace starling::sim {
 
 // The only load of a plan. With those before `walls`, the voters also change more often.
-enum class Focus : std::uint8_t { none, steps, bank, services, joint, walls, fleet, progress };
+enum class Focus : std::uint8_t {
+    none,
+    steps,
+    bank,
+    services,
+    joint,
+    walls,
+    fleet,
+    progress,
+    graphs
+};
 
 // The flags of `starling sim` that choose them.
-inline constexpr std::array<std::string_view, 8> focus_flags{
-    "swarm", "durable", "bank", "services", "joint", "walls", "fleet", "progress"};
+inline constexpr std::array<std::string_view, 9> focus_flags{
+    "swarm", "durable", "bank", "services", "joint", "walls", "fleet", "progress", "graphs"};
 
 struct SwarmOptions {
     std::uint32_t nodes = 7;
@@ -68,7 +79,8 @@ struct SwarmOptions {
 
 inline constexpr Duration swarm_duration_min = std::chrono::seconds{30};
 
-// With a focus, the plan is small and cheap, and has five to seven nodes.
+// With a focus, the plan is small and cheap, and has five to seven nodes, or up to twelve in a
+// graph.
 [[nodiscard]] SwarmOptions swarm_options(std::uint64_t seed, Focus focus);
 
 // invalid: nodes or duration out of range; the message names the range.

@@ -44,7 +44,8 @@ void judge_progress(Plan& plan, Rng rng) {
 }  // namespace
 
 void let_faults_last(Plan& plan, Focus focus, Rng rng) {
-    if (focus == Focus::progress) return judge_progress(plan, rng);
+    if (focus >= Focus::progress) judge_progress(plan, rng);
+    if (focus == Focus::graphs && rng.chance(1, 3)) plan.faults.clear();
     const bool loses_members = std::ranges::any_of(plan.faults, [](const Fault& fault) {
         return ends_membership(fault.kind) || fault.kind == FaultKind::recover;
     });

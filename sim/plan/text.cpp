@@ -53,6 +53,7 @@ std::string field_text(const Plan& plan, const PlanField& field) {
     if (field.section == "network" && field.name == "latency" && !regions.source.empty()) {
         return name + regions.source + region_fields_text(regions);
     }
+    if (field.name == "shape") return name + std::string(shape_names.at(field.read(plan)));
     return name + text_of(field.quantity, field.read(plan));
 }
 
@@ -60,6 +61,7 @@ std::vector<Line> lines_of(const Plan& plan) {
     std::vector<Line> lines;
     for (const PlanField& field : plan_fields()) {
         if (field.name == "loss_until" && plan.network.loss == 0) continue;
+        if (field.section == "graph" && !plan.graph.uses(field.name)) continue;
         const std::string head = '[' + std::string(field.section) + ']';
         if (lines.empty() || lines.back().head != head) lines.push_back({head, ""});
         std::string& rest = lines.back().rest;

@@ -53,6 +53,26 @@ void World::lift(std::uint32_t number) {
     carry_out(fault, Phase::ends);
 }
 
+void World::follow_graph() {
+    const GraphModel& model = plan_.graph;
+    bool has_changed = true;
+    if (now_ >= model.until) {
+        graph_.reset();
+    } else if (graph_) {
+        has_changed = graph_->step();
+    } else {
+        graph_.emplace(model, plan_.nodes, plan_.seed);
+    }
+    const Graph* graph = graph_ ? &*graph_ : nullptr;
+    if (has_changed) {
+        network_.set_graph(graph, now_);
+        for (Check* check : checks_) check->on_graph(graph, now_);
+    }
+    if (graph == nullptr) return;
+    timetable_.push(model.moves() ? std::min(now_ + radio_step, model.until) : model.until,
+                    {Happening::graph, 0, 0});
+}
+
 void World::recover_from_kept_disk(std::uint32_t host) {
     for (std::uint32_t each = 0; each < hosts(); ++each) end_for_ever(each);
     gone_.erase(host);
@@ -108,6 +128,9 @@ bool World::strike(const Fault& fault) {
         case FaultKind::cut:
         case FaultKind::clog:
             network_.cut(fault.number, fault.left, fault.right, fault.direction);
+            return true;
+        case FaultKind::narrow:
+            network_.narrow(fault);
             return true;
         case FaultKind::break_links:
             network_.break_connections(fault.host, now_);
@@ -219,6 +242,9 @@ bool World::repair(const Fault& fault) {
             return repair_process(fault);
         case FaultKind::cut:
             network_.heal(fault.number, now_);
+            return true;
+        case FaultKind::narrow:
+            network_.widen(fault, now_);
             return true;
         case FaultKind::clog:
             network_.unclog(fault.number, now_);

@@ -236,6 +236,8 @@ void World::start_founders() {
 
 void World::begin() {
     start_founders();
+    if (plan_.graph.shape != Shape::full)
+        timetable_.push(plan_.graph.from, {Happening::graph, 0, 0});
     for (std::uint32_t line = 0; line < plan_.faults.size(); ++line) {
         const Fault& fault = plan_.faults[line];
         const auto appoint = [&](Duration at, Phase phase) {
@@ -261,6 +263,7 @@ void World::carry_out(const Appointment& due) {
         case Happening::peer_gone:
         case Happening::unacked:
         case Happening::dial_expired:
+        case Happening::acknowledged:
         case Happening::stray:
             return network_.on_due(due, now_);
         case Happening::turn:
@@ -275,6 +278,8 @@ void World::carry_out(const Appointment& due) {
                 return start(static_cast<std::uint32_t>(due.stamp));
             }
             return carry_out(plan_.faults[due.subject], static_cast<Phase>(due.stamp));
+        case Happening::graph:
+            return follow_graph();
         case Happening::disk_kept:
             return hosts_[plan_.faults[due.subject].host]->keep_disk();
         case Happening::departed:

@@ -152,6 +152,7 @@ private:
     [[nodiscard]] Duration end_of(const Fault& fault) const;
 
     // faults.cpp
+    void follow_graph();
     void carry_out(const Fault& fault, Phase phase);
     bool begin(const Fault& fault);
     bool end(const Fault& fault);
@@ -187,6 +188,7 @@ private:
     VoterPolicy voter_policy_;
     Electorates electorates_;
     Releases releases_;
+    std::optional<Graph> graph_;  // while it is in force
     Network network_;
     StateCheck states_{plan_.nodes};
     std::optional<Machine> machine_;

@@ -66,7 +66,7 @@ TEST_CASE("frames that cannot be opened change nothing and are counted", "[node]
     CHECK(village.inject(0, 1,
                          frame_of({.version = level_16 + 1, .kind = Kind::ping, .link = link})) ==
           FrameVerdict::unknown_version);
-    CHECK(village.inject(0, 1, frame_of({.kind = static_cast<Kind>(127), .link = link})) ==
+    CHECK(village.inject(0, 1, frame_of({.kind = static_cast<Kind>(3), .link = link})) ==
           FrameVerdict::unknown_kind);
     CHECK(village.inject(0, 1, frame_of({.kind = Kind::ping, .link = {link.value + 99}})) ==
           FrameVerdict::unknown_link);

@@ -5,7 +5,7 @@ starling_test(io PROGRAM runtime_test LABELS io SOURCES
   identity_test.cpp
   invitation_test.cpp
   journal_thread_test.cpp
-  link_queue_test.cpp
+  slow_link_test.cpp
   memory_test.cpp
   mesh_file_test.cpp
   peer_list_test.cpp
