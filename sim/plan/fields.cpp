@@ -96,7 +96,7 @@ constexpr std::int64_t bandwidth_max = 1LL << 40U;
 constexpr std::int64_t amount_time_max = Duration{365 * 24h}.count();
 
 constexpr auto net = &Plan::network;
-constexpr auto links = &Plan::graph;
+constexpr auto graph_model = &Plan::graph;
 constexpr auto disk = &Plan::disk;
 constexpr auto process = &Plan::process;
 constexpr auto load = &Plan::load;
@@ -130,14 +130,14 @@ constexpr auto fields = std::to_array<PlanField>({
     share<net, &NetworkModel::loss>({"network", "loss"}),
     loss_until_field(),
     number<net, &NetworkModel::guests>({"network", "relayed"}, 0, 128),
-    number<links, &GraphModel::shape>({"graph", "shape"}, 0, shape_names.size() - 1),
-    time<links, &GraphModel::from>({"graph", "from"}, 0s, plan_duration_max),
-    time<links, &GraphModel::until>({"graph", "until"}, 0s, plan_duration_max),
-    number<links, &GraphModel::columns>({"graph", "columns"}, 0, graph_nodes_max),
-    number<links, &GraphModel::gateways>({"graph", "gateways"}, 1, graph_nodes_max),
-    share<links, &GraphModel::range>({"graph", "range"}),
-    share<links, &GraphModel::speed>({"graph", "speed"}),
-    number<links, &GraphModel::degree>({"graph", "degree"}, 1, graph_nodes_max),
+    number<graph_model, &GraphModel::shape>({"graph", "shape"}, 0, shape_names.size() - 1),
+    time<graph_model, &GraphModel::from>({"graph", "from"}, 0s, plan_duration_max),
+    time<graph_model, &GraphModel::until>({"graph", "until"}, 0s, plan_duration_max),
+    number<graph_model, &GraphModel::columns>({"graph", "columns"}, 0, graph_nodes_max),
+    number<graph_model, &GraphModel::gateways>({"graph", "gateways"}, 1, graph_nodes_max),
+    share<graph_model, &GraphModel::range>({"graph", "range"}),
+    share<graph_model, &GraphModel::speed>({"graph", "speed"}),
+    number<graph_model, &GraphModel::degree>({"graph", "degree"}, 1, graph_nodes_max),
     number<disk, &DiskModel::journal>({"disk", "journal"}, 0, 1),
     time<disk, &DiskModel::sync_min>({"disk", "sync_min"}, 0s, delay_max),
     time<disk, &DiskModel::sync_mean>({"disk", "sync_mean"}, 0s, delay_max),

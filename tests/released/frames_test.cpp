@@ -106,8 +106,8 @@ constexpr auto known = messages<
     GroupLogWanted, GroupLogGiven, FeatureWanted, FeatureTold, FeatureClock, VoterTime, BlobWanted,
     BlobPiece, BlobKeep, BlobKept, PermitsWanted, PermitsGiven, auction::LogWrite,
     auction::LogWritten, auction::LogWanted, auction::LogGiven, LevelCheck, quorum::LeaseWanted,
-    quorum::LeaseQueue, VolatileRows, VolatileAck, OutputWanted, OutputGiven, TurnWanted,
-    TurnTold>();
+    quorum::LeaseQueue, VolatileRows, VolatileAck, OutputWanted, OutputGiven, BacklogNotice,
+    TurnWanted, TurnTold>();
 
 TEST_CASE("every kind of frame has a frame that was sent", "[released]") {
     std::set<std::string> names;

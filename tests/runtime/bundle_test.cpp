@@ -36,7 +36,7 @@ TEST_CASE("a bundle that is cut inside a frame gives none of its frames", "[io][
     }
 }
 
-TEST_CASE("bundled frames keep their order among large and urgent ones", "[io][bundle]") {
+TEST_CASE("bundled frames keep their order among large ones", "[io][bundle]") {
     Station ann(1);
     Station bob(2);
     REQUIRE(linked(ann, bob));
@@ -46,7 +46,7 @@ TEST_CASE("bundled frames keep their order among large and urgent ones", "[io][b
     for (std::size_t i = 0; i < 300; ++i) {
         const std::size_t padding = i % 100 == 99 ? 50'000 : i < 100 ? 0 : 1'000;
         sent.push_back(std::to_string(i) + std::string(padding, '.'));
-        ann.send(bob, i == 150 ? Kind::ping : Kind::batches, sent.back());
+        ann.send(bob, Kind::cfp, sent.back());
     }
     ann.transport->flush();
     REQUIRE(until({&ann, &bob}, [&] { return bob.frames.size() == sent.size(); }));

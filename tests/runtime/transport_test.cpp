@@ -132,14 +132,15 @@ TEST_CASE("a link's queue takes so many bytes and no more", "[io][transport]") {
     Station ann(1);
     Station bob(2);
     ann.dial(bob, 1);
-    const std::string quarter(limits::link_queue_bytes / 4 - limits::frame_header_bytes, 'x');
-    for (int i = 0; i < 4; ++i) {
-        REQUIRE(ann.send(bob, Kind::batches, quarter) == SendVerdict::queued);
+    std::string largest(limits::body_bytes, 'x');
+    for (std::size_t i = 0; i < limits::link_queue_bytes / limits::frame_bytes; ++i) {
+        REQUIRE(ann.send(bob, Kind::batches, largest) == SendVerdict::queued);
+        ++largest[0];
     }
     ann.send(bob, Kind::batches, "");
     ann.transport->flush();
     CHECK(ann.transport->numbers().frames_dropped == 1);
-    CHECK(ann.send(bob, Kind::batches, quarter) == SendVerdict::queue_full);
+    CHECK(ann.send(bob, Kind::batches, largest) == SendVerdict::queue_full);
 }
 
 TEST_CASE("a frame of exactly the limit arrives and one byte more is never sent",
@@ -240,6 +241,11 @@ TEST_CASE("a dial to a listener that never speaks times out", "[io][transport]")
     Station bob(2);
     const Listener silent;
     ann.dial_at(bob, silent.text, 1);
+    const BootTime first = ann.transport->next_deadline().value_or(BootTime{});
+    REQUIRE(until({&ann}, [&] { return ann.transport->next_deadline() > first; }));
+    Moment later = read_clocks();
+    later.boot_time += limits::handshake_timeout;
+    ann.transport->step(later);
     REQUIRE(until({&ann}, [&] { return !ann.events.empty(); }));
     CHECK(ann.events[0].news == LinkNews::timed_out);
 }

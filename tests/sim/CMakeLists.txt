@@ -12,6 +12,7 @@ starling_test(sim_parts PROGRAM sim_test SOURCES
   fading_clients_test.cpp
   fifo_test.cpp
   file_bytes_test.cpp
+  graph_test.cpp
   host_clock_test.cpp
   latency_matrix_test.cpp
   lost_disk_checks_test.cpp
@@ -67,6 +68,7 @@ starling_test(sim_agents PROGRAM agents_test LABELS sim SOURCES
   agents_groups_test.cpp
   agents_locks_test.cpp
   agents_mail_test.cpp
+  agents_network_test.cpp
   agents_outside_test.cpp
   agents_rules_test.cpp
   agents_same_test.cpp

@@ -114,6 +114,21 @@ TEST_CASE("the death of a node that runs is found", "[sim][checks]") {
     CHECK(story.broken() == Names{"no_false_death"});
 }
 
+TEST_CASE("a partition excuses a death only if it leaves no path", "[sim][checks]") {
+    const bool is_clean = GENERATE(false, true);
+    Story story;
+    Fault cut;
+    cut.kind = FaultKind::cut;
+    cut.left = {bob};
+    cut.right = {ann, eve};
+    if (is_clean) cut.right.push_back(dan);
+    story.check.on_fault(cut, Phase::begins, 35s);
+    story.accuses(ann, bob, 40s);
+    story.accuses(eve, bob, 40s);
+    story.traces(ann, Event::member_dead, bob, 40s);
+    CHECK(story.broken() == (is_clean ? Names{} : Names{"no_false_death"}));
+}
+
 TEST_CASE("who hears late of a death that was outbid since tells no false one", "[sim][checks]") {
     for (const bool outbid : {false, true}) {
         Story story;

@@ -228,7 +228,9 @@ TEST_CASE("a stopped process accepts a probe and no handshake", "[sim][network]"
     world.run(1s);
     CHECK(world.news == std::vector{LinkNews::probe_accepted});
     world.dial(ann, bob);
-    world.run(4s);
+    world.run(limits::handshake_timeout);
+    CHECK(world.news.size() == 1);
+    world.run(1s);
     CHECK(world.news.back() == LinkNews::timed_out);
 }
 

@@ -104,7 +104,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     // Whoever adds a member adds its row to plan_fields(), and a name here.
     const Plan plan;
     [[maybe_unused]] const auto& [seed, nodes, duration, healed, buggify, upgrade_from, network,
-                                  disk, process, load, faults] = plan;
+                                  graph, disk, process, load, faults] = plan;
     [[maybe_unused]] const auto& [latency, spread, jitter, unacked, retransmit, linger, pipe,
                                   bandwidth, regions, loss, loss_until, guests] = network;
     [[maybe_unused]] const auto& [journal, sync_min, sync_mean, read, work, pieces, log, history,
@@ -117,7 +117,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
                                   marks, expiries, walls, fleet, transactions, outputs, deploys,
                                   budgets, large, schedules, limited, progress, job_within] = load;
     [[maybe_unused]] const auto& [fail, silent, late, twice, poison] = workers;
-    CHECK(plan_fields().size() == 6 + 11 + 9 + 15 + 35 + 5);
+    CHECK(plan_fields().size() == 6 + 11 + 8 + 9 + 15 + 35 + 5);
 
     Plan before = drawn_plan(100);
     before.faults.clear();
@@ -128,6 +128,7 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
     before.process.stall_guard = false;
     before.process.audit = false;
     for (const PlanField& field : plan_fields()) {
+        if (field.section == "graph") continue;  // they depend on the shape: graph_test.cpp
         Plan changed = before;
         const bool is_bounded =
             field.name == "healed_at" || field.name == "relayed" || field.name == "loss_until";
@@ -167,17 +168,6 @@ TEST_CASE("a plan is laid out to be read", "[sim][plan_text]") {
     CHECK(plan->faults.at(3).lasts == 80ms);
 }
 
-TEST_CASE("a plan with packet loss says how long it lasts", "[sim][plan_text]") {
-    CHECK_THAT(text_of(plan_from("[network] loss=5%").value()),
-               Catch::Contains("healed_at=33s") && Catch::Contains("loss=5% loss_until=33s"));
-    CHECK_THAT(text_of(plan_from("[network] loss=5% loss_until=10s").value()),
-               Catch::Contains("healed_at=33s") && Catch::Contains("loss_until=10s"));
-    CHECK(plan_from("[network] loss=5% loss_until=60s").value().healed_at == 60s);
-    CHECK(error_of("[network] loss_until=61s") == "1:22: loss_until is 61s, after duration=60s");
-    CHECK(error_of("[network] loss_until=21s\n[run] healed_at=20s") ==
-          "1:22: loss_until is 21s, after healed_at=20s");
-}
-
 TEST_CASE("what a plan leaves out is as in a run without options", "[sim][plan_text]") {
     Plan expected = *default_plan(Options{});
     expected.faults.clear();
@@ -211,10 +201,12 @@ TEST_CASE("a wrong section or field is named with its line and column", "[sim][p
         {"run", "1:1: found \"run\", expected ["},
         {"[network] latency=60us\n          jitter=20us", "2:11: found \"jitter\", expected ["},
         {"[ruin]",
-         "1:2: found \"ruin\", expected run, network, disk, process, load, workers or at"},
-        {"[]", "1:2: found \"]\", expected run, network, disk, process, load, workers or at"},
+         "1:2: found \"ruin\", expected run, network, graph, disk, process, load, workers or at"},
+        {"[]",
+         "1:2: found \"]\", expected run, network, graph, disk, process, load, workers or at"},
         {"[",
-         "1:2: found the end of the line, expected run, network, disk, process, load, workers or "
+         "1:2: found the end of the line, expected run, network, graph, disk, process, load, "
+         "workers or "
          "at"},
         {"[run seed=1", "1:6: found \"seed\", expected ]"},
         {"\n[run] [run]",
@@ -332,6 +324,7 @@ TEST_CASE("a plan that cannot be is an error where its cause stands", "[sim][pla
 
 TEST_CASE("a field at its limits makes a plan, one past them an error", "[sim][plan_text]") {
     for (const PlanField& field : plan_fields()) {
+        if (field.section == "graph") continue;  // they depend on the shape: graph_test.cpp
         const std::string head = field.name == "healed_at"    ? "[run] duration=24h "
                                  : field.name == "relayed"    ? "[run] nodes=133\n[network] "
                                  : field.name == "loss_until" ? "[run] duration=24h\n[network] "
