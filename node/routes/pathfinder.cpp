@@ -240,7 +240,7 @@ void Pathfinder::on_trouble(const NodeId& peer, Moment now, Effects& out) {
     due_ = earlier(due_, trouble.probe_at);
 }
 
-// Links forgets a peer that it does not keep soon after a failed dial, but the cores will try again.
+// Links drops a peer that it does not keep soon after a failed dial, but the cores will try again.
 void Pathfinder::end_troubles(Moment now, Effects& out) {
     for (auto each = troubles_.begin(); each != troubles_.end();) {
         const auto& [peer, trouble] = *each;
