@@ -60,8 +60,8 @@ void Hops::need(BootTime now, Effects& out) {
 }
 
 void Hops::extend(BootTime until, const NodeId& by, BootTime now, Effects& out) {
-    if (!may_run() || (until_ && until <= *until_)) return;
-    if (!until_ && until < now + fading_time) return;
+    const BootTime least = until_ ? std::max(*until_, now) : now + fading_time;
+    if (until <= least || !may_run()) return;
     if (!std::exchange(until_, until)) {
         began_ = now;
         out.trace(Event::map_started, by.prefix());

@@ -209,7 +209,7 @@ bool Pathfinder::review_unlinked(const RouterHost::Known& peer, const OutletView
     if (const auto refusal = refusals_.find(peer.id);
         view.failure == LinkChange::refused && refusal != refusals_.end()) {
         return refusal->second.boot == peer.boot &&
-               has_come(refusal->second.first + refusal_outlived, time);
+               has_come(refusal->second.first + refusal_outlived + 2 * parts_.host.farthest(), time);
     }
     // Just after its start, the node knows no round trip.
     const BootTime slow_at = view.since + silence_tolerated + 5 * parts_.host.farthest();
