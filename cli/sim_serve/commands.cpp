@@ -41,7 +41,7 @@ std::optional<std::vector<std::int64_t>> numbers_of_order(const std::vector<std:
 // `text` is a line of a scenario without its times. The world ends other kinds by their times.
 bool inject_from_text(ServedMesh& mesh, std::uint32_t nodes, const std::string& text) {
     using enum sim::FaultKind;
-    constexpr std::array kinds{crash, pause, cut, delay, stall_disk, remove};
+    constexpr std::array kinds{crash, pause, cut, delay, narrow, stall_disk, remove};
     const auto plan =
         sim::plan_from("[run] nodes=" + std::to_string(nodes) + "\n[at 0s] " + text + " for 1s\n");
     if (!plan || plan->faults.size() != 1) return false;
@@ -183,7 +183,7 @@ const std::vector<Command> sim_serve_table{
          "TIME, in nanoseconds. The mesh then runs until that time or until a client may "
          "have input, and prints the time. After the line crash NODE COUNT TIME, the node "
          "crashes instead of sending its COUNTth response, unless TIME comes first; its "
-         "number is then printed after the time. The line inject FAULT begins a crash, "
+         "number is then printed after the time. The line inject FAULT begins a crash, narrow, "
          "pause, partition, delay, stall or remove, written as in a scenario but without "
          "times, and lift N ends the Nth of those. POST /simulation/backup backs a node up, and "
          "the line restore NODE recovers the mesh from that backup alone. At the end of "

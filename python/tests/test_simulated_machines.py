@@ -72,3 +72,34 @@ async def test_concurrent_sql_queries_take_turns(sim: Simulation) -> None:
 def test_an_ephemeral_voter_is_refused() -> None:
     with pytest.raises(starling.Invalid, match="all of 3 nodes vote"):
         simulate(ephemeral=5)
+
+
+@simulate(seeds=0, faults=(), nodes=5, graph="line")
+async def test_a_key_crosses_a_line_until_a_node_in_between_is_killed(sim: Simulation) -> None:
+    async with starling.connect() as first, starling.connect(node=sim.address(5)) as last:
+        await first.set("before", 1)
+        await asyncio.sleep(15)
+        sim.kill(3)
+        await first.set("after", 1)
+        await asyncio.sleep(15)
+        assert await last.get("before")
+        assert not await last.get("after")
+
+
+@simulate(seeds=0, faults=())
+async def test_a_value_takes_its_time_over_a_narrow_link(sim: Simulation) -> None:
+    async with starling.connect() as one, starling.connect(node=sim.address(3)) as three:
+        sim.narrow(3, bytes_per_second=8000)
+        await one.set("map", "x" * 60_000)
+        await asyncio.sleep(7)
+        assert not await three.get("map")
+        await asyncio.sleep(5)
+        assert await three.get("map")
+        with pytest.raises(starling.Invalid, match="bytes_per_second"):
+            sim.narrow(3, bytes_per_second=0)
+
+
+@pytest.mark.parametrize("graph", ["", "blob", "line [at 1s]", "grid columns"])
+def test_an_invalid_graph_is_refused(graph: str) -> None:
+    with pytest.raises(starling.Invalid, match="graph"):
+        simulate(graph=graph)

@@ -8,6 +8,10 @@
 namespace starling::sim {
 namespace {
 
+// Of CURVE and ZMTP for each message, and of TCP and IP for each segment.
+constexpr std::size_t message_overhead = 35;
+constexpr std::size_t segment_overhead = 52;
+
 // When a wire that is busy until `free_at` has carried these bytes too.
 Duration over_wire(Duration& free_at, std::uint64_t byte_rate, std::size_t bytes, Duration now) {
     if (byte_rate == 0) return now;
@@ -53,6 +57,8 @@ bool Network::has_window(const Connection& connection) const {
 }
 
 Duration Network::departure(Connection& connection, std::size_t bytes, Duration now) {
+    bytes += message_overhead;
+    bytes += (bytes / LossySender::segment_bytes + 1) * segment_overhead;
     Endpoint& sender = endpoints_[connection.from];
     Duration left = over_wire(sender.wire_free, sender.byte_rate, bytes, now);
     for (Narrows& each : narrows_) {

@@ -25,6 +25,7 @@ int main() {
     const auto flapping = [](starling::sim::World& other, const starling::Value& is_cut) {
         other.every(std::chrono::seconds(1), [is_cut](const auto&, starling::sim::Links& links) {
             is_cut == starling::Value(true) ? links.cut(0, 1) : links.heal(0, 1);
+            links.narrow(1, 2, 1'000'000);
         });
     };
     const auto swept =

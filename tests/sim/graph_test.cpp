@@ -174,7 +174,7 @@ TEST_CASE("connections share a narrow link, and a heartbeat passes their data", 
     world.run(30s);
     CHECK(std::ranges::count(world.heard, std::string(100'000, 'x')) == 2);
     CHECK(world.heard_at.back() - began > 20s);
-    CHECK(world.heard_at.back() - began < 22s);
+    CHECK(world.heard_at.back() - began < 24s);
     CHECK(world.bodies.in_use() == 0);
 }
 

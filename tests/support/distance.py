@@ -4,12 +4,17 @@
 
 Each host is a named network namespace. It gets a device `far0` whose packets come here and go on
 to the host that has their address, in order, so many microseconds later. Says "ready" once all
-have theirs, or why the system does not permit it. Who starts it is sandbox.Distance.
+have theirs, or why the system does not permit it. Who starts it is sandbox.Distance. It obeys
+lines on its input, in which hosts have numbers from 1:
+
+    cut A B          drops all packets between the two
+    narrow A RATE    all packets from the host share so many bytes a second, and so do those to it
 """
-import collections
 import contextlib
 import ctypes
 import fcntl
+import heapq
+import itertools
 import os
 import select
 import socket
@@ -20,7 +25,7 @@ import time
 CLONE_NEWNET = 0x40000000
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x0001, 0x1000
 PR_SET_TIMERSLACK = 29
-TARGET = slice(16, 20)               # of an IPv4 header
+SOURCE, TARGET = slice(12, 16), slice(16, 20)    # of an IPv4 header
 PACKET_MAX = 65536
 
 _libc = ctypes.CDLL(None, use_errno=True)
@@ -64,17 +69,49 @@ def packets(device):
             return
 
 
+class Wires:
+    """The cuts and rates that were ordered."""
+
+    def __init__(self):
+        self.cuts, self.rates, self.free_at = set(), {}, {}
+
+    def obey(self, line):
+        order, one, other = line.split()
+        host = socket.inet_aton(address_of(one))
+        if order == "cut":
+            self.cuts.add(frozenset((host, socket.inet_aton(address_of(other)))))
+        else:
+            self.rates[host] = int(other)
+
+    def passed_at(self, packet, now):
+        """When the packet has passed the rates on its way; None if it is dropped."""
+        ends = packet[SOURCE], packet[TARGET]
+        if self.cuts and frozenset(ends) in self.cuts:
+            return None
+        for wire in enumerate(ends):
+            if rate := self.rates.get(wire[1]):
+                now = self.free_at[wire] = max(now, self.free_at.get(wire, 0)) + len(packet) / rate
+        return now
+
+
 def carry(devices, delay):
-    """`devices` by address. Never returns."""
-    under_way = collections.deque()  # (when it arrives, packet)
+    """`devices` by address. Returns at the end of the input."""
+    under_way, order, wires = [], itertools.count(), Wires()  # (when it arrives, order, packet)
     while True:
         rest = max(0.0, under_way[0][0] - time.monotonic()) if under_way else None
-        ready, _, _ = select.select(devices.values(), [], [], rest)
-        arrives = time.monotonic() + delay
-        for device in ready:
-            under_way.extend((arrives, packet) for packet in packets(device))
+        ready, _, _ = select.select([0, *devices.values()], [], [], rest)
+        now = time.monotonic()
+        if 0 in ready:
+            ready.remove(0)
+            if not (lines := os.read(0, PACKET_MAX).decode()):
+                return
+            for line in lines.splitlines():
+                wires.obey(line)
+        for packet in itertools.chain.from_iterable(map(packets, ready)):
+            if passed := wires.passed_at(packet, now):
+                heapq.heappush(under_way, (passed + delay, next(order), packet))
         while under_way and under_way[0][0] <= time.monotonic():
-            packet = under_way.popleft()[1]
+            packet = heapq.heappop(under_way)[2]
             if packet[TARGET] in devices:
                 os.write(devices[packet[TARGET]], packet)
 

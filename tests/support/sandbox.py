@@ -124,21 +124,26 @@ class Networks:
 class Distance:
     """So many hosts that every packet takes so many microseconds from one to another."""
 
-    def __init__(self, count, microseconds):
+    def __init__(self, count: int, microseconds: int, mtu: int = 65000) -> None:
         prepare_hosts()
         self.names = [f"far{number}" for number in range(1, count + 1)]
         self.prefixes = []
         hosts = [new_host(name) for name in self.names]
         self.process = start([sys.executable, "-B", distance.__file__, str(microseconds),
-                              *self.names], stdout=subprocess.PIPE, text=True)
+                              *self.names], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                             text=True)
         said = self.process.stdout.readline().strip()
         if said and said != "ready":
             skip(f"no distance between hosts: {said}")
         assert said, "what lies between hosts ended"
         for number, (inside, prefix) in enumerate(hosts, 1):
             do(*inside, "address", "add", f"{distance.address_of(number)}/24", "dev", "far0")
-            do(*inside, "link", "set", "far0", "mtu", "65000", "txqueuelen", "5000", "up")
+            do(*inside, "link", "set", "far0", "mtu", str(mtu), "txqueuelen", "5000", "up")
             self.prefixes.append(prefix)
+
+    def order(self, line: str) -> None:
+        """Cuts or narrows links; distance.py lists the lines."""
+        print(line, file=self.process.stdin, flush=True)
 
     def addresses(self, port):
         return [f"{distance.address_of(number)}:{port}"

@@ -9,6 +9,7 @@ import functools
 import inspect
 import math
 import os
+import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Protocol
@@ -26,6 +27,8 @@ NODES_MIN, NODES_MAX = 3, 64  # with fewer, no fault of a node would spare a quo
 ALL_VOTERS = (3, 5)  # in a mesh of these sizes, every node votes
 EPHEMERAL_MIN, EPHEMERAL_MAX = 1, 12 * 3600  # seconds
 DELAY_MAX = 3600  # seconds
+RATE_MAX = 2**40  # bytes per second
+SHAPES = ("star", "line", "ring", "grid", "sites", "radios", "random")
 MARK = "_starling_simulated"  # an attribute of a decorated test
 
 
@@ -41,6 +44,7 @@ class Settings:
     within: float
     policy: Mapping[str, Any] | None
     ephemeral: float = 0
+    graph: str = ""
 
 
 @dataclass(frozen=True)
@@ -62,6 +66,7 @@ def simulate(
     within: Duration = 600.0,
     policy: Mapping[str, Any] | None = None,
     ephemeral: Duration | None = None,
+    graph: str | None = None,
 ) -> Callable[[Callable[..., Any]], Callable[..., None]]:
     """Makes a pytest test run on a simulated mesh: once without faults, then once for each seed.
 
@@ -79,6 +84,9 @@ def simulate(
         policy: The mesh's policy, as for `mesh.apply_policy()`.
         ephemeral: Starts the last node as with `--ephemeral`: the mesh removes it when it has been
             gone for this many seconds. It does not vote, so the mesh cannot have 3 or 5 nodes.
+        graph: Which pairs of nodes have a link, if not all: `star`, `line`, `ring`, `grid`,
+            `sites`, `radios` or `random`, and further fields of a scenario file's `graph` section,
+            as in `"radios range=40% speed=1%"`. A fault of one node can then part others.
 
     Raises:
         Invalid: An argument is out of range, or the test has no parameter for the simulation.
@@ -95,7 +103,7 @@ def simulate(
     within = _check_seconds("within", within)
     ordered = tuple(kind for kind in known if kind in kinds)
     removed_after = 0 if ephemeral is None else _check_ephemeral(ephemeral, nodes)
-    settings = Settings(seeds, nodes, ordered, within, policy, removed_after)
+    settings = Settings(seeds, nodes, ordered, within, policy, removed_after, _check_graph(graph))
     return functools.partial(_decorate, settings)
 
 
@@ -236,13 +244,26 @@ class Simulation:
             raise Invalid(f"invalid seconds={seconds!r}", f"use at most {DELAY_MAX}, or cut()")
         self._stage.machines().slow(node, other, seconds)
 
+    def narrow(self, node: int, other: int | None = None, *, bytes_per_second: int) -> None:
+        """Limits the link between two nodes in each direction, until `heal()`.
+
+        Without `other`, all links of the node share the rate, as those of one radio do.
+        """
+        self._check_nodes(node, *([] if other is None else [other]))
+        if type(bytes_per_second) is not int or not 1 <= bytes_per_second <= RATE_MAX:
+            raise Invalid(
+                f"invalid bytes_per_second={bytes_per_second!r}",
+                f"use a whole number from 1 to {RATE_MAX}, or cut()",
+            )
+        self._stage.machines().narrow(node, other, bytes_per_second)
+
     def stall(self, node: int) -> None:
         """Makes a node's disk complete no write until `heal()`. The node then pauses itself."""
         self._check_nodes(node)
         self._stage.machines().stall(node)
 
     def heal(self) -> None:
-        """Ends what `kill`, `cut`, `slow` and `stall` began. Nodes take seconds to reconnect."""
+        """Ends each `kill`, `cut`, `slow`, `narrow` and `stall`. Reconnecting takes seconds."""
         self._stage.machines().heal()
 
     async def leave(self, node: int) -> None:
@@ -286,6 +307,19 @@ def _check_ephemeral(ephemeral: Duration, nodes: int) -> float:
     if nodes in ALL_VOTERS:
         raise Invalid(f"all of {nodes} nodes vote, so none is ephemeral", f"use nodes={nodes + 1}")
     return seconds
+
+
+def _check_graph(graph: str | None) -> str:
+    """The simulator checks the fields themselves."""
+    if graph is None:
+        return ""
+    shape, *fields = (graph.split() if isinstance(graph, str) else []) or [""]
+    if shape not in SHAPES or not all(re.fullmatch(r"\w+=[\w.%]+", each) for each in fields):
+        raise Invalid(
+            f"invalid graph={graph!r}",
+            f"use one of {', '.join(SHAPES)}, and then fields such as columns=4",
+        )
+    return " ".join([shape, *fields])
 
 
 def _check_target(target: str) -> None:

@@ -46,7 +46,9 @@ class Conductor(Stage):
         super().__init__(test, job, results)
         self._pulse = pulse
         self._pid = os.getpid()
-        scenario = job.plan.scenario(START // MILLISECOND, self.settings.ephemeral)
+        scenario = job.plan.scenario(
+            START // MILLISECOND, self.settings.ephemeral, self.settings.graph
+        )
         self._mesh = ServedMesh(tools, scenario)
         self._machines = Machines(self._mesh, self.settings.nodes, self._note_machine)
         self._faults = deque(job.plan.faults)

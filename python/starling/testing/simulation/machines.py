@@ -37,6 +37,10 @@ class Machines:
         delay = f"delay {self._sides(node, other)} {max(1, round(seconds * 1000))}ms"
         self._faults.append(self._mesh.inject(delay))
 
+    def narrow(self, node: int, other: int | None, rate: int) -> None:
+        self._note(node, f"is limited to {rate} B/s" + (f" with node {other}" if other else ""))
+        self._faults.append(self._mesh.inject(f"narrow {self._sides(node, other)} {rate}B/s"))
+
     def stall(self, node: int) -> None:
         self._note(node, "has a stalled disk")
         self._faults.append(self._mesh.inject(f"stall node {node}"))

@@ -96,12 +96,15 @@ class Plan:
         lines = [f"[run] seed={self.seed} nodes={self.nodes}", *map(str, self.faults)]
         return "\n".join(lines) + "\n"
 
-    def scenario(self, start_ms: int, ephemeral: float = 0) -> str:
+    def scenario(self, start_ms: int, ephemeral: float = 0, graph: str = "") -> str:
         """The part that the mesh carries out by itself, as a scenario file."""
         text = f"[run] seed={self.seed} nodes={self.nodes} duration=24h healed_at=24h\n"
         text += "[disk] journal=0\n"
         if ephemeral:
             text += f"[process] ephemeral={round(ephemeral * 1000)}ms\n"
+        if graph:  # the mesh has met by then, and has a second to find its paths
+            begins = "" if " from=" in graph else f" from={start_ms - 1000}ms"
+            text += f"[graph] shape={graph}{begins}\n"
         for fault in (part for whole in self.faults for part in whole.parts(self.nodes)):
             if fault.kind in AGENT_KINDS or fault.nth:
                 continue

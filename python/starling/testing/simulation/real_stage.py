@@ -34,7 +34,7 @@ class RealStage(Stage):
         self.machines()
 
     def _begin(self) -> None:
-        if self.settings.ephemeral:
+        if self.settings.ephemeral or self.settings.graph:
             self.machines()
         asyncio.run(self._apply_policy())
         if self.settings.policy is not None:
