@@ -1,5 +1,7 @@
 #include "runtime/cluster/joining.hpp"
 
+#include "base/rng.hpp"
+
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -7,8 +9,10 @@
 namespace starling::io {
 namespace {
 
-// After so long without progress, any member's file replaces the one in hand.
+// After so long without progress, any member's file replaces the one in hand. The time doubles,
+// or no transfer would end where the round trip is longer.
 constexpr Duration transfer_stalled_after = std::chrono::milliseconds{1500};
+constexpr Duration transfer_patience_max = std::chrono::seconds{6};
 
 }  // namespace
 
@@ -17,9 +21,11 @@ std::optional<ClusterRequest> Joining::on_piece(const NodeId& member, const Mesh
     if (piece.size > mesh_file_bytes_max || piece.bytes.empty()) return std::nullopt;
     const bool is_current = member == member_ && piece.digest == digest_;
     if (!is_current) {
-        const bool is_stalled = now.boot_time - progressed_ > transfer_stalled_after;
+        const bool is_stalled = now.boot_time - progressed_ >
+                                doubled(transfer_stalled_after, stalls_, transfer_patience_max);
         const bool has_changed = member == member_ && !mesh_;
         if (!member_.is_zero() && !is_stalled && !has_changed) return std::nullopt;
+        if (is_stalled && !member_.is_zero()) ++stalls_;
         member_ = member;
         digest_ = piece.digest;
         progressed_ = now.boot_time;

@@ -47,6 +47,7 @@ private:
     Hash256 digest_;
     Bytes text_;
     BootTime progressed_{};
+    unsigned stalls_ = 0;
     std::optional<MeshFile> mesh_;
     Bytes certificate_;
     std::string trouble_;

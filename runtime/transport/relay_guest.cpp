@@ -136,10 +136,13 @@ bool RelayGuest::advance(Line& line, Booking& booking, BootTime now) {
     if (round_.happened(line.socket) == 0) return now < line.deadline;
     Bytes heard;
     const bool is_parked = line.stage == Stage::parked;
+    const Stage before = line.stage;
     if (is_parked ? !receive_now(line.socket, heard, 1) : !respond(line, booking)) {
         booking.dial_at = now + relay_redial_pause;
         return false;
     }
+    // Each step of the greeting takes a round trip.
+    if (line.stage != before) line.deadline = now + relay_silence_max;
     if (heard.empty()) return now < line.deadline;
     line.deadline = booking.works_until = now + relay_silence_max;
     if (heard.front() != relay_call) return heard.front() == relay_ping;

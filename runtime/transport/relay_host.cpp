@@ -169,6 +169,7 @@ bool RelayHost::serve(Guest& guest, BootTime now) {
         if (guest.callers.empty()) break;
         if (parked.caller.is_open() || !send_whole(parked.socket, {&relay_call, 1})) continue;
         parked.caller = std::move(guest.callers.front().socket);
+        parked.deadline = now + relay_silence_max;  // for the echo
         guest.callers.pop_front();
     }
     return now - guest.heard < guest_kept_for;
