@@ -152,11 +152,12 @@ void Registers::take_seat(const Handover& handed, Effects& out) {
     desk_.learn(handed.round);
 }
 
-// Clients fill in the default themselves, so the node knows it only by its value.
+// Each interface fills in its own default, so the node knows a default only by its value.
 Duration Registers::time_allowed(Duration timeout) const {
-    constexpr Duration usual = std::chrono::seconds{4};
     constexpr int round_trips = 10;
-    if (timeout == usual) timeout = std::max(usual, round_trips * farthest_);
+    const bool is_default =
+        timeout == std::chrono::seconds{4} || timeout == std::chrono::seconds{5};
+    if (is_default) timeout = std::max(timeout, round_trips * farthest_);
     return std::clamp(timeout, Duration{}, limits::operation_lifetime);
 }
 

@@ -41,6 +41,19 @@ TEST_CASE("who is awake anyway beats early, and next time not earlier for that",
     CHECK(beats.next_to(bob_id, after(period)) == period);
 }
 
+TEST_CASE("a beat takes a period for each hop, within a bounded round", "[gossip][beats]") {
+    Beats beats{after(0ms)};
+    beats.tell(std::array{bob_id, eve_id});
+    beats.set_hops(bob_id, 3);
+    REQUIRE(beats.tick(after(0ms)) == bob_id);
+    CHECK(beats.deadline() == after(3 * period));
+    CHECK(beats.next_to(bob_id, after(0ms)) == 4 * period);
+    beats.set_hops(bob_id, 30);
+    beats.set_hops(eve_id, 30);
+    REQUIRE(beats.tick(after(3 * period)) == eve_id);
+    CHECK(beats.next_to(eve_id, after(3 * period)) == Beats::round_max);
+}
+
 TEST_CASE("an observer that comes breaks no promise to the others", "[gossip][beats]") {
     Beats beats{after(0ms)};
     beats.tell(std::array{bob_id, eve_id});

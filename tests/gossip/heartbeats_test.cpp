@@ -45,6 +45,42 @@ TEST_CASE("a subject heard within the period is not pinged", "[gossip][heartbeat
     CHECK(heartbeats.deadline(period) == 2 * period - 1ms);
 }
 
+TEST_CASE("a subject is not silent while the map has a path to it", "[gossip][heartbeats]") {
+    Heartbeats heartbeats = four();
+    const auto run = [&](JudgeTime from, JudgeTime to) {
+        for (JudgeTime now = from; now < to; now += 50ms) {
+            for (const NodeId& each : {eve_id, dan_id, fay_id}) heartbeats.on_heard(each, now);
+            static_cast<void>(heartbeats.tick(now));
+        }
+    };
+    run(0s, 2s);
+    REQUIRE(heartbeats.is_accused_by_me(bob_id));
+    CHECK(heartbeats.overdue(2s).at(0).subject == bob_id);
+    heartbeats.follow({.has_map = true, .mapped = {{bob_id, 5, 2s}}});
+    run(2s, 20s);
+    CHECK_FALSE(heartbeats.accuses_anybody());
+    CHECK(heartbeats.overdue(20s).empty());
+    CHECK(heartbeats.farthest() == 2s);
+    heartbeats.follow({.has_map = true});
+    run(20s, 20s + period);
+    CHECK_FALSE(heartbeats.accuses_anybody());
+    run(20s + period, 21s);
+    CHECK(heartbeats.is_accused_by_me(bob_id));
+}
+
+TEST_CASE("a round trip longer than the pause between pings is measured", "[gossip][heartbeats]") {
+    Heartbeats heartbeats{0s};
+    heartbeats.watch(std::array{bob_id}, 0s);
+    heartbeats.on_link_up(bob_id, 0s);
+    std::map<JudgeTime, std::uint32_t> pongs;
+    for (JudgeTime now{}; now < 8s; now += 100ms) {
+        if (pongs.contains(now)) heartbeats.on_pong(bob_id, pongs.at(now), now);
+        if (now == 3s) CHECK_FALSE(heartbeats.round_trip_to(bob_id));  // it may have paused
+        if (!heartbeats.tick(now).pings.empty()) pongs[now + 2s] = heartbeats.sequence_of(bob_id);
+    }
+    CHECK(heartbeats.round_trip_to(bob_id) == 2s);
+}
+
 TEST_CASE("one ping a period goes to who was touched longest ago", "[gossip][heartbeats]") {
     Heartbeats heartbeats = four();
     std::set<NodeId> pinged;

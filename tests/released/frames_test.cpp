@@ -13,6 +13,7 @@
 #include "node/kit/voter_clock.hpp"
 #include "node/links/envelope.hpp"
 #include "node/links/messages.hpp"
+#include "node/routes/route_frames.hpp"
 #include "node/services/causes/step_frames.hpp"
 #include "node/services/consults/consult_frames.hpp"
 #include "node/services/events/event_exchange.hpp"
@@ -84,14 +85,23 @@ constexpr auto messages() {
     return std::to_array<Message>({message<M>()...});
 }
 
+template <Lane Of>
+struct Routed : routes::Packet {
+    static constexpr Kind kind = routes::routed_kind(Of);
+
+    void encode(Writer& out) const { static_cast<const routes::Packet&>(*this).encode(out); }
+};
+
 constexpr auto known = messages<
-    SalvageWanted, SalvageGiven, LimitInquiry, LimitReport, LimitIds, LimitBequest, LimitInherited,
-    StepsWanted, StepsGiven, StepsCopied, LimitSliceStored, gossip::Hello, Reject, Mark, Recalled,
-    gossip::Ping, gossip::Pong, gossip::Cells, gossip::TableDigest, gossip::TableEntries,
-    gossip::RevocationNews, gossip::RemovalNotice, crdt::Batches, crdt::Want, crdt::Heads,
-    crdt::Copies, quorum::Purge, quorum::Prepare, quorum::Promise, quorum::Accept, quorum::Accepted,
-    quorum::Conflict, quorum::Read, quorum::ReadOk, quorum::DecisionOpened, quorum::LeaseFreed,
-    quorum::Seats, quorum::ElectorateNews, quorum::Compare, quorum::Compared, auction::TasksWanted,
+    routes::HopNews, Routed<Lane::membership>, Routed<Lane::votes>, Routed<Lane::ordinary>,
+    Routed<Lane::bulk>, SalvageWanted, SalvageGiven, LimitInquiry, LimitReport, LimitIds,
+    LimitBequest, LimitInherited, StepsWanted, StepsGiven, StepsCopied, LimitSliceStored,
+    gossip::Hello, Reject, Mark, Recalled, gossip::Ping, gossip::Pong, gossip::Cells,
+    gossip::TableDigest, gossip::TableEntries, gossip::RevocationNews, gossip::RemovalNotice,
+    crdt::Batches, crdt::Want, crdt::Heads, crdt::Copies, quorum::Purge, quorum::Prepare,
+    quorum::Promise, quorum::Accept, quorum::Accepted, quorum::Conflict, quorum::Read,
+    quorum::ReadOk, quorum::DecisionOpened, quorum::LeaseFreed, quorum::Seats,
+    quorum::ElectorateNews, quorum::Compare, quorum::Compared, auction::TasksWanted,
     auction::TasksGiven, auction::TasksEnded, auction::EndsConfirmed, auction::Cfp,
     auction::Propose, auction::Refuse, auction::AcceptProposal, auction::RejectProposal,
     auction::Agree, auction::Inform, auction::Failure, auction::Cancel, auction::RecordTask,
@@ -143,7 +153,8 @@ TEST_CASE("a message that was sent is encoded to the same bytes again", "[releas
 
 // These name their sender inside, and count as malformed from any other node.
 bool names_its_sender(Kind kind) {
-    return kind == Kind::cfp || kind == Kind::accept_proposal || kind == Kind::record;
+    return kind == Kind::cfp || kind == Kind::accept_proposal || kind == Kind::record ||
+           (is_routing(kind) && kind != Kind::hop_news);
 }
 
 // A frame of a node to itself needs no link, so that nothing but its bytes can be wrong with it.

@@ -58,6 +58,7 @@ starling_test(sim_world PROGRAM sim_test LABELS sim COST 240 SOURCES
   state_check_test.cpp
   upgrade_test.cpp
   world_test.cpp)
+starling_test(sim_routes PROGRAM sim_test LABELS sim COST 60 SOURCES route_targets_test.cpp)
 
 # Agents, in simulated meshes and on real nodes.
 starling_test(sim_agents PROGRAM agents_test LABELS sim SOURCES

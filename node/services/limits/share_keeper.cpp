@@ -52,7 +52,7 @@ void ShareKeeper::reserve(CallId call, ReserveAsk ask, const Turn& turn) {
             call, reservations_overloaded("4096 reservations of '" + ask.limit + "' are waiting",
                                           "wait, then retry"));
     }
-    const Duration within = std::clamp(ask.options.timeout, Duration{}, limits::operation_lifetime);
+    const Duration within = quorum_.registers().time_allowed(ask.options.timeout);
     job.waiters.push_back({call, std::move(ask), turn.now.boot_time + within});
 }
 

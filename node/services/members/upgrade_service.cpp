@@ -159,8 +159,7 @@ void UpgradeService::on(CallId call, const UpgradeFinishAsk& ask, const Turn& tu
     const auto next = target(*without);
     if (!next) return turn.out.answer(call, Failed{next.error()});
     if (*next <= level_.current()) return turn.out.answer(call, Ok{status()});
-    const Duration timeout =
-        std::clamp(ask.options.timeout, Duration{}, limits::operation_lifetime);
+    const Duration timeout = quorum_.registers().time_allowed(ask.options.timeout);
     finishes_.emplace(call, Finish{std::move(*without), *next, turn.now.boot_time + timeout});
     begin(call, *next, timeout, turn);
 }

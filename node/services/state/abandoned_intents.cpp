@@ -11,8 +11,8 @@ constexpr Duration intent_tried_again = std::chrono::milliseconds{250};
 constexpr Duration busy_slot_awaited = std::chrono::milliseconds{20};
 constexpr std::size_t busy_slots_max = 64;
 
-BootTime step_deadline(const Turn& turn) {
-    return turn.now.boot_time + Commits::step_within;
+BootTime step_deadline(const quorum::Quorum& quorum, const Turn& turn) {
+    return turn.now.boot_time + quorum.registers().time_allowed(Commits::step_within);
 }
 
 }  // namespace
@@ -56,7 +56,7 @@ void AbandonedIntents::look_at(const std::string& name, const Turn& turn) {
         if (name == attempt.slot) return delete_slot(name, read[0].snapshot, then, later);
         end_intent(name, attempt, read[0].snapshot, then, later);
     };
-    calls_.ask({{attempt.slot, quorum::Identity{}}}, step_deadline(turn), on_read, turn);
+    calls_.ask({{attempt.slot, quorum::Identity{}}}, step_deadline(quorum_, turn), on_read, turn);
 }
 
 void AbandonedIntents::end_intent(const std::string& key, const quorum::AttemptId& attempt,
@@ -70,7 +70,7 @@ void AbandonedIntents::end_intent(const std::string& key, const quorum::AttemptI
         commits_.release({attempt, {{key}}}, {}, then, later);
     };
     calls_.ask({{attempt.slot, quorum::Put{attempt.base, encoded(quorum::Commit{})}}},
-               step_deadline(turn), on_aborted, turn);
+               step_deadline(quorum_, turn), on_aborted, turn);
 }
 
 void AbandonedIntents::delete_slot(const std::string& name, const quorum::Snapshot& slot,
@@ -80,7 +80,8 @@ void AbandonedIntents::delete_slot(const std::string& name, const quorum::Snapsh
     };
     const auto erase = [=, this, version = slot.version](bool is_complete, const Turn& later) {
         if (!is_complete) return then(false, later);
-        calls_.ask({{name, quorum::Put{version, {}}}}, step_deadline(later), on_deleted, later);
+        calls_.ask({{name, quorum::Put{version, {}}}}, step_deadline(quorum_, later), on_deleted,
+                   later);
     };
     complete(quorum::commit_in(slot), erase, turn);
 }
@@ -93,7 +94,7 @@ void AbandonedIntents::complete(const quorum::Commit& commit, const Then& then, 
         if (!IntentCalls::are_applied(keys)) return then(false, later);
         complete_from(commit, keys, then, later);
     };
-    calls_.ask(std::move(reads), step_deadline(turn), on_read, turn);
+    calls_.ask(std::move(reads), step_deadline(quorum_, turn), on_read, turn);
 }
 
 void AbandonedIntents::complete_from(const quorum::Commit& commit, const IntentCalls::Ends& keys,
@@ -117,7 +118,7 @@ void AbandonedIntents::complete_from(const quorum::Commit& commit, const IntentC
         const auto last = commits_.replicate(commit, keys, later);
         return last ? commits_.complete(commit, *last, then, later) : then(false, later);
     };
-    commits_.follow(keys, step_deadline(turn), replicate, turn);
+    commits_.follow(keys, step_deadline(quorum_, turn), replicate, turn);
 }
 
 }  // namespace starling::node

@@ -165,7 +165,7 @@ void Commits::complete(const quorum::Commit& commit, const crdt::Dot& batch, The
         }
         return registers_.electorate().seated().size() - lacking.size() >= registers_.needed();
     };
-    calls_.when(is_stored, turn.now.boot_time + step_within,
+    calls_.when(is_stored, turn.now.boot_time + registers_.time_allowed(step_within),
                 [this, commit, batch, then = std::move(then)](bool stored, const Turn& later) {
                     if (!stored) return then(false, later);
                     release(commit, position_of({&batch, 1}), then, later);
@@ -184,7 +184,8 @@ void Commits::release(const quorum::Commit& commit, const Bytes& batch, Then the
     const auto on_ended = [then = std::move(then)](const Ends& ends, const Turn& later) {
         then(IntentCalls::are_applied(ends), later);
     };
-    calls_.ask(std::move(releases), turn.now.boot_time + step_within, on_ended, turn);
+    calls_.ask(std::move(releases), turn.now.boot_time + registers_.time_allowed(step_within),
+               on_ended, turn);
 }
 
 }  // namespace starling::node

@@ -164,7 +164,9 @@ void KeyTurns::on_tick(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     for (auto each = writes_.begin(); each != writes_.end();) {
         auto& [call, write] = *each;
-        const Duration within = std::max<Duration>(write.ask.options.within, turn_wait_min);
+        const Duration within =
+            std::max({write.ask.options.within, registers_.time_allowed(write.ask.options.within),
+                      Duration{turn_wait_min}});
         if (write.inner || now - write.began < within) {
             ++each;
             continue;

@@ -219,8 +219,10 @@ void StateService::write(std::optional<CallId> call, std::vector<crdt::Operation
         if (!agreed.empty()) error.changed = Changed::yes;  // the voters have committed it
         return turn.out.answer(*call, Failed{std::move(error)});
     }
-    Waiting writer{*call, agreed.empty() ? version_text(*written) : agreed, info.copies,
-                   turn.now.boot_time + options.within, std::move(seen)};
+    Waiting writer{
+        *call, agreed.empty() ? version_text(*written) : agreed, info.copies,
+        turn.now.boot_time + std::max(options.within, registers_.time_allowed(options.within)),
+        std::move(seen)};
     // A write that was repeated here, but made on another node, is on two.
     const bool is_own = written->origin == store_.origin();
     if (STARLING_MUTANT(65, info.copies == 1 || !is_own, true)) {

@@ -21,10 +21,6 @@ constexpr Duration conflict_delayed = 1s;  // at most, for a client that retries
 constexpr Duration retry_awaited = 20ms;
 constexpr unsigned try_doublings_max = 5;
 
-BootTime transaction_deadline(Duration within, const Turn& turn) {
-    return turn.now.boot_time + std::clamp<Duration>(within, {}, limits::operation_lifetime);
-}
-
 std::uint64_t live_version_in(const quorum::Snapshot& snapshot) {
     return std::holds_alternative<Bytes>(snapshot.contents) ? snapshot.version : 0;
 }
@@ -108,9 +104,9 @@ void Transactions::write(CallId call, const WriteAsk& ask, const Turn& turn) {
     if (!fits) return turn.out.answer(call, Failed{fits.error()});
     if (!commit->id.empty()) hooks_.hold_id(crdt::IdentifiedWrite::of(commit->id, marker), turn);
     const Duration waited = std::clamp<Duration>(std::exchange(options.waited, {}), {}, 1h);
-    const auto run = std::make_shared<Run>(Run{call, std::move(*commit),
-                                               transaction_deadline(options.within, turn),
-                                               wall_ms(turn.now.mesh_time() - waited)});
+    const auto run = std::make_shared<Run>(
+        Run{call, std::move(*commit), turn.now.boot_time + registers_.time_allowed(options.within),
+            wall_ms(turn.now.mesh_time() - waited)});
     run->id = std::exchange(options.id, {});
     const Bytes position = Position(store_).stored_here(turn);
     for (const WriteStep& step : ask.steps) {
@@ -141,8 +137,11 @@ void Transactions::read(CallId call, const GetManyAsk& ask, Read local, const Tu
     if (auto fault = fault_in_keys(ask.keys, rules_.policy())) {
         return turn.out.answer(call, Failed{*fault});
     }
-    const auto run = std::make_shared<Run>(
-        Run{call, {}, transaction_deadline(ask.within, turn), wall_ms(turn.now.mesh_time())});
+    const auto run =
+        std::make_shared<Run>(Run{call,
+                                  {},
+                                  turn.now.boot_time + registers_.time_allowed(ask.within),
+                                  wall_ms(turn.now.mesh_time())});
     run->local = std::move(local);
     IntentCalls::Changes reads;
     std::vector<std::pair<std::uint64_t, bool>> copies;  // the version, and whether it has a record

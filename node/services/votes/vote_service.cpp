@@ -12,6 +12,7 @@
 #include "node/services/votes/vote_input.hpp"
 #include "node/services/votes/vote_steps.hpp"
 #include "node/services/votes/vote_views.hpp"
+#include "quorum/quorum.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -64,6 +65,7 @@ bool is_no_proposal(const Result<Decision>& decision) {
 
 VoteService::VoteService(const Cores& cores)
     : setup_(cores.setup),
+      quorum_(cores.quorum),
       rules_(cores.rules),
       calls_(cores.calls),
       metrics_(cores.decisions),
@@ -103,8 +105,8 @@ void VoteService::on(CallId call, const VoteAsk& ask, const Turn& turn) {
         return begin(call, id, std::move(record), motion.timeout, turn);
     }
     const auto then = [this, call, id, record = std::move(record),
-                       deadline = turn.now.boot_time + std::clamp(motion.timeout, Duration{},
-                                                                  limits::operation_lifetime)](
+                       deadline =
+                           turn.now.boot_time + quorum_.registers().time_allowed(motion.timeout)](
                           const Result<Decision>& proposed, const Turn& at) {
         callers_.at(call).inner.reset();
         if (is_no_proposal(proposed))
@@ -223,8 +225,7 @@ void VoteService::answer(CallId call, const Result<Decision>& decision, const Tu
 }
 
 void VoteService::show(CallId call, const DecideShowAsk& ask, const Turn& turn) {
-    const BootTime deadline =
-        turn.now.boot_time + std::clamp(ask.timeout, Duration{}, limits::operation_lifetime);
+    const BootTime deadline = turn.now.boot_time + quorum_.registers().time_allowed(ask.timeout);
     const auto then = [this, call, waits = ask.wait, deadline](const Result<Decision>& proposed,
                                                                const Turn& at) {
         callers_.at(call).inner.reset();

@@ -92,6 +92,7 @@ private:
     void answer(CallId call, const Result<Decision>& decision, const Turn& turn);
 
     const Setup& setup_;
+    const quorum::Quorum& quorum_;
     const StandingRules& rules_;
     ServiceCalls& calls_;
     DecisionMetrics& metrics_;
