@@ -91,6 +91,14 @@ void Links::go_direct(const NodeId& peer, Moment now, Effects& out) {
     on_connected(peer, now, out);
 }
 
+void Links::drop_trial(const NodeId& peer, Effects& out) {
+    Outlet& outlet = *outlets_.find(peer);
+    out.hang_up(peer);
+    outlet.trial = {};
+    outlet.has_trial_connected = false;
+    ++version_;
+}
+
 void Links::end_routed(const NodeId& peer, Moment now, Effects& out) {
     if (!is_routed(peer)) return;
     Outlet& outlet = *outlets_.find(peer);

@@ -138,6 +138,8 @@ public:
     void go_around(const NodeId& peer, Moment now, Effects& out);
     // Replaces the routed link by its trial. REQUIRES: the trial has connected.
     void go_direct(const NodeId& peer, Moment now, Effects& out);
+    // Closes the trial. REQUIRES: it has connected, and no frame waits for it.
+    void drop_trial(const NodeId& peer, Effects& out);
     // Ends the routed link, which has no path any more.
     void end_routed(const NodeId& peer, Moment now, Effects& out);
 

@@ -57,6 +57,7 @@ bool Pathfinder::on_link(const LinkChanged& changed, BootTime now) {
     } else if (outflow == nullptr || outflow->link != view.link) {
         parts_.tunnels.open(*member, view.link, known_way(peer, now).value_or(Way{}));
     }
+    trials_.erase(peer);
     if (changed.change != LinkChange::lost) greeted_.erase(peer);
     if (changed.change == LinkChange::failed) {
         unanswered_.insert(peer);
@@ -79,17 +80,27 @@ bool Pathfinder::on_link(const LinkChanged& changed, BootTime now) {
 }
 
 void Pathfinder::on_greeted(const NodeId& peer, BootTime now) {
-    if (!parts_.links.is_up(peer)) greeted_.insert_or_assign(peer, now);
+    if (!parts_.links.is_direct(peer)) greeted_.insert_or_assign(peer, now);
 }
 
 void Pathfinder::forget(const NodeId& peer) {
     troubles_.erase(peer);
+    trials_.erase(peer);
     refusals_.erase(peer);
     unanswered_.erase(peer);
 }
 
-void Pathfinder::on_sighting(Sighting sighting, BootTime now) {
-    if (sighting.is_missing) {
+void Pathfinder::on_sighting(Sighting sighting, Moment moment, Effects& out) {
+    const BootTime now = moment.boot_time;
+    if (sighting.dialled != Dialled::unsaid) {
+        on_greeted(sighting.peer, now);
+        if (sighting.dialled != Dialled::trial) return;
+        if (!parts_.links.is_direct(sighting.peer)) {
+            return parts_.links.seek(sighting.peer, {}, moment, out);
+        }
+        return parts_.tunnels.tell(sighting.path, Dialled::direct, moment, out);
+    }
+    if (!sighting.probed) {
         seen_.insert_or_assign(sighting.peer,
                                Seen{{std::move(sighting.path), 2 * parts_.host.farthest()}, now});
         return;
@@ -173,7 +184,7 @@ bool Pathfinder::review_routed(const RouterHost::Known& peer, const OutletView& 
     const Tunnels::Outflow* outflow = tunnels.outflow(peer.id);
     if (outflow == nullptr || outflow->link != view.link) return false;  // it is about to open
     const bool has_restarted = outflow->boot != parts_.seals.boot_of(peer);
-    if (view.has_trial_connected) {
+    if (view.has_trial_connected && (has_restarted || is_trial_over(peer.id, view, now, out))) {
         tunnels.drain(peer.id, now.boot_time);
         const BootTime by = *outflow->draining_since + drain_time + 2 * outflow->way.round_trip;
         const bool is_over = outflow->bytes() == 0 || outflow->is_stalled() || has_restarted;
@@ -196,6 +207,24 @@ bool Pathfinder::review_routed(const RouterHost::Known& peer, const OutletView& 
     return !first || !parts_.links.is_direct(first->id) || outflow->is_stalled() || is_unheard;
 }
 
+// I4. Returns whether the trial should replace the routed link.
+bool Pathfinder::is_trial_over(const NodeId& peer, const OutletView& view, Moment now,
+                               Effects& out) {
+    const Tunnels::Outflow& outflow = *parts_.tunnels.outflow(peer);
+    const bool has_path =
+        parts_.hops.map() != nullptr ? mapped_way(peer).has_value() : !troubles_.contains(peer);
+    if (outflow.draining_since || !has_path || outflow.way.path.empty()) return true;
+    const auto [trial, is_new] = trials_.try_emplace(peer, now.boot_time);
+    if (is_new) parts_.tunnels.tell(outflow.way.path, Dialled::trial, now, out);
+    if (greeted_.contains(peer)) return true;
+    const Duration patience = limits::dial_timeout + view.handshake + 2 * outflow.way.round_trip;
+    if (has_come(trial->second + patience, now.boot_time)) {
+        trials_.erase(trial);
+        parts_.links.drop_trial(peer, out);
+    }
+    return false;
+}
+
 bool Pathfinder::review_unlinked(const RouterHost::Known& peer, const OutletView& view, Moment now,
                                  Effects& out) {
     if (!view.is_wanted) return false;  // I2
@@ -209,7 +238,8 @@ bool Pathfinder::review_unlinked(const RouterHost::Known& peer, const OutletView
     if (const auto refusal = refusals_.find(peer.id);
         view.failure == LinkChange::refused && refusal != refusals_.end()) {
         return refusal->second.boot == peer.boot &&
-               has_come(refusal->second.first + refusal_outlived + 2 * parts_.host.farthest(), time);
+               has_come(refusal->second.first + refusal_outlived + 2 * parts_.host.farthest(),
+                        time);
     }
     // Just after its start, the node knows no round trip.
     const BootTime slow_at = view.since + silence_tolerated + 5 * parts_.host.farthest();

@@ -10,6 +10,8 @@
 //       waits, so a short outage loses nothing.
 //   I2  Only links that the cores want cause probes, so a forwarder's dial causes no further ones.
 //   I3  One member that is paused or gone does not start the map.
+//   I4  A path that works is given up only once both ends have connected. A connection that
+//       works in one direction would never become a hop, and the link would change for ever.
 //
 // Not thread safe.
 #pragma once
@@ -47,7 +49,7 @@ public:
     void forget(const NodeId& peer);
     [[nodiscard]] bool has_path_to(const NodeId& peer, BootTime now) const;
 
-    void on_sighting(Sighting sighting, BootTime now);
+    void on_sighting(Sighting sighting, Moment now, Effects& out);
 
     // Returns whether they give reason for a review.
     [[nodiscard]] bool on_conditions(const RouterTick& tick, BootTime now);
@@ -87,6 +89,8 @@ private:
                                      Effects& out);
     [[nodiscard]] bool review_routed(const RouterHost::Known& peer, const OutletView& view,
                                      Moment now, Effects& out);
+    [[nodiscard]] bool is_trial_over(const NodeId& peer, const OutletView& view, Moment now,
+                                     Effects& out);
     [[nodiscard]] bool review_unlinked(const RouterHost::Known& peer, const OutletView& view,
                                        Moment now, Effects& out);
     void on_trouble(const NodeId& peer, Moment now, Effects& out);
@@ -102,7 +106,8 @@ private:
     Rng rng_;
     std::map<NodeId, Trouble> troubles_;
     std::map<NodeId, Seen> seen_;         // paths that have just carried a packet
-    std::map<NodeId, BootTime> greeted_;  // directly, so that a dial is better than a path
+    std::map<NodeId, BootTime> greeted_;  // when they last connected to this node
+    std::map<NodeId, BootTime> trials_;   // since when this node waits for that (I4)
     std::map<NodeId, Refusal> refusals_;  // since their links were last up
     std::set<NodeId> unanswered_;         // their last dials failed without a refusal
     std::set<NodeId> ending_;             // routed links whose peers are gone

@@ -101,6 +101,17 @@ struct Confirmation {
     STARLING_FIELDS(link, lane, received, gap_round)
 };
 
+// The sender's own connection to the receiver.
+enum class Dialled : std::uint8_t {
+    unsaid,
+    trial,   // it has just connected, and waits for the receiver to connect too
+    direct,  // in response to that: it is in use
+};
+
+constexpr Dialled last_of(Dialled) {
+    return Dialled::direct;
+}
+
 // The sealed part of a packet.
 struct Contents {
     std::optional<Segment> segment{};
@@ -108,8 +119,9 @@ struct Contents {
     bool is_missing = false;   // the receiver's direct link does not seem to reach the sender
     std::uint64_t probe = 0;   // not 0: the receiver sends it back on the same path
     std::uint64_t answer = 0;  // to that probe
+    Dialled dialled{};
 
-    STARLING_FIELDS_LATER((segment), confirmations, is_missing, probe, answer)
+    STARLING_FIELDS_LATER((segment), confirmations, is_missing, probe, answer, dialled)
 };
 
 // Its kind is that of its lane.

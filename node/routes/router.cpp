@@ -65,7 +65,7 @@ bool Router::on_frame(const NodeId& from, Kind kind, Reader& body, Moment now, E
     if (parts.host.level() < level_16) return true;  // I3
     if (!parts.tunnels.on_packet(from, kind, packet, now, out)) return false;
     for (routes::Sighting& each : parts.tunnels.take_sightings()) {
-        parts.pathfinder.on_sighting(std::move(each), now.boot_time);
+        parts.pathfinder.on_sighting(std::move(each), now, out);
         parts.review_at = now.boot_time;
     }
     return true;

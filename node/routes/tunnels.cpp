@@ -84,6 +84,10 @@ void Tunnels::probe(const Path& path, Moment now, Effects& out) {
     send(path, Lane::membership, {.probe = time}, now, out);
 }
 
+void Tunnels::tell(const Path& path, Dialled dialled, Moment now, Effects& out) {
+    send(path, Lane::membership, {.dialled = dialled}, now, out);
+}
+
 bool Tunnels::take(const NodeId& to, Kind kind, ByteView body, BootTime now) {
     if (outflows_.empty() || is_routing(kind)) return false;
     const auto found = outflows_.find(to);
@@ -217,8 +221,10 @@ bool Tunnels::receive(const RouterHost::Known& origin, const Packet& packet, Mom
     if (contents->answer != 0) {
         const Duration probed = bounded(Duration{static_cast<std::int64_t>(contents->answer)});
         sightings_.push_back({origin.id, back, BootTime{probed}});
-    } else if (contents->is_missing && opened->is_newest) {
-        sightings_.push_back({origin.id, back, std::nullopt, true});
+    } else if (opened->is_newest &&
+               (contents->is_missing || contents->dialled != Dialled::unsaid)) {
+        sightings_.push_back(
+            {origin.id, back, std::nullopt, contents->is_missing, contents->dialled});
     }
     if (const Outflow* own = outflow(origin.id); own != nullptr && own->boot != packet.boot) {
         has_news_ = true;

@@ -36,6 +36,7 @@ struct Sighting {
     Path path;
     std::optional<BootTime> probed;  // it responds to the probe of that time
     bool is_missing = false;         // see Contents
+    Dialled dialled{};
 };
 
 class Tunnels {
@@ -67,6 +68,7 @@ public:
     void set_missing(const NodeId& peer, bool is_missing);
     void drain(const NodeId& peer, BootTime now);
     void probe(const Path& path, Moment now, Effects& out);
+    void tell(const Path& path, Dialled dialled, Moment now, Effects& out);
 
     // Without a map, a detour may need a connection that does not exist yet.
     void allow_dials(bool is_allowed) { may_dial_ = is_allowed; }

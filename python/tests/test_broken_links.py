@@ -11,9 +11,7 @@ from starling.testing import Simulation, simulate
 
 
 @simulate(seeds=0, faults=(), nodes=5)
-async def test_rounds_of_bids_wait_for_an_unreachable_worker_only_three_times(
-    sim: Simulation,
-) -> None:
+async def test_the_best_bid_wins_from_behind_a_broken_link(sim: Simulation) -> None:
     async with contextlib.AsyncExitStack() as stack:
         for node, cost in (2, 5), (3, 6), (5, 1):
             robot = starling.connect(f"robot-{node}", node=sim.address(node))
@@ -24,16 +22,13 @@ async def test_rounds_of_bids_wait_for_an_unreachable_worker_only_three_times(
         await asyncio.sleep(2)
         sim.cut(1, 5)
         await asyncio.sleep(12)
-        slow = 0
         for _ in range(10):
             began = time.monotonic()
-            assert await desk.offer("carry", "box") == 2
-            slow += time.monotonic() - began > 0.5
+            assert await desk.offer("carry", "box") == 5
+            assert time.monotonic() - began < 0.5
             await asyncio.sleep(3)
-        assert slow <= 3
         sim.heal()
         await asyncio.sleep(15)
-        await desk.offer("carry", "box")
         assert await desk.offer("carry", "box") == 5
 
 

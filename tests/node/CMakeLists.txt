@@ -97,7 +97,8 @@ starling_test(node_test PROGRAM node_test SOURCES
   mesh_time_test.cpp
   wrong_clocks_test.cpp)
 
-starling_test(node_routes PROGRAM node_test SOURCES route_world.cpp routes_test.cpp)
+starling_test(node_routes PROGRAM node_test SOURCES
+  route_world.cpp routed_mesh_test.cpp routes_test.cpp)
 starling_test(node_transactions PROGRAM node_test
   SOURCES task_output_test.cpp task_tree_output_test.cpp transactions_test.cpp)
 starling_test(node_allocation PROGRAM node_test SOURCES allocation_test.cpp)

@@ -195,7 +195,8 @@ void RouteWorld::step() {
 
 std::optional<LinkNews> RouteWorld::advance_dial(Pair pair, Connection& connection) {
     const Duration age = now() - connection.began;
-    const bool is_open = passes(pair.first, pair.second);
+    const bool is_open =
+        passes(pair.first, pair.second) || (cuts_accept && pair.first > pair.second);
     const bool sends_syn = age <= 5ms || age == 1s || age == 3s;
     if (!connection.answered_at && sends_syn && (is_open || cuts_refuse)) {
         connection.answered_at = now() + 2 * latency;
@@ -219,6 +220,10 @@ std::optional<LinkNews> RouteWorld::advance_dial(Pair pair, Connection& connecti
 std::optional<LinkNews> RouteWorld::advance(Pair pair, Connection& connection) {
     if (!passes(pair.first, pair.second)) {
         if (cuts_refuse) return LinkNews::lost;
+        if (cuts_accept && pair.first > pair.second) {
+            connection.pipe.clear();
+            return std::nullopt;
+        }
         if (!connection.stalled) connection.stalled = now();
         return now() - *connection.stalled >= 10s ? std::optional(LinkNews::lost) : std::nullopt;
     }

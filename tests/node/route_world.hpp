@@ -78,6 +78,8 @@ public:
     std::set<std::size_t> dead;     // as far as the others know
     std::set<std::size_t> removed;  // likewise
     std::set<std::size_t> paused;
+    // A cut like that of `dev cut`: the higher node still connects, and its frames vanish.
+    bool cuts_accept = false;
     bool cuts_refuse = false;  // like a firewall that rejects
 
     // It sees each frame of the router, may change it, and returns whether it passes.

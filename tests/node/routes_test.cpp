@@ -138,6 +138,19 @@ TEST_CASE("a silent link takes a detour without a map, and returns when it heals
     CHECK(world.traced[Event::map_started] == 0);
 }
 
+TEST_CASE("a routed link stays while only one end can connect", "[routes]") {
+    const std::size_t count = GENERATE(3U, 5U);  // the longer line has a map
+    RouteWorld world(count);
+    world.cuts_accept = true;
+    shape(world, line);
+    for (std::uint64_t i = 0; i < 1500; ++i) {
+        world.send(count - 1, 0, Kind::cfp, numbered(i));
+        world.run(100ms);
+    }
+    CHECK(numbers(world, count - 1, 0, Kind::cfp) == up_to(1500));
+    CHECK(world.router(0).has_map() == (count == 5));
+}
+
 TEST_CASE("a link without another path waits, so a short outage loses nothing", "[routes]") {
     RouteWorld world(4);
     world.run(5s);

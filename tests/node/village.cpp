@@ -292,6 +292,7 @@ void Village::carry_out(std::size_t index, Effects& out) {
                                           .sent_ms = sent_ms_of(now_.boot_time)});
         Bytes frame(header.begin(), header.end());
         frame.insert(frame.end(), body.begin(), body.end());
+        if (is_cut(index, *to) || (!cuts && is_routing(outgoing.kind))) continue;
         if (drops && drops(index, *to, outgoing.kind)) continue;
         const auto dials = [&](const LinkCommand& command) {
             return command.action == LinkAction::dial && command.peer == outgoing.to;
@@ -318,11 +319,16 @@ void Village::carry_out(std::size_t index, Effects& out) {
     if (!later.empty()) carry_out(index, later);
 }
 
+bool Village::is_cut(std::size_t one, std::size_t other) const {
+    return cuts && one != other && cuts(std::min(one, other), std::max(one, other));
+}
+
 void Village::carry_out_links(std::size_t index, const Effects& out) {
-    const LinkNews failed = dials_time_out ? LinkNews::unreachable : LinkNews::refused;
     for (const LinkCommand& command : out.links()) {
         const auto to = index_of(command.peer);
-        const bool there = to && houses_[*to].core != nullptr;
+        const bool is_apart = to && is_cut(index, *to);
+        const bool there = to && !is_apart && houses_[*to].core != nullptr;
+        const auto failed = dials_time_out || is_apart ? LinkNews::unreachable : LinkNews::refused;
         if (command.action == LinkAction::dial) {
             if (there) houses_[index].links[command.peer] = command.link;
             events_.push_back(

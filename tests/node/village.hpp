@@ -121,6 +121,10 @@ public:
     // Frames for which this returns true are lost.
     std::function<bool(std::size_t from, std::size_t to, Kind kind)> drops{};
 
+    // These pairs can neither dial nor hear each other. Only if it is set do the router's frames
+    // pass, because the frames that other tests lose would otherwise take a detour.
+    std::function<bool(std::size_t lower, std::size_t higher)> cuts{};
+
     // Frames take this much longer, and may be overtaken.
     std::function<Duration(std::size_t from, std::size_t to, Kind kind)> delays{};
 
@@ -191,6 +195,7 @@ private:
     };
 
     [[nodiscard]] std::optional<std::size_t> index_of(const NodeId& id) const;
+    [[nodiscard]] bool is_cut(std::size_t one, std::size_t other) const;
     [[nodiscard]] Setup setup_of(std::size_t index) const;
     [[nodiscard]] Moment now_at(std::size_t index) const;
     void step();
