@@ -1,7 +1,5 @@
 #include "runtime/cluster/joining.hpp"
 
-#include "base/rng.hpp"
-
 #include <algorithm>
 #include <chrono>
 #include <utility>
