@@ -122,6 +122,7 @@ nav:
       - Design:
           - internals/design/node.md
           - internals/design/membership.md
+          - internals/design/routes.md
           - internals/design/state.md
           - internals/design/agreement.md
           - internals/design/transactions.md
