@@ -18,7 +18,7 @@ using namespace std::chrono_literals;
 Result<HttpClient> client_for(const Invocation& call) {
     auto socket = node_socket(call);
     if (!socket) return tl::unexpected(socket.error());
-    return HttpClient(*socket, call.timeout + 500ms);
+    return HttpClient(*socket, call.timeout + 500ms, !call.timeout_given);
 }
 
 Value timeout_value(const Invocation& call) {

@@ -466,6 +466,7 @@ def connect(
             the running `starling dev`.
         url: The connection string of a mesh on other machines, or a file that holds one.
         timeout: How many seconds a call waits for its response, including across a node restart.
+            The default grows to ten round trips where the mesh has very long paths.
         grace: How many seconds running handlers get to finish after SIGTERM, and to end after they
             were asked to stop.
         version: A text such as a commit's id. Workers with different versions have different

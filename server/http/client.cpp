@@ -13,6 +13,7 @@
 #include <chrono>
 #include <optional>
 #include <thread>
+#include <utility>
 
 namespace starling::cli {
 
@@ -26,13 +27,28 @@ Result<HttpReply> HttpClient::exchange(const std::string& request,
     if (on_sent) on_sent();
     // A node may hold a write that differs from those of an earlier try of its step.
     const std::chrono::seconds held{process_step().empty() ? 0 : 11};
-    const auto deadline = Clock::now() + timeout_ + held;  // without the choice of a remote node
+    auto deadline = Clock::now() + timeout_ + held;  // without the choice of a remote node
+    bool may_grow = is_default_;
     while (!answer) {
+        if (Clock::now() >= deadline && std::exchange(may_grow, false)) {
+            deadline += grown_timeout() - timeout_;
+        }
         const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
         if (left.count() <= 0) return tl::unexpected(timed_out());
         poll_once({&channel}, left);
     }
     return *answer;
+}
+
+std::chrono::milliseconds HttpClient::grown_timeout() const {
+    constexpr std::chrono::milliseconds margin{500};
+    const Value page = HttpClient(path_, margin).get("/v1/members").value_or(Value());
+    std::int64_t farthest_us = 0;
+    for (const Value& member : list_at(page, "items")) {
+        farthest_us = std::max(farthest_us, number_at(member, "round_trip_us"));
+    }
+    const std::chrono::milliseconds round_trips{std::min<std::int64_t>(farthest_us / 100, 60'000)};
+    return std::max(timeout_, round_trips + margin);
 }
 
 // Nodes hide a second event or message with the same id, but two of them could both apply a write.

@@ -21,8 +21,9 @@ namespace starling::cli {
 
 class HttpClient {
 public:
-    HttpClient(std::string socket_path, std::chrono::milliseconds timeout)
-        : path_(std::move(socket_path)), timeout_(timeout) {}
+    // Like the node's own, a default timeout grows to ten of the node's longest round trips.
+    HttpClient(std::string socket_path, std::chrono::milliseconds timeout, bool is_default = false)
+        : path_(std::move(socket_path)), timeout_(timeout), is_default_(is_default) {}
 
     // The document of a 2xx answer, or the error that the node sent, or why there is no answer.
     [[nodiscard]] Result<Value> get(std::string_view target) const;
@@ -58,9 +59,11 @@ private:
     [[nodiscard]] Result<HttpReply> exchange(const std::string& request,
                                              const std::function<void()>& on_sent = {}) const;
     [[nodiscard]] Error timed_out() const;
+    [[nodiscard]] std::chrono::milliseconds grown_timeout() const;
 
     std::string path_;
     std::chrono::milliseconds timeout_;
+    bool is_default_;
 };
 
 }  // namespace starling::cli

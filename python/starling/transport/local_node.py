@@ -34,7 +34,7 @@ from ..named_errors import (
 )
 from ..steps import step_ids
 from ..tracing import Trace, current_trace
-from . import forks
+from . import forks, long_paths
 from .backoff import Backoff
 from .wire import (
     Broken,
@@ -303,6 +303,7 @@ class LocalNode:
             if (connection := self._free_connection(now)) is None:
                 connection, now = await self._connect(), self._loop.time()
             connection.deadline = now + seconds + GRACE
+            connection.may_wait_longer = is_pooled and self.timeout == long_paths.DEFAULT_TIMEOUT
             if self._looks is None and seconds < math.inf:
                 self._look_at_deadlines()
             reply = await connection.ask(request)
@@ -330,6 +331,8 @@ class LocalNode:
         for connection in list(self._connections):
             if connection.deadline <= now:
                 connection.close()
+            elif connection.may_wait_longer and connection.deadline - now < long_paths.ASKED_AHEAD:
+                long_paths.extend_soon(connection, self._connect)
             first = min(first, connection.deadline)
         self._looks = (
             self._loop.call_later(LOOK, self._look_at_deadlines) if first < math.inf else None

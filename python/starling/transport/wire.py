@@ -187,6 +187,7 @@ class Connection(asyncio.Protocol):
         "_transport",
         "deadline",
         "is_open",
+        "may_wait_longer",
         "remote",
     )
 
@@ -203,6 +204,7 @@ class Connection(asyncio.Protocol):
         self.remote: Remote | None = None
         self._token = ""  # of the latest request
         self.deadline = math.inf  # of the answer; whoever owns the connection looks at it
+        self.may_wait_longer = False  # see long_paths.py
 
     def ask(self, request: bytes) -> asyncio.Future[Reply]:
         """Sends a request with one write. The answer fails with Broken when the connection ends."""

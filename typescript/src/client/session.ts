@@ -5,7 +5,7 @@ import type { Routes, Status, Written } from "../generated/routes.js";
 import { type Abortable, type Duration, type Fields, milliseconds } from "../options.js";
 import { causeHeader, scopes, traceOf } from "../scope.js";
 import type { Call } from "../steps/call.js";
-import { type Sending, Transport } from "../transport/transport.js";
+import { DEFAULT_TIMEOUT, type Sending, Transport } from "../transport/transport.js";
 import { queryOf, randomId } from "../values.js";
 
 export interface ConnectOptions {
@@ -59,7 +59,8 @@ export class Session {
       }
       console.error(`starling: ${line}`);
     };
-    this.transport = new Transport(options, milliseconds("timeout", options.timeout ?? 5000), log);
+    const timeout = milliseconds("timeout", options.timeout ?? DEFAULT_TIMEOUT);
+    this.transport = new Transport(options, timeout, log);
   }
 
   /** Throws unless a supported node responds. */

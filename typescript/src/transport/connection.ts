@@ -75,6 +75,13 @@ export class Connection {
     });
   }
 
+  /** The open request now has this much time left. */
+  waitFor(patience: number): void {
+    if (!this.#answer) return;
+    this.#cancelTimer?.();
+    this.#cancelTimer = after(patience, () => this.close(Late), false);
+  }
+
   /**
    * Yields "opened", which comes from this package, and then the events. It returns the reply that
    * ends the stream, and throws Broken if the connection ends first.

@@ -8,9 +8,9 @@ import {
   CommitStalled, ConnectionLost, DiskStalled, errorOf, isPassing, NodeUnreachable, NotReady,
   Overloaded, StarlingError, TimedOut, TooManyConnections,
 } from "../errors.js";
-import type { Endpoints } from "../generated/routes.js";
+import type { Endpoints, Member } from "../generated/routes.js";
 import { scopes } from "../scope.js";
-import { backoffOf, LAST_PAUSE, onAbort, pause, Turns } from "../timing.js";
+import { after, backoffOf, LAST_PAUSE, onAbort, pause, Turns } from "../timing.js";
 import { encode } from "../values.js";
 import {
   Broken, Connection, documentIn, Late, type Reply, type StreamEvent,
@@ -25,6 +25,8 @@ const IDLE_MAX = 20_000; // a node closes a connection that is idle for 60 s
 const CLOSED = "this connection to the mesh was closed";
 const HELD = 11_000; // a node may hold a write that differs from those of a step's earlier try
 const MARGIN = 500; // more than a node takes beyond the timeout of a request
+const ASKED_AHEAD = 400; // of a deadline; the node's own timeout has passed by then
+export const DEFAULT_TIMEOUT = 5000;
 
 export interface Sending {
   /** Repeating the request does nothing twice. */
@@ -254,6 +256,13 @@ export class Transport {
     const request = peer.frame(call.message);
     const forget = call.signal && onAbort(call.signal, () => connection.close());
     call.peer = peer;
+    let isOver = false;
+    const extend = async () => {
+      const more = await this.#timeBeyondDefault(peer).catch(() => 0);
+      if (more > 0 && !isOver) connection.waitFor(more + ASKED_AHEAD);
+    };
+    const mayGrow = call.waits === undefined && this.timeout === DEFAULT_TIMEOUT;
+    const cancel = mayGrow && after(patience + MARGIN - ASKED_AHEAD, () => void extend(), false);
     try {
       const reply = await connection.ask(request, patience + MARGIN);
       const isStale = peer.isStale?.(reply, request);
@@ -268,7 +277,23 @@ export class Transport {
       const message = `the node at ${peer.address} did not respond within ${patience} ms`;
       throw new TimedOut(message, { hint, changed: "unknown" });
     } finally {
+      isOver = true;
+      if (cancel) cancel();
       forget?.();
+    }
+  }
+
+  /** The node lets a default timeout grow to ten of its longest round trips, up to a minute. */
+  async #timeBeyondDefault(peer: Peer): Promise<number> {
+    const connection = await this.#connect(peer);
+    try {
+      const request = peer.frame({ method: "GET", target: "/v1/members" });
+      const reply = await connection.ask(request, ASKED_AHEAD, false);
+      const { items } = documentIn(reply) as { items: Member[] };
+      const farthest = Math.max(0, ...items.map((each) => each.round_trip_us ?? 0)) / 1000;
+      return Math.min(10 * farthest, 60_000) - DEFAULT_TIMEOUT;
+    } finally {
+      connection.close();
     }
   }
 

@@ -1,0 +1,30 @@
+"""The default timeout grows with the node's longest round trip."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+import pytest
+from fake_node import HANG, fake_node
+
+import starling
+from starling.transport import long_paths
+
+
+@pytest.mark.parametrize(("timeout", "grows"), [(0.2, True), (0.3, False)])
+async def test_only_the_default_timeout_waits_for_ten_round_trips(
+    timeout: float, grows: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(long_paths, "DEFAULT_TIMEOUT", 0.2)
+
+    def answer(_method: str, path: str, _fields: Any) -> Any:
+        return {"items": [{"round_trip_us": 3_000_000}]} if path == "/v1/members" else HANG
+
+    async with (
+        fake_node(answer) as (_, address),
+        starling.connect("ann", node=address, timeout=timeout) as mesh,
+    ):
+        with pytest.raises((TimeoutError, starling.Error)) as raised:
+            await asyncio.wait_for(mesh.get("k"), 3)
+        assert isinstance(raised.value, starling.Error) != grows
