@@ -360,7 +360,9 @@ bool Links::introduce(const NodeId& from, Boot boot, LinkId link) {
 }
 
 Links::Outlet& Links::make(const NodeId& peer) {
-    if (outlets_.insert(peer, {})) peers_.insert(std::ranges::lower_bound(peers_, peer), peer);
+    if (Outlet* known = outlets_.find(peer)) return *known;  // an insert may move all outlets
+    outlets_.insert(peer, {});
+    peers_.insert(std::ranges::lower_bound(peers_, peer), peer);
     return *outlets_.find(peer);
 }
 
