@@ -55,7 +55,7 @@ Result<Plan> plan_of(const agents::Scenario& scenario) {
     // Agents are written for one network, so the swarm's graphs are not for them.
     if (scenario.plan.empty()) plan->graph = {};
     if (scenario.graph.empty()) return plan;
-    if (plan->graph.shape != Shape::full) {
+    if (plan->graph.shape != GraphShape::full) {
         return failure(ErrorCode::invalid, "plan_invalid",
                        "the scenario has a graph, and its plan has another",
                        "leave Scenario::graph empty, or remove [graph] from the plan");

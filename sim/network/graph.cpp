@@ -28,11 +28,11 @@ std::int64_t ceiling_root(std::int64_t square) {
 }  // namespace
 
 bool GraphModel::uses(std::string_view field) const {
-    if (field == "columns") return shape == Shape::grid;
-    if (field == "gateways") return shape == Shape::sites;
-    if (field == "range" || field == "speed") return shape == Shape::radios;
-    if (field == "degree") return shape == Shape::random;
-    return shape != Shape::full;
+    if (field == "columns") return shape == GraphShape::grid;
+    if (field == "gateways") return shape == GraphShape::sites;
+    if (field == "range" || field == "speed") return shape == GraphShape::radios;
+    if (field == "degree") return shape == GraphShape::random;
+    return shape != GraphShape::full;
 }
 
 Graph::Graph(const GraphModel& model, std::uint32_t hosts, std::uint64_t seed)
@@ -41,28 +41,28 @@ Graph::Graph(const GraphModel& model, std::uint32_t hosts, std::uint64_t seed)
     for (std::uint32_t high = 1; high < hosts; ++high) {
         for (std::uint32_t low = 0; low < high; ++low) set_link(low, high, is_in_shape(low, high));
     }
-    if (model.shape == Shape::random) draw_links();
-    if (model.shape == Shape::radios) place_radios();
+    if (model.shape == GraphShape::random) draw_links();
+    if (model.shape == GraphShape::radios) place_radios();
 }
 
 bool Graph::is_in_shape(std::uint32_t low, std::uint32_t high) const {
     const std::uint32_t half = (hosts_ + 1) / 2;
     switch (model_.shape) {
-        case Shape::full:
+        case GraphShape::full:
             return true;
-        case Shape::star:
+        case GraphShape::star:
             return low == 0;
-        case Shape::line:
+        case GraphShape::line:
             return high == low + 1;
-        case Shape::ring:
+        case GraphShape::ring:
             return high == low + 1 || high - low + 1 == hosts_;
-        case Shape::grid:
+        case GraphShape::grid:
             return high == low + model_.columns || (high == low + 1 && high % model_.columns != 0);
-        case Shape::sites:
+        case GraphShape::sites:
             if ((low < half) == (high < half)) return true;
             return low < model_.gateways && high - half < model_.gateways;
-        case Shape::radios:
-        case Shape::random:
+        case GraphShape::radios:
+        case GraphShape::random:
             break;
     }
     return false;

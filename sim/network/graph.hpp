@@ -23,16 +23,16 @@
 
 namespace starling::sim {
 
-enum class Shape : std::uint8_t { full, star, line, ring, grid, sites, radios, random };
+enum class GraphShape : std::uint8_t { full, star, line, ring, grid, sites, radios, random };
 
-inline constexpr std::array<std::string_view, 8> shape_names{"full", "star",  "line",   "ring",
+inline constexpr std::array<std::string_view, 8> graph_shape_names{"full", "star",  "line",   "ring",
                                                              "grid", "sites", "radios", "random"};
 
 inline constexpr std::uint32_t graph_nodes_max = 1024;
 inline constexpr Duration radio_step = std::chrono::milliseconds{250};
 
 struct GraphModel {
-    Shape shape = Shape::full;
+    GraphShape shape = GraphShape::full;
     Duration from = std::chrono::seconds{5};  // before then, and from `until`, all pairs are linked
     Duration until = std::chrono::hours{24};
     std::uint32_t columns = 0;      // 0: about as many as rows
@@ -41,7 +41,7 @@ struct GraphModel {
     std::uint32_t speed = 0;        // in those per second
     std::uint32_t degree = 3;       // the mean number of a host's links
 
-    [[nodiscard]] bool moves() const { return shape == Shape::radios && speed > 0; }
+    [[nodiscard]] bool moves() const { return shape == GraphShape::radios && speed > 0; }
 
     // Whether the field of this name has any effect on the shape.
     [[nodiscard]] bool uses(std::string_view field) const;

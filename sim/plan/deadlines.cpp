@@ -28,7 +28,7 @@ Duration longest_hop(const Plan& plan) {
 }  // namespace
 
 Duration longest_way(const Plan& plan) {
-    if (plan.graph.shape == Shape::full) return longest_hop(plan);
+    if (plan.graph.shape == GraphShape::full) return longest_hop(plan);
     if (plan.graph.moves()) return longest_hop(plan) * (plan.nodes - 1);
     return longest_hop(plan) * Graph(plan.graph, plan.nodes, plan.seed).hops_across();
 }

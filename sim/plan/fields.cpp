@@ -130,7 +130,7 @@ constexpr auto fields = std::to_array<PlanField>({
     share<net, &NetworkModel::loss>({"network", "loss"}),
     loss_until_field(),
     number<net, &NetworkModel::guests>({"network", "relayed"}, 0, 128),
-    number<graph_model, &GraphModel::shape>({"graph", "shape"}, 0, shape_names.size() - 1),
+    number<graph_model, &GraphModel::shape>({"graph", "shape"}, 0, graph_shape_names.size() - 1),
     time<graph_model, &GraphModel::from>({"graph", "from"}, 0s, plan_duration_max),
     time<graph_model, &GraphModel::until>({"graph", "until"}, 0s, plan_duration_max),
     number<graph_model, &GraphModel::columns>({"graph", "columns"}, 0, graph_nodes_max),

@@ -182,7 +182,7 @@ std::optional<PlanFlaw> flaw_of_guests(const Plan& plan) {
 
 std::optional<PlanFlaw> flaw_of_graph(const Plan& plan) {
     const GraphModel& graph = plan.graph;
-    if (graph.shape == Shape::full) return std::nullopt;
+    if (graph.shape == GraphShape::full) return std::nullopt;
     const auto flawed = [](std::string_view name, std::string what) {
         const auto field = std::ranges::find(plan_fields(), name, &PlanField::name);
         return PlanFlaw{PlanPart::field, static_cast<std::size_t>(field - plan_fields().begin()),

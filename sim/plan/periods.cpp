@@ -54,7 +54,7 @@ std::vector<FaultPeriod> fault_periods(const Plan& plan) {
         changes.insert({fault.at, std::min(fault.at + fault.lasts, plan.healed_at)});
     }
     std::optional<Graph> graph;
-    if (plan.graph.shape != Shape::full) {
+    if (plan.graph.shape != GraphShape::full) {
         graph.emplace(plan.graph, plan.nodes, plan.seed);
         changes.insert({std::min(plan.graph.from, plan.healed_at),
                         std::min(plan.graph.until, plan.healed_at)});

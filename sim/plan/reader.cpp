@@ -21,15 +21,15 @@ struct Place {
 };
 
 Read<std::uint64_t> take_shape(PlanCursor& cursor) {
-    const auto found = std::ranges::find(shape_names, cursor.word());
-    if (found == shape_names.end()) {
+    const auto found = std::ranges::find(graph_shape_names, cursor.word());
+    if (found == graph_shape_names.end()) {
         std::string known;
-        for (const std::string_view name : shape_names)
+        for (const std::string_view name : graph_shape_names)
             known += (known.empty() ? "a shape: " : ", ") + std::string(name);
         return tl::unexpected(mistake_at(cursor, known));
     }
     cursor.take_word();
-    return static_cast<std::uint64_t>(found - shape_names.begin());
+    return static_cast<std::uint64_t>(found - graph_shape_names.begin());
 }
 
 class PlanReader {
@@ -146,7 +146,7 @@ private:
             if (field.section != "graph" || field.name == "shape" || plan_.graph.uses(field.name))
                 continue;
             const std::string_view shape =
-                shape_names.at(static_cast<std::size_t>(plan_.graph.shape));
+                graph_shape_names.at(static_cast<std::size_t>(plan_.graph.shape));
             return failed(
                 place, std::string(field.name) + " has no effect with shape=" + std::string(shape));
         }

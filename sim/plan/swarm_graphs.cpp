@@ -13,7 +13,7 @@ GraphModel any_graph(const Plan& plan, Rng& rng) {
     GraphModel graph;
     // Half of them are random ones.
     const std::uint64_t shape = rng.between(1, 12);
-    graph.shape = std::min(static_cast<Shape>(shape), Shape::random);
+    graph.shape = std::min(static_cast<GraphShape>(shape), GraphShape::random);
     graph.from = rng.between(Duration{std::chrono::seconds{3}}, plan.healed_at / 4);
     const auto between = [&](std::uint64_t low, std::uint64_t high) {
         return static_cast<std::uint32_t>(rng.between(low, high));
@@ -61,7 +61,7 @@ void shape_network(Plan& plan, Focus focus) {
     // needs links that stay.
     const bool finds_hosts = !newcomers_of(plan).empty() ||
                              std::ranges::any_of(plan.faults, changes_address, &Fault::kind);
-    if (plan.graph.moves() || (plan.graph.shape != Shape::full && finds_hosts))
+    if (plan.graph.moves() || (plan.graph.shape != GraphShape::full && finds_hosts))
         plan.graph.until = plan.healed_at;
     if (is_usual && is_narrow && plan.load.progress == 0) narrow_a_link(plan, rng);
 }

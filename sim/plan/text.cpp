@@ -53,7 +53,7 @@ std::string field_text(const Plan& plan, const PlanField& field) {
     if (field.section == "network" && field.name == "latency" && !regions.source.empty()) {
         return name + regions.source + region_fields_text(regions);
     }
-    if (field.name == "shape") return name + std::string(shape_names.at(field.read(plan)));
+    if (field.name == "shape") return name + std::string(graph_shape_names.at(field.read(plan)));
     return name + text_of(field.quantity, field.read(plan));
 }
 

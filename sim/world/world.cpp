@@ -236,7 +236,7 @@ void World::start_founders() {
 
 void World::begin() {
     start_founders();
-    if (plan_.graph.shape != Shape::full)
+    if (plan_.graph.shape != GraphShape::full)
         timetable_.push(plan_.graph.from, {Happening::graph, 0, 0});
     for (std::uint32_t line = 0; line < plan_.faults.size(); ++line) {
         const Fault& fault = plan_.faults[line];

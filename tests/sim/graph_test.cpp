@@ -72,9 +72,9 @@ TEST_CASE("each shape links the pairs that its name says", "[sim][graph]") {
 
 TEST_CASE("drawn graphs are connected, also while their radios move", "[sim][graph]") {
     for (std::uint64_t seed = 1; seed <= 20; ++seed) {
-        CHECK(is_connected(Graph({.shape = Shape::random, .degree = 1}, 12, seed), 12));
-        CHECK(is_connected(Graph({.shape = Shape::radios, .range = 0}, 4, seed), 4));
-        Graph radios({.shape = Shape::radios, .speed = 50'000}, 12, seed);
+        CHECK(is_connected(Graph({.shape = GraphShape::random, .degree = 1}, 12, seed), 12));
+        CHECK(is_connected(Graph({.shape = GraphShape::radios, .range = 0}, 4, seed), 4));
+        Graph radios({.shape = GraphShape::radios, .speed = 50'000}, 12, seed);
         int changes = 0;
         for (int step = 0; step < 200; ++step) {
             changes += radios.step() ? 1 : 0;
@@ -124,16 +124,16 @@ TEST_CASE("a plan with packet loss says how long it lasts", "[sim][plan_text]") 
 
 TEST_CASE("the swarm draws every shape", "[sim][graph]") {
     const Focus focus = GENERATE(Focus::none, Focus::graphs);
-    std::set<Shape> shapes;
+    std::set<GraphShape> shapes;
     for (std::uint64_t seed = 1; seed <= 1000; ++seed)
         shapes.insert(swarm_plan(swarm_options(seed, focus))->graph.shape);
-    CHECK(shapes.size() == shape_names.size() - (focus == Focus::graphs ? 1 : 0));
+    CHECK(shapes.size() == graph_shape_names.size() - (focus == Focus::graphs ? 1 : 0));
 }
 
 TEST_CASE("a pair outside the graph exchanges nothing until the graph ends", "[sim][graph]") {
     NetworkWorld world(1, 3);
     world.connect(0, 2);
-    const Graph line({.shape = Shape::line}, 3, 1);
+    const Graph line({.shape = GraphShape::line}, 3, 1);
     world.network.set_graph(&line, world.now);
     world.send(0, 2, "far");
     world.run(2s);
@@ -180,7 +180,7 @@ TEST_CASE("connections share a narrow link, and a heartbeat passes their data", 
 
 TEST_CASE("a cut parts only the hosts that have no path around it", "[sim][checks]") {
     History history = running(4);
-    const Graph ring({.shape = Shape::ring}, 4, 1);
+    const Graph ring({.shape = GraphShape::ring}, 4, 1);
     history.on_graph(&ring, 5s);
     history.on_fault(between(FaultKind::cut, {0}, {1}), Phase::begins, 10s);
     CHECK_FALSE(history.lacked_path(0, 1, {8s, 20s}));
