@@ -23,9 +23,9 @@ void SendWindow::on_sent(std::size_t bytes, Duration now) {
 
 void SendWindow::on_acknowledged(std::uint64_t total, Duration least_round_trip, Duration now) {
     acknowledged_ = std::clamp(total, acknowledged_, sent_);
-    if (round_ || under_way() >= size_ / 4) used_at_ = now;
+    if (round_ || under_way() >= size_ / 4) used_at_ = std::max(used_at_, now);
     if (!round_ || acknowledged_ < round_->end) return;
-    resize(now - round_->began, least_round_trip);
+    resize(std::max(now - round_->began, Duration{}), least_round_trip);
     round_.reset();
 }
 

@@ -145,8 +145,10 @@ bool Link::send(Message& message, BootTime now) {
 void Link::read_acknowledgements(BootTime now) {
     const auto progress = handshake_bytes_ ? socket_->progress() : std::nullopt;
     if (!handshake_bytes_ || !progress || progress->acknowledged < *handshake_bytes_) return;
+    // A busy driver looks late. That is not the link's delay, and must not shrink the window.
+    const BootTime seen = std::min(now, look_at_.value_or(now));
     window_.on_acknowledged(progress->acknowledged - *handshake_bytes_, progress->least_round_trip,
-                            now.time_since_epoch());
+                            seen.time_since_epoch());
 }
 
 void Link::plan_look(BootTime now) {  // I2

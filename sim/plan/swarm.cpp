@@ -493,7 +493,7 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
         lose_members(plan, rng_of(plan.seed, SwarmDraw::losses));
     if (!alone || options.focus >= Focus::progress)
         let_faults_last(plan, options.focus, rng_of(plan.seed, SwarmDraw::lasting));
-    shape_network(plan, options.focus);
+    if (!alone || options.focus == Focus::graphs) shape_network(plan, options.focus);
     return plan;
 }
 

@@ -199,6 +199,7 @@ TEST_CASE("a vote overtakes the bulk data of a real link", "[io][transport]") {
     Station ann(1);
     Station bob(2);
     REQUIRE(linked(ann, bob));
+    ann.transport->set_level(level_16);
     for (const char each : {'a', 'b', 'a'})
         ann.send(bob, Kind::batches, std::string(200'000, each));
     ann.send(bob, Kind::accept, "vote");

@@ -335,9 +335,10 @@ TEST_CASE("what waits for a peer that does not read leaves when it reads again",
     REQUIRE(linked(ann, bob));
     bob.frames.clear();
     bob.reading = false;
-    const std::string large(limits::body_bytes, 'x');
     std::size_t sent = 0;
     REQUIRE(until({&ann, &bob}, [&] {
+        std::string large = std::to_string(sent);  // a lane holds equal frames only once
+        large.resize(limits::body_bytes);
         if (ann.send(bob, Kind::batches, large) == SendVerdict::queue_full) return true;
         ++sent;
         return false;
@@ -361,8 +362,8 @@ TEST_CASE("a transport under load closes within a second", "[io][transport]") {
     auto bob = std::make_unique<Station>(std::uint8_t{2});
     REQUIRE(linked(ann, *bob));
     bob->reading = false;
-    const std::string large(limits::body_bytes, 'x');
-    for (int i = 0; i < 200; ++i) ann.send(*bob, Kind::batches, large);
+    for (int i = 0; i < 200; ++i)
+        ann.send(*bob, Kind::batches, std::string(limits::body_bytes, static_cast<char>(i)));
     const auto start = read_clocks().boot_time;
     ann.transport.reset();
     bob.reset();

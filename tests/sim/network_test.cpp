@@ -308,20 +308,19 @@ TEST_CASE("a process that does not read fills the pipe, then the queue, then fra
     NetworkWorld world;
     world.connect(ann, bob);
     world.reads = false;
-    const std::string large(100'000, 'x');
-    for (int i = 0; i < 40; ++i) {
-        world.send(ann, bob, large);
+    for (int i = 0; i < 71; ++i) {
+        world.send(ann, bob, std::string(100'000, static_cast<char>(i)));
         world.run(1ms);
     }
     CHECK(world.heard.size() == 20);    // 2 MiB
-    CHECK(world.dropped.size() == 10);  // 1 MiB more is queued
+    CHECK(world.dropped.size() == 10);  // 4 MiB more are queued
     world.reads = true;
     for (const Arrival& arrival : world.unread) {
         world.network.consumed(arrival, world.now);
         world.bodies.release(arrival.body);
     }
     world.run(1s);
-    CHECK(world.heard.size() == 30);
+    CHECK(world.heard.size() == 61);
     CHECK(world.bodies.in_use() == 0);
 }
 

@@ -102,7 +102,7 @@ TEST_CASE("a throttled host sends its bytes one after another, and at once when 
           "[sim][weather]") {
     NetworkWorld world;
     world.connect(ann, bob);
-    world.network.throttle(ann, 1010, world.now);  // ten frames a second
+    world.network.throttle(ann, 1880, world.now);  // ten frames a second, with 87 bytes of headers
     const std::string body(101 - limits::frame_header_bytes, 'x');
     for (int i = 0; i < 100; ++i) world.send(ann, bob, body);
     world.run(1s + 5ms);
