@@ -25,8 +25,8 @@ namespace starling::sim {
 
 enum class GraphShape : std::uint8_t { full, star, line, ring, grid, sites, radios, random };
 
-inline constexpr std::array<std::string_view, 8> graph_shape_names{"full", "star",  "line",   "ring",
-                                                             "grid", "sites", "radios", "random"};
+inline constexpr std::array<std::string_view, 8> graph_shape_names{
+    "full", "star", "line", "ring", "grid", "sites", "radios", "random"};
 
 inline constexpr std::uint32_t graph_nodes_max = 1024;
 inline constexpr Duration radio_step = std::chrono::milliseconds{250};
