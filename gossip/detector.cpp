@@ -133,7 +133,7 @@ void Detector::judge_one(const Evidence& evidence, const NodeId& subject, JudgeT
         suspicion.since = now;
         found.push_back({subject, Finding::suspect, Cause::silent, votes.down});
     }
-    suspicion.expiry = suspicion.since + time_to_refute(evidence, subject, votes);
+    suspicion.expiry = suspicion.since + time_to_refute(evidence, subject, votes) + evidence.grace;
     if (STARLING_MUTANT(38, now < suspicion.expiry, false)) return;
     suspects_.erase(subject);
     STARLING_PROBE(silent_dies);

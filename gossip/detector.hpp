@@ -69,6 +69,7 @@ public:
         const Rings& rings;
         const Heartbeats& heartbeats;
         const Opinions& opinions;
+        Duration grace{};  // see Paths
     };
 
     // What changed since the last call.  A member found dead stays in the evidence until the caller

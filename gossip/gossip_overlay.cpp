@@ -84,6 +84,7 @@ void Gossip::on_rings_changed(BootTime now) {
 
 void Gossip::on_paths(Paths paths) {
     if (paths == paths_) return;
+    if (paths.grace != paths_.grace) judged_.reset();
     paths_ = std::move(paths);
     heartbeats_.follow(paths_);
     tell_observers();

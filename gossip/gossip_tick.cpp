@@ -138,7 +138,10 @@ void Gossip::on_life(const NodeId& peer, Heard heard, Moment now, Effects& out) 
 // ---------------------------------------------------------------- detection
 
 Detector::Evidence Gossip::evidence() const {
-    return {self_, heartbeats_.may_publish(judge_.now()), members_, rings_, heartbeats_, opinions_};
+    return {self_,       heartbeats_.may_publish(judge_.now()),
+            members_,    rings_,
+            heartbeats_, opinions_,
+            paths_.grace};
 }
 
 Gossip::Basis Gossip::basis() const {

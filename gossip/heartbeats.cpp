@@ -352,8 +352,9 @@ bool Heartbeats::most_silent(std::size_t silent) const {
 JudgeTime Heartbeats::due_for_ping(const Watch& watch) {
     const JudgeTime rested = std::max(watch.heard, watch.pinged) + limits::heartbeat_period;
     if (!watch.promised || watch.round_trip == Duration::zero()) return rested;
-    return std::min(std::max(rested, *watch.promised + beat_lateness),
-                    watch.pinged + measured_every);
+    const JudgeTime missed = std::max(rested, *watch.promised + beat_lateness);
+    if (watch.has_path) return missed;  // the map measures the round trip
+    return std::min(missed, watch.pinged + measured_every);
 }
 
 JudgeTime Heartbeats::routine_at(Duration early) const {

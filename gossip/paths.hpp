@@ -26,6 +26,7 @@ struct Paths {
     std::vector<NodeId> hops{};        // with a map: the peers of direct links, ascending
     std::vector<MappedPath> mapped{};  // with a map: ascending by member
     Duration farthest{};               // the longest round trip of a path or a detour
+    Duration grace{};  // the router seeks paths, so a silent suspect has this much more time
 
     [[nodiscard]] const MappedPath* find(const NodeId& member) const {
         const auto found = std::ranges::lower_bound(mapped, member, {}, &MappedPath::member);

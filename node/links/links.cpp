@@ -222,7 +222,6 @@ void Links::on_connected(const NodeId& peer, Moment now, Effects& out) {
     Outlet& outlet = *outlets_.find(peer);
     outlet.state = State::up;
     outlet.since = now.boot_time;
-    outlet.failure.reset();
     outlet.attempts = 0;
     outlet.used = now.boot_time;
     if (!outlet.kept) look_by(outlet.used + unused_kept);
@@ -330,7 +329,6 @@ OutletView Links::view(const NodeId& peer) const {
             .is_dialling = has_trial || tries,
             .has_trial_connected = outlet->has_trial_connected,
             .since = outlet->since,
-            .failure = outlet->failure,
             .handshake = outlet->handshake};
 }
 
@@ -421,9 +419,7 @@ void Links::pause(Outlet& outlet, Moment now) {
 
 void Links::report(const NodeId& peer, LinkChange change, std::uint32_t detail, Effects& out) {
     ++version_;
-    Outlet& outlet = *outlets_.find(peer);
-    const LinkId link = outlet.link;
-    if (change != LinkChange::up && change != LinkChange::lost) outlet.failure = change;
+    const LinkId link = link_to(peer);
     if (change == LinkChange::up) {
         out.trace(Event::link_up, peer.prefix(), link.value);
     } else {

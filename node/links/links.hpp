@@ -94,9 +94,8 @@ struct OutletView {
     bool is_wanted = false;    // by the cores, and not only by the router
     bool is_dialling = false;  // or probing; also for a trial
     bool has_trial_connected = false;
-    BootTime since{};                     // when it came up, or else began to try
-    std::optional<LinkChange> failure{};  // the last one since it was up
-    Duration handshake{};                 // how long its last successful dial took
+    BootTime since{};      // when it came up, or else began to try
+    Duration handshake{};  // how long its last successful dial took
 
     [[nodiscard]] bool is_direct() const { return is_up && !is_routed; }
 };
@@ -201,7 +200,6 @@ private:
         BootTime since{};
         BootTime dialled{};
         Duration handshake{};
-        std::optional<LinkChange> failure;
     };
 
     struct Inlet {

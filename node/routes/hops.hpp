@@ -51,6 +51,8 @@ public:
     // Null unless it is in use.
     [[nodiscard]] const HopMap* map() const { return is_used_ ? &map_ : nullptr; }
 
+    [[nodiscard]] bool is_running() const { return until_.has_value(); }
+
     [[nodiscard]] BootTime began() const { return began_; }
 
     // From then on, the direct link to this peer has failed unless the map has it.

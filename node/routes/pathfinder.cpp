@@ -17,6 +17,7 @@ constexpr Duration drain_time = 1s;
 constexpr Duration pathless_max = 10s;  // as long as a cut connection lasts
 constexpr Duration probe_pause_max = 2s;
 constexpr Duration pause_outlived = 3s;  // a paused member is dead by then (I3)
+constexpr Duration grace_min = 750ms;
 constexpr Duration quorum_missed = 2s;
 constexpr Duration detour_lasting = 5s;  // its first trial has failed by then
 constexpr Duration review_period = 1s;   // while anything is routed, or in trouble
@@ -58,18 +59,17 @@ bool Pathfinder::on_link(const LinkChanged& changed, BootTime now) {
         parts_.tunnels.open(*member, view.link, known_way(peer, now).value_or(Way{}));
     }
     trials_.erase(peer);
+    silences_.erase(peer);
     if (changed.change != LinkChange::lost) greeted_.erase(peer);
-    if (changed.change == LinkChange::failed) {
-        unanswered_.insert(peer);
-    } else {
-        unanswered_.erase(peer);
-    }
-    if (changed.change == LinkChange::up) refusals_.erase(peer);
-    if (changed.change != LinkChange::refused) return true;
+    if (changed.change == LinkChange::up) failures_.erase(peer);
+    if (changed.change == LinkChange::up || changed.change == LinkChange::lost) return true;
     if (const auto known = parts_.host.member_with(peer.prefix())) {
-        Refusal& refusal = refusals_.try_emplace(peer, Refusal{known->boot, now}).first->second;
-        if (refusal.boot != known->boot) refusal = {known->boot, now};
+        Failure& failure = failures_[peer];
+        if (failure.boot != known->boot || failure.how != changed.change) {
+            failure = {known->boot, now, changed.change};
+        }
     }
+    if (changed.change != LinkChange::refused) return true;
     parts_.hops.on_refused(peer, now);
     seen_.erase(peer);
     const HopMap* map = parts_.hops.map();
@@ -86,8 +86,7 @@ void Pathfinder::on_greeted(const NodeId& peer, BootTime now) {
 void Pathfinder::forget(const NodeId& peer) {
     troubles_.erase(peer);
     trials_.erase(peer);
-    refusals_.erase(peer);
-    unanswered_.erase(peer);
+    failures_.erase(peer);
 }
 
 void Pathfinder::on_sighting(Sighting sighting, Moment moment, Effects& out) {
@@ -115,11 +114,11 @@ bool Pathfinder::on_conditions(const RouterTick& tick, BootTime now) {
     if (!began_) began_ = now;
     const bool has_changed = tick.has_quorum == without_quorum_.has_value();
     if (has_changed) without_quorum_ = tick.has_quorum ? std::nullopt : std::optional(now);
-    if (overdue_.empty() && tick.overdue.empty()) return has_changed;
-    const bool is_same = std::ranges::equal(overdue_, tick.overdue, {}, &gossip::Overdue::subject,
-                                            &gossip::Overdue::subject);
-    overdue_ = tick.overdue;
-    return has_changed || !is_same;
+    const std::size_t known = silences_.size();
+    for (const auto& [subject, waited, round_trip] : tick.overdue) {
+        silences_.try_emplace(subject, Silence{now - waited, round_trip});
+    }
+    return has_changed || silences_.size() != known;
 }
 
 // ---------------------------------------------------------------- links
@@ -134,6 +133,12 @@ std::optional<BootTime> Pathfinder::review(Moment now, Effects& out) {
     due_.reset();
     std::erase_if(seen_, [&](const auto& each) { return time - each.second.at > sighting_holds; });
     std::erase_if(greeted_, [&](const auto& each) { return time - each.second >= greeting_holds; });
+    std::erase_if(silences_, [&](const auto& each) {
+        const HopMap* map = parts_.hops.map();
+        if (map != nullptr && map->distance(each.first.prefix()) > 0) return true;
+        const auto member = parts_.host.member_with(each.first.prefix());
+        return !member || !member->is_alive;
+    });
     review_refusals(now, out);
     for (auto& [peer, trouble] : troubles_) trouble.is_current = false;
     for (const NodeId& peer : std::vector(parts_.links.peers())) {
@@ -149,6 +154,7 @@ std::optional<BootTime> Pathfinder::review(Moment now, Effects& out) {
     }
     end_troubles(now, out);
     if (needs_map(time)) parts_.hops.need(time, out);
+    review_grace(time);
     const bool is_calm = troubles_.empty() && parts_.tunnels.outflows().empty();
     if (!is_calm || parts_.hops.map() != nullptr) due_ = earlier(due_, time + review_period);
     return due_;
@@ -156,10 +162,13 @@ std::optional<BootTime> Pathfinder::review(Moment now, Effects& out) {
 
 // The first dial measures the round trip too, before heartbeats have done so.
 bool Pathfinder::is_silent(const NodeId& peer, const OutletView& view, BootTime now) {
-    const auto found = std::ranges::find(overdue_, peer, &gossip::Overdue::subject);
-    if (found == overdue_.end()) return false;
-    const Duration trip = found->round_trip > Duration{} ? found->round_trip : view.handshake / 4;
-    return has_come(std::max(now - found->waited, view.since) + trip + silence_tolerated, now);
+    const auto found = silences_.find(peer);
+    if (found == silences_.end()) return false;
+    const auto [since, measured] = found->second;
+    const Duration trip = measured > Duration{} ? measured : view.handshake / 4;
+    // The peer may have to dial before it can respond over a new link.
+    const BootTime asked = std::max(since, view.since + view.handshake);
+    return has_come(asked + trip + silence_tolerated, now);
 }
 
 // These three return whether the link is in trouble.
@@ -233,16 +242,20 @@ bool Pathfinder::review_unlinked(const RouterHost::Known& peer, const OutletView
         take_way(peer.id, *known_way(peer.id, time), now, out);
         return false;
     }
-    if (!peer.is_alive || view.failure == LinkChange::denied) return false;
-    if (view.failure == LinkChange::failed) return true;
-    if (const auto refusal = refusals_.find(peer.id);
-        view.failure == LinkChange::refused && refusal != refusals_.end()) {
-        return refusal->second.boot == peer.boot &&
-               has_come(refusal->second.first + refusal_outlived + 2 * parts_.host.farthest(),
-                        time);
+    if (!peer.is_alive) return false;
+    BootTime since = view.since;
+    if (const auto found = failures_.find(peer.id); found != failures_.end()) {
+        Failure& failure = found->second;
+        if (failure.boot != peer.boot) failure = {peer.boot, time};
+        if (failure.how == LinkChange::refused) {
+            return has_come(failure.since + refusal_outlived + 2 * parts_.host.farthest(), time);
+        }
+        if (failure.how) return failure.how == LinkChange::failed;
+        since = std::max(since, failure.since);
     }
-    // Just after its start, the node knows no round trip.
-    const BootTime slow_at = view.since + silence_tolerated + 5 * parts_.host.farthest();
+    if (parts_.links.direct().empty()) return false;
+    // Just after its start, the node knows only the round trips of its nearest peers.
+    const BootTime slow_at = since + silence_tolerated + 5 * usual_round_trip();
     return has_come(std::max(slow_at, *began_ + limits::dial_timeout), time);
 }
 
@@ -251,6 +264,7 @@ void Pathfinder::on_trouble(const NodeId& peer, Moment now, Effects& out) {
     Trouble& trouble = troubles_.try_emplace(peer, Trouble{time, time}).first->second;
     if (trouble.answered) {
         take_way(peer, *trouble.answered, now, out);  // I1
+        silences_.erase(peer);
         const BootTime next = time + review_period + trouble.answered->round_trip;
         trouble = {next, next};
     }
@@ -328,9 +342,31 @@ void Pathfinder::review_refusals(Moment now, Effects& out) {
 
 // ---------------------------------------------------------------- the map
 
-// A forwarder may have to dial the peer, and the peer the forwarder.
+Duration Pathfinder::usual_round_trip() const {
+    Duration longest = parts_.host.farthest();
+    if (longest > Duration{}) return longest;
+    for (const NodeId& peer : parts_.links.direct()) {
+        longest = std::max(longest, parts_.links.view(peer).handshake / 4);
+    }
+    return longest;
+}
+
+// Twice the round trip of a detour. A later response, after a forwarder's dial, still counts.
 Duration Pathfinder::probe_patience() const {
-    return 250ms + 6 * parts_.host.farthest();
+    return 250ms + 4 * usual_round_trip();
+}
+
+// After a sudden cut, refutations take longer than the detector waits, until the map vouches. One
+// silent member is no sign of such a cut, and is declared dead as quickly as ever.
+void Pathfinder::review_grace(BootTime now) {
+    const std::size_t members = parts_.host.belonging_count();
+    const Duration grace =
+        grace_ > Duration{} ? grace_
+                            : std::min(grace_min + 20 * usual_round_trip(), limits::suspicion_max);
+    const bool seeks = parts_.hops.is_running()
+                           ? !has_come(parts_.hops.began() + grace + limits::pause_tolerance, now)
+                           : silences_.size() >= 2 && members <= map_members_max;
+    grace_ = seeks ? grace : Duration{};
 }
 
 bool Pathfinder::needs_map(BootTime now) {
@@ -350,7 +386,11 @@ bool Pathfinder::needs_map(BootTime now) {
     }
     if (indirect >= 2) return true;
     // Voters that refuse connections are gone, and no path would help.
-    if (!without_quorum_ || (unanswered_.empty() && overdue_.empty())) return false;
+    const auto is_unanswered = [](const auto& each) {
+        return each.second.how == LinkChange::failed;
+    };
+    if (!without_quorum_) return false;
+    if (silences_.empty() && std::ranges::none_of(failures_, is_unanswered)) return false;
     due_ = earlier(due_, now + review_period);
     return has_come(*without_quorum_ + quorum_missed, now);
 }

@@ -45,6 +45,10 @@ public:
 
     // See Router.
     [[nodiscard]] bool on_link(const LinkChanged& changed, BootTime now);
+
+    // Returns whether the peer was silent until now.
+    bool on_heard(const NodeId& peer) { return !silences_.empty() && silences_.erase(peer) > 0; }
+
     void on_greeted(const NodeId& peer, BootTime now);
     void forget(const NodeId& peer);
     [[nodiscard]] bool has_path_to(const NodeId& peer, BootTime now) const;
@@ -55,6 +59,9 @@ public:
     [[nodiscard]] bool on_conditions(const RouterTick& tick, BootTime now);
     // Looks at every link, and returns when to do so again.
     [[nodiscard]] std::optional<BootTime> review(Moment now, Effects& out);
+
+    // See gossip::Paths. It is as of the last review.
+    [[nodiscard]] Duration grace() const { return grace_; }
 
     [[nodiscard]] bool has_refused() const { return !refused_.empty(); }
 
@@ -71,9 +78,18 @@ private:
         BootTime noticed{};  // last
     };
 
-    struct Refusal {
+    // It lasts until a frame comes. The detector begins anew with each refutation, which other
+    // members may pass on for ever.
+    struct Silence {
+        BootTime since{};
+        Duration round_trip{};
+    };
+
+    // How the dials of a peer have failed. It says nothing about a later boot.
+    struct Failure {
         Boot boot;
-        BootTime first{};
+        BootTime since{};
+        std::optional<LinkChange> how{};
     };
 
     struct Seen {
@@ -98,8 +114,10 @@ private:
     void probe(const NodeId& peer, Moment now, Effects& out);
     void take_way(const NodeId& peer, Way way, Moment now, Effects& out);
     void review_refusals(Moment now, Effects& out);
+    [[nodiscard]] Duration usual_round_trip() const;
     [[nodiscard]] Duration probe_patience() const;
     [[nodiscard]] bool needs_map(BootTime now);
+    void review_grace(BootTime now);
 
     NodeId self_;
     Parts parts_;
@@ -108,14 +126,14 @@ private:
     std::map<NodeId, Seen> seen_;         // paths that have just carried a packet
     std::map<NodeId, BootTime> greeted_;  // when they last connected to this node
     std::map<NodeId, BootTime> trials_;   // since when this node waits for that (I4)
-    std::map<NodeId, Refusal> refusals_;  // since their links were last up
-    std::set<NodeId> unanswered_;         // their last dials failed without a refusal
+    std::map<NodeId, Failure> failures_;  // since their links were last up
     std::set<NodeId> ending_;             // routed links whose peers are gone
     std::vector<NodeId> refused_;
-    std::vector<gossip::Overdue> overdue_;
+    std::map<NodeId, Silence> silences_;
     std::optional<BootTime> began_;
     std::optional<BootTime> without_quorum_;  // since
     std::optional<BootTime> due_;
+    Duration grace_{};
 };
 
 }  // namespace starling::node::routes

@@ -73,6 +73,7 @@ bool Router::on_frame(const NodeId& from, Kind kind, Reader& body, Moment now, E
 
 void Router::on_heard(const NodeId& from, const FrameHeader& header, BootTime now) {
     Parts& parts = *parts_;
+    if (parts.pathfinder.on_heard(from)) parts.review_at = now;
     const bool is_hello = header.kind == Kind::hello;
     if (!is_hello && parts.hops.map() == nullptr) return;
     if (parts.host.level() < level_16 || parts.tunnels.is_routed_from(from, header.link)) return;
@@ -113,10 +114,11 @@ void Router::on_tick(const RouterTick& tick, Moment now, Effects& out) {
 }
 
 void Router::Parts::review(Moment now, Effects& out) {
+    const Duration grace = pathfinder.grace();
     review_at = pathfinder.review(now, out);
     review_at = earlier(review_at, search.dial(now, out));
     links_version = links.version();
-    if (longest_detour() != told_detour) has_new_paths = true;
+    if (longest_detour() != told_detour || pathfinder.grace() != grace) has_new_paths = true;
 }
 
 Duration Router::Parts::longest_detour() const {
@@ -145,9 +147,10 @@ gossip::Paths Router::take_paths() {
     parts.has_new_paths = false;
     parts.told_detour = parts.longest_detour();
     const routes::HopMap* map = parts.hops.map();
-    if (map == nullptr) return {.farthest = parts.told_detour};
+    const Duration grace = parts.pathfinder.grace();
+    if (map == nullptr) return {.farthest = parts.told_detour, .grace = grace};
     parts.told_hops = parts.links.direct();
-    gossip::Paths paths{.has_map = true, .hops = parts.told_hops};
+    gossip::Paths paths{.has_map = true, .hops = parts.told_hops, .grace = grace};
     for (const auto& [node, reach] : map->reached()) {
         const auto member = parts.host.member_with(node);
         if (!member || reach.hops == 0) continue;
