@@ -52,6 +52,23 @@ auto told(const Judgement& each) {
     return std::tuple(each.subject, each.finding, each.cause, each.accusers);
 }
 
+TEST_CASE("the router's grace delays a death by silence, and no other", "[gossip][detector]") {
+    const Vote vote = GENERATE(Vote::down_silent, Vote::down_refused);
+    Scene scene;
+    const NodeId subject = gossip::ids_of(scene.rings.subjects(scene.self)).front();
+    for (const NodeId& observer : scene.rings.observers(subject)) {
+        scene.opinions.take({subject, Boot{1}, {}, observer, Boot{1}, 1, vote});
+    }
+    Detector::Evidence evidence = scene.evidence();
+    evidence.grace = 2s;
+    Detector detector;
+    const Finding first = detector.judge(evidence, 0s).at(0).finding;
+    CHECK((first == Finding::dead) == (vote == Vote::down_refused));
+    if (first == Finding::dead) return;
+    CHECK(detector.judge(evidence, 2900ms).empty());
+    CHECK(detector.judge(evidence, 3s).at(0).finding == Finding::dead);
+}
+
 TEST_CASE("looking at what changed finds what looking at everything finds", "[gossip][detector]") {
     std::size_t findings = 0;
     for (std::uint64_t seed = 1; seed <= 20; ++seed) {

@@ -343,6 +343,7 @@ RouterTick RouteWorld::ping(Node& node) {
         const auto asked = node.asked.find(peer);
         if (asked != node.asked.end() && now() - asked->second >= 250ms) {
             tick.overdue.push_back({peer, now() - asked->second, 2 * latency});
+            if (suspects_refute) node.asked.erase(asked);
         }
     }
     return tick;

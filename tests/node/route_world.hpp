@@ -78,6 +78,7 @@ public:
     std::set<std::size_t> dead;     // as far as the others know
     std::set<std::size_t> removed;  // likewise
     std::set<std::size_t> paused;
+    bool suspects_refute = false;  // so no ping is overdue for long
     // A cut like that of `dev cut`: the higher node still connects, and its frames vanish.
     bool cuts_accept = false;
     bool cuts_refuse = false;  // like a firewall that rejects

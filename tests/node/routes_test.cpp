@@ -123,6 +123,7 @@ TEST_CASE("the router does nothing below level 16", "[routes]") {
 
 TEST_CASE("a silent link takes a detour without a map, and returns when it heals", "[routes]") {
     RouteWorld world(6);
+    world.suspects_refute = GENERATE(false, true);
     world.run(5s);
     world.cut(0, 1);
     CHECK(ms_until_linked(world) < 1500);
@@ -163,6 +164,20 @@ TEST_CASE("a link without another path waits, so a short outage loses nothing", 
     world.run(5s);
     CHECK(numbers(world, 0, 3, Kind::cfp) == up_to(25));
     CHECK(world.traced[Event::map_started] == 0);
+}
+
+TEST_CASE("suspects get more time only while several are silent, and the map forms", "[routes]") {
+    RouteWorld world(5);
+    world.run(5s);
+    world.paused.insert(4);
+    world.run(1s);
+    CHECK(count_ms(world.paths(0).grace) == 0);
+    world.paused.insert(3);
+    world.run(1s);
+    CHECK(count_ms(world.paths(0).grace) > 0);
+    world.run(4s);
+    CHECK(world.router(0).has_map());
+    CHECK(count_ms(world.paths(0).grace) == 0);
 }
 
 TEST_CASE("a detour finds another forwarder when its own is killed", "[routes]") {
