@@ -114,7 +114,8 @@ void Heartbeats::on_promised(const NodeId& peer, JudgeTime next) {
     Watch& watch = found->second;
     // The beats of a mapped subject are slower, and nothing depends on their punctuality.
     const Duration lateness = watch.has_path ? limits::heartbeat_period : Duration{};
-    const Duration most = watch.has_path ? Beats::round_max + lateness : promise_max;
+    // `heard` is still the time of the beat before this one.
+    const Duration most = watch.has_path ? 2 * Beats::round_max + lateness : promise_max;
     watch.promised = std::min(next, watch.heard + most) + lateness;
 }
 

@@ -161,14 +161,26 @@ std::optional<BootTime> Pathfinder::review(Moment now, Effects& out) {
 }
 
 // The first dial measures the round trip too, before heartbeats have done so.
-bool Pathfinder::is_silent(const NodeId& peer, const OutletView& view, BootTime now) {
+std::optional<BootTime> Pathfinder::response_due(const NodeId& peer, const OutletView& view) const {
     const auto found = silences_.find(peer);
-    if (found == silences_.end()) return false;
+    if (found == silences_.end() || !view.is_up) return std::nullopt;
     const auto [since, measured] = found->second;
     const Duration trip = measured > Duration{} ? measured : view.handshake / 4;
     // The peer may have to dial before it can respond over a new link.
-    const BootTime asked = std::max(since, view.since + view.handshake);
-    return has_come(asked + trip + silence_tolerated, now);
+    return std::max(since, view.since + view.handshake) + trip;
+}
+
+bool Pathfinder::is_silent(const NodeId& peer, const OutletView& view, BootTime now) {
+    const auto due = response_due(peer, view);
+    return due && has_come(*due + silence_tolerated, now);
+}
+
+// On a long link, the detector calls every ping overdue before its response can have come.
+std::size_t Pathfinder::count_missed(BootTime now) {
+    return static_cast<std::size_t>(std::ranges::count_if(silences_, [&](const auto& each) {
+        const auto due = response_due(each.first, parts_.links.view(each.first));
+        return due ? has_come(*due + limits::ack_timeout_min, now) : troubles_.contains(each.first);
+    }));
 }
 
 // These three return whether the link is in trouble.
@@ -365,7 +377,7 @@ void Pathfinder::review_grace(BootTime now) {
                             : std::min(grace_min + 20 * usual_round_trip(), limits::suspicion_max);
     const bool seeks = parts_.hops.is_running()
                            ? !has_come(parts_.hops.began() + grace + limits::pause_tolerance, now)
-                           : silences_.size() >= 2 && members <= map_members_max;
+                           : count_missed(now) >= 2 && members <= map_members_max;
     grace_ = seeks ? grace : Duration{};
 }
 
@@ -390,7 +402,7 @@ bool Pathfinder::needs_map(BootTime now) {
         return each.second.how == LinkChange::failed;
     };
     if (!without_quorum_) return false;
-    if (silences_.empty() && std::ranges::none_of(failures_, is_unanswered)) return false;
+    if (count_missed(now) == 0 && std::ranges::none_of(failures_, is_unanswered)) return false;
     due_ = earlier(due_, now + review_period);
     return has_come(*without_quorum_ + quorum_missed, now);
 }

@@ -100,6 +100,9 @@ private:
     [[nodiscard]] std::optional<Way> mapped_way(const NodeId& peer) const;
     [[nodiscard]] std::optional<Way> known_way(const NodeId& peer, BootTime now) const;
     [[nodiscard]] bool has_come(std::optional<BootTime> time, BootTime now);
+    [[nodiscard]] std::optional<BootTime> response_due(const NodeId& peer,
+                                                       const OutletView& view) const;
+    [[nodiscard]] std::size_t count_missed(BootTime now);
     [[nodiscard]] bool is_silent(const NodeId& peer, const OutletView& view, BootTime now);
     [[nodiscard]] bool review_direct(const NodeId& peer, const OutletView& view, Moment now,
                                      Effects& out);
