@@ -40,8 +40,10 @@ std::optional<Duration> SendWindow::round_began() const {
 
 void SendWindow::resize(Duration took, Duration least_round_trip) {
     const Duration delay = std::max(took - least_round_trip, Duration{});
-    const Duration allowed = std::max(allowed_delay, least_round_trip / 4);
-    ambient_ = size_ == bytes_min ? std::min(delay, ambient_max) : std::min(delay, ambient_);  // I2
+    const Duration allowed = std::max(allowed_delay, least_round_trip / 2);
+    // One quick round, such as that of a lone heartbeat, does not prove that the delay is gone.
+    const Duration lasting = std::clamp(delay, ambient_ * 3 / 4, ambient_);
+    ambient_ = size_ == bytes_min ? std::min(delay, ambient_max) : lasting;  // I2
     if (delay - ambient_ < allowed / 2 && ambient_ < allowed / 2) {
         size_ = std::min(2 * size_, bytes_max);
         return;

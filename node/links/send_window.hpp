@@ -31,8 +31,7 @@ public:
     static constexpr std::size_t first_bytes = 4 * 1024;
     static constexpr std::size_t idle_bytes = 16 * 1024;
     static constexpr std::size_t bytes_max = 16 * 1024 * 1024;
-    // Of waiting behind the connection's own bytes; or a quarter of the round trip, if that is
-    // more.
+    // Of waiting behind the connection's own bytes; or half of the round trip, if that is more.
     static constexpr Duration allowed_delay = std::chrono::milliseconds{150};
     static constexpr Duration ambient_max = std::chrono::milliseconds{400};
 

@@ -18,7 +18,7 @@ constexpr std::uint64_t update_pace_stream = 0x75706400ULL << 32U;
 constexpr std::uint64_t update_choice_stream = 0x75706401ULL << 32U;
 constexpr std::string_view update_prefix = "update/";
 constexpr std::string_view witness_suffix = "/witness";
-constexpr std::array<std::string_view, 4> update_shape_names{"list/", "map/", "record/", "counter/"};
+constexpr std::array<std::string_view, 4> shape_names{"list/", "map/", "record/", "counter/"};
 constexpr std::uint32_t changes_per_round = 3;
 constexpr std::uint32_t changes_per_key = 3 * changes_per_round;
 constexpr Duration update_round_max = 1500ms;
@@ -101,7 +101,7 @@ void UpdateLoad::begin(std::uint64_t number, Duration now) {
                                 KeyShape::record, KeyShape::counter, KeyShape::record};
     const KeyShape shape = shapes.at(number % shapes.size());
     std::string name(update_prefix);
-    name.append(update_shape_names.at(static_cast<std::size_t>(shape))).append(std::to_string(number));
+    name.append(shape_names.at(static_cast<std::size_t>(shape))).append(std::to_string(number));
     Key& key = keys_[name] = {name, shape};
     if (shape == KeyShape::list) return plan_rounds(key, &UpdateLoad::update, now);
     if (shape == KeyShape::counter) return plan_rounds(key, &UpdateLoad::count, now);

@@ -18,9 +18,9 @@ constexpr std::uint32_t no_route = 113;
 constexpr Duration syn_retry_first = 1s;  // Linux: 1 s, then doubled
 constexpr unsigned syn_retries = 2;
 constexpr Duration handshake_look = 100ms;
-// Between the SYN and READY: its response, ZMTP's greeting in three steps, and HELLO, WELCOME and
-// INITIATE of CURVE.
-constexpr int handshake_trips = 7;
+// One-way trips between the SYN and the last message. With ZMTP's greeting and CURVE, a real dial
+// takes five round trips in all.
+constexpr int handshake_trips = 8;
 
 // 6 to 18 of 100 redials to a killed process are accepted: its listening socket lives a moment
 // longer than its connections.

@@ -1,5 +1,6 @@
 #include "sim/plan/swarm_graphs.hpp"
 
+#include "sim/plan/deadlines.hpp"
 #include "sim/plan/swarm_author.hpp"
 
 #include <algorithm>
@@ -25,6 +26,18 @@ GraphModel any_graph(const Plan& plan, Rng& rng) {
     return graph;
 }
 
+// The loads were chosen for the plan's longest way, so the hops of the graph share that way.
+void add_graph(Plan& plan, Rng& rng) {
+    NetworkModel& network = plan.network;
+    const Duration way = longest_way(plan);
+    plan.graph = any_graph(plan, rng);
+    network.regions = {};
+    network.latency_min = way - network.latency_spread;
+    const auto hops = longest_way(plan) / std::max(way, Duration{1});
+    for (Duration* each : {&network.latency_min, &network.latency_spread, &network.jitter_mean})
+        *each /= std::max<std::int64_t>(hops, 1);
+}
+
 void narrow_a_link(Plan& plan, Rng& rng) {
     Author author(plan, 0);
     const Hosts hosts = author.all_hosts(rng);
@@ -43,8 +56,8 @@ void narrow_a_link(Plan& plan, Rng& rng) {
 
 void shape_network(Plan& plan, Focus focus) {
     Rng rng = swarm_rng(plan.seed, graph_purpose);
-    const bool has_graph = rng.chance(1, 5);
-    const bool is_narrow = rng.chance(1, 6);
+    const bool has_graph = rng.chance(1, 3);
+    const bool is_narrow = rng.chance(1, 2);
     // These plans need calm peers, a level below that of routes, or hosts that a graph can spare.
     const auto is_special = [](const Fault& fault) {
         return forgets(fault.kind) || is_part_of_upgrade(fault.kind) ||
@@ -55,8 +68,7 @@ void shape_network(Plan& plan, Focus focus) {
                           std::ranges::none_of(plan.faults, is_special);
     const bool fits = plan.nodes >= 3 && plan.nodes <= graph_nodes_max &&
                       plan.healed_at >= std::chrono::seconds{12};
-    if (focus == Focus::graphs || (is_usual && has_graph && fits))
-        plan.graph = any_graph(plan, rng);
+    if (focus == Focus::graphs || (is_usual && has_graph && fits)) add_graph(plan, rng);
     // Those that join or move need a neighbour that knows where they are, and the final survey
     // needs links that stay.
     const bool finds_hosts = !newcomers_of(plan).empty() ||

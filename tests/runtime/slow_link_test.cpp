@@ -130,7 +130,7 @@ TEST_CASE("the window fills a link, and adds little to its round trip", "[io][wi
     FullLink link;
     link.run(60, rate, round_trip);
     CHECK(static_cast<std::int64_t>(link.window.size()) >= round_trip * rate / 1s);
-    CHECK(link.took <= round_trip + std::max<Duration>(450ms, round_trip / 3));
+    CHECK(link.took <= round_trip + std::max<Duration>(450ms, round_trip * 2 / 3));
 }
 
 TEST_CASE("the window follows a link that becomes slow", "[io][window]") {
