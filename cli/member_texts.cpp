@@ -55,13 +55,35 @@ std::string vote_text(const Value& member) {
     return flag_at(member, "spare") ? "spare" : "-";
 }
 
-std::vector<std::string> member_row(const Value& member) {
+std::string member_name_text(const std::string& id, const Value::List& members) {
+    const auto member =
+        std::ranges::find_if(members, [&](const Value& each) { return text_at(each, "id") == id; });
+    return member == members.end() ? brief(id) : shown_name(*member);
+}
+
+// A connection stays open for a while after it is cut, so with a map only a hop counts as direct.
+std::string member_path_text(const Value& member, const Value::List& members, const Value& status) {
+    const std::string state = text_at(member, "state");
+    if (state != "alive" && state != "suspect") return "-";
+    const auto& via = list_at(member, "via");
+    if (const auto* first = via.empty() ? nullptr : via.front().as<std::string>()) {
+        return fmt::format("via {} ({} hops)", member_name_text(*first, members), via.size() + 1);
+    }
+    if (!flag_at(status, "has_map")) return flag_at(member, "linked") ? "direct" : "-";
+    const bool is_hop = std::ranges::any_of(list_at(member, "hops"), [&](const Value& hop) {
+        return text_at(hop, "id") == text_at(status, "id");
+    });
+    return is_hop ? "direct" : "-";
+}
+
+std::vector<std::string> member_row(const Value& member, const std::string& path) {
     return {shown_name(member),
             state_text(member),
             first_address(member),
             brief(text_at(member, "id")),
             std::to_string(number_at(member, "incarnation")),
             vote_text(member),
+            path,
             seen_text(member)};
 }
 
@@ -136,7 +158,9 @@ std::string free_text(const Value& status) {
 std::string links_text(const Value& status) {
     const auto count = number_at(status, "links");
     if (!flag_at(status, "unreached")) {
-        return fmt::format("{} up, membership {}", count,
+        const auto routed = number_at(status, "routed_links");
+        return fmt::format("{} up{}, membership {}", count,
+                           routed == 0 ? "" : fmt::format(" ({} through other members)", routed),
                            flag_at(status, "converged") ? "converged" : "spreading");
     }
     return fmt::format("{} up, but no other node can reach this one", count);
@@ -231,8 +255,10 @@ std::string status_text(const Value& status, const std::string& rules) {
 
 std::string members_text(const Value::List& members, const Value& status) {
     std::vector<std::vector<std::string>> rows{
-        {"NODE", "STATE", "ADDR", "ID", "INC", "VOTES", "SEEN"}};
-    for (const Value& member : members) rows.push_back(member_row(member));
+        {"NODE", "STATE", "ADDR", "ID", "INC", "VOTES", "PATH", "SEEN"}};
+    for (const Value& member : members) {
+        rows.push_back(member_row(member, member_path_text(member, members, status)));
+    }
     return table_text(rows) +
            fmt::format("{} nodes · mesh {}{}\n", members.size(), mesh_text(status),
                        trouble_text(status)) +
@@ -244,16 +270,13 @@ std::string agents_text(const Value::List& agents, const Value::List& members) {
     Value::List workers;
     for (const Value& agent : agents) {
         const std::string name = printable(text_at(agent, "agent"));
-        const std::string node = text_at(agent, "node");
-        const auto member = std::ranges::find_if(
-            members, [&](const Value& each) { return text_at(each, "id") == node; });
         std::string skills;
         for (const Value& skill : list_at(agent, "skills")) {
             const auto* text = skill.as<std::string>();
             if (text != nullptr) skills += (skills.empty() ? "" : ", ") + printable(*text);
         }
         rows.push_back({name.empty() ? "-" : name,
-                        member == members.end() ? brief(node) : shown_name(*member),
+                        member_name_text(text_at(agent, "node"), members),
                         skills.empty() ? "-" : skills});
         for (const Value& worker : list_at(agent, "workers")) {
             workers.emplace_back(Value::Map{

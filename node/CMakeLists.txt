@@ -242,6 +242,7 @@ target_sources(starling_node PRIVATE
   services/members/findings.cpp
   services/members/member_service.cpp
   services/members/name_findings.cpp
+  services/members/path_findings.cpp
   services/members/removal_service.cpp
   services/members/storage_service.cpp
   services/members/task_findings.cpp

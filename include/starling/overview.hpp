@@ -82,7 +82,7 @@ struct OverviewNode {
     std::optional<std::uint64_t> agents{};
     std::optional<std::chrono::nanoseconds> round_trip{};  // of the request for its figures
     std::optional<std::chrono::nanoseconds> last_heard{};
-    std::vector<std::string> links{};  // the ids of its peers, in a mesh of up to 12 nodes
+    std::vector<std::string> links{};  // the ids of its direct peers, in a mesh of up to 12 nodes
 };
 
 enum class AgentHealth : std::uint8_t {

@@ -23,6 +23,7 @@ void NodeCore::Parts::fill_metrics(Metrics& answer) const {
         {"members_left", states[MemberState::left]},
         {"members_absent", states[MemberState::introduced]},
         {"links_up", links.linked().size()},
+        {"links_routed", router.routed_links()},
         {"state_values", store.values().rows()},
         {"state_values_staged", store.staged()},
         {"state_log_bytes", store.log_bytes()},

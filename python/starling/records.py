@@ -166,6 +166,22 @@ class Member:
             document,
         )
 
+    @property
+    def via(self) -> list[str]:
+        """The ids of the members that forward the connected node's frames to it, in order.
+
+        It is empty if the path is direct, or if none is known.
+        """
+        return list(self.document.get("via", ()))
+
+    @property
+    def hops(self) -> dict[str, float]:
+        """The round trips of its direct links in seconds, by the id at the other end.
+
+        Members share them only while direct links do not suffice, so it is usually empty.
+        """
+        return {hop["id"]: hop["round_trip_us"] / 1e6 for hop in self.document.get("hops", ())}
+
     def __repr__(self) -> str:
         before = f", was {self.before}" if self.before else ""
         return f"<{self.name or 'node'} {_brief(self.id)} {self.state}{before}>"

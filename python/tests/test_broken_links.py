@@ -54,6 +54,19 @@ async def test_idle_workers_behind_a_broken_link_do_not_slow_a_queue(sim: Simula
         assert time.monotonic() - began < 1.5
 
 
+@simulate(seeds=0, faults=(), nodes=5, graph="line")
+async def test_members_have_their_paths_in_a_line(sim: Simulation) -> None:
+    ids = []
+    for node in range(1, 6):
+        async with starling.connect(node=sim.address(node)) as mesh:
+            ids.append((await mesh.status()).id)
+    async with starling.connect("desk") as desk:
+        await asyncio.sleep(20)
+        line = sorted(await desk.members(), key=lambda member: ids.index(member.id))
+        assert [member.via for member in line] == [[], [], ids[1:2], ids[1:3], ids[1:4]]
+        assert line[2].hops.keys() == {ids[1], ids[3]}
+
+
 @simulate(seeds=0, faults=(), nodes=3, policy={"skills": {"carry": {"max_running": 2}}})
 async def test_a_limited_skill_goes_on_whichever_link_is_broken(sim: Simulation) -> None:
     async with contextlib.AsyncExitStack() as stack:

@@ -63,6 +63,7 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"links_open", "Open connections to other nodes."},
     {"links_queued_bytes", "Bytes queued for sending to other nodes."},
     {"links_up", "Members that this node is connected to."},
+    {"links_routed", "Of those, the members that it reaches through other members."},
     {"log_lines_lost", "Log lines dropped because the log buffer was full."},
     {"mesh_level", "The protocol level of the mesh, as this node knows it."},
     {"members_absent", "Members that have not been seen since they were admitted."},

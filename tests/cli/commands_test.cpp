@@ -276,11 +276,36 @@ TEST_CASE("members are a table that ends with the mesh in a sentence", "[cli][sh
     status.voters = 3;
     status.voters_available = status.voters_needed = 2;
     CHECK(members_text(members, Value(document_of(status))) ==
-          "NODE     STATE    ADDR           ID        INC  VOTES  SEEN\n"
-          "ann      alive    10.0.0.5:7847  aaaaaaaa  0    -      this node\n"
-          "bob\\x1b  suspect  10.0.0.5:7847  aaaaaaaa  0    -      4.1s\n"
+          "NODE     STATE    ADDR           ID        INC  VOTES  PATH  SEEN\n"
+          "ann      alive    10.0.0.5:7847  aaaaaaaa  0    -      -     this node\n"
+          "bob\\x1b  suspect  10.0.0.5:7847  aaaaaaaa  0    -      -     4.1s\n"
           "2 nodes · mesh shop (bbbbbbbb) · 1 suspect\n"
           "voters: 2 of 3 available, no more may fail\n");
+}
+
+TEST_CASE("members shows a path as direct only if it is known to be", "[cli][show]") {
+    Status status;
+    status.id = "aa";
+    Member gateway;
+    gateway.id = "bb";
+    gateway.name = "gw";
+    gateway.linked = true;
+    Member far = gateway;
+    far.id = "dd";
+    far.name = "far";
+    far.via = {"bb", "cc"};
+    const auto shows = [&](std::string_view part) {
+        const Value::List members{document_of(gateway), document_of(far)};
+        return members_text(members, Value(document_of(status))).find(part) != std::string::npos;
+    };
+    CHECK(shows("direct"));
+    CHECK(shows("via gw (3 hops)"));
+    status.has_map = true;
+    CHECK_FALSE(shows("direct"));
+    gateway.hops = {{"aa", 100}};
+    CHECK(shows("direct"));
+    far.state = MemberState::dead;
+    CHECK_FALSE(shows("via"));
 }
 
 TEST_CASE("the explanation of an unknown path names all that there are", "[cli][routes]") {

@@ -34,7 +34,9 @@ def exit_codes(host: Host) -> list[int]:
     return [host.run(*each, check=False).returncode for each in commands]
 
 
-def test_doctor_names_the_direction_that_a_firewall_blocks(network: Network) -> None:
+def test_doctor_names_a_detour_and_else_the_direction_that_a_firewall_blocks(
+    network: Network,
+) -> None:
     require("nft")
     a, b, c = prepare(network)
     nodes = [start(host) for host in (a, b, c)]
@@ -43,12 +45,16 @@ def test_doctor_names_the_direction_that_a_firewall_blocks(network: Network) -> 
     rule = f"ip saddr {a.address} tcp dport 7847 reject with tcp reset"
     chain = f"chain input {{ type filter hook input priority 0; {rule}; }}"
     c.run("nft", "-f", "-", given=f"table ip firewall {{\n{chain}\n}}\n")
+    for host in a, b, c:
+        wait_for("the detour", lambda host=host: "link_broken" in (troubles(host) or []))
+    wait_for("its forwarder", lambda: set(troubles(a) or []) == {"link_broken", "single_path"})
+    assert exit_codes(a) == [0, 1]
+    nodes[1].kill()
     wait_for("the finding at a", lambda: "outbound_blocked" in (troubles(a) or []))
     wait_for("the finding at c", lambda: "inbound_blocked" in (troubles(c) or []))
     print(a.run("starling", "doctor", check=False).stdout)
     assert exit_codes(a) == [1, 1]
     c.run("nft", "flush", "ruleset")
-    nodes[2].kill()
     wait_for("the warnings", lambda: troubles(a) == ["member_offline", "voters_missing"])
     assert exit_codes(a) == [0, 1]
 

@@ -98,6 +98,63 @@ TEST_CASE("a silent peer that others hear is behind a broken link", "[node][doct
     CHECK(troubles(diagnosis_of(exam)) == "warning member_offline");
 }
 
+// Each letter is a member, and a capital is a voter. Each pair of letters is a hop.
+KnownPaths map_of(const std::vector<std::string>& hops, std::uint32_t quorum) {
+    KnownPaths paths{.self = hops.front().substr(0, 1), .has_map = true, .voters_needed = quorum};
+    for (const std::string& hop : hops) {
+        for (std::size_t end = 0; end < 2; ++end) {
+            ReachedMember& member = paths.members[hop.substr(end, 1)];
+            member.label = hop.substr(end, 1);
+            member.is_voter = hop[end] <= 'Z';
+            member.hops.insert(hop.substr(1 - end, 1));
+        }
+    }
+    return paths;
+}
+
+std::vector<std::string> path_messages(const KnownPaths& paths) {
+    std::vector<std::string> messages;
+    for (const Finding& finding : path_findings(paths)) messages.push_back(finding.message);
+    return messages;
+}
+
+TEST_CASE("only a loss that would split the voters is named", "[node][doctor][paths]") {
+    CHECK(path_messages(map_of({"AB"}, 2)).empty());
+    CHECK(path_messages(map_of({"AB", "BC", "CD", "DA"}, 3)).empty());
+    CHECK(path_messages(map_of({"AB", "BC", "CA", "Cg", "gx", "gy"}, 2)).empty());
+    CHECK(path_messages(map_of({"AB", "BC", "CA", "CD", "CE", "DE"}, 3)) ==
+          std::vector<std::string>{
+              "the loss of C would split the voters into 2 groups, and none would have a quorum"});
+    const std::string rest =
+        " would split the voters into 2 groups, and only one would have a quorum";
+    CHECK(path_messages(map_of({"AB", "Ag", "Bg", "gC"}, 2)) ==
+          std::vector{"the loss of g" + rest, "the loss of the link between g and C" + rest});
+}
+
+TEST_CASE("the worst of many single paths come first", "[node][doctor][paths]") {
+    KnownPaths line = map_of({"AB", "BC", "CD", "DE"}, 3);
+    line.members["A"].forwarders = {{"C", {"B"}}, {"E", {"B", "C", "D"}}};
+    const auto messages = path_messages(line);
+    REQUIRE(messages.size() == 7);
+    CHECK(messages[0] ==
+          "this node reaches 2 members only through others; the farthest is E, via B (4 hops)");
+    CHECK_THAT(messages[1], Catch::StartsWith("the loss of C ") && Catch::Contains("none"));
+    CHECK_THAT(messages[6], Catch::EndsWith("(1 more are not listed)"));
+}
+
+TEST_CASE("a detour that both ends report is named once", "[node][doctor][paths]") {
+    KnownPaths paths = map_of({"AB", "CD"}, 3);
+    paths.has_map = false;
+    CHECK(path_messages(paths).empty());
+    paths.members["B"].forwarders = {{"D", {"C"}}};
+    paths.members["D"].forwarders = {{"B", {"A"}}};
+    CHECK(path_messages(paths) ==
+          std::vector<std::string>{
+              "the link between B and D is broken, so their frames take a detour via C"});
+    paths.members.erase("D");  // it has not responded, so the detour may not work
+    CHECK(path_messages(paths).empty());
+}
+
 TEST_CASE("a member that sends another protocol version is named", "[node][doctor]") {
     Three mesh;
     mesh.kill(2);

@@ -1,5 +1,6 @@
 // Whole nodes in a line: what they show of their paths, and how long their requests may take.
 #include "node/calls/agreement.hpp"
+#include "node/calls/diagnosis.hpp"
 #include "tests/node/village.hpp"
 
 #include <catch2/catch.hpp>
@@ -23,6 +24,11 @@ struct Line : Village {
         const auto members = ask<MemberPage>(asked, MembersAsk{}).value().members;
         return *std::ranges::find(members, id(index).hex(), &Member::id);
     }
+
+    std::size_t findings(std::size_t asked, std::string_view name) {
+        const auto found = ask<Diagnosis>(asked, DiagnoseAsk{}).value().findings;
+        return static_cast<std::size_t>(std::ranges::count(found, name, &Finding::name));
+    }
 };
 
 TEST_CASE("members and status show the paths of a line", "[node][routes]") {
@@ -45,6 +51,32 @@ TEST_CASE("a detour shows without a map", "[node][routes]") {
     CHECK_FALSE(mesh.ask<Status>(0, StatusAsk{}).value().has_map);
     CHECK(mesh.member(0, 2).via == std::vector{mesh.id(1).hex()});
     CHECK(mesh.member(0, 2).hops.empty());
+}
+
+TEST_CASE("every node's doctor names a detour and its only forwarder", "[node][routes]") {
+    Line mesh(3);
+    for (std::size_t asked = 0; asked < 3; ++asked) {
+        CHECK(mesh.findings(asked, "link_broken") == 1);
+        CHECK(mesh.findings(asked, "single_path") == 3);  // the middle node, and its two links
+    }
+}
+
+TEST_CASE("with a map, the doctor sums up the indirect links", "[node][routes]") {
+    Line mesh(5);
+    CHECK(mesh.findings(0, "links_indirect") == 1);
+    CHECK(mesh.findings(0, "link_broken") == 0);
+    CHECK(mesh.findings(0, "single_path") > 0);
+}
+
+TEST_CASE("status counts no voter to which the map has no path", "[node][routes]") {
+    Line mesh(9);
+    const Status before = mesh.ask<Status>(0, StatusAsk{}).value();
+    REQUIRE(before.voters_available == before.voters);
+    mesh.cuts = [](std::size_t lower, std::size_t higher) {
+        return higher != lower + 1 || lower == 1;
+    };
+    mesh.run(15s);
+    CHECK(mesh.ask<Status>(0, StatusAsk{}).value().voters_available <= 2);
 }
 
 TEST_CASE("only a default timeout grows with the round trip", "[node][routes]") {

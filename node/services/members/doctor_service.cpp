@@ -3,6 +3,7 @@
 #include "node/calls/listings.hpp"
 #include "node/calls/members.hpp"
 #include "node/kit/service_type.hpp"
+#include "node/routes/router.hpp"
 #include "node/services/members/name_findings.hpp"
 #include "quorum/quorum.hpp"
 #include <starling/version.hpp>
@@ -52,6 +53,47 @@ std::vector<std::uint64_t> DoctorService::unheard_members() const {
         if (!gossip_.may_answer(member.id)) unheard.push_back(member.id.prefix());
     }
     return unheard;
+}
+
+std::vector<ReportedDetour> DoctorService::own_detours() const {
+    std::vector<ReportedDetour> detours;
+    if (router_.has_map() || router_.routed_links() == 0) return detours;
+    for (const gossip::MemberView& member : members_by_priority()) {
+        if (detours.size() == Checkup::detours_max) break;
+        const std::vector<NodeId> via = router_.via(member.id);
+        if (!via.empty()) detours.push_back({member.id.prefix(), via.front().prefix()});
+    }
+    return detours;
+}
+
+KnownPaths DoctorService::known_paths(const Round& round, const Status& status) const {
+    KnownPaths paths{status.id, {}, router_.has_map(), status.voters_needed};
+    const std::vector<gossip::MemberView> members = gossip_.members();
+    std::map<std::uint64_t, NodeId> ids;
+    for (const gossip::MemberView& member : members) ids.emplace(member.id.prefix(), member.id);
+    for (const gossip::MemberView& member : members) {
+        const std::vector<MemberHop> hops = router_.hops_of(member.id);
+        const bool is_reached = paths.has_map ? !hops.empty() : round.detours.contains(member.id);
+        if (!is_reached && member.id != gossip_.id()) continue;
+        const std::string id = member.id.hex();
+        ReachedMember& reached = paths.members[id];
+        reached.label = member_label(id, member.claim ? member.claim->name : std::string{});
+        const quorum::Seat* seat = quorum_.registers().electorate().seat_of(member.id);
+        reached.is_voter = seat != nullptr && !seat->is_vacant();
+        for (const MemberHop& hop : hops) reached.hops.insert(hop.id);
+        for (const NodeId& forwarder : router_.via(member.id)) {
+            paths.members[paths.self].forwarders[id].push_back(forwarder.hex());
+        }
+    }
+    for (const auto& [respondent, detours] : round.detours) {
+        const auto reached = paths.members.find(respondent.hex());
+        for (const auto& [peer, forwarder] : detours) {
+            if (reached == paths.members.end() || !ids.contains(peer) || !ids.contains(forwarder))
+                continue;
+            reached->second.forwarders[ids.at(peer).hex()] = {ids.at(forwarder).hex()};
+        }
+    }
+    return paths;
 }
 
 void DoctorService::diagnose(CallId call, const ProtocolRefusals& refusals,
@@ -128,8 +170,9 @@ void DoctorService::on(const NodeId& from, const Checkup& checkup, const Turn& t
         calls_.ask(
             StatusAsk{}, [this, from, checkup](const Result<Status>& status, const Turn& later) {
                 if (!status) return;
-                later.out.send(from, Checkup{checkup.round, checkup.sent_ms,
-                                             vitals_of(*status, later.now), unheard_members()});
+                later.out.send(
+                    from, Checkup{checkup.round, checkup.sent_ms, vitals_of(*status, later.now),
+                                  unheard_members(), own_detours()});
             });
         return;
     }
@@ -140,6 +183,7 @@ void DoctorService::on(const NodeId& from, const Checkup& checkup, const Turn& t
     if (checkup.sent_ms > now_ms || !round->second.survey.accepts(from)) return;
     const std::chrono::milliseconds round_trip(static_cast<std::int64_t>(now_ms - checkup.sent_ms));
     peer->second.vitals = checkup.vitals;
+    round->second.detours[from] = checkup.detours;
     for (auto& [id, other] : round->second.peers) {
         if (id != from && std::ranges::count(checkup.unheard, id.prefix()) > 0)
             other.unheard_by.insert(from.hex());
@@ -193,6 +237,8 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
         if (name) examination.unresolved.insert(*name);
         examination.peers.push_back(std::move(peer));
     }
+    examination.paths = known_paths(round, status);
+    examination.is_too_large_for_map = gossip_.belonging_count() > map_members_max;
     examination.pools = pools(turn.now.boot_time);
     for (Finding& finding : round.found)
         (finding.check.empty() ? examination.ahead : examination.others)

@@ -32,21 +32,35 @@
 
 namespace starling::node {
 
+// The first bytes of the ids of a member that the respondent reaches by a detour, and of the
+// forwarder.
+struct ReportedDetour {
+    std::uint64_t peer = 0;
+    std::uint64_t forwarder = 0;
+
+    STARLING_FIELDS(peer, forwarder)
+
+    friend bool operator==(const ReportedDetour&, const ReportedDetour&) = default;
+};
+
 // A probe, or with `vitals` the response, which repeats the other fields.
 struct Checkup {
     static constexpr Kind kind = Kind::checkup;
     static constexpr std::string_view name = "checkup";
-    static constexpr std::size_t body_bytes = 256;
+    static constexpr std::size_t body_bytes = 384;
 
     std::uint64_t round = 0;
     std::uint64_t sent_ms = 0;  // on the prober's boot-time clock
     std::optional<Vitals> vitals{};
     // The first bytes of the ids of members that the respondent does not hear.
     std::vector<std::uint64_t> unheard{};
+    // It is empty with a map, and below level 16, which has no detours.
+    std::vector<ReportedDetour> detours{};
 
     static constexpr std::size_t unheard_max = 16;
+    static constexpr std::size_t detours_max = 4;
 
-    STARLING_FIELDS_LATER((round, sent_ms, vitals), unheard)
+    STARLING_FIELDS_LATER((round, sent_ms, vitals), unheard, detours)
 };
 
 class DoctorService final : public Service {
@@ -68,7 +82,8 @@ public:
           level_(cores.level),
           health_(cores.health),
           hooks_(cores.hooks),
-          store_(cores.store) {}
+          store_(cores.store),
+          router_(cores.router) {}
 
     // `found` is from other services. A finding without a check is one of Examination::ahead.
     void diagnose(CallId call, const ProtocolRefusals& refusals, std::vector<Finding> found,
@@ -91,6 +106,7 @@ private:
         MemberSurvey survey{};
         std::vector<Finding> found{};
         std::map<NodeId, ProbedPeer> peers{};
+        std::map<NodeId, std::vector<ReportedDetour>> detours{};  // by respondent
         std::size_t unprobed = 0;
         std::optional<std::uint64_t> stuck_tasks{};  // nothing: they are being counted
         std::optional<std::uint64_t> diverged_tasks{};
@@ -101,6 +117,8 @@ private:
 
     [[nodiscard]] std::vector<gossip::MemberView> members_by_priority() const;
     [[nodiscard]] std::vector<std::uint64_t> unheard_members() const;
+    [[nodiscard]] std::vector<ReportedDetour> own_detours() const;
+    [[nodiscard]] KnownPaths known_paths(const Round& round, const Status& status) const;
     [[nodiscard]] std::vector<PoolUse> pools(BootTime now) const;
     void advance(std::uint64_t number, Round& round, const Turn& turn);
     void conclude(std::uint64_t number, const Status& status, const Turn& turn);
@@ -112,6 +130,7 @@ private:
     const DriverHealth& health_;
     const WriteHooks& hooks_;
     const crdt::Store& store_;
+    const Router& router_;
     std::optional<ApiCertificateAsk> certificate_;
     ClusterOptionsAsk cluster_;
     std::set<std::string> unresolved_;

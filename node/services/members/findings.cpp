@@ -37,7 +37,7 @@ std::string quoted_or(const std::string& text, const std::string& otherwise) {
 }
 
 std::string peer_label(const ProbedPeer& peer) {
-    return quoted_or(peer.name, peer.id.substr(0, 8));
+    return member_label(peer.id, peer.name);
 }
 
 std::string own_address_of(const Status& status) {
@@ -126,8 +126,8 @@ Finding broken_link_finding(const std::string& label, const ProbedPeer& peer) {
     return finding_about(peer.id, Severity::warning, "link_broken",
                          "the link between " + label + " and " + peer_label(peer) +
                              " is broken, although other nodes reach both",
-                         "repair the route or the firewall between them; nodes do not forward "
-                         "requests, so work that needs both of them waits");
+                         "repair the route or the firewall between them; no detour works yet, "
+                         "so work that needs both of them waits");
 }
 
 // Both ends have responded, so neither is down. A link that both report is named once.
@@ -199,11 +199,19 @@ Findings check_reachability(const Examination& exam) {
         if (peer.is_unresolved && !peer.is_dialled) found.back().advice = advice_for_names;
     }
     add_links_between_peers(exam, found);
+    for (Finding& finding : path_findings(exam.paths)) found.push_back(std::move(finding));
     std::string passed = "connections work in both directions between " + respondents_text(exam);
     if (std::ranges::none_of(exam.peers, [](const auto& peer) { return peer.vitals.has_value(); }))
         passed = "there is no other member to check";
     if (exam.unprobed > 0) passed += "; " + std::to_string(exam.unprobed) + " were not probed";
-    return or_passed(std::move(found), passed);
+    found = or_passed(std::move(found), passed);
+    if (exam.is_too_large_for_map) {
+        found.push_back(finding_about({}, Severity::ok, "ok",
+                                      "the mesh is too large for a map of its links, so a path "
+                                      "has at most one forwarder",
+                                      {}));
+    }
+    return found;
 }
 
 Findings check_quorum(const Examination& exam) {
@@ -443,6 +451,10 @@ Findings check_certificate(const Examination& exam, const ApiCertificateAsk& ser
 }
 
 }  // namespace
+
+std::string member_label(const std::string& id, const std::string& name) {
+    return quoted_or(name, id.substr(0, 8));
+}
 
 // The peer read its clock at some moment of the round trip.
 std::int64_t clock_lead_ms(std::uint64_t peer_wall_ms, WallTime now, Duration round_trip) {

@@ -12,6 +12,7 @@
 #include "node/calls/api_certificate.hpp"
 #include "node/calls/cluster_options.hpp"
 #include "node/kit/pools.hpp"
+#include "node/services/members/path_findings.hpp"
 #include <starling/diagnosis.hpp>
 #include <starling/member.hpp>
 #include <starling/status.hpp>
@@ -70,7 +71,13 @@ struct Examination {
     std::uint64_t diverged_tasks = 0;
     std::vector<StrandedGroup> stranded{};
     std::vector<Finding> others{};  // complete ones, which other services have made
+
+    KnownPaths paths{};
+    bool is_too_large_for_map = false;
 };
+
+// The name of a member as a finding shows it, or else the start of its id.
+[[nodiscard]] std::string member_label(const std::string& id, const std::string& name);
 
 // The least difference between the clocks that fits a response which arrived at `now` (I2).
 [[nodiscard]] std::int64_t clock_lead_ms(std::uint64_t peer_wall_ms, WallTime now,

@@ -143,7 +143,11 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
     for (const NodeId& node : electorate.nodes()) {
         // Just after a first start, requests also wait for voters that this node has not met.
         const bool is_met = gossip_.state(node) != gossip::MemberState::introduced;
-        if (is_met && registers_.is_complete(node, turn.now.boot_time)) {
+        // The detector presumes that a voter which this node does not observe responds, and a
+        // minority cannot declare it dead. A map shows whether any path leads there.
+        const bool has_path = !gossip_.paths().has_map || gossip_.hears(node) ||
+                              gossip_.paths().find(node) != nullptr;
+        if (is_met && has_path && registers_.is_complete(node, turn.now.boot_time)) {
             ++answer.voters_available;
             continue;
         }

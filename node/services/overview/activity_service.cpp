@@ -7,9 +7,11 @@
 #include "node/kit/service_type.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
+#include "node/routes/router.hpp"
 #include "node/services/state/state_values.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <set>
 #include <utility>
@@ -58,6 +60,7 @@ ActivityService::ActivityService(const Cores& cores)
       store_(cores.store),
       auctions_(cores.auctions),
       rules_(cores.rules),
+      router_(cores.router),
       calls_(cores.calls),
       activity_(cores.decisions.activity()),
       began_(cores.now.boot_time) {
@@ -106,8 +109,10 @@ ActivityReport ActivityService::report_of(const ActivityWanted& wanted, const Tu
         .agents = agent_activities(recent.agents, activity_.presence()),
         .tasks_waiting = work.tasks_waiting,
         .tasks_running = work.tasks_running};
-    if (gossip_.known_count() <= linked_max)
-        report.links.assign(turn.links.begin(), turn.links.end());
+    if (gossip_.known_count() <= linked_max) {
+        std::ranges::copy_if(turn.links, std::back_inserter(report.links),
+                             [this](const NodeId& peer) { return router_.via(peer).empty(); });
+    }
     if (activity_.group_progress) report.groups = activity_.group_progress();
     if (report.groups.size() > reported_groups_max) report.groups.resize(reported_groups_max);
     for (auto& [skill, tally] : recent.skills) report.skills.push_back({skill, std::move(tally)});

@@ -40,6 +40,7 @@ private:
     const crdt::Store& store_;
     const auction::Auctions& auctions_;
     const StandingRules& rules_;
+    const Router& router_;
     ServiceCalls& calls_;
     Activity& activity_;
     BootTime began_;
