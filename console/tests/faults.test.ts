@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type * as Api from "../src/openapi";
 import { group, Tab } from "./browser";
+import { inspect } from "./inspect";
 import { until } from "./mesh";
 
 const FAILOVER_MS = 5000;
@@ -41,6 +42,16 @@ group("faults", async ({ mesh, check, open }) => {
     });
     const answered = await mesh.ask<Api.HumanQuestion>(`GET /v1/questions/${id}`);
     assert.equal(answered.answer, "yes");
+  });
+
+  await check("in a line, the path to the last node is drawn", async () => {
+    for (let from = 1; from <= 3; from++) {
+      for (let to = from + 2; to <= 5; to++) await mesh.run("dev", "cut", `${from}`, `${to}`);
+    }
+    await tab.go("nodes", { name: "dev-5" });
+    await page.getByRole("img", { name: /dev-3 → dev-4 → dev-5 \(4 hops\)$/ }).waitFor();
+    await inspect(tab, "path");
+    await mesh.run("dev", "heal");
   });
 
   await check("the page continues at another node within 5 s", async () => {

@@ -14,6 +14,7 @@ import { Tag } from "../../ui/Tag";
 import { Programs } from "../agents/Programs";
 import { RecentTasks } from "../tasks/RecentTasks";
 import { NODE_LOOKS } from "./looks";
+import { hasPaths, Paths } from "./Paths";
 import { Storage } from "./Storage";
 
 export function memberName(member: Api.Member): string {
@@ -43,6 +44,7 @@ function OwnStatus() {
             <Strip
               rows={[
                 ["Links", count(node.links)],
+                ["Through others", node.routed_links > 0 && count(node.routed_links)],
                 ["Voters available", `${node.voters_available} of ${node.voters}`],
                 ["Waiting for", node.voters_awaited.join(", ") || DASH],
                 ["Failures tolerated", count(node.failures_tolerated)],
@@ -96,6 +98,7 @@ export function NodeDetails({ member }: { member: Api.Member }) {
           ["Id", <code key="id">{shortId(member.id)}</code>],
         ]}
       />
+      {member.state === "alive" && hasPaths(member) && <Paths member={member} />}
       {member.self && <OwnStatus />}
       {member.self && <Storage />}
       <Programs belongs={(program) => program.node === member.id} />

@@ -5,7 +5,7 @@ import { useResource } from "../../api/resource";
 import type * as Api from "../../openapi";
 import { useAddress } from "../../shell/address";
 import { useSummary } from "../../shell/summary";
-import { compareNames, dotted } from "../../text/format";
+import { compareNames, dotted, plural } from "../../text/format";
 import { NoMatch } from "../../ui/Empty";
 import { Pager } from "../../ui/Filters";
 import { Icon } from "../../ui/Icon";
@@ -55,6 +55,7 @@ function NodePanes({ page }: { page: Api.MemberPage }) {
             sub={dotted(
               NODE_LOOKS[member.state].label,
               member.mode !== "up" && member.mode,
+              member.via.length > 0 && plural(member.via.length + 1, "hop"),
               member.addresses[0],
             )}
           >
