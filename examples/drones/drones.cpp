@@ -68,31 +68,33 @@ Result<void> run_drone(int number, const char* at, const char* peers) {
     return co::run(*node, agent, {.on_note = print});
 }
 
-void fleet(sim::World& world, const Value& /*loss*/) {
+void fleet(sim::World& world, const Value& /*percent*/) {
     for (int node = 0; node < 5; ++node) world.spawn_on<co::Agent>(node, drone, node + 1);
     world.latency("mission");
     world.figure("regions", [](const sim::View& v) { return v.keys(0, "map/").size(); });
     world.always("no rock", [](const sim::View& v) { return v.value(0, "map/13") != "rock"; });
 }
 
-Result<void> run_sweep(std::uint64_t seeds) {
-    const auto radio = [](const Value& loss) {
-        const std::string network = "[network] latency=5ms loss_until=3m loss=" + loss.json() + "%";
-        return sim::Scenario{.duration = 3min, .plan = network + "\n[at 3s] crash node 3 for 3m"};
+Result<void> run_sweep(const std::string& name, std::uint64_t seeds) {
+    const std::string lossy = "[at 3s] crash node 3 for 3m\n[network] latency=5ms loss_until=3m";
+    const std::string far = "[network] latency=20ms\n[graph] shape=radios from=1s speed=1%";
+    const auto radio = [&](const Value& percent) {
+        const std::string field = ' ' + name + '=' + percent.json() + '%';
+        return sim::Scenario{.duration = 3min, .plan = (name == "loss" ? lossy : far) + field};
     };
-    const auto swept = sim::sweep(
-        fleet,
-        {.parameter = "loss", .values = {0, 5, 10, 15, 20}, .seeds = seeds, .scenario = radio});
-    return swept.and_then([](const sim::Swept& all) { return all.write("drones.csv"); });
+    sim::Sweep runs{.parameter = name, .seeds = seeds, .scenario = radio};
+    runs.values = name == "loss" ? Value::List{0, 5, 10, 15, 20} : Value::List{20, 40, 60, 80, 100};
+    const auto swept = sim::sweep(fleet, runs);
+    return swept.and_then([&](const sim::Swept& all) { return all.write(name + ".csv"); });
 }
 
 int main(int count, char** words) {
     const int number = count > 2 ? std::atoi(words[2]) : 0;
     const std::string mode = number > 0 ? words[1] : "";
     Result<void> ended = failure(ErrorCode::invalid, "bad_option",
-                                 "usage: drones fly 1..5 ADDRESS PEERS, or drones sweep SEEDS");
+                                 "usage: drones fly 1..5 ADDRESS PEERS | loss SEEDS | range SEEDS");
     if (mode == "fly" && count == 5 && number <= 5) ended = run_drone(number, words[3], words[4]);
-    if (mode == "sweep" && count == 3) ended = run_sweep(number);
+    if ((mode == "loss" || mode == "range") && count == 3) ended = run_sweep(mode, number);
     if (!ended) std::cerr << ended.error().message << '\n';
     return ended ? 0 : 1;
 }

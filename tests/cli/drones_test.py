@@ -27,6 +27,11 @@ class DronesTest(unittest.TestCase):
     def regions(self, number: int, note: str) -> set[int]:
         return {int(each) for each in re.findall(rf"{note} (\d+)\n", self.output(number))}
 
+    def sweep(self, name: str) -> list[dict[str, str]]:
+        subprocess.run([DRONES, name, "1"], cwd=self.home.path, check=True)
+        with Path(self.home.path, f"{name}.csv").open(newline="") as file:
+            return list(csv.DictReader(file))
+
     def test_the_tutorial_shows_the_whole_source_of_at_most_100_lines(self) -> None:
         source = (ROOT / "examples/drones/drones.cpp").read_text()
         page = (ROOT / "docs/start-cpp.md").read_text()
@@ -55,9 +60,7 @@ class DronesTest(unittest.TestCase):
             self.assertIn('region 13 is "person"', self.output(number))
 
     def test_every_simulated_fleet_maps_all_regions_after_a_crash(self) -> None:
-        subprocess.run([DRONES, "sweep", "1"], cwd=self.home.path, check=True)
-        with Path(self.home.path, "drones.csv").open(newline="") as file:
-            runs = list(csv.DictReader(file))
+        runs = self.sweep("loss")
         self.assertEqual([run["loss"] for run in runs], ["0", "5", "10", "15", "20"])
         for run in runs:
             found = [run[name] for name in ("regions", "mission_count", "faults_injected")]
@@ -66,6 +69,13 @@ class DronesTest(unittest.TestCase):
         self.assertEqual(len(plotted), 2)
         for column in plotted:
             self.assertGreater(float(runs[-1][column]), float(runs[0][column]), column)
+
+    def test_all_five_drones_finish_the_mission_at_every_range(self) -> None:
+        runs = self.sweep("range")
+        self.assertEqual([run["range"] for run in runs], ["20", "40", "60", "80", "100"])
+        for run in runs:
+            found = [run[name] for name in ("regions", "mission_count", "broken_rules")]
+            self.assertEqual(found, ["20", "5", ""], run["range"])
 
 
 if __name__ == "__main__":
