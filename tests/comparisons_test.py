@@ -74,8 +74,8 @@ class Page(unittest.TestCase):
         self.assertEqual([row.median(0) for row in rows], [2000, 9000, 2000])
 
     def test_numbers_have_three_significant_digits(self) -> None:
-        texts = [figures.rounded(each) for each in (123456, 999.6, 12.34, 0.01234)]
-        self.assertEqual(texts, ["123,000", "1,000", "12.3", "0.0123"])
+        texts = [figures.rounded(each) for each in (123456, 999.6, 12.34, 0.01234, 0)]
+        self.assertEqual(texts, ["123,000", "1,000", "12.3", "0.0123", "0"])
 
     def test_a_missing_figure_is_an_error_that_names_it(self) -> None:
         results = all_invented()

@@ -156,6 +156,32 @@ MEMBERLIST = Comparison(
     ),
 )
 
+ZENOH = Comparison(
+    "zenoh",
+    "Repair of a ring",
+    ("zenoh-python",),
+    "{peers}/bin/zenoh-python -m pip show eclipse-zenoh",
+    (
+        Benchmark(
+            "bench/ring/run --zenoh {peers}/bin/zenoh-python --rounds 1",
+            full="--idle 30",
+            quick="--idle 2",
+            repeats=3,
+        ),
+    ),
+    (
+        System("Starling", {"system": "starling"}),
+        System("Zenoh, default", {"system": "zenoh"}),
+        System("Zenoh, 1 s lease", {"system": "zenoh, short lease"}),
+    ),
+    (
+        Measurement("Longest pause of requests", "request_pause_ms", "ms"),
+        Measurement("Longest pause of samples", "sample_pause_ms", "ms"),
+        Measurement("Lost, of 400", "lost", "samples", comparable=False),
+        Measurement("Traffic of an idle node", "bytes_per_second", "B/s"),
+    ),
+)
+
 STEPS = "bench/steps {peers} --beside restate --nodes 1 --json"
 RESTATE = Comparison(
     "restate",
@@ -188,4 +214,4 @@ RESTATE = Comparison(
     ),
 )
 
-COMPARISONS = {each.name: each for each in (REDIS, NATS, ETCD, MEMBERLIST, RESTATE)}
+COMPARISONS = {each.name: each for each in (REDIS, NATS, ETCD, MEMBERLIST, ZENOH, RESTATE)}

@@ -53,6 +53,8 @@ class Row:
 
 def rounded(value: float) -> str:
     """Formats a number with three significant digits and without an exponent."""
+    if value == 0:
+        return "0"
     scientific = f"{value:.2e}"
     decimals = max(0, 2 - int(scientific.partition("e")[2]))
     return f"{float(scientific):,.{decimals}f}"
