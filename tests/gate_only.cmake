@@ -12,7 +12,7 @@ set(starling_gate_only
   # Random seeds, and random faults on real nodes
   nemesis rolling_upgrade swarm_20_nodes swarm_b
   # Fleets in network namespaces
-  cluster_changing_network cluster_fleet cluster_networks
+  cluster_changing_network cluster_fleet cluster_graphs cluster_networks
   # Loads that saturate the machine, so that nothing else can run meanwhile
   cluster_calm cluster_registers cluster_retention cluster_soak python_large_values
   # The stored scenarios that take at least 1.5 processor seconds

@@ -23,10 +23,11 @@ set(programs_of_bad_input garbage_peer)
 
 foreach(topic detection calm life dev dev_meshes restart load registers bad_input full_disk put_back
     namespaces networks fleet far invite results soak retention twelve container changing_network
-    released_rehearsal)
+    released_rehearsal graphs)
   starling_script_test(cluster_${topic} LABELS cluster TIMEOUT 300 NEEDS ${programs_of_${topic}}
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${topic}_test.py)
 endforeach()
+set_tests_properties(cluster_graphs PROPERTIES PROCESSORS 2)  # it counts false deaths
 # These saturate the machine.
 set_tests_properties(cluster_calm cluster_registers cluster_soak cluster_retention
   PROPERTIES RUN_SERIAL ON COST 2000)

@@ -9,6 +9,7 @@ from typing import Any
 
 import checks
 import faults
+import graphs
 from history import (
     ACTED_KEY,
     NODES,
@@ -158,6 +159,14 @@ class Checkers(unittest.TestCase):
         for each in schedule:
             is_process_fault = each.kind in ("kill", "killall", "stop")
             self.assertTrue(each.struck if is_process_fault else faults.packet_rules(each), each)
+
+    def test_a_graph_cuts_each_missing_link_at_both_ends(self) -> None:
+        self.assertEqual(
+            graphs.packet_rules("line", 1), ["ip saddr 10.77.0.4 drop", "ip saddr 10.77.0.5 drop"]
+        )
+        for name, links in graphs.GRAPHS.items():
+            rules = sum(len(graphs.packet_rules(name, node)) for node in NODES)
+            self.assertEqual(rules, 2 * (10 - len(links)), name)
 
 
 if __name__ == "__main__":

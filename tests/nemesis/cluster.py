@@ -32,6 +32,7 @@ class Cluster:
         self._switch: Switch | None = None
         self._machines: list[Namespace] = []
         self._nodes: dict[int, subprocess.Popen[bytes]] = {}
+        self.lasting_rules: dict[int, list[str]] = {}  # filter() adds them to those of a fault
 
     def create_network(self) -> None:
         """Raises Unsupported without root, the tools, or kernel support for them."""
@@ -91,7 +92,8 @@ class Cluster:
         self._nodes[node].send_signal(signal.SIGCONT)
 
     def filter(self, node: int, rules: list[str]) -> None:
-        output_of(*self._machines[node].enter, "nft", "-f", "-", given=ruleset(rules))
+        script = ruleset(self.lasting_rules.get(node, []) + rules)
+        output_of(*self._machines[node].enter, "nft", "-f", "-", given=script)
 
     def exits(self) -> dict[int, int]:
         """The exit codes of the nodes that stopped by themselves."""

@@ -2,10 +2,12 @@
 """Runs five real nodes under network and process faults, and checks what their clients saw.
 
     sudo tests/nemesis/run.py --program build/release/starling --seed 7
+    sudo tests/nemesis/run.py --program build/release/starling --graph line
     sudo tests/nemesis/run.py --program build/release/starling --lifecycle
     sudo tests/nemesis/run.py --upgrade-to build/release/tests/starling_next
     sudo tests/nemesis/run.py --program build/release/starling --stall 60
 
+With --graph, only the links of a line or of two sites remain, and the faults come on top.
 With --lifecycle, the operator's procedures take the place of the faults: all five machines are
 replaced one after another, a node is removed, and the mesh recovers from the loss of three at once.
 With --upgrade-to, a rolling restart and then a rolling upgrade take their place.
@@ -37,6 +39,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "python"))
 
 import checks
 import faults
+import graphs
 import lifecycle
 import stalls
 import upgrade
@@ -72,10 +75,12 @@ async def inject_faults(cluster: Cluster, run: Run, schedule: list[faults.Fault]
 
 
 async def exercise(
-    cluster: Cluster, run: Run, schedule: list[faults.Fault], program: Path
+    cluster: Cluster, run: Run, schedule: list[faults.Fault], program: Path, graph: str | None
 ) -> list[str]:
     async with Load(cluster, run) as load:
         load.start()
+        if graph:
+            await graphs.cut(cluster, run, graph)
         await inject_faults(cluster, run, schedule)
         await load.finish(lambda: checks.quick_violations(run.history))
     return checks.violations(run.history, program)
@@ -98,7 +103,7 @@ def run_mode(options: argparse.Namespace, run: Run, folder: Path) -> list[str]:
         if isinstance(cluster, stalls.Disks):
             return asyncio.run(stalls.exercise(cluster, run, program, options.stall))
         schedule = faults.schedule(options.seed, options.duration, options.longest, options.faults)
-        return asyncio.run(exercise(cluster, run, schedule, program))
+        return asyncio.run(exercise(cluster, run, schedule, program, options.graph))
 
 
 def report(history: History, violations: list[str]) -> None:
@@ -124,6 +129,7 @@ def parse_options() -> argparse.Namespace:
     add("--duration", type=float, default=55, help="seconds with faults (%(default)s)")
     add("--longest", type=float, default=12, help="seconds that a fault may last (%(default)s)")
     add("--faults", nargs="+", choices=faults.KINDS, default=list(faults.KINDS), metavar="KIND")
+    add("--graph", choices=graphs.GRAPHS, help="the links that remain before the first fault")
     add("--lifecycle", action="store_true", help="replace, remove and recover instead of faults")
     add("--upgrade-to", type=Path, metavar="PROGRAM", help="upgrade to it instead of faults")
     add("--stall", type=float, metavar="SECONDS", help="hang each disk so long instead of faults")
@@ -135,10 +141,10 @@ def parse_options() -> argparse.Namespace:
         parser.error("--upgrade-to, --lifecycle and --stall exclude each other")
     if not options.upgrade_to and options.pause != parser.get_default("pause"):
         parser.error("--pause has an effect only with --upgrade-to")
-    scheduling = ("duration", "longest", "faults")
+    scheduling = ("duration", "longest", "faults", "graph")
     has_schedule = any(vars(options)[x] != parser.get_default(x) for x in scheduling)
     if modes and has_schedule:
-        parser.error("--duration, --longest and --faults have no effect without faults")
+        parser.error("--duration, --longest, --faults and --graph have no effect without faults")
     if options.longest <= 0 or options.duration <= options.longest / 2 + 1:
         parser.error("--longest must be positive, and --duration must leave time for a fault")
     return options
