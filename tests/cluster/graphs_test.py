@@ -150,7 +150,8 @@ class GraphsTest(unittest.TestCase):
     def test_two_sites_survive_the_loss_of_one_of_two_gateways(self):
         nodes = self.found_and_cut(8, cut_networks.sites(4, gateways=2))
         asyncio.run(use_every_feature(nodes[3], nodes[7], "before"))
-        self.assertNotIn("single_path", {each["name"] for each in warnings_of(nodes[3])})
+        await_true(lambda: all(each["name"] != "single_path" for each in warnings_of(nodes[3])),
+                   "a second path between the sites")
         gateway = nodes[3].members()[nodes[7].id]["via"][0]
         stopped = [node.id for node in nodes].index(gateway)
         nodes[stopped].signal(signal.SIGSTOP)
